@@ -79,7 +79,7 @@ static void put(struct dr_queue *q, int64_t steps, bool with_rollback)
                        .target = "acme",
                        .store_url = "memory:bench",
                        .request_json = "{}",
-                       .wish = DR_WISH_RUN,
+                       .desired_state = DR_DESIRED_RUN,
                        .is_irreversible = !with_rollback,
                        .by = "bench"};
     int64_t op = 0;
@@ -105,7 +105,7 @@ static void *complete_all(void *arg)
     while (count > 0) {
         must(dr_queue_lease(j->q, &rules, lease, j->lease, &count, &err));
         for (uint32_t i = 0; i < count; i++) {
-            lease[i].mark.done = 100;
+            lease[i].checkpoint.done = 100;
             must(dr_queue_finish(j->q, &lease[i], &f, j->is_durable, &err));
             dr_lease_fini(&lease[i]);
         }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "shards/shard.h"
+#include "shard_admin/shard.h"
 
 static dr_mono_ms last_ms;
 

@@ -95,7 +95,7 @@ static void name_plugins(void)
 int main(int argc, char **argv)
 {
     find_prefix();
-    /* New variables are appended. Hooks get only those before this one (src/care/hook.c). */
+    /* New variables are appended. Hooks get only those before this one (src/management/hook.c). */
     (void)unsetenv("DROVER_PORTABLE");
     set_default("DROVER_PORTABLE", prefix);
     name_certificates();

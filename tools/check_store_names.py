@@ -10,14 +10,14 @@ import re
 import sys
 from typing import Iterator
 
-FOLDERS = ("engine", "care", "api", "jobs/subject_erase")
+FOLDERS = ("engine", "management", "api", "jobs/subject_erase")
 COMMON_WORDS = {"http", "https", "catalog"}
 EXCEPTIONS = (  # the start of a path, and what may stand there
     ("engine/queue/db/", r"(?i)sqlite|postgres"),  # the queue's own databases
     ("api/grpc_", r"(?i)qdrant"),  # the names of the wire protocol
     ("api/archives.c", r"s3:// URL"),  # a bucket for archives
-    ("care/config_find.c", r'"(s3:|sqlite:|postgres)"'),  # signs that a stray file is drover's configuration
-    ("care/", r"tables/health/manticore\.h"),  # the health of sharded tables, which is a product of its own
+    ("management/config_find.c", r'"(s3:|sqlite:|postgres)"'),  # signs that a stray file is drover's configuration
+    ("management/", r"tables/health/manticore\.h"),  # the health of sharded tables, which is a product of its own
     ("engine/request/paths.c", r'sqlite(?=:?")'),  # how JDBC and SQLAlchemy spell the URL of a file
     ("engine/request/protect.c", r'"sqlite_\*"'),  # a released default of "protect", in every store
     ("", r"DR_SQL_[A-Z]+|sqlite:/\w|postgres://HOST"),  # dialects, and examples in messages

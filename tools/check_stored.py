@@ -47,9 +47,14 @@ def words_of(path: pathlib.Path) -> Iterator[str]:
         yield from [string] if re.fullmatch(r"[a-z][a-z0-9_]*", string) else columns_of(string)
 
 
+def folder_of(path: pathlib.Path) -> str:
+    """An adapter counts as one folder."""
+    return "/".join(path.parent.parts[:2] if path.parts[0] == "adapters" else path.parent.parts)
+
+
 def find_names() -> set[Name]:
     source = ROOT / "src"
-    return {(str(path.parent.relative_to(source)), word) for path in source.rglob("*")
+    return {(folder_of(path.relative_to(source)), word) for path in source.rglob("*")
             if path.suffix in (".c", ".h", ".sql") and path.relative_to(source).parts[0] not in STORE_NOTHING
             for word in words_of(path)}
 

@@ -51,7 +51,7 @@ LC_ALL=C awk '
     END { exit bad }' "$@" >&2 || fail=1
 # Every folder of src/ that has C files in it or below it.
 for folder in $(printf '%s\n' "$@" | awk '/^src\// { while (sub(/\/[^\/]*$/, "") && /\//) if (!seen[$0]++) print }'); do
-    case $folder in src/adapters/*/description) continue ;; esac # src/adapters/README.md covers these
+    case $folder in src/adapters/*/*) continue ;; esac # the adapter's README covers these
     if [ ! -f "$folder/README.md" ]; then
         echo "$folder: has no README.md" >&2
         fail=1

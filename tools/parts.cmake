@@ -91,7 +91,7 @@ part(DROVER_RAFT "catalog" "${RAFT_SOURCES}" raft libuv libssl libcrypto NEEDS D
 part(DROVER_GRPC "gRPC interface" "api/grpc_(json|methods|server|shapes)" grpc libprotobuf-c protoc-c
     NEEDS DROVER_API DROVER_RAFT)
 if(NOT (DROVER_STORE_MARIADB OR DROVER_STORE_POSTGRES))
-    list(FILTER DROVER_SOURCES EXCLUDE REGEX "^src/adapters/sql_server/")
+    list(FILTER DROVER_SOURCES EXCLUDE REGEX "^src/adapters/postgres_mysql/")
 endif()
 if(NOT DROVER_S3)
     list(APPEND DROVER_SOURCES src/net/s3/s3_loader.c) # refuses every bucket

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The HTTP API of `drover serve`. Requests become calls of the engine and care/, results become
- * JSON. Each connection has a thread of libmicrohttpd; the pool runs in the caller's.
+/* The HTTP API of `drover serve`. Requests become calls of the engine and management/, results
+ * become JSON. Each connection has a thread of libmicrohttpd; the pool runs in the caller's.
  * docs/openapi.json describes the routes, and a test compares it with the table here. */
 #pragma once
 
 #include <stdint.h>
 
 #include "base/err.h"
-#include "care/command_call.h"
+#include "management/command_call.h"
 #include "obs/metrics.h"
 
 enum {

@@ -12,10 +12,10 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/str.h"
-#include "care/step_map.h"
 #include "engine/kind.h"
 #include "engine/option.h"
 #include "engine/queue/queue.h"
+#include "management/step_map.h"
 #include "obs/timeline.h"
 
 #define API_PAGE_HEADER "Drover-Page"
@@ -129,7 +129,7 @@ struct dr_call {
     json_t *json;       /* the parsed body; NULL: none came */
     int64_t begin_us;
     dr_mono_ms body_until;
-    enum dr_error_source place;
+    enum dr_error_source error_source;
     /* the answer */
     unsigned status;
     json_t *reply;
@@ -153,7 +153,7 @@ struct dr_route {
     bool is_peer;    /* for other peers only, by the peer token */
 };
 
-/* For the checks of care/access. */
+/* For the checks of management/access. */
 #define DR_API_CALLER(c)                                                                           \
     (&(struct dr_command_call){.serve = (c)->api->serve, .call = (c), .need = dr_call_need})
 
@@ -196,11 +196,12 @@ DR_MUST enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_o
                                      struct dr_err *err);
 
 /* ops.c: stores the desired state, and answers 202 with the operation. `rollback` has the details
- * of a DR_WISH_ROLLBACK, or is NULL. */
+ * of a DR_DESIRED_ROLLBACK, or is NULL. */
 struct dr_rollback;
-DR_MUST enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
-                                        const struct dr_rollback *rollback, const char *reason,
-                                        struct dr_err *err);
+DR_MUST enum dr_code dr_api_set_desired_state(struct dr_call *c,
+                                              enum dr_desired_state desired_state,
+                                              const struct dr_rollback *rollback,
+                                              const char *reason, struct dr_err *err);
 DR_MUST enum dr_code dr_api_stop_now(struct dr_call *c, const char *reason, struct dr_err *err);
 
 /* archives.c: records that rows are about to be sent; if this fails, they must not be. Replaces
@@ -214,7 +215,7 @@ void dr_call_answer_html(struct dr_call *c);
 
 /* reply.c */
 /* HTTP status of a failure. */
-unsigned dr_api_status_of(enum dr_code code, enum dr_error_source place);
+unsigned dr_api_status_of(enum dr_code code, enum dr_error_source error_source);
 /* The answer to a failure: status, JSON with a code, the message and the field it names. */
 void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const char *message);
 void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err *err);

@@ -69,7 +69,7 @@ void dr_api_selection_fini(struct dr_api_selection *s)
 
 /* --- the audit -------------------------------------------------------------------------------- */
 
-static const char *selection_words(const struct dr_look *look)
+static const char *selection_words(const struct dr_archive_view *look)
 {
     if (look->key_count > 0) {
         return look->filter != NULL ? "by key and filter" : "by key";
@@ -88,14 +88,14 @@ enum dr_code dr_api_audit(struct dr_call *c, int64_t op_id, char *line, struct d
     enum dr_code rc = dr_queue_audit(c->api->serve->queue, op_id, c->who, line, err);
     dr_api_count_commit(c->api, begin);
     if (rc != DR_OK) {
-        c->place = DR_AT_DATA;
+        c->error_source = DR_AT_DATA;
         dr_wrap(err, "no rows are sent, because the audit log cannot be written");
     }
     return rc;
 }
 
 enum dr_code dr_api_audit_rows(struct dr_call *c, int64_t op_id, const char *action,
-                               const struct dr_look *look, struct dr_err *err)
+                               const struct dr_archive_view *look, struct dr_err *err)
 {
     char line[DR_REASON_BYTES];
     (void)snprintf(line, sizeof line, "%s, %s, from %s%s", action, selection_words(look),
@@ -110,18 +110,19 @@ enum dr_code dr_api_open_archive(struct dr_call *c, struct dr_rows **out, struct
 {
     struct dr_op op;
     struct dr_queue *q = c->api->serve->queue;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(q, c->op_id, &op, err));
-    DR_TRY(dr_look_open(q, &op, out, err));
+    DR_TRY(dr_archive_view_open(q, &op, out, err));
     dr_rows_stop_when(*out, &c->api->is_stopping);
-    c->place = DR_AT_NOTHING; /* a table that is not found now is a mistake in the request */
+    c->error_source = DR_AT_NOTHING; /* a table that is not found now is a mistake in the request */
     return DR_OK;
 }
 
-typedef enum dr_code read_fn(struct dr_call *c, const struct dr_look *look, struct dr_err *err);
+typedef enum dr_code read_fn(struct dr_call *c, const struct dr_archive_view *look,
+                             struct dr_err *err);
 
-static enum dr_code read_in_turn(struct dr_call *c, read_fn *run, const struct dr_look *look,
-                                 struct dr_err *err)
+static enum dr_code read_in_turn(struct dr_call *c, read_fn *run,
+                                 const struct dr_archive_view *look, struct dr_err *err)
 {
     enum dr_code rc =
         atomic_fetch_add(&c->api->reads, 1) < DR_API_READS_MAX
@@ -132,15 +133,16 @@ static enum dr_code read_in_turn(struct dr_call *c, read_fn *run, const struct d
     return rc;
 }
 
-static enum dr_code read_tables(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+static enum dr_code read_tables(struct dr_call *c, const struct dr_archive_view *look,
+                                struct dr_err *err)
 {
     struct dr_rows *rows = NULL;
     json_t *tables = NULL;
     DR_TRY(dr_api_open_archive(c, &rows, err));
-    enum dr_code rc = dr_look_tables(rows, &tables, err);
+    enum dr_code rc = dr_archive_view_tables(rows, &tables, err);
     if (rc == DR_OK) {
         c->reply = json_pack("{s:I, s:o, s:o}", "operation", (json_int_t)c->op_id, "tables", tables,
-                             "gaps", dr_look_gaps(rows));
+                             "gaps", dr_archive_view_gaps(rows));
         rc = c->reply == NULL ? dr_fail_text(err) : DR_OK;
     }
     dr_rows_close(rows);
@@ -153,15 +155,15 @@ enum dr_code dr_api_archive(struct dr_call *c, struct dr_err *err)
 }
 
 static enum dr_code page_and_audit(struct dr_call *c, struct dr_rows *rows,
-                                   const struct dr_look *look, struct dr_err *err)
+                                   const struct dr_archive_view *look, struct dr_err *err)
 {
     char action[ACTION_BYTES];
-    DR_TRY(dr_look_rows(rows, look, &c->reply, err));
-    dr_json_put(&c->reply, "gaps", dr_look_gaps(rows));
+    DR_TRY(dr_archive_view_rows(rows, look, &c->reply, err));
+    dr_json_put(&c->reply, "gaps", dr_archive_view_gaps(rows));
     if (c->reply == NULL) {
         return dr_fail_text(err);
     }
-    struct dr_look done = *look;
+    struct dr_archive_view done = *look;
     if (done.table == NULL && dr_rows_table_count(rows) == 1) {
         done.table = dr_rows_table_at(rows, 0)->shown;
     }
@@ -170,7 +172,8 @@ static enum dr_code page_and_audit(struct dr_call *c, struct dr_rows *rows,
     return dr_api_audit_rows(c, c->op_id, action, &done, err);
 }
 
-static enum dr_code read_rows(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+static enum dr_code read_rows(struct dr_call *c, const struct dr_archive_view *look,
+                              struct dr_err *err)
 {
     struct dr_rows *rows = NULL;
     DR_TRY(dr_api_open_archive(c, &rows, err));
@@ -180,7 +183,8 @@ static enum dr_code read_rows(struct dr_call *c, const struct dr_look *look, str
 }
 
 /* One line for the search, and one for each operation whose rows it shows. */
-static enum dr_code audit_search(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+static enum dr_code audit_search(struct dr_call *c, const struct dr_archive_view *look,
+                                 struct dr_err *err)
 {
     const json_t *found = json_object_get(c->reply, "found");
     int64_t last = 0;
@@ -195,12 +199,13 @@ static enum dr_code audit_search(struct dr_call *c, const struct dr_look *look, 
     return DR_OK;
 }
 
-static enum dr_code search(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+static enum dr_code search(struct dr_call *c, const struct dr_archive_view *look,
+                           struct dr_err *err)
 {
     if (look->key_count == 0 && look->filter == NULL) {
         return dr_fail(err, DR_INPUT, "body.keys: is missing; a search needs keys or a filter");
     }
-    DR_TRY(dr_look_find(c->api->serve->queue, look, &c->reply, err));
+    DR_TRY(dr_archive_view_find(c->api->serve->queue, look, &c->reply, err));
     return audit_search(c, look, err);
 }
 
@@ -255,7 +260,7 @@ enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
     }
     request.path = request.path != NULL ? request.path : request.archive_url;
     DR_TRY(dr_api_begin_plan(c->api, err));
-    enum dr_code rc = dr_custody_import(c->api->serve->queue, &request, &c->reply, err);
+    enum dr_code rc = dr_registry_import(c->api->serve->queue, &request, &c->reply, err);
     dr_api_end_plan(c->api);
     return rc;
 }

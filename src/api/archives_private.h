@@ -3,11 +3,11 @@
 #pragma once
 
 #include "api/api_private.h"
-#include "engine/look/look.h"
+#include "engine/archive_view/view.h"
 
 /* A request's "table", "filter" and "keys". Zeroed it is empty. */
 struct dr_api_selection {
-    struct dr_look look;
+    struct dr_archive_view look;
     char *filter;
     char **key;
 };
@@ -28,4 +28,4 @@ DR_MUST enum dr_code dr_api_open_archive(struct dr_call *c, struct dr_rows **out
 
 /* dr_api_audit with a line that names the table and the kind of selection, but no value. */
 DR_MUST enum dr_code dr_api_audit_rows(struct dr_call *c, int64_t op_id, const char *action,
-                                       const struct dr_look *look, struct dr_err *err);
+                                       const struct dr_archive_view *look, struct dr_err *err);

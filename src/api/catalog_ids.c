@@ -83,10 +83,10 @@ bool dr_rest_respell_ids(struct dr_str *text, bool as_strings)
     bool had_strings = false;
     while (find_id(&s)) {
         size_t quote = *s.at == '"';
-        const char *mark = as_strings ? "\"" : "";
+        const char *marker = as_strings ? "\"" : "";
         had_strings = had_strings || quote == 1;
         dr_str_addn(&out, copied, (size_t)(s.at - copied));
-        dr_str_addf(&out, "%s%.*s%s", mark, (int)(s.length - 2 * quote), s.at + quote, mark);
+        dr_str_addf(&out, "%s%.*s%s", marker, (int)(s.length - 2 * quote), s.at + quote, marker);
         copied = s.at + s.length;
     }
     if (copied != begin) {

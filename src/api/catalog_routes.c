@@ -2,7 +2,7 @@
 /* The table of the catalog's routes. Fixed paths come before those with parameters. A build without
  * the catalog has the same table: there every call says that it is missing. */
 #include "api/rest_private.h"
-#include "care/catalog.h"
+#include "management/catalog.h"
 
 #ifdef DROVER_RAFT
 #define RUN(name) dr_rest_##name

@@ -16,7 +16,7 @@ enum dr_code dr_api_command(struct dr_call *c, struct dr_err *err)
     struct dr_command_call call = {.serve = c->api->serve,
                                    .body = c->json,
                                    .who = c->who,
-                                   .place = &c->place,
+                                   .error_source = &c->error_source,
                                    .refusals = &c->refusals,
                                    .call = c,
                                    .need = dr_call_need,

@@ -56,8 +56,8 @@ static enum dr_code frame_piece(struct download *d, struct dr_err *err)
         DR_AUTO(json)
         json_t *summary =
             json_pack("{s:I, s:O, s:o, s:o}", "rows", (json_int_t)dr_export_count(d->export),
-                      "warnings", d->warning_list, "gaps", dr_look_gaps(d->rows), "missing_key",
-                      dr_show_text_json(dr_rows_missing_key(d->rows)));
+                      "warnings", d->warning_list, "gaps", dr_archive_view_gaps(d->rows),
+                      "missing_key", dr_show_text_json(dr_rows_missing_key(d->rows)));
         DR_AUTO(free) char *text = summary != NULL ? dr_json_text_in_order(summary) : NULL;
         if (text == NULL) {
             return dr_fail_text(err);
@@ -156,7 +156,7 @@ static void note_warning(void *arg, const char *message)
 }
 
 /* Selects the rows, makes the head, and writes the audit. */
-static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_look look,
+static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_archive_view look,
                           struct dr_export_options options, struct dr_err *err)
 {
     char action[ACTION_BYTES];
@@ -164,7 +164,7 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_look 
     options.warn = note_warning;
     options.warn_arg = d;
     DR_TRY(dr_api_open_archive(c, &d->rows, err));
-    DR_TRY(dr_look_query(d->rows, &look, &query, err));
+    DR_TRY(dr_archive_view_query(d->rows, &look, &query, err));
     DR_TRY(dr_export_open(d->rows, &query, &options, &d->export, err));
     DR_TRY(make_head(d, err));
     if (look.table == NULL && dr_rows_table_count(d->rows) == 1) {
@@ -187,7 +187,7 @@ static void add_disposition(struct MHD_Response *response, const char *name)
 static void add_gaps(struct MHD_Response *response, const struct dr_rows *rows)
 {
     DR_AUTO(str) struct dr_str codes = {0};
-    DR_AUTO(json) json_t *gaps = dr_look_gaps(rows);
+    DR_AUTO(json) json_t *gaps = dr_archive_view_gaps(rows);
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         dr_str_addf(&codes, "%s%s", i > 0 ? ", " : "",
                     dr_json_get_text(json_array_get(gaps, i), "code"));
@@ -197,7 +197,7 @@ static void add_gaps(struct MHD_Response *response, const struct dr_rows *rows)
     }
 }
 
-static enum dr_code answer(struct dr_call *c, const struct dr_look *look,
+static enum dr_code answer(struct dr_call *c, const struct dr_archive_view *look,
                            const struct dr_export_options *options, const struct download *asked,
                            struct dr_err *err)
 {

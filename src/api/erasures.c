@@ -6,11 +6,11 @@
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
+#include "engine/encryption/encryption.h"
 #include "engine/expiry/erasures.h"
 #include "engine/operation/selection.h"
 #include "engine/privacy/subject/subject.h"
-#include "engine/secrecy/secrecy.h"
 
 enum { LISTED = 200, LISTED_MAX = 1000 };
 
@@ -25,7 +25,7 @@ static json_t *note_json(struct dr_queue *q, const struct dr_erasure *e)
     if (dr_certificate_read(q, op_id, &source, &ignored) == DR_OK && source == NULL &&
         e->state != DR_ERASURE_FINAL &&
         dr_queue_texts(q, op_id, &job, NULL, NULL, &ignored) == DR_OK && job != NULL &&
-        dr_secrecy_complete(q, op_id, &job, NULL, &ignored) == DR_OK) {
+        dr_encryption_complete(q, op_id, &job, NULL, &ignored) == DR_OK) {
         source = json_loads(job, 0, NULL);
     }
     DR_AUTO(json) json_t *shown = dr_selection_of_job(NULL, source); /* hides passwords */
@@ -35,7 +35,7 @@ static json_t *note_json(struct dr_queue *q, const struct dr_erasure *e)
 static enum dr_code read_erasure(struct dr_call *c, int64_t op_id, json_t **out, struct dr_err *err)
 {
     struct dr_erasure erasure;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_erasure(c->api->serve->queue, op_id, &erasure, err));
     *out = dr_erasure_json(c->api->serve->queue, &erasure);
     dr_json_put(out, "note", note_json(c->api->serve->queue, &erasure));
@@ -103,7 +103,7 @@ enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
     struct listing l = {.queue = c->api->serve->queue, .before = INT64_MAX, .limit = LISTED};
     DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &l.before, err));
     DR_TRY(dr_call_query_i64(c, "limit", 1, LISTED_MAX, &l.limit, err));
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     l.erasures = json_array();
     const enum dr_code rc = dr_queue_each_erasure(l.queue, 0, add_erasure, &l, err);
     c->reply =

@@ -24,8 +24,8 @@ struct stream {
     char *event;        /* the last one */
     const char *unsent; /* the rest of `event` or of a heartbeat */
     uint64_t events;
-    struct dr_op_ids needy; /* those that needed a person at the last recount */
-    json_t *working;        /* for this event, once it is needed: [{id, target, store}] */
+    struct dr_op_ids needing_attention; /* those that needed a person at the last recount */
+    json_t *working; /* for this event, once it is needed: [{id, target, store}] */
 };
 
 /* As a scan has measured it; by items where some are going; otherwise by steps. */
@@ -33,7 +33,7 @@ static json_t *eta_json(const struct dr_op *op, struct dr_speed speed, uint64_t 
                         uint64_t total)
 {
     const bool counts_steps =
-        op->is_atomic && (op->wish == DR_WISH_ROLLBACK || op->items_estimated == 0);
+        op->is_atomic && (op->desired_state == DR_DESIRED_ROLLBACK || op->items_estimated == 0);
     if (op->scan_left_ms > 0 && op->status == DR_O_RUNNING) {
         return json_real((double)op->scan_left_ms / 1000);
     }
@@ -152,7 +152,7 @@ static enum dr_code add_ops(struct stream *s, const struct dr_op_ids *ids, json_
     return DR_OK;
 }
 
-static enum dr_code take_if_needy(void *arg, const struct dr_op *op, struct dr_err *err)
+static enum dr_code take_if_needing_attention(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct dr_op_ids *ids = arg;
     if (ids->count < DR_WATCH_OPS && needs_person(op)) {
@@ -163,27 +163,28 @@ static enum dr_code take_if_needy(void *arg, const struct dr_op *op, struct dr_e
 
 /* A blocked rollback may be older than a whole page of operations. Finding it reads all that are
  * not settled, so that is not done for every event. */
-static enum dr_code add_needy(struct stream *s, json_t **list, struct dr_err *err)
+static enum dr_code add_needing_attention(struct stream *s, json_t **list, struct dr_err *err)
 {
     if (s->events++ % RECOUNT_EVENTS == 0) {
-        s->needy.count = 0;
-        DR_TRY(dr_each_unsettled_op(s->api->serve->queue, take_if_needy, &s->needy, err));
+        s->needing_attention.count = 0;
+        DR_TRY(dr_each_unsettled_op(s->api->serve->queue, take_if_needing_attention,
+                                    &s->needing_attention, err));
     }
-    return add_ops(s, &s->needy, list, err);
+    return add_ops(s, &s->needing_attention, list, err);
 }
 
 static enum dr_code read_list(struct stream *s, json_t **out, struct dr_err *err)
 {
     struct dr_op_ids ids;
     DR_AUTO(json) json_t *list = json_array();
-    DR_AUTO(json) json_t *needy = json_array();
+    DR_AUTO(json) json_t *needing_attention = json_array();
     DR_TRY(dr_queue_search(s->api->serve->queue, s->search, s->offset, &ids, err));
     DR_TRY(add_ops(s, &ids, &list, err));
     if (s->search[0] == '\0' && s->offset == 0 && ids.count == DR_WATCH_OPS) {
-        DR_TRY(add_needy(s, &needy, err));
+        DR_TRY(add_needing_attention(s, &needing_attention, err));
     }
-    *out =
-        json_pack("{s:O, s:O, s:i}", "operations", list, "attention", needy, "limit", DR_WATCH_OPS);
+    *out = json_pack("{s:O, s:O, s:i}", "operations", list, "attention", needing_attention, "limit",
+                     DR_WATCH_OPS);
     return DR_OK;
 }
 
@@ -263,7 +264,7 @@ static enum dr_code open_stream(struct dr_call *c, struct stream *s, struct dr_e
         return dr_fail(err, DR_BUSY, "%d viewers are connected; try again later", STREAMS_MAX);
     }
     DR_TRY(read_query(c, s, err));
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(next_event(s, err));
     c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_stream, s,
                                                   destroy_stream);

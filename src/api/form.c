@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "care/access/access.h"
 #include "engine/draft.h"
+#include "management/access/access.h"
 
 static enum dr_code give_value(const struct dr_option *o, const json_t *value, json_t *given,
                                struct dr_err *err)

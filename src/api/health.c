@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes for health, recovery, cleanup, alerts and rollback history. They call
- * care/health.h. */
+ * management/health.h. */
 #include <string.h>
 
 #include "api/api_private.h"
 #include "base/mem.h"
 #include "base/words.h"
-#include "care/health.h"
 #include "engine/address/address.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/show.h"
 #include "engine/queue/daemons.h"
-#include "engine/secrecy/secrecy.h"
+#include "management/health.h"
 
 enum { RUNS_DEFAULT = 50, RUNS_MAX = 200, WHATS_MAX = 8 };
 
@@ -28,7 +28,7 @@ static enum dr_code look(struct dr_call *c, struct dr_health_report *out, struct
         return dr_fail(err, DR_BUSY, "%d requests are already querying the nodes; try again later",
                        DR_API_PLANS_MAX);
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     enum dr_code rc = dr_health_rules_of(config_of(c), &rules, err);
     if (rc == DR_OK) {
         rc = dr_health_look(c->api->serve->queue, c->api->serve->context, &rules, out, err);
@@ -82,7 +82,7 @@ enum dr_code dr_api_daemons(struct dr_call *c, struct dr_err *err)
 {
     json_t *list = NULL;
     struct dr_queue *q = c->api->serve->queue;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_daemons(q, &list, err));
     c->reply = json_pack("{s:b, s:o}", "shared", (int)dr_queue_is_shared(q), "daemons", list);
     return c->reply == NULL ? dr_fail_text(err) : DR_OK;
@@ -146,7 +146,7 @@ enum dr_code dr_api_cleanup(struct dr_call *c, struct dr_err *err)
     if (!is_dry_run && replaced_op != 0) {
         DR_TRY(dr_address_accept(c->api->serve->queue, replaced_op, c->who, err));
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_cleanup_ages_of(config_of(c), &ages, err));
     return dr_cleanup_run(c->api->serve->queue, c->api->serve->context, what, &ages, is_dry_run,
                           c->who, &c->reply, err);
@@ -165,7 +165,7 @@ static json_t *run_json(const struct dr_rollback_run *r)
                      (json_int_t)r->steps, "undone", (json_int_t)r->undone, "failed",
                      (json_int_t)r->failed, "worked_ms", (json_int_t)r->worked_ms, "result",
                      r->result, "first_error",
-                     dr_show_text_json(dr_secrecy_conceal(r->first_error)));
+                     dr_show_text_json(dr_encryption_conceal(r->first_error)));
 }
 
 static enum dr_code answer_runs(struct dr_call *c, int64_t op_id, struct dr_err *err)
@@ -177,7 +177,7 @@ static enum dr_code answer_runs(struct dr_call *c, int64_t op_id, struct dr_err 
     DR_TRY(dr_call_query_i64(c, "limit", 1, RUNS_MAX, &limit, err));
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(free) struct dr_rollback_run *run = dr_calloc((size_t)limit, sizeof *run);
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(
         dr_queue_rollbacks(c->api->serve->queue, op_id, before, run, (uint32_t)limit, &count, err));
     for (uint32_t i = 0; i < count; i++) {
@@ -197,8 +197,8 @@ enum dr_code dr_api_rollbacks(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_api_op_rollbacks(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(c->api->serve->queue, c->op_id, &op, err));
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     return answer_runs(c, c->op_id, err);
 }

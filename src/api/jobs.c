@@ -7,7 +7,6 @@
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "care/access/access.h"
 #include "engine/job/job.h"
 #include "engine/job/refusals.h"
 #include "engine/job/sample.h"
@@ -15,13 +14,14 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/mask.h"
 #include "engine/plan/warnings.h"
+#include "management/access/access.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
 static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated,
                               struct dr_err *err)
 {
     struct dr_op op;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(c->api->serve->queue, op_id, &op, err));
     c->reply = dr_show_op_json(c->api->serve->queue, &op);
     DR_TRY(dr_json_set(c->reply, "repeated", json_boolean(is_repeated), err));
@@ -113,7 +113,7 @@ enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struc
 {
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     struct dr_prepared p = {0};
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     if (op->is_irreversible) {
         DR_TRY(dr_call_need(c, DR_ROLE_ADMIN, "approving an irreversible operation", err));
     }
@@ -148,8 +148,8 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
 {
     DR_TRY(reveals_rows(p->request) ? audit_destination(c, p->request, err) : DR_OK);
     DR_TRY(dr_api_begin_plan(c->api, err));
-    enum dr_code rc =
-        dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p, &c->place, err);
+    enum dr_code rc = dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p,
+                                  &c->error_source, err);
     if (rc != DR_OK) {
         c->refusals =
             dr_refusals_collect(&c->api->serve->config->rules, c->api->serve->context, p, err);
@@ -188,7 +188,7 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     }
     int64_t begin = dr_mono_us();
     enum dr_code rc =
-        dr_job_store(c->api->serve->queue, p, put, &op_id, &is_repeated, &c->place, err);
+        dr_job_store(c->api->serve->queue, p, put, &op_id, &is_repeated, &c->error_source, err);
     dr_api_count_commit(c->api, begin);
     DR_TRY(rc);
     DR_TRY(answer_op(c, op_id, is_repeated, err));
@@ -202,10 +202,10 @@ static enum dr_code find_or_store(struct dr_call *c, struct dr_prepared *p, cons
     int64_t op_id = 0;
     DR_TRY(dr_api_read_key(c, &key, err));
     if (key != NULL) {
-        c->place = DR_AT_DATA;
+        c->error_source = DR_AT_DATA;
         DR_TRY(dr_job_find(c->api->serve->queue, key, asked, &op_id, err));
     }
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     if (op_id != 0) {
         const json_t *query = json_object_get(json_object_get(asked, "tuning"), "throttle_query");
         DR_TRY(query == NULL ? DR_OK : dr_call_need(c, DR_ROLE_ADMIN, "a throttle query", err));
@@ -215,7 +215,8 @@ static enum dr_code find_or_store(struct dr_call *c, struct dr_prepared *p, cons
     if (p->request->irreversible) {
         DR_TRY(may_be_irreversible(c, is_configured, err));
     }
-    const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = c->who, .key = key, .asked = asked};
+    const struct dr_job_put put = {
+        .desired_state = DR_DESIRED_RUN, .by = c->who, .key = key, .asked = asked};
     return plan_and_store(c, p, &put, is_configured, err);
 }
 
@@ -275,7 +276,7 @@ static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
     char line[DR_REASON_BYTES];
     json_t *sample = NULL;
     DR_TRY(dr_api_begin_plan(c->api, err));
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     enum dr_code rc = dr_sample_take(p, options->sample_rows, options->wants_cells, &sample, err);
     dr_api_end_plan(c->api);
     DR_TRY(rc);
@@ -301,7 +302,7 @@ static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
 
 static enum dr_code answer_plan(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
 {
-    const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = c->who};
+    const struct dr_job_put put = {.desired_state = DR_DESIRED_UNAPPROVED, .by = c->who};
     struct plan_options options = {0};
     DR_TRY(read_plan_body(c, &p->job, &options, err));
     if (options.sample_rows > 0 && options.is_kept) {
@@ -365,7 +366,7 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
     bool is_configured = dr_json_get_flag(section, "irreversible");
     const enum dr_code rc = submit(c, json_incref(job), asked, is_configured, err);
     if (rc == DR_NOT_FOUND) {
-        c->place = DR_AT_DATA; /* the path names what is missing: 404 */
+        c->error_source = DR_AT_DATA; /* the path names what is missing: 404 */
     }
     return rc;
 }

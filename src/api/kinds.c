@@ -5,7 +5,7 @@
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/named.h"
-#include "care/access/access.h"
+#include "management/access/access.h"
 
 static const char *const type_names[] = {
     [DR_OPT_FLAG] = "flag",        [DR_OPT_TEXT] = "text",

@@ -9,7 +9,7 @@ enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
     json_t *list = NULL;
     int64_t all = 0;
     DR_TRY(dr_call_query_i64(c, "all", 0, 1, &all, err));
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_legal_hold_list(c->api->serve->queue, all != 0, &list, err));
     c->status = MHD_HTTP_OK;
     c->reply = json_pack("{s:o}", "legal_holds", list);
@@ -19,7 +19,7 @@ enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_api_add_legal_hold(struct dr_call *c, struct dr_err *err)
 {
     DR_TRY(dr_api_begin_plan(c->api, err));
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     c->status = MHD_HTTP_OK;
     enum dr_code rc = dr_legal_hold_add(c->api->serve->queue, c->json, c->who, &c->reply, err);
     dr_api_end_plan(c->api);

@@ -8,10 +8,10 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "care/health.h"
-#include "care/policy/policy.h"
 #include "collections/cluster/cluster.h"
 #include "engine/operation/steer.h"
+#include "management/health.h"
+#include "management/policy/policy.h"
 
 enum { READY_MS = 500, RUNS_SEEN = 256 };
 
@@ -402,7 +402,7 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
     char why[DR_REASON_BYTES];
     struct dr_api *api = c->api;
     const bool was_ready = is_ready(api, why, sizeof why);
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     (void)pthread_mutex_lock(&api->scrape);
     const enum dr_code rc = scrape(c, was_ready, err);
     (void)pthread_mutex_unlock(&api->scrape);

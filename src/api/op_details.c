@@ -5,7 +5,7 @@
 
 #include "api/api_private.h"
 #include "archive/keys/keys.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
@@ -15,7 +15,7 @@ enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
 {
     struct dr_tuning tuning;
     json_t *summary = NULL;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_steer_read_tuning(c->api->serve->queue, c->op_id, &tuning, err));
     DR_TRY(dr_job_read_summary(c->api->serve->queue, c->op_id, &summary, err));
     (void)json_object_del(summary, "asked_hash"); /* of a job that may hold a password */
@@ -27,7 +27,7 @@ enum dr_code dr_api_op_map(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
     struct dr_queue *q = c->api->serve->queue;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(q, c->op_id, &op, err));
     return dr_step_map_read(c->api->maps, q, &op, &c->reply, err);
 }
@@ -51,7 +51,7 @@ enum dr_code dr_api_op_certificate(struct dr_call *c, struct dr_err *err)
 {
     bool is_html = false;
     DR_TRY(dr_call_wants_html(c, &is_html, err));
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_certificate_read(c->api->serve->queue, c->op_id, &c->reply, err));
     if (c->reply == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "operation %lld has no certificate", (long long)c->op_id);
@@ -67,7 +67,7 @@ enum dr_code dr_api_op_conflicts(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
     struct dr_queue *q = c->api->serve->queue;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(q, c->op_id, &op, err));
     if (dr_show_not_restored(&op) > 0) {
         DR_TRY(dr_conflicts_read(q, c->op_id, &c->reply, err));

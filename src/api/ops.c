@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The routes that read and steer operations. Steering stores a wish, which the pool carries out
+/* The routes that read and steer operations. Steering stores a request, which the pool carries out
  * later; the response shows the current state. */
 #include <string.h>
 
 #include "api/api_private.h"
 #include "base/mem.h"
 #include "base/secret.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/outcome.h"
 #include "engine/rollback/rollback.h"
-#include "engine/secrecy/secrecy.h"
 
 enum { OPS_DEFAULT = 50, OPS_MAX = 200, STEPS_DEFAULT = 100, STEPS_MAX = 500 };
 
@@ -39,7 +39,7 @@ enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_call_query_i64(c, "limit", 1, OPS_MAX, &limit, err));
     DR_AUTO(free) struct dr_op *page = dr_calloc((size_t)limit, sizeof *page);
     DR_AUTO(json) json_t *list = json_array();
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_ops(queue_of(c), before, page, (uint32_t)limit, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(dr_json_add(list, dr_show_op_json(queue_of(c), &page[i]), err));
@@ -52,7 +52,7 @@ enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_api_get(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     c->reply = dr_show_op_json(queue_of(c), &op);
     return c->reply == NULL ? dr_fail_text(err) : DR_OK;
@@ -85,10 +85,10 @@ enum dr_code dr_api_steps(struct dr_call *c, struct dr_err *err)
     DR_TRY(query_status(c, &status, err));
     DR_AUTO(free) struct dr_step *page = dr_calloc((size_t)limit, sizeof *page);
     DR_AUTO(json) json_t *list = json_array();
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
-    DR_TRY(
-        dr_secrecy_steps(queue_of(c), c->op_id, status, after, page, (uint32_t)limit, &count, err));
+    DR_TRY(dr_encryption_steps(queue_of(c), c->op_id, status, after, page, (uint32_t)limit, &count,
+                               err));
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(dr_json_add(list, dr_show_step_json(&page[i]), err));
     }
@@ -99,7 +99,7 @@ enum dr_code dr_api_steps(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_api_explain(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     return dr_explain_op_json(queue_of(c), &op, &c->reply, err);
 }
@@ -107,9 +107,9 @@ enum dr_code dr_api_explain(struct dr_call *c, struct dr_err *err)
 /* --- steering ------------------------------------------------------------------------------------
  */
 
-/* The optional body of a wish; `now` is NULL where there is no such key. */
-static enum dr_code read_wish_body(const struct dr_call *c, const char **reason, bool *now,
-                                   struct dr_err *err)
+/* The optional body of a request; `now` is NULL where there is no such key. */
+static enum dr_code read_desired_state_body(const struct dr_call *c, const char **reason, bool *now,
+                                            struct dr_err *err)
 {
     struct dr_jr r;
     if (c->json == NULL) {
@@ -127,17 +127,18 @@ static enum dr_code read_wish_body(const struct dr_call *c, const char **reason,
     return DR_OK;
 }
 
-enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
-                                const struct dr_rollback *rollback, const char *reason,
-                                struct dr_err *err)
+enum dr_code dr_api_set_desired_state(struct dr_call *c, enum dr_desired_state desired_state,
+                                      const struct dr_rollback *rollback, const char *reason,
+                                      struct dr_err *err)
 {
     char shown[DR_REASON_BYTES];
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     int64_t begin = dr_mono_us();
     (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
     enum dr_code rc = rollback != NULL
                           ? dr_rollback_ask(rollback, c->who, shown, err)
-                          : dr_custody_wish(queue_of(c), c->op_id, wish, c->who, shown, err);
+                          : dr_registry_set_desired_state(queue_of(c), c->op_id, desired_state,
+                                                          c->who, shown, err);
     dr_api_count_commit(c->api, begin);
     DR_TRY(rc);
     DR_TRY(dr_api_get(c, err));
@@ -145,37 +146,38 @@ enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
     return DR_OK;
 }
 
-static enum dr_code wish_of_body(struct dr_call *c, enum dr_wish wish, struct dr_err *err)
+static enum dr_code request_from_body(struct dr_call *c, enum dr_desired_state desired_state,
+                                      struct dr_err *err)
 {
     const char *reason = "";
-    DR_TRY(read_wish_body(c, &reason, NULL, err));
-    return dr_api_answer_wish(c, wish, NULL, reason, err);
+    DR_TRY(read_desired_state_body(c, &reason, NULL, err));
+    return dr_api_set_desired_state(c, desired_state, NULL, reason, err);
 }
 
 enum dr_code dr_api_pause(struct dr_call *c, struct dr_err *err)
 {
-    return wish_of_body(c, DR_WISH_PAUSE, err);
+    return request_from_body(c, DR_DESIRED_PAUSE, err);
 }
 
 /* Resuming an unapproved plan approves it, so it needs the same role as submitting it. */
 enum dr_code dr_api_resume(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     if (!dr_op_is_approved(&op)) {
         DR_TRY(dr_api_may_approve(c, &op, err));
     }
-    return wish_of_body(c, DR_WISH_RUN, err);
+    return request_from_body(c, DR_DESIRED_RUN, err);
 }
 
 enum dr_code dr_api_stop_op(struct dr_call *c, struct dr_err *err)
 {
     const char *reason = "";
     bool now = false;
-    DR_TRY(read_wish_body(c, &reason, &now, err));
+    DR_TRY(read_desired_state_body(c, &reason, &now, err));
     return now ? dr_api_stop_now(c, reason, err)
-               : dr_api_answer_wish(c, DR_WISH_STOP, NULL, reason, err);
+               : dr_api_set_desired_state(c, DR_DESIRED_STOP, NULL, reason, err);
 }
 
 enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
@@ -190,7 +192,7 @@ enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
         (void)dr_jr_i64(&r, "step", false, 1, INT64_MAX, &step);
         DR_TRY(dr_jr_finish(&r));
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     c->status = MHD_HTTP_ACCEPTED;
     DR_TRY(dr_queue_retry(queue_of(c), c->op_id, step, outcome, c->who, &count, err));
     return dr_api_get(c, err);
@@ -202,7 +204,7 @@ enum dr_code dr_api_tune(struct dr_call *c, struct dr_err *err)
     struct dr_tuning checked;
     dr_tuning_default(&checked);
     DR_TRY(dr_tuning_parse(c->json, "body", &checked, err));
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     int64_t begin = dr_mono_us();
     enum dr_code rc =

@@ -4,7 +4,7 @@
 
 #include "api/api_private.h"
 #include "base/secret.h"
-#include "care/policy/report.h"
+#include "management/policy/report.h"
 
 enum { RUNS_LISTED = 50, RUNS_LISTED_MAX = 1000, EAST_MINUTES_MAX = 18 * 60 };
 
@@ -22,7 +22,7 @@ static enum dr_code read_query(const struct dr_call *c, const char *key, char bu
 
 enum dr_code dr_api_policies(struct dr_call *c, struct dr_err *err)
 {
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     return dr_policy_list_explained(c->api->serve->queue, &c->reply, err);
 }
 
@@ -35,7 +35,7 @@ enum dr_code dr_api_policy_runs(struct dr_call *c, struct dr_err *err)
     DR_TRY(read_query(c, "policy", name, &query.name, err));
     DR_TRY(dr_call_query_i64(c, "limit", 1, RUNS_LISTED_MAX, &limit, err));
     query.limit = (uint32_t)limit;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     return dr_policy_runs(c->api->serve->queue, &query, &c->reply, err);
 }
 
@@ -48,7 +48,7 @@ enum dr_code dr_api_policy_days(struct dr_call *c, struct dr_err *err)
     DR_TRY(read_query(c, "policy", buf, &name, err));
     DR_TRY(dr_call_query_i64(c, "utc_offset", -EAST_MINUTES_MAX, EAST_MINUTES_MAX, &east, err));
     const struct dr_policy_days_query query = {name, (uint32_t)days, (int32_t)east};
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     return dr_policy_days(c->api->serve->queue, &query, &c->reply, err);
 }
 
@@ -63,7 +63,7 @@ enum dr_code dr_api_policy_report(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_api_begin_plan(c->api, err));
     const enum dr_code rc = dr_policy_report(c->api->serve->queue, from, to, &c->reply, err);
     dr_api_end_plan(c->api);
-    c->place = rc == DR_INPUT ? DR_AT_NOTHING : DR_AT_DATA;
+    c->error_source = rc == DR_INPUT ? DR_AT_NOTHING : DR_AT_DATA;
     DR_TRY(rc);
     if (is_html) {
         dr_policy_report_page(c->reply, &c->text);
@@ -98,7 +98,7 @@ enum dr_code dr_api_policy_steer(struct dr_call *c, struct dr_err *err)
         }
         DR_TRY(dr_jr_finish(&body));
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     c->status = order.verb == DR_POLICY_RUN || order.verb == DR_POLICY_APPROVE ? MHD_HTTP_ACCEPTED
                                                                                : MHD_HTTP_OK;
     return dr_policy_steer(c->api->serve->queue, &order, &c->reply, err);

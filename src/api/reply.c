@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "base/discreet.h"
 #include "base/mem.h"
+#include "base/redact.h"
 #include "base/secret.h"
 
 static unsigned status_at_data(enum dr_code code)
@@ -42,9 +42,9 @@ static unsigned status_at_data(enum dr_code code)
     return dr_api_status_of(code, DR_AT_NOTHING);
 }
 
-unsigned dr_api_status_of(enum dr_code code, enum dr_error_source place)
+unsigned dr_api_status_of(enum dr_code code, enum dr_error_source error_source)
 {
-    if (place == DR_AT_DATA) {
+    if (error_source == DR_AT_DATA) {
         return status_at_data(code);
     }
     switch (code) {
@@ -61,11 +61,11 @@ unsigned dr_api_status_of(enum dr_code code, enum dr_error_source place)
     case DR_CONFLICT:
         return MHD_HTTP_CONFLICT;
     case DR_DENIED:
-        return place == DR_AT_STORE ? MHD_HTTP_BAD_GATEWAY : MHD_HTTP_FORBIDDEN;
+        return error_source == DR_AT_STORE ? MHD_HTTP_BAD_GATEWAY : MHD_HTTP_FORBIDDEN;
     case DR_UNREACHABLE:
     case DR_UNKNOWN:
     case DR_IO:
-        return place == DR_AT_STORE ? MHD_HTTP_BAD_GATEWAY : MHD_HTTP_INTERNAL_SERVER_ERROR;
+        return error_source == DR_AT_STORE ? MHD_HTTP_BAD_GATEWAY : MHD_HTTP_INTERNAL_SERVER_ERROR;
     case DR_BUSY:
     case DR_STALE:
     case DR_BRAKED:
@@ -158,13 +158,13 @@ void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const ch
 
 void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err *err)
 {
-    unsigned status = dr_api_status_of(code, c->place);
+    unsigned status = dr_api_status_of(code, c->error_source);
     if (status >= MHD_HTTP_INTERNAL_SERVER_ERROR && status != MHD_HTTP_NOT_IMPLEMENTED) {
         dr_log_err(c->api->serve->log, DR_LOG_WARN, "a request failed", err);
     }
     struct dr_err whole = *err, ignored = {0};
     char line[] = "read an error that may quote rows";
-    if (c->has_rows && dr_discreet_reveal(&whole) && dr_api_audit(c, 0, line, &ignored) == DR_OK) {
+    if (c->has_rows && dr_redact_reveal(&whole) && dr_api_audit(c, 0, line, &ignored) == DR_OK) {
         err = &whole;
     }
     dr_call_fail(c, status, dr_code_name(code),
@@ -225,8 +225,8 @@ enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *
     (void)MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
     (void)MHD_add_response_header(r, "Drover-Commands", "1");
     if (c->status >= MHD_HTTP_BAD_REQUEST) {
-        static const char *const places[] = {DR_PLACE_NAMES};
-        (void)MHD_add_response_header(r, "Drover-Place", places[c->place]);
+        static const char *const places[] = {DR_ERROR_SOURCE_NAMES};
+        (void)MHD_add_response_header(r, "Drover-Place", places[c->error_source]);
     }
     if (c->status == MHD_HTTP_SERVICE_UNAVAILABLE) {
         (void)MHD_add_response_header(r, MHD_HTTP_HEADER_RETRY_AFTER, "1");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* POST /operations/{id}/rollback, and the stop with "now": stores the wish for a rollback, or
- * answers its dry run. Runs on the request's thread. */
+/* POST /operations/{id}/rollback, and the stop with "now": stores the desired state for a rollback,
+ * or answers its dry run. Runs on the request's thread. */
 #include <string.h>
 
 #include "api/api_private.h"
@@ -39,9 +39,9 @@ static enum dr_code read_body(const struct dr_call *c, struct body *b, struct dr
 /* It is as heavy as a plan, and waits in the same line. */
 static enum dr_code dry_run(struct dr_call *c, const struct dr_rollback *r, struct dr_err *err)
 {
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_api_begin_plan(c->api, err));
-    enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &c->reply, &c->place, err);
+    enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &c->reply, &c->error_source, err);
     dr_api_end_plan(c->api);
     return rc;
 }
@@ -51,11 +51,12 @@ static enum dr_code answer(struct dr_call *c, const struct body *b, struct dr_er
     const struct dr_serve *serve = c->api->serve;
     DR_AUTO(rollback) struct dr_rollback r = {0};
     struct dr_op op;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(serve->queue, c->op_id, &op, err));
-    DR_TRY(dr_rollback_init(&r, serve->queue, serve->context, &op, &b->request, &c->place, err));
+    DR_TRY(dr_rollback_init(&r, serve->queue, serve->context, &op, &b->request, &c->error_source,
+                            err));
     return b->is_dry_run ? dry_run(c, &r, err)
-                         : dr_api_answer_wish(c, DR_WISH_ROLLBACK, &r, b->reason, err);
+                         : dr_api_set_desired_state(c, DR_DESIRED_ROLLBACK, &r, b->reason, err);
 }
 
 enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)

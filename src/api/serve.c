@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "care/access/access.h"
-#include "care/health.h"
-#include "care/mirror.h"
-#include "care/notify.h"
-#include "care/policy/runner.h"
-#include "care/policy_start.h"
 #include "engine/worker/worker.h"
+#include "management/access/access.h"
+#include "management/health.h"
+#include "management/mirror.h"
+#include "management/notify.h"
+#include "management/policy/runner.h"
+#include "management/policy_start.h"
 
 static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
 {
@@ -47,7 +47,7 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
         dr_log_err(s->log, DR_LOG_WARN, "health checks, alerts and cleanup will not run", err);
         dr_err_clear(err);
     }
-    *s->place = DR_AT_DATA;
+    *s->error_source = DR_AT_DATA;
     struct dr_notifier *notifier = dr_notifier_start(s->queue, schedule.config, s->log);
     struct dr_policy_runner *policies =
         dr_policy_daemon_start(s->queue, s->context, s->config, s->log, s->is_loading);
@@ -96,7 +96,7 @@ enum dr_code dr_api_serve(const struct dr_serve *given, struct dr_err *err)
     limit_heaps();
     struct dr_metrics *own = NULL;
     struct dr_api *api = NULL;
-    *s->place = DR_AT_NOTHING;
+    *s->error_source = DR_AT_NOTHING;
     if (s->metrics == NULL) {
         dr_metrics_create(&own);
     }

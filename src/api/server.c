@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "api/rest_private.h"
-#include "base/discreet.h"
 #include "base/mem.h"
-#include "care/access/access.h"
+#include "base/redact.h"
+#include "management/access/access.h"
 
 enum {
     CONNECTION_BYTES = 32 * 1024, /* libmicrohttpd's own limit, above ours */
@@ -366,8 +366,8 @@ static enum MHD_Result answer(struct dr_call *c)
         return dr_call_send(c, NULL, NULL);
     }
     c->status = MHD_HTTP_OK;
-    c->place = DR_AT_NOTHING;
-    (void)dr_discreet_reveal(NULL); /* forgets the connection's previous request */
+    c->error_source = DR_AT_NOTHING;
+    (void)dr_redact_reveal(NULL); /* forgets the connection's previous request */
     const enum dr_code rc = run_route(c, &err);
     if (rc != DR_OK) {
         dr_call_fail_err(c, rc, &err);

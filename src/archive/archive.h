@@ -17,7 +17,7 @@
 
 enum { DR_ARCHIVE_VERSION = 2, DR_ARCHIVE_FRAME_BYTES_MAX = 256 * 1024 * 1024 };
 /* The segment's path or URL, for people. Returns `text`. */
-char *dr_archive_path(const struct dr_archive_location *place, char *text, size_t bytes);
+char *dr_archive_path(const struct dr_archive_location *location, char *text, size_t bytes);
 
 /* What the caller knows of a segment. All zero: nothing. */
 struct dr_archive_known {
@@ -70,7 +70,7 @@ struct dr_archive_summary {
 
 /* Indexes the frames by their headers. Damage does not make it fail. A missing segment has the
  * acknowledged frames, all damaged, or none. */
-DR_MUST enum dr_code dr_archive_read_open(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_archive_read_open(const struct dr_archive_location *location,
                                           const struct dr_archive_known *known,
                                           struct dr_archive_reader **out, struct dr_err *err);
 uint64_t dr_archive_frame_count(const struct dr_archive_reader *r);
@@ -102,21 +102,21 @@ struct dr_archive_portion {
 };
 /* Reads the headers of all frames, and the contents of some. DR_CORRUPT if anything is damaged; the
  * summary is complete then too. */
-DR_MUST enum dr_code dr_archive_verify_part(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_archive_verify_part(const struct dr_archive_location *location,
                                             const struct dr_archive_known *known,
                                             struct dr_archive_portion *portion,
                                             struct dr_archive_summary *summary_out,
                                             struct dr_err *err);
 /* DR_OK if the segment is this step's, or missing. */
-DR_MUST enum dr_code dr_archive_check_owner(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_archive_check_owner(const struct dr_archive_location *location,
                                             struct dr_err *err);
 
 /* --- removing; nobody may be writing ---------------------------------------------------------- */
 
 /* Removes the step's segment. Missing is fine. */
-DR_MUST enum dr_code dr_archive_discard(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_archive_discard(const struct dr_archive_location *location,
                                         struct dr_err *err);
 /* Removes the operation's folder, except for what belongs to others. Missing is fine. `bytes_out`
  * (may be NULL) counts segments. */
-DR_MUST enum dr_code dr_archive_remove(const struct dr_archive_location *place, uint64_t *bytes_out,
-                                       struct dr_err *err);
+DR_MUST enum dr_code dr_archive_remove(const struct dr_archive_location *location,
+                                       uint64_t *bytes_out, struct dr_err *err);

@@ -11,16 +11,16 @@
 
 enum { SEEDS_MAX = 3, SEED_TRIALS_MAX = 64 };
 
-char *archive_identity_text(const struct dr_archive_location *place,
+char *archive_identity_text(const struct dr_archive_location *location,
                             const struct dr_cipher_key *key, const char *context)
 {
     const char *plain = context == NULL ? "{}" : context;
     const char *quote = key->is_set ? "\"" : "";
-    DR_AUTO(free) char *sealed = key->is_set ? archive_seal_context(place, key, plain) : NULL;
+    DR_AUTO(free) char *sealed = key->is_set ? archive_seal_context(location, key, plain) : NULL;
     return dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
                        ",\"step\":%" PRId64 ",\"context\":%s%s%s}",
-                       place->installation, place->op_uid, archive_written_op(place),
-                       archive_written_step(place), quote, key->is_set ? sealed : plain, quote);
+                       location->installation, location->op_uid, archive_written_op(location),
+                       archive_written_step(location), quote, key->is_set ? sealed : plain, quote);
 }
 
 enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_err *err)
@@ -28,7 +28,7 @@ enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_e
     return dr_fail(err, DR_CONFLICT,
                    "%s: was not written by step %" PRId64 " of this operation %" PRId64
                    ", so it is left alone; put the right file there, or move this one away",
-                   s->path, s->place.step_id, s->place.op_id);
+                   s->path, s->location.step_id, s->location.op_id);
 }
 
 /* The database or file that a URL names. Logins, hosts and folders may have changed since. */
@@ -83,28 +83,28 @@ static enum dr_code check_context(const struct archive_segment *s, const json_t 
 
 /* An operation without a uid is older than its installation's id, which is made anew if queue.db
  * comes back from a backup of that time. Its number and context stand in for both. */
-bool archive_is_of_operation(const struct dr_archive_location *place, const json_t *identity)
+bool archive_is_of_operation(const struct dr_archive_location *location, const json_t *identity)
 {
-    return dr_json_has_text(identity, "uid", place->op_uid) &&
-           (place->op_uid[0] != '\0'
-                ? dr_json_has_text(identity, "installation", place->installation)
-                : dr_json_get_integer(identity, "operation") == archive_written_op(place));
+    return dr_json_has_text(identity, "uid", location->op_uid) &&
+           (location->op_uid[0] != '\0'
+                ? dr_json_has_text(identity, "installation", location->installation)
+                : dr_json_get_integer(identity, "operation") == archive_written_op(location));
 }
 
-static bool is_own(const struct dr_archive_location *place, const json_t *header)
+static bool is_own(const struct dr_archive_location *location, const json_t *header)
 {
-    return archive_is_of_operation(place, header) &&
-           dr_json_get_integer(header, "step") == archive_written_step(place);
+    return archive_is_of_operation(location, header) &&
+           dr_json_get_integer(header, "step") == archive_written_step(location);
 }
 
 static enum dr_code take_text(struct archive_segment *s, uint64_t version, const char *text,
                               size_t bytes, const char *context, struct dr_err *err)
 {
-    const bool has_uid = s->place.op_uid[0] != '\0';
+    const bool has_uid = s->location.op_uid[0] != '\0';
     DR_AUTO(json) json_t *header = dr_json_parse_stored(text, bytes);
     enum dr_code rc = DR_OK;
     const json_t *stored = version == 1 ? header : json_object_get(header, "context");
-    if (version == 1 ? has_uid : !is_own(&s->place, header)) {
+    if (version == 1 ? has_uid : !is_own(&s->location, header)) {
         rc = archive_refuse_foreign(s, err);
     }
     if (rc == DR_OK && !has_uid) {
@@ -214,7 +214,7 @@ enum dr_code archive_identify(struct archive_segment *s, const char *context, st
     }
     s->header_bytes = measure_header(view, bytes);
     if (s->header_bytes == 0) {
-        return s->place.op_uid[0] == '\0' ? recover_seed(s, view, bytes, context, err) : DR_OK;
+        return s->location.op_uid[0] == '\0' ? recover_seed(s, view, bytes, context, err) : DR_OK;
     }
     const uint64_t version = dr_get_le(view + 8, 4);
     if (version != 1 && version != DR_ARCHIVE_VERSION) {

@@ -46,10 +46,10 @@ static void add_mac(const struct dr_cipher_key *key, json_t **manifest)
     dr_json_put(manifest, "mac", text == NULL ? NULL : dr_data_key_sign(key, text));
 }
 
-static json_t *object_json(const struct dr_archive_location *place,
+static json_t *object_json(const struct dr_archive_location *location,
                            const struct dr_archive_object *o)
 {
-    const json_int_t number = o->id - place->step_shift;
+    const json_int_t number = o->id - location->step_shift;
     return json_pack("{s:o, s:I, s:I, s:I, s:o, s:o}", "name",
                      json_sprintf("step-%" PRId64 ".dra", (int64_t)number), "step", number, "bytes",
                      (json_int_t)o->bytes, "frames", (json_int_t)o->frames, "items",
@@ -57,20 +57,20 @@ static json_t *object_json(const struct dr_archive_location *place,
                      o->has_checksum ? hex_json(o->checksum) : json_null());
 }
 
-enum dr_code dr_manifest_save(const struct dr_archive_location *place, const struct dr_manifest *m,
-                              struct dr_err *err)
+enum dr_code dr_manifest_save(const struct dr_archive_location *location,
+                              const struct dr_manifest *m, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     struct dr_cipher_key key;
-    DR_TRY(dr_data_key_load(place, &key, err));
+    DR_TRY(dr_data_key_load(location, &key, err));
     json_t *objects = json_array();
     for (size_t i = 0; i < m->objects.count; i++) {
-        dr_json_push(&objects, object_json(place, &m->objects.at[i]));
+        dr_json_push(&objects, object_json(location, &m->objects.at[i]));
     }
     DR_AUTO(json)
     json_t *j = json_pack("{s:i, s:s, s:s, s:I}", "format", DROVER_FORMAT, "installation",
-                          place->installation, "uid", place->op_uid, "operation",
-                          (json_int_t)archive_written_op(place));
+                          location->installation, "uid", location->op_uid, "operation",
+                          (json_int_t)archive_written_op(location));
     const bool has_failed = json_object_update_missing(j, m->facts) != 0;
     dr_json_put(&j, "objects", objects);
     if (key.is_set) {
@@ -84,8 +84,8 @@ enum dr_code dr_manifest_save(const struct dr_archive_location *place, const str
     }
     const size_t bytes = strlen(text);
     text[bytes] = '\n';
-    return place->repository.ops->put(&place->repository, archive_manifest_name(place->op_id, name),
-                                      text, bytes + 1, err);
+    return location->repository.ops->put(
+        &location->repository, archive_manifest_name(location->op_id, name), text, bytes + 1, err);
 }
 
 static enum dr_code get_and_parse(const struct dr_repository *r, const char *name, char *text,
@@ -130,14 +130,14 @@ static enum dr_code check_checksum(json_t *manifest, struct dr_err *err)
 
 /* Without the data key the manifest is taken on trust, so that archives can still be listed and
  * removed. Whatever reads rows needs that key, and so checks it. */
-static enum dr_code check_mac(const struct dr_archive_location *place, json_t *manifest,
+static enum dr_code check_mac(const struct dr_archive_location *location, json_t *manifest,
                               struct dr_err *err)
 {
     struct dr_cipher_key key = {0};
     DR_AUTO(json) json_t *mac = json_incref(json_object_get(manifest, "mac"));
     (void)json_object_del(manifest, "mac");
     enum dr_code rc =
-        archive_is_of_operation(place, manifest) ? dr_data_key_load(place, &key, err) : DR_OK;
+        archive_is_of_operation(location, manifest) ? dr_data_key_load(location, &key, err) : DR_OK;
     if (rc == DR_REFUSED || rc == DR_CORRUPT) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -158,14 +158,14 @@ static uint64_t get_count(const json_t *object, const char *key)
     return count > 0 ? (uint64_t)count : 0;
 }
 
-static void take_objects(const struct dr_archive_location *place, struct dr_manifest *m)
+static void take_objects(const struct dr_archive_location *location, struct dr_manifest *m)
 {
     const json_t *list = json_object_get(m->facts, "objects");
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *j = json_array_get(list, i);
         const char *checksum = dr_json_get_text(j, "checksum");
         const struct dr_archive_object object = {
-            .id = archive_shift_step(place, (int64_t)get_count(j, "step")),
+            .id = archive_shift_step(location, (int64_t)get_count(j, "step")),
             .bytes = get_count(j, "bytes"),
             .frames = get_count(j, "frames"),
             .items = get_count(j, "items"),
@@ -177,7 +177,7 @@ static void take_objects(const struct dr_archive_location *place, struct dr_mani
     (void)json_object_del(m->facts, "objects");
 }
 
-static enum dr_code read_manifest(const struct dr_archive_location *place,
+static enum dr_code read_manifest(const struct dr_archive_location *location,
                                   const struct dr_repository *r, const char *name, const char *path,
                                   struct dr_manifest *out, struct dr_err *err)
 {
@@ -187,28 +187,28 @@ static enum dr_code read_manifest(const struct dr_archive_location *place,
     if (format < FIRST_FORMAT || format > DROVER_FORMAT) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover", path);
     }
-    DR_TRY(check_mac(place, out->facts, err));
-    take_objects(place, out);
+    DR_TRY(check_mac(location, out->facts, err));
+    take_objects(location, out);
     return DR_OK;
 }
 
-enum dr_code dr_manifest_load(const struct dr_archive_location *place, struct dr_manifest *out,
+enum dr_code dr_manifest_load(const struct dr_archive_location *location, struct dr_manifest *out,
                               struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     char path[DR_REPOSITORY_PATH_BYTES];
-    const struct dr_repository *r = &place->repository;
+    const struct dr_repository *r = &location->repository;
     *out = (struct dr_manifest){0};
-    (void)r->ops->locate(r, archive_manifest_name(place->op_id, name), path, sizeof path);
-    enum dr_code rc = read_manifest(place, r, name, path, out, err);
+    (void)r->ops->locate(r, archive_manifest_name(location->op_id, name), path, sizeof path);
+    enum dr_code rc = read_manifest(location, r, name, path, out, err);
     if (rc != DR_OK) {
         dr_manifest_fini(out);
         return rc == DR_CORRUPT ? dr_fail(err, rc, "%s: is damaged", path) : rc;
     }
-    return archive_is_of_operation(place, out->facts)
+    return archive_is_of_operation(location, out->facts)
                ? DR_OK
                : dr_fail(err, DR_CONFLICT,
                          "%s: belongs to another operation than this one with number %" PRId64
                          ", so it is left alone; put the right folder there, or move this one away",
-                         path, place->op_id);
+                         path, location->op_id);
 }

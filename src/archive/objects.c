@@ -36,22 +36,22 @@ const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_
     return list->count == 0 ? NULL : bsearch(&key, list->at, list->count, sizeof key, compare_ids);
 }
 
-int64_t dr_archive_step_named(const struct dr_archive_location *place, const char *name)
+int64_t dr_archive_step_named(const struct dr_archive_location *location, const char *name)
 {
-    return archive_shift_step(place, archive_step_of(name));
+    return archive_shift_step(location, archive_step_of(name));
 }
 
 struct listing {
     struct dr_archive_objects *list;
-    const struct dr_archive_location *place; /* NULL: folders are listed */
+    const struct dr_archive_location *location; /* NULL: folders are listed */
 };
 
 static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entry,
                                struct dr_err *err)
 {
     const struct listing *l = arg;
-    const int64_t id = l->place == NULL ? archive_op_of(entry->name)
-                                        : dr_archive_step_named(l->place, entry->name);
+    const int64_t id = l->location == NULL ? archive_op_of(entry->name)
+                                           : dr_archive_step_named(l->location, entry->name);
     const struct dr_archive_object object = {.id = id, .bytes = entry->bytes};
     if (object.id != 0) {
         dr_archive_objects_add(l->list, &object);
@@ -74,19 +74,19 @@ enum dr_code dr_archive_list_folders(const struct dr_repository *repository,
     return list_sorted(repository, "", (struct listing){out, NULL}, err);
 }
 
-enum dr_code dr_archive_list_segments(const struct dr_archive_location *place,
+enum dr_code dr_archive_list_segments(const struct dr_archive_location *location,
                                       struct dr_archive_objects *out, struct dr_err *err)
 {
     char folder[DR_REPOSITORY_NAME_BYTES];
-    return list_sorted(&place->repository, archive_folder_name(place->op_id, folder),
-                       (struct listing){out, place}, err);
+    return list_sorted(&location->repository, archive_folder_name(location->op_id, folder),
+                       (struct listing){out, location}, err);
 }
 
-char *dr_archive_folder_path(const struct dr_archive_location *place, char *text, size_t bytes)
+char *dr_archive_folder_path(const struct dr_archive_location *location, char *text, size_t bytes)
 {
     char folder[DR_REPOSITORY_NAME_BYTES];
-    folder[strlen(archive_folder_name(place->op_id, folder)) - 1] = '\0';
-    return place->repository.ops->locate(&place->repository, folder, text, bytes);
+    folder[strlen(archive_folder_name(location->op_id, folder)) - 1] = '\0';
+    return location->repository.ops->locate(&location->repository, folder, text, bytes);
 }
 
 static enum dr_code read_seal(struct archive_segment *s, struct dr_archive_object *out,
@@ -113,14 +113,14 @@ static enum dr_code read_seal(struct archive_segment *s, struct dr_archive_objec
     return rc;
 }
 
-static enum dr_code find_seal(struct archive_segment *s, const struct dr_archive_location *place,
+static enum dr_code find_seal(struct archive_segment *s, const struct dr_archive_location *location,
                               const struct dr_archive_known *known,
                               struct dr_archive_object *object, struct dr_err *err)
 {
     struct dr_archive_object found = {0};
     DR_TRY(archive_segment_stat(s, err));
     DR_TRY(read_seal(s, &found, err));
-    if (!found.has_checksum && place->op_uid[0] != '\0') {
+    if (!found.has_checksum && location->op_uid[0] != '\0') {
         DR_TRY(archive_scan(s, NULL, ARCHIVE_BY_HEADER, err));
         found = (struct dr_archive_object){.bytes = s->summary.bytes,
                                            .frames = s->summary.frames,
@@ -135,13 +135,13 @@ static enum dr_code find_seal(struct archive_segment *s, const struct dr_archive
     return DR_OK;
 }
 
-enum dr_code dr_archive_describe(const struct dr_archive_location *place,
+enum dr_code dr_archive_describe(const struct dr_archive_location *location,
                                  struct dr_archive_object *object, struct dr_err *err)
 {
     struct archive_segment s;
     const struct dr_archive_known known = {.frames = object->frames, .bytes = object->bytes};
-    archive_segment_init(&s, place, &known);
-    enum dr_code rc = find_seal(&s, place, &known, object, err);
+    archive_segment_init(&s, location, &known);
+    enum dr_code rc = find_seal(&s, location, &known, object, err);
     archive_segment_fini(&s);
     if (rc == DR_CONFLICT) {
         dr_err_clear(err);

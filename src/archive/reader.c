@@ -24,13 +24,13 @@ static enum dr_code unlock_and_scan(struct dr_archive_reader *r,
     return archive_scan(&r->segment, known->context, ARCHIVE_BY_HEADER, err);
 }
 
-static enum dr_code open_reader(const struct dr_archive_location *place,
+static enum dr_code open_reader(const struct dr_archive_location *location,
                                 const struct dr_archive_known *known, bool needs_key,
                                 struct dr_archive_reader **out, struct dr_err *err)
 {
     *out = NULL;
     struct dr_archive_reader *r = dr_calloc(1, sizeof *r);
-    archive_segment_init(&r->segment, place, known);
+    archive_segment_init(&r->segment, location, known);
     enum dr_code rc = unlock_and_scan(r, known, needs_key, err);
     if (rc != DR_OK) {
         dr_archive_read_close(r);
@@ -40,11 +40,11 @@ static enum dr_code open_reader(const struct dr_archive_location *place,
     return DR_OK;
 }
 
-enum dr_code dr_archive_read_open(const struct dr_archive_location *place,
+enum dr_code dr_archive_read_open(const struct dr_archive_location *location,
                                   const struct dr_archive_known *known,
                                   struct dr_archive_reader **out, struct dr_err *err)
 {
-    return open_reader(place, known, true, out, err);
+    return open_reader(location, known, true, out, err);
 }
 
 uint64_t dr_archive_frame_count(const struct dr_archive_reader *r)
@@ -318,7 +318,7 @@ static enum dr_code read_portion(struct dr_archive_reader *r, struct dr_archive_
     return DR_OK;
 }
 
-enum dr_code dr_archive_verify_part(const struct dr_archive_location *place,
+enum dr_code dr_archive_verify_part(const struct dr_archive_location *location,
                                     const struct dr_archive_known *known,
                                     struct dr_archive_portion *portion,
                                     struct dr_archive_summary *summary_out, struct dr_err *err)
@@ -326,7 +326,7 @@ enum dr_code dr_archive_verify_part(const struct dr_archive_location *place,
     struct dr_archive_reader *r = NULL;
     *summary_out = (struct dr_archive_summary){0};
     portion->damaged_frame = 0;
-    enum dr_code rc = open_reader(place, known, false, &r, err);
+    enum dr_code rc = open_reader(location, known, false, &r, err);
     if (r == NULL) {
         return rc;
     }

@@ -16,25 +16,25 @@ static enum dr_code identify_owner(struct archive_segment *s, struct dr_err *err
     return DR_OK;
 }
 
-enum dr_code dr_archive_check_owner(const struct dr_archive_location *place, struct dr_err *err)
+enum dr_code dr_archive_check_owner(const struct dr_archive_location *location, struct dr_err *err)
 {
     struct archive_segment s;
-    archive_segment_init(&s, place, &(struct dr_archive_known){0});
+    archive_segment_init(&s, location, &(struct dr_archive_known){0});
     enum dr_code rc = identify_owner(&s, err);
     archive_segment_fini(&s);
     return rc;
 }
 
-enum dr_code dr_archive_discard(const struct dr_archive_location *place, struct dr_err *err)
+enum dr_code dr_archive_discard(const struct dr_archive_location *location, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    DR_TRY(dr_archive_check_owner(place, err));
-    return place->repository.ops->remove(&place->repository, archive_segment_name(place, name),
-                                         err);
+    DR_TRY(dr_archive_check_owner(location, err));
+    return location->repository.ops->remove(&location->repository,
+                                            archive_segment_name(location, name), err);
 }
 
 struct removal {
-    struct dr_archive_location place;
+    struct dr_archive_location location;
     char manifest[DR_REPOSITORY_NAME_BYTES];
     bool is_own_folder; /* no manifest says otherwise */
     uint64_t bytes;     /* of segments */
@@ -44,14 +44,14 @@ static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *en
                                  struct dr_err *err)
 {
     struct removal *r = arg;
-    const struct dr_repository *repository = &r->place.repository;
-    r->place.step_id = archive_shift_step(&r->place, archive_step_of(entry->name));
-    if (r->place.step_id == 0) {
+    const struct dr_repository *repository = &r->location.repository;
+    r->location.step_id = archive_shift_step(&r->location, archive_step_of(entry->name));
+    if (r->location.step_id == 0) {
         return r->is_own_folder && strcmp(entry->name, r->manifest) != 0
                    ? repository->ops->remove(repository, entry->name, err)
                    : DR_OK;
     }
-    enum dr_code rc = dr_archive_discard(&r->place, err);
+    enum dr_code rc = dr_archive_discard(&r->location, err);
     if (rc == DR_CONFLICT) {
         dr_err_clear(err);
         return DR_OK;
@@ -63,7 +63,7 @@ static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *en
 static enum dr_code check_manifest(struct removal *r, struct dr_err *err)
 {
     struct dr_manifest manifest;
-    enum dr_code rc = dr_manifest_load(&r->place, &manifest, err);
+    enum dr_code rc = dr_manifest_load(&r->location, &manifest, err);
     dr_manifest_fini(&manifest);
     r->is_own_folder = rc != DR_CONFLICT;
     if (rc == DR_CONFLICT || rc == DR_NOT_FOUND || rc == DR_CORRUPT) {
@@ -85,14 +85,14 @@ static enum dr_code remove_contents(struct removal *r, const struct dr_repositor
 }
 
 /* The manifest goes last, so that a folder that is half removed still says whose it is. */
-enum dr_code dr_archive_remove(const struct dr_archive_location *place, uint64_t *bytes_out,
+enum dr_code dr_archive_remove(const struct dr_archive_location *location, uint64_t *bytes_out,
                                struct dr_err *err)
 {
     char folder[DR_REPOSITORY_NAME_BYTES];
-    const struct dr_repository *repository = &place->repository;
-    struct removal r = {.place = *place};
-    (void)archive_folder_name(place->op_id, folder);
-    (void)archive_manifest_name(place->op_id, r.manifest);
+    const struct dr_repository *repository = &location->repository;
+    struct removal r = {.location = *location};
+    (void)archive_folder_name(location->op_id, folder);
+    (void)archive_manifest_name(location->op_id, r.manifest);
     enum dr_code rc = remove_contents(&r, repository, folder, err);
     if (bytes_out != NULL) {
         *bytes_out = r.bytes;

@@ -192,7 +192,7 @@ static bool is_own(struct walk *w, const struct archive_record *record)
         return false;
     }
     if (record->version == 1 ? !s->has_seed : record->owner != s->owner) {
-        w->has_foreign |= record->version != 1 || s->place.op_uid[0] != '\0';
+        w->has_foreign |= record->version != 1 || s->location.op_uid[0] != '\0';
         return false;
     }
     return record->sequence <
@@ -274,7 +274,7 @@ static enum dr_code conclude(struct walk *w, struct dr_err *err)
 {
     struct archive_segment *s = w->s;
     const bool is_unknown = s->header_bytes == 0 && !s->has_records;
-    if ((is_unknown && w->has_foreign) || (w->is_mismatched && s->place.op_uid[0] == '\0')) {
+    if ((is_unknown && w->has_foreign) || (w->is_mismatched && s->location.op_uid[0] == '\0')) {
         return archive_refuse_foreign(s, err);
     }
     if (s->known_frames > s->summary.frames + MISSING_FRAMES_MAX) {

@@ -8,24 +8,25 @@
 
 enum { NAME_BYTES = 2 * DR_ARCHIVE_ID_BYTES + 64, LABEL_BYTES = NAME_BYTES + ARCHIVE_BOUND_BYTES };
 
-static char *name_part(const struct dr_archive_location *place, const char *part, char *text)
+static char *name_part(const struct dr_archive_location *location, const char *part, char *text)
 {
-    (void)snprintf(text, NAME_BYTES, "%s of %s/%s/%" PRId64 "/%" PRId64, part, place->installation,
-                   place->op_uid, archive_written_op(place), archive_written_step(place));
+    (void)snprintf(text, NAME_BYTES, "%s of %s/%s/%" PRId64 "/%" PRId64, part,
+                   location->installation, location->op_uid, archive_written_op(location),
+                   archive_written_step(location));
     return text;
 }
 
-static size_t make_label(const struct dr_archive_location *place, const char *part,
+static size_t make_label(const struct dr_archive_location *location, const char *part,
                          const uint8_t *header, char label[LABEL_BYTES])
 {
-    const size_t bytes = strlen(name_part(place, part, label));
+    const size_t bytes = strlen(name_part(location, part, label));
     memcpy(label + bytes, header, ARCHIVE_BOUND_BYTES);
     return bytes + ARCHIVE_BOUND_BYTES;
 }
 
 enum dr_code archive_unlock(struct archive_segment *s, bool is_needed, struct dr_err *err)
 {
-    const enum dr_code rc = dr_data_key_load(&s->place, &s->key, err);
+    const enum dr_code rc = dr_data_key_load(&s->location, &s->key, err);
     if (rc == DR_REFUSED && !is_needed) {
         dr_err_clear(err);
         return DR_OK;
@@ -35,37 +36,38 @@ enum dr_code archive_unlock(struct archive_segment *s, bool is_needed, struct dr
 
 bool archive_is_locked(const struct archive_segment *s)
 {
-    return dr_uid_is_encrypted(s->place.op_uid) && !s->key.is_set;
+    return dr_uid_is_encrypted(s->location.op_uid) && !s->key.is_set;
 }
 
 /* ---- the context ---- */
 
-char *archive_seal_context(const struct dr_archive_location *place, const struct dr_cipher_key *key,
-                           const char *context)
+char *archive_seal_context(const struct dr_archive_location *location,
+                           const struct dr_cipher_key *key, const char *context)
 {
     char label[NAME_BYTES];
-    return dr_cipher_seal_text(key, name_part(place, "context", label), context);
+    return dr_cipher_seal_text(key, name_part(location, "context", label), context);
 }
 
 enum dr_code archive_open_context(struct archive_segment *s, const char *sealed, struct dr_err *err)
 {
     char label[NAME_BYTES];
-    const enum dr_code rc = dr_cipher_open_text(&s->key, name_part(&s->place, "context", label),
+    const enum dr_code rc = dr_cipher_open_text(&s->key, name_part(&s->location, "context", label),
                                                 sealed, &s->context, NULL);
     return rc == DR_NOMEM ? dr_fail_nomem(err) : rc;
 }
 
 /* ---- records ---- */
 
-static void seal_part(const struct dr_archive_location *place, const struct dr_cipher_key *key,
+static void seal_part(const struct dr_archive_location *location, const struct dr_cipher_key *key,
                       const char *part, const uint8_t *header, uint8_t *message, size_t bytes)
 {
     char label[LABEL_BYTES];
-    dr_cipher_seal(key, label, make_label(place, part, header, label), message, bytes);
+    dr_cipher_seal(key, label, make_label(location, part, header, label), message, bytes);
 }
 
-void archive_seal_record(const struct dr_archive_location *place, const struct dr_cipher_key *key,
-                         struct archive_record *record, uint8_t *whole)
+void archive_seal_record(const struct dr_archive_location *location,
+                         const struct dr_cipher_key *key, struct archive_record *record,
+                         uint8_t *whole)
 {
     const size_t section_bytes = (size_t)record->section_bytes;
     const size_t payload_bytes = (size_t)record->payload_bytes;
@@ -76,10 +78,10 @@ void archive_seal_record(const struct dr_archive_location *place, const struct d
     uint8_t *sections = whole + ARCHIVE_RECORD_HEADER_BYTES;
     uint8_t *payload = sections + record->section_bytes;
     memmove(payload + DR_CIPHER_NONCE_BYTES, sections + section_bytes, payload_bytes);
-    seal_part(place, key, "payload", whole, payload, payload_bytes);
+    seal_part(location, key, "payload", whole, payload, payload_bytes);
     if (section_bytes > 0) {
         memmove(sections + DR_CIPHER_NONCE_BYTES, sections, section_bytes);
-        seal_part(place, key, "sections", whole, sections, section_bytes);
+        seal_part(location, key, "sections", whole, sections, section_bytes);
     }
 }
 
@@ -90,7 +92,7 @@ static enum dr_code open_part(const struct archive_segment *s, const char *name,
 {
     char label[LABEL_BYTES];
     DR_TRY(archive_reserve(buffer, part->bytes, err));
-    if (!dr_cipher_open(&s->key, label, make_label(&s->place, name, header, label), part->data,
+    if (!dr_cipher_open(&s->key, label, make_label(&s->location, name, header, label), part->data,
                         part->bytes, buffer->data)) {
         return DR_CORRUPT;
     }
@@ -113,7 +115,7 @@ enum dr_code archive_open_record(struct archive_segment *s, const struct archive
         (struct archive_part){whole + ARCHIVE_RECORD_HEADER_BYTES, (size_t)record->section_bytes};
     s->payload =
         (struct archive_part){archive_record_payload(record, whole), (size_t)record->payload_bytes};
-    if (!dr_uid_is_encrypted(s->place.op_uid) || record->type == ARCHIVE_SEAL) {
+    if (!dr_uid_is_encrypted(s->location.op_uid) || record->type == ARCHIVE_SEAL) {
         return DR_OK;
     }
     if ((record->flags & ARCHIVE_ENCRYPTED) == 0) {
@@ -129,5 +131,5 @@ enum dr_code archive_open_record(struct archive_segment *s, const struct archive
 
 bool archive_has_unknown_flags(const struct archive_segment *s, const struct archive_record *record)
 {
-    return record->flags != (dr_uid_is_encrypted(s->place.op_uid) ? ARCHIVE_ENCRYPTED : 0);
+    return record->flags != (dr_uid_is_encrypted(s->location.op_uid) ? ARCHIVE_ENCRYPTED : 0);
 }

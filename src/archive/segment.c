@@ -29,20 +29,21 @@ enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, struct dr_e
     return b->data == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-int64_t archive_written_op(const struct dr_archive_location *place)
+int64_t archive_written_op(const struct dr_archive_location *location)
 {
-    return place->written_op_id != 0 ? place->written_op_id : place->op_id;
+    return location->written_op_id != 0 ? location->written_op_id : location->op_id;
 }
 
-int64_t archive_written_step(const struct dr_archive_location *place)
+int64_t archive_written_step(const struct dr_archive_location *location)
 {
-    return place->step_id - place->step_shift;
+    return location->step_id - location->step_shift;
 }
 
-int64_t archive_shift_step(const struct dr_archive_location *place, int64_t number)
+int64_t archive_shift_step(const struct dr_archive_location *location, int64_t number)
 {
     int64_t id = 0;
-    return number <= 0 || __builtin_add_overflow(number, place->step_shift, &id) || id < 0 ? 0 : id;
+    return number <= 0 || __builtin_add_overflow(number, location->step_shift, &id) || id < 0 ? 0
+                                                                                              : id;
 }
 
 char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
@@ -51,11 +52,11 @@ char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
     return name;
 }
 
-char *archive_segment_name(const struct dr_archive_location *place,
+char *archive_segment_name(const struct dr_archive_location *location,
                            char name[DR_REPOSITORY_NAME_BYTES])
 {
     (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/step-%" PRId64 ".dra",
-                   place->op_id, archive_written_step(place));
+                   location->op_id, archive_written_step(location));
     return name;
 }
 
@@ -86,30 +87,31 @@ int64_t archive_op_of(const char *name)
     return parse_name(name, "op-", "/");
 }
 
-char *dr_archive_path(const struct dr_archive_location *place, char *text, size_t bytes)
+char *dr_archive_path(const struct dr_archive_location *location, char *text, size_t bytes)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    return place->repository.ops->locate(&place->repository, archive_segment_name(place, name),
-                                         text, bytes);
+    return location->repository.ops->locate(&location->repository,
+                                            archive_segment_name(location, name), text, bytes);
 }
 
-void archive_segment_init(struct archive_segment *s, const struct dr_archive_location *place,
+void archive_segment_init(struct archive_segment *s, const struct dr_archive_location *location,
                           const struct dr_archive_known *known)
 {
     char owner[DR_ARCHIVE_ID_BYTES + 24];
-    (void)snprintf(owner, sizeof owner, "%s/%" PRId64, place->op_uid, archive_written_step(place));
-    *s = (struct archive_segment){.place = *place,
+    (void)snprintf(owner, sizeof owner, "%s/%" PRId64, location->op_uid,
+                   archive_written_step(location));
+    *s = (struct archive_segment){.location = *location,
                                   .known_frames = known->frames,
                                   .known_bytes = known->bytes,
                                   .owner = XXH3_64bits(owner, strlen(owner))};
-    (void)archive_segment_name(place, s->name);
-    (void)dr_archive_path(place, s->path, sizeof s->path);
+    (void)archive_segment_name(location, s->name);
+    (void)dr_archive_path(location, s->path, sizeof s->path);
 }
 
 void archive_segment_fini(struct archive_segment *s)
 {
     if (s->view != NULL) {
-        s->place.repository.ops->view_close(s->view);
+        s->location.repository.ops->view_close(s->view);
     }
     dr_free(s->context);
     dr_free(s->entry);
@@ -123,7 +125,7 @@ void archive_segment_fini(struct archive_segment *s)
 
 enum dr_code archive_segment_stat(struct archive_segment *s, struct dr_err *err)
 {
-    const struct dr_repository *r = &s->place.repository;
+    const struct dr_repository *r = &s->location.repository;
     enum dr_code rc = r->ops->view == NULL ? r->ops->stat(r, s->name, &s->size, err)
                       : s->view == NULL
                           ? r->ops->view(r, s->name, s->appender, &s->view, &s->size, err)
@@ -140,7 +142,7 @@ enum dr_code archive_view(struct archive_segment *s, uint64_t offset, size_t byt
                           const uint8_t **view_out, struct dr_err *err)
 {
     assert(bytes > 0 && offset <= s->size && bytes <= s->size - offset);
-    const struct dr_repository *r = &s->place.repository;
+    const struct dr_repository *r = &s->location.repository;
     if (offset < s->window_offset || offset + bytes > s->window_offset + s->window_bytes) {
         const size_t wanted = bytes < READ_BYTES_MIN ? READ_BYTES_MIN : bytes;
         size_t got = 0;

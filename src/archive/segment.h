@@ -92,7 +92,7 @@ struct archive_part {
 };
 
 struct archive_segment {
-    struct dr_archive_location place;
+    struct dr_archive_location location;
     char name[DR_REPOSITORY_NAME_BYTES];
     char path[DR_REPOSITORY_PATH_BYTES]; /* for messages */
     uint64_t known_frames, known_bytes;
@@ -120,18 +120,18 @@ struct archive_segment {
     ZSTD_DCtx *unpacker;
 };
 /* The numbers in the files of this place. */
-int64_t archive_written_op(const struct dr_archive_location *place);
-int64_t archive_written_step(const struct dr_archive_location *place);
+int64_t archive_written_op(const struct dr_archive_location *location);
+int64_t archive_written_step(const struct dr_archive_location *location);
 /* The step that a segment's number stands for, or 0 if there cannot be one. */
-int64_t archive_shift_step(const struct dr_archive_location *place, int64_t number);
+int64_t archive_shift_step(const struct dr_archive_location *location, int64_t number);
 char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
 char *archive_manifest_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
-char *archive_segment_name(const struct dr_archive_location *place,
+char *archive_segment_name(const struct dr_archive_location *location,
                            char name[DR_REPOSITORY_NAME_BYTES]);
 /* The number in the name of a segment or of a folder, or 0 for any other name. */
 int64_t archive_step_of(const char *name);
 int64_t archive_op_of(const char *name);
-void archive_segment_init(struct archive_segment *s, const struct dr_archive_location *place,
+void archive_segment_init(struct archive_segment *s, const struct dr_archive_location *location,
                           const struct dr_archive_known *known);
 void archive_segment_fini(struct archive_segment *s);
 /* Sets `size`, or summary.is_missing. */
@@ -163,11 +163,12 @@ bool archive_is_locked(const struct archive_segment *s);
 bool archive_has_unknown_flags(const struct archive_segment *s,
                                const struct archive_record *record);
 /* In base64; dr_free it. */
-char *archive_seal_context(const struct dr_archive_location *place, const struct dr_cipher_key *key,
-                           const char *context);
+char *archive_seal_context(const struct dr_archive_location *location,
+                           const struct dr_cipher_key *key, const char *context);
 /* Encrypts a body that is in place, with ARCHIVE_SEALING_BYTES of room after it. */
-void archive_seal_record(const struct dr_archive_location *place, const struct dr_cipher_key *key,
-                         struct archive_record *record, uint8_t *whole);
+void archive_seal_record(const struct dr_archive_location *location,
+                         const struct dr_cipher_key *key, struct archive_record *record,
+                         uint8_t *whole);
 /* These three return DR_CORRUPT, without a message, for what is not authentic. They set s->context;
  * replace *sections; and set s->sections and s->payload, also of a plain record. */
 DR_MUST enum dr_code archive_open_context(struct archive_segment *s, const char *sealed,
@@ -181,10 +182,10 @@ DR_MUST enum dr_code archive_open_record(struct archive_segment *s,
 /* --- identity.c: the file header --- */
 
 /* The text of a new file header; dr_free it. */
-char *archive_identity_text(const struct dr_archive_location *place,
+char *archive_identity_text(const struct dr_archive_location *location,
                             const struct dr_cipher_key *key, const char *context);
 /* Whether a file header or a manifest names the operation of this place. */
-bool archive_is_of_operation(const struct dr_archive_location *place, const json_t *identity);
+bool archive_is_of_operation(const struct dr_archive_location *location, const json_t *identity);
 /* Reads the file header, and checks whose it is. A damaged header is not an error. */
 DR_MUST enum dr_code archive_identify(struct archive_segment *s, const char *context,
                                       struct dr_err *err);

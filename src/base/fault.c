@@ -220,7 +220,7 @@ enum dr_code dr_fault_pass(const char *name, struct dr_err *err)
     return DR_OK;
 }
 
-void dr_fault_mark(const char *name)
+void dr_fault_point(const char *name)
 {
     (void)pthread_once(&env_once, read_environment);
     note_first_passing(name);

@@ -16,7 +16,7 @@
 /* Returns DR_OK, unless a test has armed the point `name` to fail with DR_IO or DR_FULL. */
 enum dr_code dr_fault_pass(const char *name, struct dr_err *err);
 /* A point that cannot return an error: only kill, stop and delay take effect. */
-void dr_fault_mark(const char *name);
+void dr_fault_point(const char *name);
 /* Arm from a string instead of the environment (unit tests); NULL disarms. */
 void dr_fault_arm(const char *spec);
 /* Make the n-th file operation from now fail; 0 is off; returns operations since the last call. */
@@ -25,6 +25,6 @@ int dr_fault_io_pass(
     void); /* 0, or an errno to fail with; base/file.c asks before each operation */
 #else
 #define dr_fault_pass(name, err) ((void)(name), (void)(err), (enum dr_code)DR_OK)
-#define dr_fault_mark(name) ((void)(name))
+#define dr_fault_point(name) ((void)(name))
 #define dr_fault_io_pass() (0)
 #endif

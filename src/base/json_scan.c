@@ -31,11 +31,11 @@ static const char *skip_string(const char *at, const char *end)
 
 static const char *skip_container(const char *at, const char *end)
 {
-    static const bool is_mark[256] = {
+    static const bool is_marker[256] = {
         ['"'] = true, ['['] = true, [']'] = true, ['{'] = true, ['}'] = true};
     size_t depth = 0;
     while (at != NULL && at < end) {
-        if (!is_mark[(unsigned char)*at]) {
+        if (!is_marker[(unsigned char)*at]) {
             at++;
         } else if (*at == '"') {
             at = skip_string(at, end);

@@ -19,7 +19,7 @@
 
 enum { URL_BYTES = 4096, PASSWORD_BYTES_MAX = 16384, LENT_MAX = 4096 };
 
-static const char mark[] = DR_URL_STORE_OPTION;
+static const char marker[] = DR_URL_STORE_OPTION;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static json_t *configured; /* name: {url or url_env, password_env or password_file} */
@@ -40,10 +40,10 @@ bool dr_named_is_name(const char *text)
 }
 
 /* The ? or & before the mark, or NULL. */
-static const char *find_mark(const char *url)
+static const char *find_marker(const char *url)
 {
     for (const char *at = strpbrk(url, "?&"); at != NULL; at = strpbrk(at + 1, "?&")) {
-        if (dr_starts_with(at + 1, mark) && name_bytes(at + 1 + strlen(mark)) > 0) {
+        if (dr_starts_with(at + 1, marker) && name_bytes(at + 1 + strlen(marker)) > 0) {
             return at;
         }
     }
@@ -52,18 +52,18 @@ static const char *find_mark(const char *url)
 
 const char *dr_named_name_of(const char *url, char name_out[DR_NAMED_NAME_BYTES])
 {
-    const char *at = url == NULL ? NULL : find_mark(url);
+    const char *at = url == NULL ? NULL : find_marker(url);
     if (at == NULL) {
         return NULL;
     }
-    at += 1 + strlen(mark);
+    at += 1 + strlen(marker);
     (void)snprintf(name_out, DR_NAMED_NAME_BYTES, "%.*s", (int)name_bytes(at), at);
     return name_out;
 }
 
 size_t dr_named_url_bytes(const char *url)
 {
-    const char *at = find_mark(url);
+    const char *at = find_marker(url);
     return at == NULL ? strlen(url) : (size_t)(at - url);
 }
 
@@ -77,7 +77,7 @@ static bool is_file(const char *url)
 /* What is wrong with a store's URL, or NULL. */
 static const char *find_mistake(const char *url, bool has_password_source)
 {
-    if (strlen(url) >= URL_BYTES - DR_NAMED_NAME_BYTES - sizeof mark) {
+    if (strlen(url) >= URL_BYTES - DR_NAMED_NAME_BYTES - sizeof marker) {
         return "is too long";
     }
     for (const char *at = url; *at != '\0'; at++) {
@@ -281,7 +281,7 @@ static bool may_add(struct dr_url_part option, const char *url)
     if (!dr_url_part_is(name, "w") && !dr_url_part_is(name, "journal") &&
         !dr_url_part_is(name, "wtimeoutMS") && !dr_url_part_is(name, "schema")) {
         return name.len > strlen("drover.") && dr_starts_with(name.at, "drover.") &&
-               !dr_starts_with(name.at, mark);
+               !dr_starts_with(name.at, marker);
     }
     for (struct dr_url_part rest = dr_url_split(url, true).options; rest.at != NULL;) {
         struct dr_url_part own = dr_url_next(&rest, '&');
@@ -302,7 +302,7 @@ static void begin_option(struct dr_str *url)
 
 static void add_job_options(const char *record, struct dr_str *out)
 {
-    const char *at = find_mark(record);
+    const char *at = find_marker(record);
     struct dr_url_part rest = dr_url_split(record, true).options;
     if (at != NULL && rest.at != NULL) {
         rest = (struct dr_url_part){at + 1, strlen(at + 1)};
@@ -327,7 +327,7 @@ static enum dr_code make_record(const char *name, const char *older, char **out,
     struct dr_str record = {0};
     dr_str_add(&record, is_file(text) ? text : dr_secret_hide_url(text, hidden, sizeof hidden));
     begin_option(&record);
-    dr_str_addf(&record, "%s%s", mark, name);
+    dr_str_addf(&record, "%s%s", marker, name);
     add_job_options(older, &record);
     *out = dr_str_take(&record);
     return DR_OK;
@@ -400,7 +400,8 @@ static const char *find_twin(const char *url)
     {
         DR_AUTO(free) char *record = NULL;
         const bool is_twin =
-            make_record(name, name, &record, NULL) == DR_OK && dr_url_is_same_place(url, record) &&
+            make_record(name, name, &record, NULL) == DR_OK &&
+            dr_url_is_same_location(url, record) &&
             dr_url_part_equals(dr_url_split(url, true).user, dr_url_split(record, true).user);
         if (is_twin) {
             return name;

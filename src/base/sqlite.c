@@ -11,8 +11,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/discreet.h"
 #include "base/mem.h"
+#include "base/redact.h"
 #include "base/str.h"
 
 enum { WHAT_BYTES = 80, WHAT_WORDS = 3 };
@@ -83,7 +83,7 @@ static enum dr_code fail(struct dr_sqlite *s, int sqlite_rc, bool has_run, const
     }
     if (has_run && (sqlite_rc == SQLITE_CONSTRAINT_TRIGGER ||
                     (rule == &other_rule && fnmatch(names_only, detail, FNM_EXTMATCH) != 0))) {
-        detail = dr_discreet(detail);
+        detail = dr_redact(detail);
     }
     return dr_fail(err, rule->code, "%s: %s while %s (%s); %s",
                    s->path == NULL ? "database" : s->path, rule->plain, what, detail, rule->remedy);

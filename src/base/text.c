@@ -12,8 +12,8 @@
 #include "base/file.h"
 #include "base/mem.h"
 
-static const char utf8_mark[] = "\xef\xbb\xbf";
-enum { MARK_BYTES = sizeof utf8_mark - 1, CTRL_Z = 0x1a };
+static const char utf8_marker[] = "\xef\xbb\xbf";
+enum { MARKER_BYTES = sizeof utf8_marker - 1, CTRL_Z = 0x1a };
 
 /* By the byte-order mark, or by the zero bytes of two leading ASCII characters. NULL: UTF-8. */
 static const char *wide_encoding(const char *data, size_t bytes)
@@ -38,7 +38,7 @@ static const char *wide_encoding(const char *data, size_t bytes)
 bool dr_text_needs_decoding(const char *data, size_t bytes)
 {
     return wide_encoding(data, bytes) != NULL ||
-           (bytes >= MARK_BYTES && memcmp(data, utf8_mark, MARK_BYTES) == 0);
+           (bytes >= MARKER_BYTES && memcmp(data, utf8_marker, MARKER_BYTES) == 0);
 }
 
 /* `to` has room for twice the bytes. Returns the length of the result, or SIZE_MAX. */
@@ -64,8 +64,8 @@ static void clean_lines(char *text, size_t length)
     }
     for (const char *line = text; *line != '\0';) {
         /* On any line: files that were joined keep their marks. */
-        while (strncmp(line, utf8_mark, MARK_BYTES) == 0) {
-            line += MARK_BYTES;
+        while (strncmp(line, utf8_marker, MARKER_BYTES) == 0) {
+            line += MARKER_BYTES;
         }
         size_t kept = strcspn(line, "\r\n");
         const char *end = line + kept;

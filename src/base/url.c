@@ -223,7 +223,7 @@ bool dr_url_is_same_engine(const char *a, const char *b)
 }
 
 /* A file's URL has no options, so the name of its store would count as a part of the path. */
-static struct dr_url split_place(const char *text)
+static struct dr_url split_location(const char *text)
 {
     struct dr_url u = dr_url_split(text, true);
     const char *name = u.hosts.at == NULL ? strstr(text, DR_URL_STORE_OPTION) : NULL;
@@ -233,10 +233,10 @@ static struct dr_url split_place(const char *text)
     return u;
 }
 
-bool dr_url_is_same_place(const char *a, const char *b)
+bool dr_url_is_same_location(const char *a, const char *b)
 {
-    const struct dr_url x = split_place(a);
-    const struct dr_url y = split_place(b);
+    const struct dr_url x = split_location(a);
+    const struct dr_url y = split_location(b);
     const bool is_user_database = x.path.len == 0 && dr_url_rules(a)->defaults_to_user;
     return dr_url_is_same_engine(a, b) && dr_url_part_equals(x.hosts, y.hosts) &&
            dr_url_part_equals(x.path, y.path) &&

@@ -62,4 +62,4 @@ const char *dr_url_engine(const char *text);
 bool dr_url_part_equals(struct dr_url_part a, struct dr_url_part b);
 bool dr_url_is_same_engine(const char *a, const char *b);
 /* Whether the URLs differ at most in login, TLS, timeouts and drover's own options. */
-bool dr_url_is_same_place(const char *a, const char *b);
+bool dr_url_is_same_location(const char *a, const char *b);

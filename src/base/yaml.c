@@ -77,7 +77,7 @@ void dr_yaml_destroy(struct dr_yaml *d)
 {
     if (d != NULL) {
         json_decref(d->root);
-        json_decref(d->place);
+        json_decref(d->position);
         dr_free(d->json_text);
         dr_free(d->name);
         dr_free(d);
@@ -153,7 +153,7 @@ static json_t *scan_inside(struct scanner *s)
 
 /* A position in the document: the deepest place found so far, and the way to it as text. */
 struct cursor {
-    const json_t *place;
+    const json_t *position;
     struct dr_str path;
 };
 
@@ -162,9 +162,9 @@ struct cursor {
 static void step(struct cursor *c, const char *key, size_t index)
 {
     char shown[SHOWN_BYTES];
-    const json_t *inside = place_inside(c->place);
+    const json_t *inside = place_inside(c->position);
     const json_t *next = key != NULL ? json_object_get(inside, key) : json_array_get(inside, index);
-    c->place = next != NULL ? next : c->place;
+    c->position = next != NULL ? next : c->position;
     if (key != NULL) {
         dr_str_addf(&c->path, "%s%s", c->path.len > 0 ? "." : "",
                     dr_json_show(key, shown, sizeof shown));
@@ -219,13 +219,13 @@ static bool search(struct dr_yaml *d, json_t *from, const json_t *node, const st
 
 static void cursor_init(struct cursor *c, struct dr_yaml *d, const json_t *node, const char *key)
 {
-    if (d->place == NULL) {
+    if (d->position == NULL) {
         struct scanner s = {.at = d->json_text, .line = 1};
         skip_separators(&s);
         const size_t line = s.line;
-        d->place = place_create(line, scan_inside(&s));
+        d->position = place_create(line, scan_inside(&s));
     }
-    c->place = d->place;
+    c->position = d->position;
     dr_str_init(&c->path);
     if (node != NULL) {
         (void)search(d, d->root, node, NULL, c);
@@ -239,8 +239,8 @@ static void cursor_init(struct cursor *c, struct dr_yaml *d, const json_t *node,
 static enum dr_code fail_at(const struct dr_yaml *d, struct cursor *c, enum dr_code code,
                             const char *what, struct dr_err *err)
 {
-    (void)dr_fail(err, code, "%s:%u: %s%s%s", d->name, place_line(c->place), dr_str_text(&c->path),
-                  c->path.len > 0 ? ": " : "", what);
+    (void)dr_fail(err, code, "%s:%u: %s%s%s", d->name, place_line(c->position),
+                  dr_str_text(&c->path), c->path.len > 0 ? ": " : "", what);
     dr_str_fini(&c->path);
     return code;
 }
@@ -262,7 +262,7 @@ enum dr_code dr_yaml_fail(struct dr_yaml *d, const json_t *node, const char *key
  * dots, so the text cannot be split first. */
 static const char *key_at(const struct cursor *c, const char *text, const char *ends)
 {
-    json_t *inside = place_inside(c->place);
+    json_t *inside = place_inside(c->position);
     const char *best = NULL;
     for (void *at = json_object_iter(inside); at != NULL; at = json_object_iter_next(inside, at)) {
         const char *key = json_object_iter_key(at);
@@ -319,8 +319,8 @@ static void point_at_quoted(struct cursor *c, const json_t *object, const char *
             found = key;
         }
     }
-    const json_t *place = json_object_get(place_inside(c->place), found);
-    c->place = place != NULL ? place : c->place;
+    const json_t *position = json_object_get(place_inside(c->position), found);
+    c->position = position != NULL ? position : c->position;
 }
 
 void dr_yaml_locate(struct dr_yaml *d, const json_t *node, const char *name, struct dr_err *err)

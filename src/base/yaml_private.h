@@ -11,19 +11,19 @@
 struct dr_yaml {
     char *name;
     json_t *root;
-    json_t *place;         /* of the root; for JSON it is made when a line is first asked for */
+    json_t *position;      /* of the root; for JSON it is made when a line is first asked for */
     char *json_text;       /* NULL for YAML */
     char last_member[256]; /* the second key on the way to the last node that was looked for */
 };
 
-static inline unsigned place_line(const json_t *place)
+static inline unsigned place_line(const json_t *position)
 {
-    return (unsigned)json_integer_value(json_array_get(place, 0));
+    return (unsigned)json_integer_value(json_array_get(position, 0));
 }
 
-static inline json_t *place_inside(const json_t *place)
+static inline json_t *place_inside(const json_t *position)
 {
-    return json_array_get(place, 1);
+    return json_array_get(position, 1);
 }
 
 /* Takes the reference to `inside`. NULL if a text is not UTF-8. */

@@ -407,8 +407,8 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *er
     yaml_parser_delete(&r.parser);
     if (rc == DR_OK) {
         d->root = r.alias_bytes > 0 ? json_deep_copy(root.value) : json_incref(root.value);
-        d->place = place_create(line, json_incref(root.inside));
-        rc = d->root == NULL || d->place == NULL ? dr_fail_text(err) : DR_OK;
+        d->position = place_create(line, json_incref(root.inside));
+        rc = d->root == NULL || d->position == NULL ? dr_fail_text(err) : DR_OK;
     }
 out:
     node_fini(&root);

@@ -53,7 +53,7 @@ struct rules {
 };
 
 /* Understands only conditions of the form {"properties": {KEY: {"const": VALUE}}}. */
-static bool holds(const json_t *condition, const json_t *value)
+static bool is_satisfied(const json_t *condition, const json_t *value)
 {
     json_t *properties = json_object_get(condition, "properties");
     const char *key;
@@ -79,7 +79,7 @@ static void add_rule(struct rules *rules, const json_t *rule)
         add_rule(rules, json_object_get(json_object_get(rules->schema, "definitions"),
                                         strrchr(reference, '/') + 1));
     }
-    if (holds(json_object_get(rule, "if"), rules->value)) {
+    if (is_satisfied(json_object_get(rule, "if"), rules->value)) {
         add_rule(rules, json_object_get(rule, "then"));
     }
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
@@ -223,5 +223,5 @@ enum dr_code dr_yaml_apply_types(struct dr_yaml *d, const json_t *schema, struct
 {
     struct rules rules = {.schema = schema, .value = d->root};
     add_rule(&rules, schema);
-    return !dr_yaml_is_json(d) ? apply(d, d->root, place_inside(d->place), &rules, err) : DR_OK;
+    return !dr_yaml_is_json(d) ? apply(d, d->root, place_inside(d->position), &rules, err) : DR_OK;
 }

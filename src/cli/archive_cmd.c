@@ -8,13 +8,13 @@
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
 #include "cli/look_cmd.h"
-#include "engine/custody/inventory.h"
+#include "engine/archive_registry/inventory.h"
+#include "engine/archive_view/census.h"
+#include "engine/encryption/encryption.h"
 #include "engine/expiry/expiry.h"
 #include "engine/legal/legal_hold.h"
-#include "engine/look/census.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/import.h"
-#include "engine/secrecy/secrecy.h"
 
 enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160, TARGET_UPTO = 31 };
 enum { OPENED_MAX = 8 }; /* with more archives in buckets, the list is made from the census */
@@ -23,7 +23,7 @@ struct segments {
     struct dr_cli *c;
     bool is_verify; /* read everything, else headers only */
     bool is_encrypted;
-    bool is_stranger; /* the queue does not know it */
+    bool is_unknown; /* the queue does not know it */
     uint64_t files, bytes, frames, items;
     uint64_t damaged, damaged_frames; /* `damaged` counts files, the manifest included */
     char first_damage[512];
@@ -41,7 +41,7 @@ static void note_damage(struct segments *s, const struct dr_err *why)
         dr_copy_text(s->first_damage, sizeof s->first_damage, why->msg);
     }
     if (s->is_verify) {
-        dr_cli_complain("%s", why->msg);
+        dr_cli_print_error("%s", why->msg);
     }
 }
 
@@ -51,7 +51,7 @@ static enum dr_code check_key(struct segments *s, const struct dr_op *op, bool *
 {
     struct dr_err why = {0};
     const enum dr_code rc =
-        op->archive_until == 0 ? DR_OK : dr_secrecy_check(s->c->queue, op, &why);
+        op->archive_until == 0 ? DR_OK : dr_encryption_check(s->c->queue, op, &why);
     *is_lost_out = rc == DR_CORRUPT;
     if (rc == DR_REFUSED) {
         s->locked = why;
@@ -67,7 +67,7 @@ static enum dr_code check_key(struct segments *s, const struct dr_op *op, bool *
 static bool is_as_listed(const struct dr_inventory *v, const struct dr_archive_object *expected)
 {
     const struct dr_archive_object *found = dr_archive_objects_find(&v->found, expected->id);
-    return dr_remote_is_repository(&v->place.repository) && expected->has_checksum &&
+    return dr_remote_is_repository(&v->location.repository) && expected->has_checksum &&
            found != NULL && found->bytes == expected->bytes;
 }
 
@@ -83,7 +83,7 @@ static enum dr_code check_segments(struct segments *s, const struct dr_inventory
         const enum dr_code rc = !s->is_verify && is_as_listed(v, o)
                                     ? DR_OK
                                     : dr_inventory_check(v, o, &portion, &found, err);
-        if (dr_inventory_is_damage(&v->place.repository, rc)) {
+        if (dr_inventory_is_damage(&v->location.repository, rc)) {
             note_damage(s, err);
             dr_err_clear(err);
         } else {
@@ -104,7 +104,7 @@ static enum dr_code check_segments(struct segments *s, const struct dr_inventory
 static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct dr_err *err)
 {
     DR_AUTO(inventory) struct dr_inventory v = {0};
-    s->c->place = DR_AT_ARCHIVE;
+    s->c->error_source = DR_AT_ARCHIVE;
     DR_TRY(dr_inventory_take(s->c->queue, op, &v, err));
     bool is_lost = false;
     s->is_encrypted = dr_uid_is_encrypted(op->uid);
@@ -114,25 +114,25 @@ static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct 
 }
 
 /* `until` is a text or NULL. */
-static json_t *archive_json(const struct dr_archive_location *place, const char *target,
+static json_t *archive_json(const struct dr_archive_location *location, const char *target,
                             const char *status, const char *until, const struct segments *s)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
     return json_pack(
         "{s:I, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s?, s:b, s:o, s:b, s:b, s:b}", "operation",
-        (json_int_t)place->op_id, "target", target, "status", status, "segments",
+        (json_int_t)location->op_id, "target", target, "status", status, "segments",
         (json_int_t)s->files, "bytes", (json_int_t)s->bytes, "frames", (json_int_t)s->frames,
         "items", (json_int_t)s->items, "damaged", (json_int_t)s->damaged, "until", until, "expired",
-        0, "path", dr_show_text_json(dr_archive_folder_path(place, path, sizeof path)), "known",
-        !s->is_stranger, "encrypted", s->is_encrypted, "locked", s->locked.code != DR_OK);
+        0, "path", dr_show_text_json(dr_archive_folder_path(location, path, sizeof path)), "known",
+        !s->is_unknown, "encrypted", s->is_encrypted, "locked", s->locked.code != DR_OK);
 }
 
 static json_t *op_json(const struct dr_op *op, const struct segments *s)
 {
     char when[WHEN_BYTES];
-    const struct dr_archive_location place = dr_custody_place(s->c->queue, op);
+    const struct dr_archive_location location = dr_registry_location(s->c->queue, op);
     return archive_json(
-        &place, op->target,
+        &location, op->target,
         s->c->is_json ? dr_op_status_name(op->status) : dr_show_status(s->c->queue, op),
         op->archive_until == 0 ? NULL : dr_wall_text(op->archive_until, when, sizeof when), s);
 }
@@ -167,7 +167,7 @@ static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms u
                 dr_json_get_text(archive, "status"), dr_human_bytes(s->bytes, bytes, sizeof bytes),
                 dr_human_count(s->items, items, sizeof items),
                 dr_show_when(until, when, sizeof when), remark(s));
-    if (s->is_stranger) {
+    if (s->is_unknown) {
         dr_str_add(&line, "\n       not imported: ");
         dr_cli_add_visible(json_object_get(archive, "path"), &line);
     }
@@ -180,7 +180,7 @@ static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms u
 static bool is_worth_opening(const struct segments *all, const struct dr_census_entry *e)
 {
     char key[COUNT_BYTES];
-    (void)snprintf(key, sizeof key, "%" PRId64 "/0", e->folder.place.op_id);
+    (void)snprintf(key, sizeof key, "%" PRId64 "/0", e->folder.location.op_id);
     return e->folder.segments.count > e->expected.count ||
            json_object_get(json_object_get(all->checked, "damaged"), key) != NULL;
 }
@@ -192,7 +192,7 @@ static void take_entry(struct segments *s, const struct dr_census_entry *e)
     s->frames = e->frames;
     s->items = e->items;
     s->damaged = dr_census_losses(e);
-    s->is_encrypted = dr_uid_is_encrypted(e->folder.place.op_uid);
+    s->is_encrypted = dr_uid_is_encrypted(e->folder.location.op_uid);
     s->locked.code = e->is_locked ? DR_REFUSED : DR_OK;
 }
 
@@ -232,26 +232,27 @@ static enum dr_code list_ops(struct segments *all, struct dr_err *err)
     json_decref(all->checked);
     DR_TRY(rc);
     if (census.failure.code != DR_OK) { /* after the archives in other places */
-        all->c->place = DR_AT_ARCHIVE;
+        all->c->error_source = DR_AT_ARCHIVE;
         return dr_fail(err, census.failure.code, "%s", census.failure.msg);
     }
     return DR_OK;
 }
 
 /* An archive in the bucket that the queue, if there is one, does not know. */
-static enum dr_code list_stranger(struct segments *all, const struct dr_archive_location *place,
-                                  struct dr_err *err)
+static enum dr_code list_unknown_archive(struct segments *all,
+                                         const struct dr_archive_location *location,
+                                         struct dr_err *err)
 {
     struct segments s = {
-        .c = all->c, .is_stranger = true, .is_encrypted = dr_uid_is_encrypted(place->op_uid)};
+        .c = all->c, .is_unknown = true, .is_encrypted = dr_uid_is_encrypted(location->op_uid)};
     DR_AUTO(inventory) struct dr_inventory v = {0};
-    DR_TRY(dr_inventory_take_bare(place, &v, err));
+    DR_TRY(dr_inventory_take_bare(location, &v, err));
     DR_TRY(check_segments(&s, &v, true, err));
     if (s.files > 0) {
         const char *status = dr_json_get_string(v.manifest.facts, "status");
         const bool is_word = status[strspn(status, "abcdefghijklmnopqrstuvwxyz ")] == '\0';
         DR_TRY(add_line(all,
-                        archive_json(place, dr_json_get_string(v.manifest.facts, "target"),
+                        archive_json(location, dr_json_get_string(v.manifest.facts, "target"),
                                      is_word ? status : "",
                                      dr_json_get_text(v.manifest.facts, "expires_at"), &s),
                         dr_json_get_integer(v.manifest.facts, "expires_ms"), &s, err));
@@ -263,7 +264,7 @@ static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
 {
     struct dr_cli *c = all->c;
     struct dr_bare_archives found;
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     enum dr_code rc = dr_bare_archives_find_others(c->context.archive_url, all->uids, &found, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -275,7 +276,7 @@ static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
         int64_t op_id = 0;
         rc = c->queue == NULL ? DR_OK : dr_queue_find_past(c->queue, &past, &op_id, err);
         if (rc == DR_OK && op_id == 0) {
-            rc = list_stranger(all, &found.at[i], err);
+            rc = list_unknown_archive(all, &found.at[i], err);
         }
     }
     dr_bare_archives_fini(&found);
@@ -376,7 +377,7 @@ static enum dr_code expire_due(struct expiry *x, struct dr_err *err)
     const struct dr_expiry expiry = {
         .now = x->now, .by = x->c->who, .tell = count_expiry, .arg = x};
     DR_TRY(dr_cli_queue(x->c, true, err));
-    enum dr_code rc = dr_custody_expire_due(x->c->queue, &expiry, err);
+    enum dr_code rc = dr_registry_expire_due(x->c->queue, &expiry, err);
     dr_cli_notify_final(x->c);
     DR_TRY(rc);
     if (x->failure.code != DR_OK) {
@@ -391,7 +392,7 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
     char what[WHAT_BYTES];
     char when[WHEN_BYTES];
     DR_TRY(dr_cli_op(x->c, &op, err));
-    if (!dr_custody_has_ended(&op)) {
+    if (!dr_registry_has_ended(&op)) {
         return dr_fail(err, DR_REFUSED,
                        "operation %lld is %s; its archive can be removed only after it has ended",
                        (long long)op.id, dr_show_status(x->c->queue, &op));
@@ -406,8 +407,8 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
         DR_TRY(dr_cli_confirm_op(x->c, what, &op, err));
     }
     uint64_t bytes = 0;
-    x->c->place = DR_AT_DATA;
-    DR_TRY(dr_custody_expire(x->c->queue, &op, x->c->who, &bytes, err));
+    x->c->error_source = DR_AT_DATA;
+    DR_TRY(dr_registry_expire(x->c->queue, &op, x->c->who, &bytes, err));
     return count_expiry(x, &op, bytes, NULL, err);
 }
 

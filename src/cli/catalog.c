@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "care/catalog.h"
 #include "cli/cli_private.h"
+#include "management/catalog.h"
 #include "tables/catalog/record.h"
 
 enum { PATH_BYTES = 4096 };

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
@@ -75,15 +75,15 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     if (rc != DR_OK) {
         /* Shared state is a server, not a folder that cannot be written. */
         const bool is_state_away = c.state_url != NULL && (rc == DR_UNREACHABLE || rc == DR_DENIED);
-        exit_code = (int)dr_exit_of(rc, is_state_away ? DR_AT_STORE : c.place);
+        exit_code = (int)dr_exit_of(rc, is_state_away ? DR_AT_STORE : c.error_source);
     }
     if (c.command != NULL && exit_code != DR_EXIT_DONE) {
         dr_cli_report_failure(&c, rc != DR_OK && err.msg[0] != '\0' ? err.msg
                                                                     : dr_exit_text(exit_code));
     }
     if (rc != DR_OK) {
-        (void)dr_discreet_reveal(c.command != NULL && dr_command_is(c.command, "serve") ? NULL
-                                                                                        : &err);
+        (void)dr_redact_reveal(c.command != NULL && dr_command_is(c.command, "serve") ? NULL
+                                                                                      : &err);
         dr_cli_print_failure(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
                              is_json_asked(argc, argv));
     }

@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "care/serve.h"
+#include "management/serve.h"
 
 /* Shared with main's signal handler. While `is_graceful` is false the handler ends the process at
  * once; while it is true the command polls `is_asked`, and the handler only sets that. */

@@ -9,8 +9,6 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/str.h"
-#include "care/config.h"
-#include "care/serve.h"
 #include "cli/cli.h"
 #include "cli/commands.h"
 #include "cli/exits.h"
@@ -26,12 +24,14 @@
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
 #include "engine/runner.h"
+#include "management/config.h"
+#include "management/serve.h"
 #include "obs/log.h"
 #include "store/store.h"
 #include "tables/port.h"
 
 struct dr_admit_plan; /* engine/worker/admit.h */
-struct dr_port;       /* care/catalog.h */
+struct dr_port;       /* management/catalog.h */
 struct dr_served;     /* served.h */
 struct dr_yaml;       /* base/yaml.h */
 
@@ -43,13 +43,13 @@ struct dr_cli {
     struct dr_cli_stop *stop;
     dr_serve_fn *serve; /* NULL: this build has no API */
     bool is_json, is_quiet, is_yes;
-    bool is_dry_run;            /* by --dry-run, or by the configuration file of a kind */
-    bool has_reported;          /* the file of --report was written, or that was tried */
-    int64_t followed_op;        /* the operation that this command has watched at a daemon, or 0 */
-    const char *data_dir;       /* it may not exist yet */
-    char *state_dir;            /* owns data_dir when that is the user's state folder */
-    char *state_url;            /* of shared state, or NULL. May hold a password */
-    enum dr_error_source place; /* what the current call is accessing */
+    bool is_dry_run;      /* by --dry-run, or by the configuration file of a kind */
+    bool has_reported;    /* the file of --report was written, or that was tried */
+    int64_t followed_op;  /* the operation that this command has watched at a daemon, or 0 */
+    const char *data_dir; /* it may not exist yet */
+    char *state_dir;      /* owns data_dir when that is the user's state folder */
+    char *state_url;      /* of shared state, or NULL. May hold a password */
+    enum dr_error_source error_source; /* what the current call is accessing */
     struct dr_config config;
     struct dr_yaml *job_file;    /* for the line of a mistake; NULL unless a job file was read */
     struct dr_str line;          /* the command line for a shell, without passwords */
@@ -123,7 +123,7 @@ bool dr_cli_mark_interrupted(const struct dr_cli *c, json_t *answer);
 void dr_cli_say(const struct dr_cli *c, const char *fmt, ...) DR_PRINTF(2, 3);
 /* The same with "warning: " before it, also with --quiet. */
 void dr_cli_warn(const char *fmt, ...) DR_PRINTF(1, 2);
-void dr_cli_complain(const char *fmt, ...) DR_PRINTF(1, 2); /* and with "drover: " */
+void dr_cli_print_error(const char *fmt, ...) DR_PRINTF(1, 2); /* and with "drover: " */
 /* Print to standard output and release. NULL is DR_INPUT. */
 DR_MUST enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err);
 void dr_cli_put_text(struct dr_str *s);
@@ -210,7 +210,7 @@ DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *n
  * folder, that process writes them. */
 void dr_cli_catch_up_records(struct dr_cli *c);
 /* For a run with nothing due: maintains archives and runs cleanups, as its pool would have. */
-void dr_cli_tend_archives(struct dr_cli *c);
+void dr_cli_maintain_archives(struct dr_cli *c);
 /* Closes the catalog and the queue, and gives up ownership. */
 void dr_cli_close_folder(struct dr_cli *c);
 /* Takes ownership of the data folder. Waits up to five minutes for a check, cleanup or dry run, and

@@ -13,7 +13,7 @@ enum dr_code dr_cli_need(struct dr_cli *c, enum dr_api_role role, const char *wh
     }
     enum dr_code rc = c->served->call->need(c->served->call->call, role, what, err);
     if (rc != DR_OK) {
-        c->place = DR_AT_NOTHING;
+        c->error_source = DR_AT_NOTHING;
     }
     return rc;
 }
@@ -33,7 +33,7 @@ enum dr_code dr_cli_audit_rows(struct dr_cli *c, int64_t op_id, struct dr_err *e
         c->command->name, table != NULL ? ", from table " : "", table != NULL ? table : "");
     enum dr_code rc = c->served->call->audit(c->served->call->call, op_id, line, err);
     if (rc != DR_OK) {
-        c->place = DR_AT_DATA;
+        c->error_source = DR_AT_DATA;
     }
     return rc;
 }

@@ -6,8 +6,8 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "care/command_call.h"
 #include "cli/options.h"
+#include "management/command_call.h"
 
 struct dr_cli;
 struct dr_kind;

@@ -38,7 +38,7 @@ enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
         return DR_OK;
     }
     if (c->served != NULL) {
-        c->place = DR_AT_NOTHING;
+        c->error_source = DR_AT_NOTHING;
         return dr_served_confirm(c->served, question, err);
     }
     if (!dr_cli_has_terminal(c)) {
@@ -206,7 +206,7 @@ static const char *name_items(const struct dr_op *op, const json_t *summary, uin
 }
 
 /* Until when an irreversible job only renames what it removes; 0 if it does not. */
-static dr_wall_ms hold_end(const json_t *job)
+static dr_wall_ms grace_end(const json_t *job)
 {
     return dr_json_get_integer(job, "hold_until");
 }
@@ -229,9 +229,9 @@ static void describe(const struct dr_op *op, const json_t *job, const json_t *su
                                    : (uint64_t)dr_json_get_integer(summary, "estimated");
         (void)snprintf(buf, buf_bytes, "This %s %s%s.", say->does,
                        name_items(op, summary, items, count),
-                       !op->is_irreversible            ? ""
-                       : hold_end(job) > dr_wall_now() ? " when the hold ends, without an archive"
-                                                       : ", permanently and without an archive");
+                       !op->is_irreversible             ? ""
+                       : grace_end(job) > dr_wall_now() ? " when the hold ends, without an archive"
+                                                        : ", permanently and without an archive");
     }
 }
 
@@ -280,7 +280,7 @@ enum dr_code dr_cli_format_plan(struct dr_cli *c, const struct dr_plan *plan, bo
 enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     DR_TRY(check_accepted(c, summary, err));
@@ -312,14 +312,14 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     }
     if (c->served != NULL &&
         c->served->call->may_approve(c->served->call->call, op, err) != DR_OK) {
-        c->place = DR_AT_NOTHING;
+        c->error_source = DR_AT_NOTHING;
         return err->code;
     }
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
     DR_AUTO(json) json_t *job = NULL;
     DR_TRY(op->is_irreversible ? dr_job_read_stored(c->queue, op->id, &job, err) : DR_OK);
-    if (hold_end(job) > op->created_at && hold_end(job) <= dr_wall_now()) {
+    if (grace_end(job) > op->created_at && grace_end(job) <= dr_wall_now()) {
         dr_cli_warn("the hold of this plan is over, so the table is dropped at once");
     }
     describe(op, job, summary, what, sizeof what);

@@ -18,7 +18,7 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
     if (c->state_url != NULL) {
         return dr_cli_open_state(c, must_exist, err);
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     if (c->queue != NULL) {
         return DR_OK;
     }
@@ -99,7 +99,7 @@ void dr_cli_warn(const char *fmt, ...)
     va_end(list);
 }
 
-void dr_cli_complain(const char *fmt, ...)
+void dr_cli_print_error(const char *fmt, ...)
 {
     va_list list;
     va_start(list, fmt);

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands pause, resume, stop and tune. They store a wish for the owner of the data folder. */
+/* The commands pause, resume, stop and tune. They store a request for the owner of the data folder.
+ */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "cli/cli_private.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
 #include "engine/queue/neighbours.h"
 
 enum { HOLDER_BYTES = 256, UNDO_BYTES = 80 };
@@ -44,7 +45,7 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
         dr_cli_say(c, "operation %lld is %s", (long long)op_id, dr_op_status_name(op.status));
     } else {
         dr_cli_say(c, "operation %lld is %s", (long long)op_id, dr_show_status(c->queue, &op));
-        dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op_id);
+        dr_cli_say_unowned(c, op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", op_id);
     }
     if (op.status == DR_O_STOPPED) {
         dr_cli_say_undo(c, &op);
@@ -69,13 +70,14 @@ static void warn_of_last_batch(const struct dr_cli *c, const struct dr_op *op)
                 dr_kinds_words(op->kind)->done, undo);
 }
 
-static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const char *what,
-                                  struct dr_err *err)
+static enum dr_code request_and_show(struct dr_cli *c, enum dr_desired_state desired_state,
+                                     const char *what, struct dr_err *err)
 {
     struct dr_op op;
     DR_TRY(dr_cli_op(c, &op, err));
-    DR_TRY(dr_custody_wish(c->queue, op.id, wish, c->who, dr_cli_reason(c).text, err));
-    if (wish == DR_WISH_STOP) {
+    DR_TRY(dr_registry_set_desired_state(c->queue, op.id, desired_state, c->who,
+                                         dr_cli_reason(c).text, err));
+    if (desired_state == DR_DESIRED_STOP) {
         warn_of_last_batch(c, &op);
     }
     return show_after(c, op.id, what, err);
@@ -83,7 +85,7 @@ static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const cha
 
 enum dr_code dr_cli_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    return wish_and_show(c, DR_WISH_PAUSE, "it pauses after the current batch", err);
+    return request_and_show(c, DR_DESIRED_PAUSE, "it pauses after the current batch", err);
 }
 
 /* Resuming an unapproved plan needs the same confirmation as running it. */
@@ -92,7 +94,8 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op;
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_cli_approve_op(c, &op, err));
-    DR_TRY(dr_custody_wish(c->queue, op.id, DR_WISH_RUN, c->who, dr_cli_reason(c).text, err));
+    DR_TRY(dr_registry_set_desired_state(c->queue, op.id, DR_DESIRED_RUN, c->who,
+                                         dr_cli_reason(c).text, err));
     return show_after(c, op.id, "it continues", err);
 }
 
@@ -105,8 +108,8 @@ enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_fail(err, DR_USAGE,
                        "--rate and --throttled are for the rollback of stop --rollback");
     }
-    return wish_and_show(c, DR_WISH_STOP, "it stops after the current batch and keeps what is done",
-                         err);
+    return request_and_show(c, DR_DESIRED_STOP,
+                            "it stops after the current batch and keeps what is done", err);
 }
 
 static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *tuning,

@@ -56,7 +56,7 @@ static bool take(void *arg, const char *data, size_t bytes)
 /* Release *out in any case. */
 static enum dr_code make_body(const struct dr_download *d, json_t **out, struct dr_err *err)
 {
-    const struct dr_look *look = d->look;
+    const struct dr_archive_view *look = d->look;
     json_t *filter = NULL;
     *out =
         json_pack("{s:s, s:b, s:b, s:b, s:s*}", "format", d->options->format, "exact",

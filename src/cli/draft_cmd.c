@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands schema, policy suggest, subject map and subject check. Main thread. */
 #include "cli/draft_cmd.h"
-#include "care/policy/runner.h"
+#include "management/policy/runner.h"
 
 #include <string.h>
 
 #include "base/json_build.h"
 #include "base/text.h"
 #include "base/words.h"
-#include "care/draft/draft.h"
-#include "care/policy/policy.h"
 #include "engine/schema/schema.h"
+#include "management/draft/draft.h"
+#include "management/policy/policy.h"
 
 enum { TABLES_DEFAULT = 20, FILES_MAX = 256 };
 
@@ -80,9 +80,10 @@ static enum dr_code plan_draft(const struct dr_job_rules *rules, json_t *keys, s
 {
     json_t *job = NULL;
     struct dr_prepared prepared = {0};
-    enum dr_error_source place;
+    enum dr_error_source error_source;
     DR_TRY(dr_policy_job(&(struct dr_policy){.keys = keys}, &job, err));
-    const enum dr_code rc = dr_policy_prepare(rules, NULL, job, true, &prepared, &place, err);
+    const enum dr_code rc =
+        dr_policy_prepare(rules, NULL, job, true, &prepared, &error_source, err);
     dr_prepared_fini(&prepared);
     return rc;
 }
@@ -101,7 +102,7 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
     const struct dr_draft_source source = {url, dr_args_text(c->args, "database", NULL)};
     const struct dr_draft_judge judge = {&c->config.rules, plan_draft};
     dr_cli_hide_urls(c->args);
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     DR_TRY(is_map ? dr_draft_map(&source, &text, err)
                   : dr_draft_policies(&source, limit, &judge, &text, err));
     return put_draft(c, &text, err);
@@ -124,7 +125,7 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     DR_AUTO(str) struct dr_str warnings = {0};
     DR_AUTO(json) json_t *result = NULL;
     dr_cli_hide_urls(c->args);
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     DR_TRY(dr_draft_check_maps(query, &result, &text, &warnings, err));
     for (char *rest = warnings.data; rest != NULL && rest[0] != '\0';) {
         dr_cli_warn("%s", strsep(&rest, "\n"));
@@ -151,7 +152,7 @@ static enum dr_code check_maps(struct dr_cli *c, struct dr_subject_map **map,
 {
     DR_AUTO(json) json_t *fail_on = json_array();
     struct dr_coverage_query query = {.map = map, .source = source, .fail_on = fail_on};
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     for (uint32_t i = 0; dr_args_nth(c->args, "fail-on", i) != NULL; i++) {
         const char *type = dr_args_nth(c->args, "fail-on", i);
         if (!dr_is_listed(type, DR_SUBJECT_FINDING_TYPES)) {

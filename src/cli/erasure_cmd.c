@@ -7,7 +7,6 @@
 #include "base/file.h"
 #include "base/json_build.h"
 #include "base/text.h"
-#include "care/notify.h"
 #include "cli/served.h"
 #include "engine/draft.h"
 #include "engine/expiry/erasures.h"
@@ -16,6 +15,7 @@
 #include "engine/plan/columns.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/subject/subject.h"
+#include "management/notify.h"
 
 enum { DAY_BYTES = 10, WHAT_BYTES = 256, WHEN_BYTES = 40, BACKUP_BYTES_MAX = 1024 * 1024 * 1024 };
 
@@ -201,7 +201,7 @@ static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *
                        (long long)op.id, dr_show_items(&op, dr_show_not_restored(&op), items));
         DR_TRY(dr_cli_confirm(c, what, op.target, err));
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     enum dr_code rc = dr_erasure_finalize(c->queue, op.id, c->who, err);
     dr_cli_notify_final(c);
     return rc == DR_OK ? add_record(c->queue, op.id, list, err) : rc;
@@ -268,7 +268,7 @@ enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_er
     DR_TRY(dr_cli_queue(c, true, err));
     DR_TRY(dr_erasure_export(c->queue, &all, err));
     text = dr_json_text_in_order(all);
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     if (text == NULL) {
         return dr_fail_text(err);
     }
@@ -283,13 +283,13 @@ enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_er
     DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     uint64_t added = 0;
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_file_load(c->word[0], BACKUP_BYTES_MAX, &text, &bytes, err));
     DR_TRY(dr_json_parse_saved(c->word[0], text, bytes, BACKUP_BYTES_MAX, &all, err));
     enum dr_code rc = dr_cli_queue(c, false, err);
     if (rc == DR_OK) {
         rc = dr_erasure_import(c->queue, all, &added, err);
     }
-    c->place = rc == DR_INPUT ? DR_AT_NOTHING : c->place;
+    c->error_source = rc == DR_INPUT ? DR_AT_NOTHING : c->error_source;
     return rc == DR_OK ? put_count(c, "imported", added, err) : rc;
 }

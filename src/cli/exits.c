@@ -51,9 +51,9 @@ const char *dr_exit_text(int exit_code)
     }
 }
 
-enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source place)
+enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source error_source)
 {
-    if (place == DR_AT_DATA) {
+    if (error_source == DR_AT_DATA) {
         return exit_of_data(code);
     }
     switch (code) {
@@ -72,13 +72,13 @@ enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source place)
     case DR_UNREACHABLE:
         return DR_EXIT_STORE;
     case DR_BUSY:
-        return place == DR_AT_STORE ? DR_EXIT_STORE : DR_EXIT_BUSY;
+        return error_source == DR_AT_STORE ? DR_EXIT_STORE : DR_EXIT_BUSY;
     case DR_CORRUPT:
         return DR_EXIT_DAMAGED;
     case DR_STOPPED:
         return DR_EXIT_INTERRUPTED;
     case DR_NOT_FOUND:
-        return place == DR_AT_ARCHIVE ? DR_EXIT_DAMAGED : DR_EXIT_NOT_FOUND;
+        return error_source == DR_AT_ARCHIVE ? DR_EXIT_DAMAGED : DR_EXIT_NOT_FOUND;
     case DR_FULL:
     case DR_READONLY:
         return DR_EXIT_FULL;

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 #include "base/err.h"
-#include "engine/operation/place.h"
+#include "engine/operation/error_source.h"
 #include "engine/queue/queue.h"
 
 #define DR_EXIT_MAP(X)                                                                             \
@@ -32,7 +32,7 @@ enum dr_exit {
 };
 
 const char *dr_exit_text(int exit_code);
-enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source place);
+enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source error_source);
 /* The exit code for an operation's final status. With `is_undo_asked`, a rollback is a success. A
  * status that is not final gives DR_EXIT_FAILED. */
 enum dr_exit dr_exit_of_op(const struct dr_op *op, bool is_undo_asked);

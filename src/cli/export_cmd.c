@@ -81,7 +81,7 @@ static void warn_of_missing_key(struct job *job, const char *key)
 static enum dr_code at_output(struct job *job, enum dr_code rc)
 {
     if (rc != DR_OK && job->bucket == NULL) {
-        job->c->place = DR_AT_DATA;
+        job->c->error_source = DR_AT_DATA;
     }
     return rc == DR_NOT_FOUND ? DR_IO : rc;
 }
@@ -104,7 +104,8 @@ static enum dr_code write_piece(struct sink *sink, const char *data, size_t byte
 
 static json_t *gaps_of(const struct job *job)
 {
-    return job->c->server != NULL ? json_incref(job->gaps) : dr_look_gaps(job->archive.rows);
+    return job->c->server != NULL ? json_incref(job->gaps)
+                                  : dr_archive_view_gaps(job->archive.rows);
 }
 
 static void take_remarks(struct job *job, const json_t *summary)
@@ -138,7 +139,7 @@ static enum dr_code write_fetched(void *arg, const char *data, size_t bytes, str
 static enum dr_code fetch_export(struct job *job, struct sink *sink, struct dr_err *err)
 {
     DR_AUTO(json) json_t *summary = NULL;
-    struct dr_look look = job->archive.look;
+    struct dr_archive_view look = job->archive.look;
     const struct dr_download download = {&look, &job->options, write_fetched, sink};
     look.table = sink->table != NULL ? sink->table : look.table;
     enum dr_code rc = dr_cli_download(job->c, &download, &summary, err);
@@ -164,7 +165,7 @@ static enum dr_code write_export(struct job *job, struct dr_export *x, struct si
             return DR_OK;
         }
         rc = at_output(job, write_piece(sink, data, bytes, err));
-        dr_fault_mark("export.piece");
+        dr_fault_point("export.piece");
         DR_TRY(rc);
     }
 }
@@ -180,7 +181,7 @@ static enum dr_code export_to_output(struct job *job, struct dr_err *err)
     enum dr_code rc = dr_export_open(job->archive.rows, &job->query, &job->options, &x, err);
     if (rc == DR_INPUT && job->query.table == NULL && job->query.filter == NULL &&
         job->query.key_count == 0 && dr_rows_table_count(job->archive.rows) > 1 &&
-        !dr_export_holds_several_tables(job->options.format)) {
+        !dr_export_contains_several_tables(job->options.format)) {
         dr_wrap(err, "choose --table NAME or --output FOLDER");
     }
     if (rc == DR_OK) {
@@ -369,14 +370,14 @@ static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err
 static enum dr_code name_operation(struct job *job, struct dr_err *err)
 {
     struct dr_manifest manifest;
-    const struct dr_archive_location *place = dr_rows_place(job->archive.rows);
-    enum dr_code rc = dr_manifest_load(place, &manifest, err);
+    const struct dr_archive_location *location = dr_rows_location(job->archive.rows);
+    enum dr_code rc = dr_manifest_load(location, &manifest, err);
     const char *created = dr_json_get_text(manifest.facts, "created_at");
     const bool has_day = created != NULL && strspn(created, "0123456789-") == DAY_BYTES - 1;
     dr_copy_text(job->day, sizeof job->day, has_day ? created : "unknown");
     (void)snprintf(job->operation, sizeof job->operation, "op-%" PRId64 "-%.12s",
-                   place->written_op_id != 0 ? place->written_op_id : place->op_id,
-                   place->op_uid[0] != '\0' ? place->op_uid : place->installation);
+                   location->written_op_id != 0 ? location->written_op_id : location->op_id,
+                   location->op_uid[0] != '\0' ? location->op_uid : location->installation);
     dr_manifest_fini(&manifest);
     if (rc == DR_UNREACHABLE || rc == DR_NOMEM) {
         return rc;
@@ -514,7 +515,7 @@ static enum dr_code run_job(struct job *job, struct dr_err *err)
         dr_cli_read_look(c, &job->archive);
     } else {
         DR_TRY(dr_cli_open_rows(c, &job->archive, err));
-        DR_TRY(dr_look_query(job->archive.rows, &job->archive.look, &job->query, err));
+        DR_TRY(dr_archive_view_query(job->archive.rows, &job->archive.look, &job->query, err));
     }
     if (c->served != NULL) {
         return list_for_client(job, err);
@@ -537,7 +538,7 @@ enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out, struct dr_er
                       .gaps = json_array()};
     const enum dr_code rc = run_job(&job, err);
     dr_s3_destroy(job.bucket);
-    dr_look_query_fini(&job.query);
+    dr_archive_view_query_fini(&job.query);
     dr_cli_close_rows(&job.archive);
     json_decref(job.tables);
     json_decref(job.gaps);

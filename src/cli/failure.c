@@ -18,7 +18,7 @@ static const char *print_message(const struct dr_cli *c, enum dr_code code, cons
         message = dr_cli_reword(c->command, message, buf, DR_ERR_BYTES);
     }
     const bool has_name = code == DR_USAGE && dr_starts_with(message, "drover ");
-    dr_cli_complain("%s", message + (has_name ? strlen("drover ") : 0));
+    dr_cli_print_error("%s", message + (has_name ? strlen("drover ") : 0));
     return message;
 }
 
@@ -104,7 +104,7 @@ static void print_command(const struct dr_cli *c, const struct dr_str *options, 
 static void print_listed(const struct dr_cli *c, const char *message, struct dr_str *line)
 {
     DR_AUTO(str) struct dr_str options = {0}, items = {0}, warnings = {0};
-    dr_cli_complain("%.*s", (int)strcspn(message, "\n"), message);
+    dr_cli_print_error("%.*s", (int)strcspn(message, "\n"), message);
     for (size_t i = 0; i < json_array_size(c->refusals); i++) {
         const json_t *one = json_array_get(c->refusals, i);
         const bool is_warning = dr_json_get_flag(one, "warning");

@@ -10,13 +10,9 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "care/health.h"
-#include "care/mirror.h"
-#include "care/notify.h"
-#include "care/policy_start.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/history.h"
@@ -25,6 +21,10 @@
 #include "engine/queue/policies.h"
 #include "engine/queue/reclaimed.h"
 #include "engine/worker/worker.h"
+#include "management/health.h"
+#include "management/mirror.h"
+#include "management/notify.h"
+#include "management/policy_start.h"
 #include "obs/progress.h"
 
 enum {
@@ -150,9 +150,10 @@ static void report_pause(struct watcher *w)
     if (w->is_paused) {
         dr_progress_wait(&w->progress, "paused");
         dr_cli_say(w->c, "operation %lld is paused by %s%s%s; waiting for: drover resume %lld", id,
-                   op->wish_by, op->wish_reason[0] != '\0' ? ": " : "", op->wish_reason, id);
+                   op->requested_by, op->request_reason[0] != '\0' ? ": " : "", op->request_reason,
+                   id);
     } else {
-        dr_cli_say(w->c, "the pause of operation %lld was ended by %s", id, op->wish_by);
+        dr_cli_say(w->c, "the pause of operation %lld was ended by %s", id, op->requested_by);
     }
 }
 
@@ -210,8 +211,8 @@ static bool may_expire_archives(struct dr_cli *c, int64_t op_id)
 {
     struct dr_op op;
     return dr_scheduler_expires_archives(c->config.json) &&
-           (op_id == 0 ||
-            (dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK && op.wish == DR_WISH_RUN));
+           (op_id == 0 || (dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK &&
+                           op.desired_state == DR_DESIRED_RUN));
 }
 
 static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *err)
@@ -298,7 +299,7 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
 {
     struct watcher w;
     dr_mono_ms begin = dr_mono_now();
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_cli_log(c, op_id != 0 ? DR_LOG_WARN : DR_LOG_INFO, err));
     enum dr_code rc = dr_queue_shares_folder(c->queue) ? DR_OK : dr_cli_open_catalog(c, false, err);
     /* Without a catalog it still runs all other kinds. */
@@ -386,7 +387,7 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
     start_watcher(&w, c, op_id);
     *ended_out = false;
     dr_cli_become_graceful(c);
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     do {
         if (refresh(&w, dr_mono_now()) && dr_op_status_is_resting(w.op.status) &&
             !(waits_in_pause && dr_op_is_paused_by_person(&w.op))) {
@@ -397,7 +398,8 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
         is_owned = dr_queue_is_attended(c->queue, op_id, holder, sizeof holder);
         if (was_owned && !is_owned && !waits_in_pause) {
             close_line(&w);
-            dr_cli_say_unowned(c, w.op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op_id);
+            dr_cli_say_unowned(c, w.op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run",
+                               op_id);
         }
         on_tick(&w);
     } while (!dr_wait_ms(POLL_MS, is_asked, c) &&
@@ -491,7 +493,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     char took[32];
     DR_AUTO(str) struct dr_str what = {0};
     if (op->items_undone + op->items_left_out + dr_show_not_restored(op) > 0 &&
-        op->source_op == 0 && op->wish == DR_WISH_ROLLBACK) {
+        op->source_op == 0 && op->desired_state == DR_DESIRED_ROLLBACK) {
         struct dr_op rest = *op;
         rest.items_undone = 0;
         /* The count includes what an earlier rollback has written. */
@@ -532,8 +534,8 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     case DR_O_PAUSING:
     case DR_O_STOPPED:
     case DR_O_STOPPING:
-        dr_cli_say(c, "%s%sgo on with: drover run %lld", op->wish_reason,
-                   op->wish_reason[0] != '\0' ? "; " : "", (long long)op->id);
+        dr_cli_say(c, "%s%sgo on with: drover run %lld", op->request_reason,
+                   op->request_reason[0] != '\0' ? "; " : "", (long long)op->id);
         if (op->pause_cause == DR_CAUSE_RUN_TIME) {
             say_late(c, op);
             dr_cli_say_undo(c, op);
@@ -602,7 +604,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
                              struct dr_err *err)
 {
     struct dr_op op;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
     dr_cli_warn_of_run(c, op_id, is_undo_asked, "");
@@ -611,17 +613,17 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
         warn_if_suspended(c, op.source_op != 0 ? op.source_op : op_id);
     }
     if (!dr_op_status_is_resting(op.status) && *exit_out == DR_EXIT_FAILED) {
-        dr_cli_complain("work ended while operation %lld is %s; go on with: drover %s %lld",
-                        (long long)op_id, dr_show_status(c->queue, &op),
-                        is_undo_asked ? "rollback" : "run", (long long)op_id);
+        dr_cli_print_error("work ended while operation %lld is %s; go on with: drover %s %lld",
+                           (long long)op_id, dr_show_status(c->queue, &op),
+                           is_undo_asked ? "rollback" : "run", (long long)op_id);
     }
     if (op.status == DR_O_PAUSED && !dr_op_is_paused_by_person(&op) && c->is_quiet &&
         c->is_following) {
-        dr_cli_complain("operation %lld is paused: %s", (long long)op_id, op.wish_reason);
+        dr_cli_print_error("operation %lld is paused: %s", (long long)op_id, op.request_reason);
     }
     if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet) {
-        dr_cli_complain("operation %lld is %s; see drover explain %lld", (long long)op_id,
-                        dr_op_status_name(op.status), (long long)op_id);
+        dr_cli_print_error("operation %lld is %s; see drover explain %lld", (long long)op_id,
+                           dr_op_status_name(op.status), (long long)op_id);
     }
     if (op.status == DR_O_DONE && !is_undo_asked) {
         warn_unless_verified(c, op_id, exit_out);

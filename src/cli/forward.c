@@ -6,8 +6,8 @@
 
 #include "base/backoff.h"
 #include "base/json_build.h"
-#include "care/report.h"
 #include "cli/remote_private.h"
+#include "management/report.h"
 
 /* --- the arguments ---------------------------------------------------------------------------- */
 
@@ -71,11 +71,11 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *output, enum dr
         return rc;
     }
     if (rc == DR_OK && dr_json_get_count(output, "exit_code") == DR_EXIT_DONE) {
-        c->place = DR_AT_NOTHING;
+        c->error_source = DR_AT_NOTHING;
         *err = own;
         return own.code;
     }
-    dr_cli_complain("%s", own.msg);
+    dr_cli_print_error("%s", own.msg);
     return rc;
 }
 
@@ -92,7 +92,7 @@ enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_o
             !has_ended && (c->command->reach.is_heavy || dr_command_is(c->command, "rollback"))};
     enum dr_code rc = dr_cli_request(c, &request, output_out, err);
     if ((rc == DR_OK || rc == DR_NOT_FOUND) && !c->has_commands) {
-        c->place = DR_AT_STORE;
+        c->error_source = DR_AT_STORE;
         return dr_fail(
             err, DR_UNSUPPORTED,
             "%s is not a daemon that runs commands; check the URL, or upgrade the daemon",
@@ -108,7 +108,7 @@ enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_o
 enum dr_code dr_cli_answer_question(struct dr_cli *c, const json_t *output, struct dr_err *err)
 {
     dr_err_clear(err);
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     return dr_cli_ask(c, json_object_get(output, "question"), err);
 }
 

@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "care/health.h"
 #include "cli/erasure_cmd.h"
 #include "cli/served.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/show.h"
-#include "engine/queue/marks.h"
+#include "engine/queue/generation.h"
 #include "engine/queue/policies.h"
-#include "engine/secrecy/secrecy.h"
+#include "management/health.h"
 
 enum { RUNS_PAGE = 64, WHEN_BYTES = 40 };
 
@@ -200,7 +200,7 @@ static json_t *run_json(const struct dr_rollback_run *r)
                      dr_show_when(r->ended_at, ended, WHEN_BYTES), "result", r->result, "steps",
                      (json_int_t)r->steps, "undone", (json_int_t)r->undone, "failed",
                      (json_int_t)r->failed, "worked_ms", (json_int_t)r->worked_ms, "first_error",
-                     dr_show_text_json(dr_secrecy_conceal(r->first_error)));
+                     dr_show_text_json(dr_encryption_conceal(r->first_error)));
 }
 
 static void print_run(const struct dr_rollback_run *r)
@@ -213,7 +213,7 @@ static void print_run(const struct dr_rollback_run *r)
                  (unsigned long long)r->undone, (unsigned long long)r->steps,
                  dr_human_ms(r->worked_ms, took, sizeof took), r->reason[0] != '\0' ? "; " : "",
                  r->reason, r->first_error[0] != '\0' ? "; could not be undone at once: " : "",
-                 dr_secrecy_conceal(r->first_error));
+                 dr_encryption_conceal(r->first_error));
 }
 
 enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *err)

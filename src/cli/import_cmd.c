@@ -63,7 +63,7 @@ static void print_remark(const char *prefix, const json_t *remark)
 {
     DR_AUTO(str) struct dr_str line = {0};
     dr_print_cell(&line, dr_json_get_text_or(remark, "message", "-"), 0, false);
-    dr_cli_complain("%s%s", prefix, dr_str_text(&line));
+    dr_cli_print_error("%s%s", prefix, dr_str_text(&line));
 }
 
 static void print_remarks(const struct dr_cli *c, const json_t *a)
@@ -134,7 +134,7 @@ enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_er
                                 .is_dry_run = dr_args_has(c->args, "dry-run")};
     DR_AUTO(json) json_t *answer = NULL;
     DR_TRY(open_queue(c, &request, err));
-    DR_TRY(dr_custody_import(c->queue, &request, &answer, err));
+    DR_TRY(dr_registry_import(c->queue, &request, &answer, err));
     const json_t *list = json_object_get(answer, "archives");
     *exit_out = (int)exit_of(answer);
     if (c->is_json) {

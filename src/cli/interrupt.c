@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cli_private.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
 
 enum { POLL_MS = 100, ANSWER_BYTES = 64 };
 
@@ -22,9 +22,9 @@ enum dr_code dr_cli_fail_interrupted(const struct dr_cli *c, int64_t op_id, stru
                        "that: drover stop OP");
     }
     const bool is_read = dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK;
-    if (is_read && (op.wish != DR_WISH_RUN || op.ended_at != 0)) {
+    if (is_read && (op.desired_state != DR_DESIRED_RUN || op.ended_at != 0)) {
         return dr_fail(err, DR_STOPPED, "interrupted; go on with: drover %s %lld",
-                       op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", id);
+                       op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", id);
     }
     return dr_fail(err, DR_STOPPED,
                    "interrupted; go on with: drover run %lld. A daemon would go on too; to prevent "
@@ -74,7 +74,7 @@ enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct dr_err *e
     struct dr_op op;
     int ignored_exit = 0;
     const bool is_open = can_ask(c) && dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK &&
-                         op.wish == DR_WISH_RUN && op.ended_at == 0;
+                         op.desired_state == DR_DESIRED_RUN && op.ended_at == 0;
     const int answer = is_open ? ask(c, &op) : 'l';
     if (answer == 'l') {
         return DR_STOPPED;
@@ -84,7 +84,8 @@ enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct dr_err *e
         DR_TRY(dr_cli_undo(c, &op, err));
     } else {
         bool is_ended = false;
-        DR_TRY(dr_custody_wish(c->queue, op_id, DR_WISH_STOP, c->who, "Ctrl-C", err));
+        DR_TRY(
+            dr_registry_set_desired_state(c->queue, op_id, DR_DESIRED_STOP, c->who, "Ctrl-C", err));
         /* The pool runs the clean-ups and writes the manifest. */
         DR_TRY(dr_cli_take(c, &op, &(struct dr_err){0}) == DR_OK
                    ? dr_cli_pool(c, op_id, false, err)

@@ -6,9 +6,9 @@
 #include "cli/job_private.h"
 #include "cli/look_cmd.h"
 #include "cli/served.h"
+#include "engine/encryption/encryption.h"
 #include "engine/job/refusals.h"
 #include "engine/job/sample.h"
-#include "engine/secrecy/secrecy.h"
 
 enum { STEPS_SHOWN_DEFAULT = 20 };
 
@@ -47,13 +47,13 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
     const enum dr_code ignored = dr_cli_queue(c, true, NULL);
     (void)ignored;
     out->request->is_dry_run = is_dry_run;
-    const enum dr_code rc = dr_job_plan(&c->config.rules, &c->context, out, &c->place, err);
+    const enum dr_code rc = dr_job_plan(&c->config.rules, &c->context, out, &c->error_source, err);
     if (rc != DR_OK) {
         collect_refusals(c, out, err);
         return rc;
     }
     if (!c->is_quiet) {
-        dr_refusals_foresee(&c->config.rules, &c->context, out);
+        dr_refusals_predict(&c->config.rules, &c->context, out);
     }
     dr_cli_reword_warnings(c, out->request);
     dr_cli_log_plan(c, out->plan);
@@ -117,7 +117,7 @@ static enum dr_code take_sample(struct dr_cli *c, const struct dr_prepared *p, j
         return DR_OK;
     }
     DR_TRY(dr_cli_audit_rows(c, p->request->source_op, err));
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     return dr_sample_take(p, dr_args_u64(c->args, "sample", 0), !c->is_json, out, err);
 }
 
@@ -133,11 +133,13 @@ enum dr_code dr_cli_check_sample(const struct dr_cli *c, bool is_plan_only, stru
     return DR_OK;
 }
 
-enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepared *p, enum dr_wish wish,
-                               int64_t *op_id_out, struct dr_err *err)
+enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepared *p,
+                               enum dr_desired_state desired_state, int64_t *op_id_out,
+                               struct dr_err *err)
 {
-    const struct dr_job_put put = {.wish = wish, .by = c->who, .key = dr_cli_idempotency_key(c)};
-    return dr_job_store(c->queue, p, &put, op_id_out, NULL, &c->place, err);
+    const struct dr_job_put put = {
+        .desired_state = desired_state, .by = c->who, .key = dr_cli_idempotency_key(c)};
+    return dr_job_store(c->queue, p, &put, op_id_out, NULL, &c->error_source, err);
 }
 
 static enum dr_code show_prepared(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)
@@ -148,7 +150,7 @@ static enum dr_code show_prepared(struct dr_cli *c, const struct dr_prepared *p,
     DR_TRY(take_sample(c, p, &sample, err));
     if (dr_args_has(c->args, "save") && !dr_job_is_nothing_due(p)) {
         DR_TRY(dr_cli_queue(c, false, err));
-        DR_TRY(dr_cli_store_plan(c, p, DR_WISH_HOLD, &op_id, err));
+        DR_TRY(dr_cli_store_plan(c, p, DR_DESIRED_UNAPPROVED, &op_id, err));
     }
     DR_TRY(print_plan(c, p, op_id, steps_max, sample, err));
     if (op_id != 0) {

@@ -24,7 +24,8 @@ DR_MUST enum dr_code dr_cli_check_sample(const struct dr_cli *c, bool is_plan_on
                                          struct dr_err *err);
 /* Store the plan in the open queue. */
 DR_MUST enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepared *p,
-                                       enum dr_wish wish, int64_t *op_id_out, struct dr_err *err);
+                                       enum dr_desired_state desired_state, int64_t *op_id_out,
+                                       struct dr_err *err);
 DR_MUST enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name,
                                       struct dr_err *err);
 /* --dry-run and --rehearse, which store no operation. */

@@ -61,7 +61,7 @@ bool dr_cli_needs_catalog(const json_t *job)
 
 enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, struct dr_err *err)
 {
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     const enum dr_code rc = dr_schema_load(DR_SCHEMA_JOB, path, &c->job_file, err);
     /* A missing or unreadable job file is an input error, not a missing operation or an unreachable
      * store. */
@@ -91,7 +91,7 @@ void dr_cli_reword_warnings(const struct dr_cli *c, struct dr_request *r)
 enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
                               struct dr_prepared *out, struct dr_err *err)
 {
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     enum dr_code rc = dr_job_parse(&c->config.rules, json_incref(job), name, out, err);
     if (rc == DR_INPUT) {
         dr_yaml_locate(c->job_file, NULL, name, err);

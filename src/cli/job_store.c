@@ -56,7 +56,7 @@ static void say_stored(const struct dr_cli *c, int64_t op_id)
 enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
     DR_AUTO(json) json_t *summary = NULL;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_job_read_summary(c->queue, op_id, &summary, err));
     if (c->is_yes) {
         dr_cli_warn_of_plan(c, summary, "");
@@ -71,7 +71,7 @@ enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *e
 static enum dr_code store(void *c, const struct dr_prepared *p, int64_t *op_id_out,
                           struct dr_err *err)
 {
-    return dr_cli_store_plan(c, p, DR_WISH_RUN, op_id_out, err);
+    return dr_cli_store_plan(c, p, DR_DESIRED_RUN, op_id_out, err);
 }
 
 static enum dr_code store_approved(struct dr_cli *c, const struct dr_prepared *p, bool will_run,

@@ -175,7 +175,7 @@ enum dr_code dr_cli_key_create(struct dr_cli *c, int *exit_out, struct dr_err *e
     }
     path = path == NULL ? chosen : path;
     const bool is_noted = !is_recovery && (note == NULL || access(noted("key_file"), F_OK) != 0);
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_key_file_create(path, &key, err));
     path = realpath(path, full) != NULL ? full : path;
     dr_cli_say(c, "The key %s is in %s.", key.id, path);
@@ -259,7 +259,7 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
     struct dr_err why = {0};
     DR_TRY(open_queue_if_any(c, err));
     if (c->queue != NULL) {
-        DR_TRY(dr_custody_count_keys(c->queue, &counts, err));
+        DR_TRY(dr_registry_count_keys(c->queue, &counts, err));
     }
     if (dr_keyring_settings().key_file != NULL && add_own_rows(&rows, counts, &why) != DR_OK) {
         dr_cli_warn("%s", why.msg);
@@ -279,7 +279,7 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
 static enum dr_code reseal(struct dr_cli *c, struct dr_resealing *r, struct dr_err *err)
 {
     r->by = c->who;
-    DR_TRY(c->queue == NULL ? DR_OK : dr_custody_reseal(c->queue, r, err));
+    DR_TRY(c->queue == NULL ? DR_OK : dr_registry_reseal(c->queue, r, err));
     if (c->is_json) {
         json_t *j = key_json(&r->added.at[0], dr_keyring_settings().key_file);
         dr_json_put(&j, "resealed", json_integer((json_int_t)r->changed));
@@ -348,7 +348,7 @@ static enum dr_code read_revoked(const struct dr_cli *c, const struct dr_public_
     const char *id;
     DR_AUTO(json) json_t *counts = NULL;
     if (dr_args_has(c->args, "revoke")) {
-        DR_TRY(dr_custody_count_keys(c->queue, &counts, err));
+        DR_TRY(dr_registry_count_keys(c->queue, &counts, err));
     }
     for (uint32_t i = 0; (id = dr_args_nth(c->args, "revoke", i)) != NULL; i++) {
         if (dr_public_keys_have(added, id)) {

@@ -106,7 +106,7 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
     if (is_new) {
         dr_cli_warn("this command has created the state in %s; jobs with another --data "
                     "or --state do not obey its holds",
-                    dr_queue_place(c->queue));
+                    dr_queue_location(c->queue));
     }
     return DR_OK;
 }
@@ -121,7 +121,7 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
     DR_TRY(check_address(c, dr_args_text(c->args, "url", NULL), err));
     DR_TRY(dr_cli_add_options(c, request, err));
     DR_TRY(open_state(c, err));
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     DR_TRY(dr_legal_hold_add(c->queue, request, c->who, &record, err));
     if (c->is_json) {
         DR_TRY(dr_cli_put_json(json_incref(record), err));
@@ -129,7 +129,7 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
         print_added(c, record);
     }
     (void)fflush(stdout);
-    dr_cli_say(c, "it is kept in %s", dr_queue_place(c->queue));
+    dr_cli_say(c, "it is kept in %s", dr_queue_location(c->queue));
     return DR_OK;
 }
 

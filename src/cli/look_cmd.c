@@ -11,10 +11,10 @@ enum { ROWS_SHOWN_DEFAULT = 20, HITS_SHOWN_DEFAULT = 100, COUNT_BYTES = 32 };
 void dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out)
 {
     *out = (struct dr_cli_rows){.key = dr_calloc(c->args->given_count + 1, sizeof *out->key)};
-    out->look = (struct dr_look){.table = dr_args_text(c->args, "table", NULL),
-                                 .filter = dr_args_text(c->args, "filter", NULL),
-                                 .key = out->key,
-                                 .wants_cells = !c->is_json};
+    out->look = (struct dr_archive_view){.table = dr_args_text(c->args, "table", NULL),
+                                         .filter = dr_args_text(c->args, "filter", NULL),
+                                         .key = out->key,
+                                         .wants_cells = !c->is_json};
     for (uint32_t i = 0; i < c->args->given_count; i++) {
         if (strcmp(c->args->given[i].option->name, "key") == 0) {
             out->key[out->look.key_count++] = c->args->given[i].text;
@@ -48,7 +48,7 @@ static enum dr_code try_queue(struct dr_cli *c, struct dr_err *err)
         dr_err_clear(err);
         rc = DR_OK;
     }
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     return rc;
 }
 
@@ -57,7 +57,7 @@ static enum dr_code open_folder(struct dr_cli *c, const char *path, int64_t op_i
                                 struct dr_cli_rows *r, struct dr_err *err)
 {
     char example[DR_REPOSITORY_PATH_BYTES];
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_bare_archives_find(path, &r->bare, err));
     if (op_id != 0) {
         DR_TRY(keep_number(&r->bare, path, op_id, err));
@@ -69,8 +69,8 @@ static enum dr_code open_folder(struct dr_cli *c, const char *path, int64_t op_i
             dr_archive_folder_path(&r->bare.at[r->bare.count - 1], example, sizeof example));
     }
     DR_TRY(try_queue(c, err));
-    r->about = dr_look_about_bare(&r->bare.at[0]);
-    return dr_look_open_bare(c->queue, &r->bare.at[0], &r->rows, err);
+    r->about = dr_archive_view_about_bare(&r->bare.at[0]);
+    return dr_archive_view_open_bare(c->queue, &r->bare.at[0], &r->rows, err);
 }
 
 /* Without a queue, the operation's folder may still be there. */
@@ -81,12 +81,12 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
     struct dr_op op;
     const enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
-        r->about = dr_look_about(c->queue, &op);
+        r->about = dr_archive_view_about(c->queue, &op);
         if (dr_command_is(c->command, "archive show")) { /* an export keeps the stored status */
             (void)dr_cli_mark_interrupted(c, r->about);
         }
-        c->place = DR_AT_NOTHING;
-        DR_TRY(dr_look_open(c->queue, &op, &r->rows, err));
+        c->error_source = DR_AT_NOTHING;
+        DR_TRY(dr_archive_view_open(c->queue, &op, &r->rows, err));
         return dr_cli_audit_rows(c, op.id, err);
     }
     if (rc == DR_NOT_FOUND && c->queue == NULL && dr_cli_id(c, 0, &op.id, &ignored) == DR_OK) {
@@ -227,14 +227,14 @@ static void put_page(struct showing *s, const json_t *rows)
     s->left -= json_array_size(rows);
 }
 
-static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr_err *err)
+static enum dr_code show_pages(struct showing *s, struct dr_archive_view look, struct dr_err *err)
 {
     DR_AUTO(json) json_t *page = NULL;
     do {
         DR_AUTO(json) json_t *last = page;
         look.limit = s->left;
         look.wants_text = true;
-        DR_TRY(dr_look_rows(s->source->rows, &look, &page, err));
+        DR_TRY(dr_archive_view_rows(s->source->rows, &look, &page, err));
         put_page(s, json_object_get(page, "rows"));
         look.after = dr_json_get_text(page, "next");
     } while (look.after != NULL && s->left > 0 && ferror(stdout) == 0);
@@ -245,7 +245,7 @@ static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr
 /* Table by table, so that parents come first. */
 static enum dr_code show_rows(struct showing *s, struct dr_err *err)
 {
-    struct dr_look look = s->source->look;
+    struct dr_archive_view look = s->source->look;
     look.after = dr_args_text(s->c->args, "after", NULL);
     if (look.table != NULL || look.filter != NULL || look.key_count > 0) {
         return show_pages(s, look, err);
@@ -268,7 +268,7 @@ static enum dr_code show_rows(struct showing *s, struct dr_err *err)
 static enum dr_code put_end(const struct showing *s, struct dr_err *err)
 {
     char count[COUNT_BYTES];
-    json_t *gaps = dr_look_gaps(s->source->rows);
+    json_t *gaps = dr_archive_view_gaps(s->source->rows);
     if (s->c->is_json) {
         (void)printf("],\n\"more\": %s, \"gaps\": ", s->has_more ? "true" : "false");
         (void)json_dumpf(gaps, stdout, JSON_PRESERVE_ORDER);
@@ -286,7 +286,7 @@ static enum dr_code put_end(const struct showing *s, struct dr_err *err)
 static enum dr_code show(struct showing *s, struct dr_err *err)
 {
     DR_TRY(dr_cli_open_rows(s->c, s->source, err));
-    DR_TRY(dr_look_tables(s->source->rows, &s->tables, err));
+    DR_TRY(dr_archive_view_tables(s->source->rows, &s->tables, err));
     DR_TRY(show_rows(s, err));
     return put_end(s, err);
 }
@@ -357,20 +357,20 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
     const enum dr_code rc = c->word_count > 0 ? DR_NOT_FOUND : dr_cli_queue(c, true, err);
     if (rc != DR_NOT_FOUND) {
         DR_TRY(rc);
-        c->place = DR_AT_NOTHING;
-        DR_TRY(dr_look_find(c->queue, &r->look, out, err));
+        c->error_source = DR_AT_NOTHING;
+        DR_TRY(dr_archive_view_find(c->queue, &r->look, out, err));
         const json_t *found = json_object_get(*out, "found");
         for (size_t i = 0; i < json_array_size(found); i++) {
             (void)dr_cli_mark_interrupted(c, json_array_get(found, i));
         }
         return dr_cli_audit_search(c, found, err);
     }
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     dr_err_clear(err);
     const char *own = c->context.archive_url != NULL ? c->context.archive_url : c->data_dir;
     DR_TRY(dr_bare_archives_find(c->word_count > 0 ? c->word[0] : own, &r->bare, err));
     DR_TRY(try_queue(c, err));
-    return dr_look_find_bare(c->queue, &r->bare, &r->look, out, err);
+    return dr_archive_view_find_bare(c->queue, &r->bare, &r->look, out, err);
 }
 
 static bool names_operation(const char *word)

@@ -4,7 +4,7 @@
 
 #include "archive/transfer/bare.h"
 #include "cli/served.h"
-#include "engine/look/look.h"
+#include "engine/archive_view/view.h"
 
 /* clang-format off */
 #define DR_OPTIONS_LOOK \
@@ -16,8 +16,8 @@
 
 struct dr_cli_rows { /* zeroed it is closed */
     struct dr_rows *rows;
-    struct dr_look look; /* from DR_OPTIONS_LOOK */
-    json_t *about;       /* see dr_look_about */
+    struct dr_archive_view look; /* from DR_OPTIONS_LOOK */
+    json_t *about;               /* see dr_archive_view_about */
     struct dr_bare_archives bare;
     const char **key;
 };
@@ -28,7 +28,8 @@ void dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out);
 DR_MUST enum dr_code dr_cli_open_rows(struct dr_cli *c, struct dr_cli_rows *out,
                                       struct dr_err *err);
 void dr_cli_close_rows(struct dr_cli_rows *r);
-/* Takes a list of dr_look_gaps, and prints it on standard error. DR_CORRUPT if it has damage. */
+/* Takes a list of dr_archive_view_gaps, and prints it on standard error. DR_CORRUPT if it has
+ * damage. */
 DR_MUST enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err);
 
 /* rows_print.c; they append for a terminal. `tables` describes the rows, which have cells. */

@@ -27,7 +27,7 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
     /* After a crash, the last owner's steps still appear to be running. */
     if (!dr_op_status_is_resting(op.status) &&
         !dr_queue_is_attended(c->queue, op.id, holder, sizeof holder)) {
-        dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op.id);
+        dr_cli_say_unowned(c, op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", op.id);
     }
     return DR_OK;
 }
@@ -104,7 +104,7 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
     }
     if (!c->is_json && dr_show_is_interrupted(c->queue, &op)) {
         dr_cli_say(c, "operation %lld is interrupted; go on with: drover %s %lld", (long long)op.id,
-                   op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)op.id);
+                   op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", (long long)op.id);
     }
     if (l.is_cut) {
         dr_cli_say(c, "more than %llu steps; --limit 0 lists all", (unsigned long long)l.count_max);

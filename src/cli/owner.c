@@ -12,16 +12,16 @@
 #include "base/backoff.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "care/health.h"
-#include "care/mirror.h"
 #include "cli/cli_private.h"
-#include "engine/custody/custody.h"
+#include "engine/archive_registry/registry.h"
 #include "engine/expiry/expiry.h"
 #include "engine/queue/archives.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/neighbours.h"
 #include "engine/request/paths.h"
 #include "engine/worker/admit.h"
+#include "management/health.h"
+#include "management/mirror.h"
 
 enum { TURN_MS_MAX = 5 * 60 * 1000, TURN_SILENT_MS = 1000, TURN_PAUSE_MS = 20 };
 
@@ -60,18 +60,18 @@ void dr_cli_close_folder(struct dr_cli *c)
     end_turn(c);
 }
 
-enum tenure { BESIDE_OTHERS, ALONE, ALONE_BRIEFLY };
+enum ownership_mode { BESIDE_OTHERS, ALONE, ALONE_BRIEFLY };
 
-static enum dr_code enter(struct dr_cli *c, enum tenure tenure, struct dr_err *err)
+static enum dr_code enter(struct dr_cli *c, enum ownership_mode ownership_mode, struct dr_err *err)
 {
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     if (c->turn_fd < 0) {
         await_turn(c);
     }
-    enum dr_code rc = tenure == BESIDE_OTHERS        ? dr_queue_share_folder(c->queue, err)
-                      : dr_queue_is_shared(c->queue) ? dr_queue_lock_folder(c->queue, err)
-                                                     : dr_queue_own(c->queue, err);
-    if (rc != DR_OK || tenure != ALONE_BRIEFLY) {
+    enum dr_code rc = ownership_mode == BESIDE_OTHERS ? dr_queue_share_folder(c->queue, err)
+                      : dr_queue_is_shared(c->queue)  ? dr_queue_lock_folder(c->queue, err)
+                                                      : dr_queue_own(c->queue, err);
+    if (rc != DR_OK || ownership_mode != ALONE_BRIEFLY) {
         end_turn(c);
     }
     if (rc != DR_BUSY) {
@@ -98,7 +98,7 @@ static bool needs_folder(const struct dr_cli *c)
 
 enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
 {
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     return needs_folder(c) ? dr_cli_own_folder(c, err) : DR_OK;
 }
 
@@ -109,7 +109,7 @@ static bool own_briefly(struct dr_cli *c)
 
 enum dr_code dr_cli_share(struct dr_cli *c, struct dr_err *err)
 {
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     return needs_folder(c) && !dr_queue_shares_folder(c->queue) ? enter(c, BESIDE_OTHERS, err)
                                                                 : DR_OK;
 }
@@ -128,7 +128,7 @@ enum dr_code dr_cli_take(struct dr_cli *c, const struct dr_op *op, struct dr_err
 enum dr_code dr_cli_take_or_follow(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
 {
     const enum dr_code rc = dr_cli_take(c, op, err);
-    const bool is_awaited = op->id == c->owner.op_id && op->wish == DR_WISH_PAUSE;
+    const bool is_awaited = op->id == c->owner.op_id && op->desired_state == DR_DESIRED_PAUSE;
     c->is_following = rc == DR_BUSY && (c->owner.is_daemon || is_awaited);
     if (!c->is_following) {
         return rc;
@@ -157,7 +157,7 @@ enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_plan *plan
 static void record_manifests(struct dr_cli *c)
 {
     struct dr_err err = {0};
-    if (dr_custody_record(c->queue, &err) != DR_OK) {
+    if (dr_registry_record(c->queue, &err) != DR_OK) {
         dr_cli_warn("an archive's manifest could not be written: %s", err.msg);
     }
 }
@@ -193,14 +193,14 @@ static void run_cleanups(struct dr_cli *c)
     json_decref(errors);
 }
 
-void dr_cli_tend_archives(struct dr_cli *c)
+void dr_cli_maintain_archives(struct dr_cli *c)
 {
     struct dr_err ignored = {0};
     if (dr_cli_queue(c, true, &ignored) != DR_OK) {
         return;
     }
     if (dr_scheduler_expires_archives(c->config.json)) {
-        dr_custody_expire_on_time(c->queue, 0, c->log);
+        dr_registry_expire_on_time(c->queue, 0, c->log);
     }
     run_cleanups(c);
     int64_t due = 0;

@@ -25,7 +25,7 @@ enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes, struct dr_po
     DR_AUTO(free)
     char *path = given != NULL ? dr_strdup(given) : dr_policy_default_path(c->data_dir);
     *out = NULL;
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     enum dr_code rc = dr_policy_load(path, &c->config.rules, mistakes, out, err);
     if (rc == DR_NOT_FOUND && given == NULL) {
         (void)dr_fail(err, rc,
@@ -87,7 +87,7 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struc
     DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
     struct dr_err why = {0};
     if (c->served != NULL) {
-        c->place = DR_AT_DATA;
+        c->error_source = DR_AT_DATA;
         return DR_OK;
     }
     const enum dr_code loaded = dr_cli_policy_load(c, NULL, &set, &why);
@@ -95,7 +95,7 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struc
     enum dr_code rc = dr_cli_queue(c, set == NULL || !is_real, err);
     if ((rc == DR_NOT_FOUND && set == NULL) ||
         (loaded == DR_NOT_FOUND && c->config.policies != NULL)) {
-        c->place = DR_AT_NOTHING;
+        c->error_source = DR_AT_NOTHING;
         rc = dr_fail(err, DR_INPUT, "%s", why.msg);
     } else if (rc == DR_NOT_FOUND && !is_real) {
         dr_err_clear(err);
@@ -249,12 +249,12 @@ static enum dr_code plan_policy(struct dr_cli *c, const struct dr_policy *policy
                                 struct dr_err *err)
 {
     json_t *job = NULL;
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_policy_job(policy, &job, err));
-    DR_TRY(dr_policy_prepare(&c->config.rules, &c->context, job, true, p, &c->place, err));
+    DR_TRY(dr_policy_prepare(&c->config.rules, &c->context, job, true, p, &c->error_source, err));
     DR_TRY(dr_plan_to_json(p->plan, false, summary_out, err));
     if (c->queue != NULL && !dr_job_is_nothing_due(p)) {
-        DR_TRY(dr_policy_foresee(c->queue, &c->config.rules, &c->context, policy, p, objection_out,
+        DR_TRY(dr_policy_predict(c->queue, &c->config.rules, &c->context, policy, p, objection_out,
                                  err));
     }
     if (c->is_json || c->word_count != 1) {
@@ -277,7 +277,7 @@ static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *
     const enum dr_code rc = plan_policy(c, policy, &p, &summary, &objection, &why);
     dr_prepared_fini(&p);
     if (rc != DR_OK) {
-        *exit_out = *exit_out != DR_EXIT_DONE ? *exit_out : (int)dr_exit_of(rc, c->place);
+        *exit_out = *exit_out != DR_EXIT_DONE ? *exit_out : (int)dr_exit_of(rc, c->error_source);
         error = json_pack("{s:s, s:o}", "code", dr_code_name(rc), "message",
                           dr_show_text_json(why.msg));
     }
@@ -392,8 +392,8 @@ static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out,
         DR_AUTO(json) json_t *planned = p != NULL ? plan_json(c, p, exit_out) : NULL;
         const json_t *error = json_object_get(planned, "error");
         if (json_is_object(error)) {
-            dr_cli_complain("policy %s: %s", dr_json_get_string(planned, "name"),
-                            dr_json_get_string(error, "message"));
+            dr_cli_print_error("policy %s: %s", dr_json_get_string(planned, "name"),
+                               dr_json_get_string(error, "message"));
         } else if (planned != NULL) {
             add_measurement(json_array_get(list, i), json_object_get(planned, "plan"));
         }

@@ -2,10 +2,10 @@
 /* The commands for retention policies. */
 #pragma once
 
-#include "care/policy/file.h"
-#include "care/policy/runner.h"
 #include "cli/cli_private.h"
 #include "engine/worker/worker.h"
+#include "management/policy/file.h"
+#include "management/policy/runner.h"
 
 DR_MUST enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_policy_plan(struct dr_cli *c, int *exit_out, struct dr_err *err);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `drover policy report`. Runs in the main thread, or in a connection's for --server. */
 #include "base/file.h"
-#include "care/policy/report.h"
 #include "cli/policy_cmd.h"
+#include "management/policy/report.h"
 
 static enum dr_code write_report(struct dr_cli *c, const json_t *report, const char *path,
                                  struct dr_err *err)
@@ -21,7 +21,7 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *report, const c
         dr_cli_put_text(&text);
         return DR_OK;
     }
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_file_replace(path, text.data, text.len, err));
     dr_cli_say(c, "the report is in %s", path);
     return DR_OK;

@@ -6,7 +6,6 @@
 #include "base/backoff.h"
 #include "base/instant.h"
 #include "base/json_build.h"
-#include "care/notify.h"
 #include "cli/policy_cmd.h"
 #include "cli/served.h"
 #include "engine/operation/space.h"
@@ -15,6 +14,7 @@
 #include "engine/queue/daemons.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
+#include "management/notify.h"
 
 enum {
     POLL_MS = 50,
@@ -50,10 +50,10 @@ static enum dr_exit exit_of_run(const json_t *run)
                  {"blocked", DR_EXIT_BLOCKED},
                  {"rolled_back", DR_EXIT_ROLLED_BACK},
                  {"unknown", DR_EXIT_FAILED}};
-    enum dr_error_source place = DR_AT_NOTHING;
+    enum dr_error_source error_source = DR_AT_NOTHING;
     if (has_status(run, "failed")) {
-        const enum dr_code rc = dr_policy_failure(run, &place);
-        return dr_exit_of(rc, place);
+        const enum dr_code rc = dr_policy_failure(run, &error_source);
+        return dr_exit_of(rc, error_source);
     }
     for (size_t i = 0; i < sizeof exits / sizeof exits[0]; i++) {
         if (has_status(run, exits[i].status)) {
@@ -101,7 +101,7 @@ static void say_run(const struct dr_cli *c, const json_t *run)
     }
     (void)dr_show_items(&op, dr_json_get_count(run, "items"), items);
     if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0 && c->is_quiet && reason[0] != '\0') {
-        dr_cli_complain("policy %s: %s", name, reason);
+        dr_cli_print_error("policy %s: %s", name, reason);
     } else if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
         dr_cli_say(c, "policy %s: nothing is due%s%s", name, reason[0] != '\0' ? "; " : "", reason);
     } else if (exit_of_run(run) == DR_EXIT_DONE) {
@@ -114,14 +114,14 @@ static void say_run(const struct dr_cli *c, const json_t *run)
         dr_cli_write(c->is_quiet || c->is_json ? "" : dr_str_text(&space), stderr);
         dr_cli_say_undo(c, &op);
     } else if (has_status(run, "waiting")) {
-        dr_cli_complain("policy %s is waiting: %s; to go on: drover policy approve %s", name,
-                        reason, name);
+        dr_cli_print_error("policy %s is waiting: %s; to go on: drover policy approve %s", name,
+                           reason, name);
     } else if (op_id != 0) {
-        dr_cli_complain("policy %s: operation %lld is %s after %s; see drover explain %lld", name,
-                        op_id, dr_json_get_string(run, "status"), items, op_id);
+        dr_cli_print_error("policy %s: operation %lld is %s after %s; see drover explain %lld",
+                           name, op_id, dr_json_get_string(run, "status"), items, op_id);
     } else {
-        dr_cli_complain("policy %s: %s%s%s", name, dr_json_get_string(run, "status"),
-                        reason[0] != '\0' ? ": " : "", reason);
+        dr_cli_print_error("policy %s: %s%s%s", name, dr_json_get_string(run, "status"),
+                           reason[0] != '\0' ? ": " : "", reason);
     }
 }
 
@@ -370,7 +370,7 @@ static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
         }
         const enum dr_code rc = dr_cli_offer_stop(c, op_id, err);
         DR_TRY(rc == DR_STOPPED ? dr_queue_op(c->queue, op_id, &op, err) : rc);
-        if (op.wish == DR_WISH_RUN && op.ended_at == 0) {
+        if (op.desired_state == DR_DESIRED_RUN && op.ended_at == 0) {
             dr_str_addf(&stops, "%s drover stop %lld",
                         stops.len > 0 ? "," : ". A daemon would go on too; to prevent that:",
                         (long long)op_id);
@@ -381,7 +381,7 @@ static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
 }
 
 /* What keeps a policy from running must not end in exit code 0. */
-static enum dr_code find_held_back(struct session *s, const struct dr_policy_set *set,
+static enum dr_code find_postponed(struct session *s, const struct dr_policy_set *set,
                                    int *exit_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *all = NULL;
@@ -396,8 +396,8 @@ static enum dr_code find_held_back(struct session *s, const struct dr_policy_set
             continue;
         }
         if (dr_policy_has_trouble(policy, DR_POLICY_SUSPENDED)) {
-            dr_cli_complain("policy %s is suspended: %s; to go on: drover policy resume %s", name,
-                            dr_json_get_string(policy, "reason"), name);
+            dr_cli_print_error("policy %s is suspended: %s; to go on: drover policy resume %s",
+                               name, dr_json_get_string(policy, "reason"), name);
             *exit_out = DR_EXIT_REFUSED;
         } else if (dr_parse_instant(dr_json_get_string(policy, "next_run_at"), &at) &&
                    at <= dr_queue_now(s->c->queue) &&
@@ -409,13 +409,13 @@ static enum dr_code find_held_back(struct session *s, const struct dr_policy_set
 }
 
 /* Without an operation no pool has run, which would have done both. */
-static void tend(struct session *s)
+static void maintain(struct session *s)
 {
     struct dr_cli *c = s->c;
     if (s->has_worked || json_array_size(s->mine) == 0) {
         return;
     }
-    dr_cli_tend_archives(c);
+    dr_cli_maintain_archives(c);
     if (json_object_size(json_object_get(c->config.json, "notify")) > 0 &&
         dr_cli_share(c, NULL) == DR_OK) {
         dr_notifier_stop(dr_notifier_start(c->queue, c->config.json, c->log));
@@ -446,9 +446,9 @@ static enum dr_code run_set(struct session *s, const struct dr_policy_set *set, 
     const enum dr_code rc = work(s, err);
     dr_policy_runner_stop(s->runner);
     DR_TRY(rc == DR_STOPPED ? end_interrupted(s, err) : rc);
-    tend(s);
-    c->place = DR_AT_DATA;
-    return is_due ? find_held_back(s, set, exit_out, err) : DR_OK;
+    maintain(s);
+    c->error_source = DR_AT_DATA;
+    return is_due ? find_postponed(s, set, exit_out, err) : DR_OK;
 }
 
 /* A wrong file becomes an alert too, if there is a state to keep it. */
@@ -459,7 +459,7 @@ static enum dr_code load_for_run(struct dr_cli *c, struct dr_policy_set **out, s
         const enum dr_code ignored = dr_policy_note_wrong_file(c->queue, NULL, err->msg, NULL);
         (void)ignored;
     }
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     if (rc == DR_OK && c->word_count > 0 && dr_policy_find(*out, c->word[0]) == NULL) {
         return dr_policy_fail_unknown(c->word[0], err);
     }

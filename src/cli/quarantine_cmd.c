@@ -85,7 +85,7 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
     DR_TRY(dr_queue_retry(c->queue, op.id, step_id, dr_args_text(c->args, "outcome", NULL), c->who,
                           &count, err));
     if (count > 0 && !dr_queue_is_attended(c->queue, op.id, holder, sizeof holder)) {
-        dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op.id);
+        dr_cli_say_unowned(c, op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", op.id);
     }
     if (c->is_json) {
         return dr_cli_put_json(
@@ -112,8 +112,8 @@ static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, s
     } else {
         t->failed++;
         t->first_code = t->first_code == DR_OK ? rc : t->first_code;
-        dr_cli_complain("cleanup of operation %lld on %s: %s", (long long)one->op_id, one->node,
-                        failure.msg);
+        dr_cli_print_error("cleanup of operation %lld on %s: %s", (long long)one->op_id, one->node,
+                           failure.msg);
     }
     return dr_queue_cleanup_done(c->queue, one->id, rc == DR_OK ? NULL : failure.msg, err);
 }

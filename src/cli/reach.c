@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "care/access/access.h"
 #include "cli/served.h"
+#include "management/access/access.h"
 
 enum { WHAT_BYTES = 128 };
 
 static bool find_mark(const struct dr_cli *c, const struct dr_given *given,
-                      struct dr_access_mark *out)
+                      struct dr_access_rule *out)
 {
     const char *scope = c->command->reach.way == DR_WAY_JOB ? "job command" : c->command->name;
     return dr_access_find(scope, given->option->name, out) ||
@@ -34,8 +34,8 @@ const char *dr_reach_why_local(const struct dr_cli *c)
         return reach->why_local != NULL ? reach->why_local : "it has no remote form";
     }
     for (uint32_t i = 0; reach->way == DR_WAY_SENT && i < c->args->given_count; i++) {
-        struct dr_access_mark mark;
-        if (find_mark(c, &c->args->given[i], &mark) && dr_access_touches(&mark, "local")) {
+        struct dr_access_rule rule;
+        if (find_mark(c, &c->args->given[i], &rule) && dr_access_touches(&rule, "local")) {
             return "with --map, --people-from or --output, it uses files of this machine";
         }
     }
@@ -48,12 +48,12 @@ static enum dr_code check_options(struct dr_cli *c, struct dr_args *args, struct
     uint32_t kept = 0;
     for (uint32_t i = 0; i < args->given_count; i++) {
         char what[WHAT_BYTES];
-        struct dr_access_mark mark;
+        struct dr_access_rule rule;
         const struct dr_given given = args->given[i];
         (void)snprintf(what, sizeof what, "--%s", dr_option_shown(given.option));
-        if (find_mark(c, &given, &mark)) {
+        if (find_mark(c, &given, &rule)) {
             args->given[kept++] = given;
-            DR_TRY(dr_access_check_text(c->served->call, &mark, what, given.text, err));
+            DR_TRY(dr_access_check_text(c->served->call, &rule, what, given.text, err));
         } else if (c->command->reach.way != DR_WAY_JOB) {
             return dr_fail(err, DR_USAGE, "%s is not marked as safe for a daemon's callers", what);
         } else if (dr_cli_unit_warning(&given, what, sizeof what)) {

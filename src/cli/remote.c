@@ -11,7 +11,7 @@
 #include "base/backoff.h"
 #include "base/build.h"
 #include "base/text.h"
-#include "care/command_call.h"
+#include "management/command_call.h"
 #ifdef DROVER_HTTP
 #include "engine/job/refusals.h"
 #include "net/http/http.h"
@@ -162,10 +162,10 @@ static enum dr_code fail_answer(const struct dr_http_answer *a, const json_t *js
 }
 
 /* The code and the place of one of our own errors, which give the local command's exit code. */
-static void adopt_failure(struct exchange *x, const json_t *json, const char *place,
+static void adopt_failure(struct exchange *x, const json_t *json, const char *location,
                           struct dr_err *err)
 {
-    static const char *const places[] = {DR_PLACE_NAMES};
+    static const char *const places[] = {DR_ERROR_SOURCE_NAMES};
     const char *name = dr_json_get_string(json_object_get(json, "error"), "code");
     for (int code = DR_OK + 1; code < DR_CODE_COUNT; code++) {
         if (strcmp(name, dr_code_name((enum dr_code)code)) == 0) {
@@ -173,22 +173,22 @@ static void adopt_failure(struct exchange *x, const json_t *json, const char *pl
         }
     }
     for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
-        if (strcmp(place, places[i]) == 0) {
-            x->c->place = (enum dr_error_source)i;
+        if (strcmp(location, places[i]) == 0) {
+            x->c->error_source = (enum dr_error_source)i;
         }
     }
     json_t *refusals = json_object_get(json_object_get(json, "error"), "refusals");
     if (x->c->refusals == NULL && dr_refusals_are_listed(refusals)) {
         x->c->refusals = json_incref(refusals);
     }
-    const bool is_state_away =
-        x->c->place == DR_AT_DATA && (err->code == DR_UNREACHABLE || err->code == DR_UNKNOWN);
-    const bool is_crowded = x->c->place == DR_AT_NOTHING && err->code == DR_BUSY;
+    const bool is_state_away = x->c->error_source == DR_AT_DATA &&
+                               (err->code == DR_UNREACHABLE || err->code == DR_UNKNOWN);
+    const bool is_crowded = x->c->error_source == DR_AT_NOTHING && err->code == DR_BUSY;
     x->may_pass =
         x->request->is_repeatable && (is_state_away || is_crowded || err->code == DR_STOPPED);
     x->is_in_doubt |= is_state_away && err->code == DR_UNKNOWN;
     if (x->may_pass) {
-        x->c->place = DR_AT_STORE;
+        x->c->error_source = DR_AT_STORE;
     }
 }
 
@@ -207,7 +207,7 @@ static enum dr_code fail_unanswered(struct exchange *x, const struct dr_http_ans
 }
 
 static enum dr_code read_answer(struct exchange *x, const struct dr_http_answer *a,
-                                const char *place, json_t **out, struct dr_err *err)
+                                const char *location, json_t **out, struct dr_err *err)
 {
     struct dr_err unread = {0};
     if (a->body != NULL && dr_json_parse_upto("answer", a->body, a->body_bytes, ANSWER_BYTES_MAX,
@@ -229,10 +229,10 @@ static enum dr_code read_answer(struct exchange *x, const struct dr_http_answer 
     }
     enum dr_code rc = fail_answer(a, *out, err);
     if (rc == DR_INPUT || rc == DR_REFUSED || rc == DR_NOT_FOUND || rc == DR_EXISTS) {
-        x->c->place = DR_AT_NOTHING; /* the daemon itself is working */
+        x->c->error_source = DR_AT_NOTHING; /* the daemon itself is working */
     }
-    if (is_ours && !is_catalog && place[0] != '\0') {
-        adopt_failure(x, *out, place, err);
+    if (is_ours && !is_catalog && location[0] != '\0') {
+        adopt_failure(x, *out, location, err);
     }
     return err->code;
 }
@@ -278,7 +278,7 @@ static enum dr_code attempt(struct exchange *x, json_t **out, struct dr_err *err
     const struct dr_http_config config = {.connections_max = 1,
                                           .ca_file = getenv("DROVER_CA_FILE")};
     x->may_pass = false;
-    x->c->place = DR_AT_STORE;
+    x->c->error_source = DR_AT_STORE;
     DR_TRY(dr_http_create(&config, &h, err));
     x->http.answer_headers = headers;
     const enum dr_code rc = send_and_read(x, h, &answer, out, err);
@@ -341,7 +341,7 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
     DR_AUTO(free) char *url = url_of(c, request->path);
     const char *key = dr_cli_idempotency_key(c);
     *answer_out = NULL;
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     (void)snprintf(own_key, sizeof own_key, "once-%016llx%016llx", (unsigned long long)dr_random(),
                    (unsigned long long)dr_random());
     DR_TRY(request->body != NULL && text == NULL ? dr_fail_text(err)

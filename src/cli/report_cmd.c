@@ -4,21 +4,21 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "care/account.h"
-#include "care/report.h"
 #include "cli/served.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/operation/space.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/warnings.h"
 #include "engine/undo/conflicts.h"
+#include "management/account.h"
+#include "management/report.h"
 
 enum { ROWS_SHOWN = 60, CONFLICTS_SHOWN = 10, HMS_BYTES = 40 };
 
 enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "report", NULL);
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     return path == NULL || c->served != NULL ? DR_OK : dr_report_check(path, err);
 }
 
@@ -34,7 +34,7 @@ void dr_cli_report_failure(const struct dr_cli *c, const char *reason)
     json_t *report =
         dr_report_failure(c->followed_op, reason, c->is_dry_run || dr_args_has(c->args, "dry-run"));
     if (dr_report_write(path, report, &err) != DR_OK) {
-        dr_cli_complain("%s", err.msg);
+        dr_cli_print_error("%s", err.msg);
     }
 }
 
@@ -55,7 +55,7 @@ enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan, ui
 {
     DR_AUTO(json) json_t *report = NULL;
     const char *path = dr_args_text(c->args, "report", NULL);
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     if (path == NULL) {
         return DR_OK;
     }
@@ -67,7 +67,7 @@ enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary, 
                                        struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "report", NULL);
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     if (path == NULL) {
         return DR_OK;
     }
@@ -82,7 +82,7 @@ static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err 
     if (path == NULL) {
         return DR_OK;
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_report_op(c->queue, op_id, &report, err));
     if (!c->is_following && !dr_queue_is_shared(c->queue)) { /* it still counts as the worker */
         struct dr_op op;
@@ -90,7 +90,7 @@ static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err 
         (void)json_object_set_new(report, "interrupted",
                                   json_boolean(!dr_op_status_is_resting(op.status)));
     }
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     return put_report(c, path, report, err);
 }
 
@@ -98,10 +98,10 @@ enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, 
                               struct dr_err *err)
 {
     struct dr_err own = {0};
-    enum dr_error_source place = c->place;
+    enum dr_error_source error_source = c->error_source;
     enum dr_code wrote = write_report(c, op_id, &own);
     if (wrote == DR_OK) {
-        c->place = place;
+        c->error_source = error_source;
         return rc;
     }
     if (rc == DR_OK && exit_code == DR_EXIT_DONE) {
@@ -109,8 +109,8 @@ enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, 
         return wrote;
     }
     /* The operation's own failure takes precedence. */
-    dr_cli_complain("%s", own.msg);
-    c->place = place;
+    dr_cli_print_error("%s", own.msg);
+    c->error_source = error_source;
     return rc;
 }
 
@@ -165,7 +165,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     if (dr_job_read_summary(c->queue, op_id, &summary, &err) == DR_OK) {
         dr_plan_print_scope(json_object_get(summary, "scope"), "note", &out);
     }
-    if (has_op && op.wish != DR_WISH_ROLLBACK) {
+    if (has_op && op.desired_state != DR_DESIRED_ROLLBACK) {
         if (op.items_done > 0) {
             dr_plan_print_scope(json_object_get(summary, "scope"), "moved to", &out);
         }

@@ -70,7 +70,7 @@ static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *
 {
     DR_AUTO(json) json_t *preview = NULL;
     struct dr_str out = {0};
-    DR_TRY(dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err));
+    DR_TRY(dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->error_source, err));
     *exit_out = dr_json_get_flag(preview, "complete") ? DR_EXIT_DONE : DR_EXIT_BLOCKED;
     if (c->is_json) {
         return dr_cli_put_json(json_incref(preview), err);
@@ -81,15 +81,15 @@ static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *
 }
 
 /* An operation that is still running must stop at once, and a store that cannot be asked now must
- * not prevent the wish. Rows that need an option are never written without it. */
+ * not prevent the desired state. Rows that need an option are never written without it. */
 static void show_differences(const struct dr_cli *c, const struct dr_rollback *r)
 {
     DR_AUTO(json) json_t *preview = NULL;
     DR_AUTO(str) struct dr_str lines = {0};
     struct dr_err ignored = {0};
-    enum dr_error_source place = DR_AT_NOTHING;
+    enum dr_error_source error_source = DR_AT_NOTHING;
     if (dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
-        dr_rollback_preview(r, DR_RESTORE_COMPARE, &preview, &place, &ignored) == DR_OK) {
+        dr_rollback_preview(r, DR_RESTORE_COMPARE, &preview, &error_source, &ignored) == DR_OK) {
         dr_rollback_print_differences(preview, !c->is_quiet, &lines);
         dr_cli_write(dr_str_text(&lines), stderr);
     }
@@ -108,7 +108,7 @@ static enum dr_code is_all_back(struct dr_cli *c, const struct dr_rollback *r, b
                                 struct dr_err *err)
 {
     DR_AUTO(json) json_t *preview = NULL;
-    enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err);
+    enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->error_source, err);
     *is_out = dr_json_get_flag(preview, "complete") &&
               dr_json_get_integer(json_object_get(preview, "items"), "missing") == 0;
     if (*is_out) {
@@ -138,8 +138,8 @@ static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, b
 
 /* ---- running ---- */
 
-/* Stores --rate and --throttled. Called after the wish, so that a refused rollback changes nothing
- * and the purge never runs at the rollback's rate. */
+/* Stores --rate and --throttled. Called after the desired state, so that a refused rollback changes
+ * nothing and the purge never runs at the rollback's rate. */
 static enum dr_code throttle_undo(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
     DR_AUTO(json) json_t *whole = NULL;
@@ -197,7 +197,7 @@ enum dr_code dr_cli_undo(struct dr_cli *c, const struct dr_op *op, struct dr_err
 {
     const struct dr_rollback_request request = {.is_stop = true};
     DR_AUTO(rollback) struct dr_rollback r = {0};
-    DR_TRY(dr_rollback_init(&r, c->queue, &c->context, op, &request, &c->place, err));
+    DR_TRY(dr_rollback_init(&r, c->queue, &c->context, op, &request, &c->error_source, err));
     DR_TRY(dr_rollback_ask(&r, c->who, "Ctrl-C", err));
     return undo_to_the_end(c, op, err);
 }
@@ -252,12 +252,12 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
         DR_TRY(dr_queue_check_rollback(c->queue, op->id, err));
     }
     show_differences(c, r);
-    bool is_approved = op->wish == DR_WISH_ROLLBACK && op->status != DR_O_ROLLED_BACK &&
+    bool is_approved = op->desired_state == DR_DESIRED_ROLLBACK && op->status != DR_O_ROLLED_BACK &&
                        r->to_step == 0 && !r->has_new_fit && !r->has_new_url;
     if (!is_approved) {
         DR_TRY(dr_cli_approve_rollback(c, op, r->to_step, err));
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_rollback_ask(
         r, c->who, reason.text[0] == '\0' && r->is_stop ? "stop --rollback" : reason.text, err));
     DR_TRY(throttle_undo(c, op->id, err));
@@ -274,7 +274,7 @@ static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr
     DR_TRY(read_request(c->args, given, &request, err));
     request.is_stop = is_stop;
     DR_TRY(dr_cli_op(c, &op, err));
-    DR_TRY(dr_rollback_init(&r, c->queue, &c->context, &op, &request, &c->place, err));
+    DR_TRY(dr_rollback_init(&r, c->queue, &c->context, &op, &request, &c->error_source, err));
     return dr_args_has(c->args, "dry-run") ? dry_run(c, &r, exit_out, err)
                                            : roll_back(c, &r, exit_out, err);
 }

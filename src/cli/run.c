@@ -6,10 +6,10 @@
 #include "cli/job_private.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
+#include "engine/encryption/encryption.h"
 #include "engine/queue/neighbours.h"
 #include "engine/request/paths.h"
-#include "engine/secrecy/secrecy.h"
 
 /* Only the owner of the folder can read the catalog, so a daemon plans table jobs itself. */
 static bool is_planned_by_daemon(struct dr_cli *c, const json_t *job)
@@ -124,7 +124,7 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
     }
     DR_TRY(enqueue(c, job, name, true, &op_id, err));
     if (op_id == 0) {
-        dr_cli_tend_archives(c);
+        dr_cli_maintain_archives(c);
         return DR_OK;
     }
     if (!c->is_following) { /* a repeat, or a job that the daemon planned, has not asked yet */
@@ -164,7 +164,7 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_cli_report_op(c, op.id, rc, *exit_out, err);
     }
     if (!op.is_archive_expired) {
-        DR_TRY(dr_secrecy_check(c->queue, &op, err));
+        DR_TRY(dr_encryption_check(c->queue, &op, err));
     }
     DR_TRY(dr_cli_approve_op(c, &op, err));
     DR_TRY(dr_cli_take_or_follow(c, &op, err));
@@ -174,14 +174,15 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
                        "read differently; if both use the same directory: drover resume %lld",
                        (long long)op.id, (long long)op.id);
     }
-    dr_custody_compare_mark(c->queue, true);
+    dr_registry_compare_generation(c->queue, true);
     /* Its state may have changed during the prompt. */
     DR_TRY(dr_queue_op(c->queue, op.id, &op, err));
-    if (op.wish == DR_WISH_ROLLBACK) {
+    if (op.desired_state == DR_DESIRED_ROLLBACK) {
         dr_cli_say(c, "operation %lld is being rolled back (asked by %s); continuing the rollback",
-                   (long long)op.id, op.wish_by);
-    } else if (op.wish != DR_WISH_RUN) {
-        DR_TRY(dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, "drover run", err));
+                   (long long)op.id, op.requested_by);
+    } else if (op.desired_state != DR_DESIRED_RUN) {
+        DR_TRY(
+            dr_queue_set_desired_state(c->queue, op.id, DR_DESIRED_RUN, c->who, "drover run", err));
     }
     return work_on(c, op.id, exit_out, err);
 }

@@ -208,7 +208,7 @@ static enum dr_code conclude_here(struct dr_cli *c, json_t *answer, int *exit_ou
     dr_cli_say(c, "operation %lld at the daemon is %s: %s %s done%s%s", (long long)op.id,
                dr_op_status_name(op.status), dr_human_count(op.items_done, count, sizeof count),
                dr_kinds_words(dr_json_get_string(answer, "kind"))->items,
-               op.wish_reason[0] != '\0' ? "; " : "", op.wish_reason);
+               op.request_reason[0] != '\0' ? "; " : "", op.request_reason);
     *exit_out = (int)dr_exit_of_op(&op, false);
     DR_TRY(c->is_json ? dr_cli_put_json(json_incref(answer), err) : DR_OK);
     if (dr_args_has(c->args, "report")) {

@@ -8,9 +8,9 @@
 
 #include "base/build.h"
 #include "base/file.h"
-#include "care/catalog.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
+#include "management/catalog.h"
 #ifdef DROVER_RAFT
 #include "collections/cluster/cluster.h"
 #endif
@@ -175,7 +175,7 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
         .log = c->log,
         .metrics = m,
     };
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     return dr_cluster_start(&config, out, err);
 }
 
@@ -258,7 +258,7 @@ static enum dr_code own_folder(struct dr_cli *c, bool *has_catalog_out, struct d
     } else if (*has_catalog_out) {
         *has_catalog_out = dr_cli_own_folder(c, &lack) == DR_OK;
     }
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_cli_log(c, DR_LOG_INFO, err));
     if (lack.code != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "this daemon has no catalog of sharded tables", &lack);
@@ -332,7 +332,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (rc != DR_OK) {
         goto out;
     }
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     if (cluster != NULL) {
         dr_cluster_port(cluster, &port);
         port.data_dir = c->data_dir;
@@ -351,7 +351,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .threads = (uint32_t)threads,
         .context = &c->context,
         .ask_stop = &c->stop->is_asked,
-        .place = &c->place,
+        .error_source = &c->error_source,
         .state_url = c->state_url,
         .points_url = points_url,
         .cluster = cluster,

@@ -182,7 +182,7 @@ static enum dr_code run_collecting(struct request *r, int *exit_out, struct dr_e
     (void)fclose(out);
     if (is_cut) {
         dr_str_clear(&r->served.out);
-        r->cli.place = DR_AT_NOTHING;
+        r->cli.error_source = DR_AT_NOTHING;
         rc =
             dr_fail(err, DR_REFUSED,
                     "a daemon sends at most %d MiB of output; ask for less, or for rows use drover "
@@ -226,7 +226,8 @@ static enum dr_code answer(struct request *r, const json_t *body, json_t **out, 
     DR_TRY(read_body(body, r, err));
     DR_TRY(parse_arguments(r, err));
     const enum dr_code rc = run_collecting(r, &exit_code, err);
-    *out = output_json(&r->served, rc == DR_OK ? exit_code : (int)dr_exit_of(rc, r->cli.place));
+    *out =
+        output_json(&r->served, rc == DR_OK ? exit_code : (int)dr_exit_of(rc, r->cli.error_source));
     return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
@@ -238,7 +239,7 @@ enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **o
     r->job_name = "job";
     borrow_context(call, r);
     const enum dr_code rc = answer(r, call->body, out, err);
-    *call->place = r->cli.place;
+    *call->error_source = r->cli.error_source;
     *call->refusals = r->cli.refusals;
     for (int i = 1; i < r->argc; i++) {
         dr_text_wipe(r->argv[i]);

@@ -10,8 +10,8 @@
  *     arguments, ended ------------>  prints the ending, and gives exit code and report */
 #pragma once
 
-#include "care/command_call.h"
 #include "cli/cli_private.h"
+#include "management/command_call.h"
 
 struct dr_served {
     const struct dr_command_call *call;

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "archive/remote/remote.h"
-#include "base/discreet.h"
 #include "base/module.h"
+#include "base/redact.h"
 #include "base/text.h"
 #include "base/yaml.h"
 #include "cli/cli_private.h"
@@ -192,7 +192,7 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     }
     const enum dr_code rc = read_settings(c, err);
     if (are_errors_shared(c)) {
-        dr_discreet_begin();
+        dr_redact_begin();
     }
     return rc == DR_OK ? read_log_options(c, err) : rc;
 }

@@ -153,7 +153,7 @@ enum dr_code dr_cli_find_last(struct dr_cli *c, struct dr_err *err)
                           dr_json_get_string(op, "kind"), dr_str_text(&target),
                           dr_json_get_flag(op, "interrupted") ? DR_SHOW_INTERRUPTED
                                                               : dr_json_get_string(op, "status"));
-            c->place = DR_AT_NOTHING;
+            c->error_source = DR_AT_NOTHING;
         }
     }
     return DR_OK;

@@ -41,7 +41,7 @@ static enum dr_code refuse_local_archives(const struct dr_cli *c, struct dr_err 
 enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct dr_err *err)
 {
     DR_AUTO(secret) char *resolved = NULL;
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     DR_TRY(must_exist ? DR_OK : refuse_local_archives(c, err));
     if (c->queue != NULL) {
         return DR_OK;
@@ -54,7 +54,7 @@ enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct dr_err 
         dr_queue_legal_watch(c->queue)->archive_url = c->context.archive_url;
     }
     if (rc == DR_UNSUPPORTED || rc == DR_BUSY) {
-        c->place = DR_AT_DATA;
+        c->error_source = DR_AT_DATA;
     }
     return rc;
 }

@@ -58,11 +58,11 @@ static enum dr_code confirm_and_migrate(struct dr_cli *c, struct dr_migration *m
         (void)snprintf(
             what, sizeof what,
             "This moves the operations of %s to %s, and closes the folder's queue for good.",
-            c->data_dir, dr_queue_place(c->queue));
+            c->data_dir, dr_queue_location(c->queue));
         DR_TRY(dr_cli_confirm(c, what, "migrate", err));
     }
     m->to = c->queue;
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     return dr_migrate(m, result_out, err);
 }
 
@@ -76,7 +76,7 @@ enum dr_code dr_cli_state_migrate(struct dr_cli *c, int *exit_out, struct dr_err
                        "drover state migrate needs --state postgres://HOST/DATABASE and --archive "
                        "s3://BUCKET/PREFIX");
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_open_to_migrate(c->data_dir, &m.from, err));
     const enum dr_code rc = confirm_and_migrate(c, &m, &result, err);
     dr_queue_close(m.from);

@@ -37,7 +37,7 @@ static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json
     if (dr_cli_queue(c, true, &why) != DR_OK && why.code != DR_NOT_FOUND) {
         dr_cli_warn("earlier archives are not searched: %s", why.msg);
     }
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     return dr_subject_service()->find(c->queue, map, *people_out, detail, out, err);
 }
 
@@ -111,7 +111,7 @@ static enum dr_code write_files(struct dr_cli *c, const json_t *report, const ch
                                 struct dr_err *err)
 {
     char path[FORMAT_COUNT][PATH_MAX];
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     for (size_t i = 0; i < FORMAT_COUNT; i++) {
         const int len = snprintf(path[i], PATH_MAX, "%s/report.%s", folder, formats[i]);
         if (len >= PATH_MAX || *folder == '\0' || access(path[i], F_OK) == 0) {

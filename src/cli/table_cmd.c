@@ -94,7 +94,7 @@ static enum dr_code read_tables(struct dr_cli *c, json_t **out, struct dr_err *e
     if (c->server != NULL) {
         return read_there(c, out, err);
     }
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     return dr_port_read_files(c->data_dir, out, err);
 }
 
@@ -135,7 +135,7 @@ enum dr_code dr_cli_table_status(struct dr_cli *c, int *exit_out, struct dr_err 
 {
     DR_AUTO(json) json_t *list = NULL;
     DR_TRY(read_tables(c, &list, err));
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     return show(c, list, err);
 }
 
@@ -145,7 +145,7 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
 {
     DR_AUTO(json) json_t *list = NULL;
     const enum dr_code rc = read_tables(c, &list, err);
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     DR_TRY(rc);
     const json_t *t = find(list, c->word[0]);
     if (t == NULL) {

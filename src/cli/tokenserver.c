@@ -235,7 +235,7 @@ static enum dr_code look_at_holds(struct hold_watch *w)
     if (rc == DR_OK && version != w->version) {
         rc = dr_legal_hold_guard_sql_table(c->queue, w->url, NULL, "users", &err);
     }
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     w->version = version;
     w->next_look = dr_mono_now() + LOOK_EVERY_MS;
     return rc == DR_OK ? rc : dr_fail(&w->why, rc, "%s", err.msg);
@@ -284,7 +284,7 @@ static enum dr_code log_ending(struct dr_cli *c, struct dr_log *log, enum dr_cod
     if (rc == DR_OK || dr_args_has(c->args, "human_logs")) {
         return rc;
     }
-    *exit_out = (int)dr_exit_of(rc, c->place);
+    *exit_out = (int)dr_exit_of(rc, c->error_source);
     dr_log(log, rc == DR_STOPPED ? DR_LOG_INFO : DR_LOG_ERROR,
            rc == DR_STOPPED ? "stopped" : "purge failed", "code=%s msg=%s exit=%d",
            dr_code_name(rc), err->msg, *exit_out);
@@ -315,7 +315,7 @@ static enum dr_code purge_watching(struct dr_cli *c, const struct given *g,
         return dr_fail(err, watch.why.code, "%s", watch.why.msg);
     }
     DR_TRY(rc);
-    c->place = DR_AT_NOTHING;
+    c->error_source = DR_AT_NOTHING;
     return put_result(c, &result, err);
 }
 
@@ -331,7 +331,7 @@ static enum dr_code run_purge(struct dr_cli *c, struct given *g, int *exit_out, 
     if (g->options.override_node != NULL && !g->options.is_forced) {
         dr_log_event(log, DR_LOG_WARN, "--override_node does nothing without --force");
     }
-    c->place = DR_AT_STORE;
+    c->error_source = DR_AT_STORE;
     enum dr_code rc = dr_tokenserver_create(&g->options, log, statsd, &purge, err);
     if (rc == DR_OK) {
         rc = purge_watching(c, g, purge, err);

@@ -16,9 +16,9 @@ enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_ou
                                    struct dr_err *err)
 {
     struct dr_op op;
-    c->place = DR_AT_DATA;
+    c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
-    return dr_cli_conclude(c, op_id, op.wish == DR_WISH_ROLLBACK, exit_out, err);
+    return dr_cli_conclude(c, op_id, op.desired_state == DR_DESIRED_ROLLBACK, exit_out, err);
 }
 
 static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *err)

@@ -76,7 +76,7 @@ static const char *list_seen(unsigned seen, char buf[SEEN_BYTES])
     return buf;
 }
 
-enum dr_code dr_age_choose_type(const struct dr_age *age, const char *place, unsigned seen,
+enum dr_code dr_age_choose_type(const struct dr_age *age, const char *location, unsigned seen,
                                 enum dr_time_type *out, struct dr_err *err)
 {
     char buf[SEEN_BYTES];
@@ -89,7 +89,7 @@ enum dr_code dr_age_choose_type(const struct dr_age *age, const char *place, uns
                    : dr_fail(err, DR_REFUSED,
                              "%s holds %s, not %s; correct or leave out "
                              "\"older_than.type\"",
-                             place, list_seen(seen, buf), types[age->type].words);
+                             location, list_seen(seen, buf), types[age->type].words);
     }
     for (enum dr_time_type t = DR_TIME_DATE; t < DR_TIME_TYPES; t++) {
         *out = times == 1U << t ? t : *out;
@@ -99,7 +99,7 @@ enum dr_code dr_age_choose_type(const struct dr_age *age, const char *place, uns
                : dr_fail(err, DR_REFUSED,
                          "%s holds %s, so it is not clear how to read it; set \"older_than.type\" "
                          "to %s. Values in another form will stay",
-                         place, list_seen(seen, buf),
+                         location, list_seen(seen, buf),
                          times == 0 ? "seconds, milliseconds, microseconds, nanoseconds or julian"
                                     : "one of them, such as seconds or milliseconds");
 }

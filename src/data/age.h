@@ -128,6 +128,6 @@ enum dr_time_type dr_time_guess(double number);
 int64_t dr_age_first_s(const struct dr_age *age, enum dr_time_type type);
 /* Decides how a column is read. `seen` has bit 1 << TYPE for each type found in it, and bit 0 for
  * other positive numbers. *out is DR_TIME_UNKNOWN if it holds no time, and none is given.
- * DR_REFUSED if that is not clear. `place` is shown in messages. */
-DR_MUST enum dr_code dr_age_choose_type(const struct dr_age *age, const char *place, unsigned seen,
-                                        enum dr_time_type *out, struct dr_err *err);
+ * DR_REFUSED if that is not clear. `location` is shown in messages. */
+DR_MUST enum dr_code dr_age_choose_type(const struct dr_age *age, const char *location,
+                                        unsigned seen, enum dr_time_type *out, struct dr_err *err);

@@ -6,7 +6,7 @@
 
 /* Every kind has these keys, with or without an option. */
 static const struct dr_option common[] = {
-    {.key = "store", .safe_edit = DR_EDIT_SAME_PLACE},
+    {.key = "store", .safe_edit = DR_EDIT_SAME_DATABASE},
     {.key = "note", .safe_edit = DR_EDIT_ANY},
     {.key = "run_time", .safe_edit = DR_EDIT_ANY},
     {.key = "allow_scan", .safe_edit = DR_EDIT_ANY},

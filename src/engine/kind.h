@@ -86,8 +86,8 @@ struct dr_kind {
     /* Reads some of the selected items, for a kind with a runner (engine/job/sample.h). */
     enum dr_code (*sample)(const struct dr_prepared *p, struct dr_sample *sample,
                            struct dr_err *err);
-    /* Refuses a rollback before its wish is stored, for a kind whose undo must not be retried at
-     * some later time. `facts` are those of the plan. Only reads; blocks. */
+    /* Refuses a rollback before its desired state is stored, for a kind whose undo must not be
+     * retried at some later time. `facts` are those of the plan. Only reads; blocks. */
     enum dr_code (*guard_rollback)(const struct json_t *facts, const char *op_uid,
                                    struct dr_err *err);
     /* Answers for other jobs (engine/operation/retired.h). It is called before each of their

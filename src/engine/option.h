@@ -30,7 +30,8 @@ enum dr_option_type {
 
 /* Properties of a job key. */
 enum dr_key_trait {
-    /* What its value touches (care/access/README.md). Without one of these it needs `admin`. */
+    /* What its value touches (management/access/README.md). Without one of these it needs `admin`.
+     */
     DR_KEY_PLAIN = 1 << 0, /* nothing */
     DR_KEY_URL = 1 << 1,
     DR_KEY_FILE = 1 << 2,
@@ -50,7 +51,7 @@ enum dr_key_trait {
 enum dr_edit {
     DR_EDIT_NONE,
     DR_EDIT_ANY,
-    DR_EDIT_SAME_PLACE, /* another URL of the same database */
+    DR_EDIT_SAME_DATABASE, /* another URL of the same database */
     DR_EDIT_MORE_MEMBERS,
     DR_EDIT_FEWER_MEMBERS,
     DR_EDIT_MORE_ITEMS,

@@ -209,7 +209,7 @@ static void close_raft(struct dr_node *n)
     raft_close(&n->raft, on_raft_closed);
 }
 
-static void on_farewell(struct raft_transfer *req)
+static void on_last_transfer(struct raft_transfer *req)
 {
     close_raft(req->data);
 }
@@ -221,9 +221,9 @@ static void leave(struct dr_node *n)
         return;
     }
     n->leave_by = dr_mono_now() + n->config.election_ms;
-    n->farewell.data = n;
+    n->last_transfer.data = n;
     if (raft_state(&n->raft) != RAFT_LEADER || libraft_is_handing_over(&n->raft) ||
-        raft_transfer(&n->raft, &n->farewell, 0, on_farewell) != 0) {
+        raft_transfer(&n->raft, &n->last_transfer, 0, on_last_transfer) != 0) {
         close_raft(n);
     }
 }

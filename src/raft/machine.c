@@ -77,29 +77,29 @@ static int begin_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
         dr_mono_now() < n->no_snapshot_until) {
         return RAFT_BUSY;
     }
-    assert(n->held == NULL); /* libraft makes one snapshot at a time */
+    assert(n->captured == NULL); /* libraft makes one snapshot at a time */
     *n_bufs = 1;
     *bufs = raft_calloc(1, sizeof **bufs);
     if (*bufs == NULL) {
         return RAFT_NOMEM;
     }
-    if (n->fsm.snapshot_begin(n->fsm.arg, &n->held, &err) != DR_OK) {
+    if (n->fsm.snapshot_begin(n->fsm.arg, &n->captured, &err) != DR_OK) {
         dr_log_err(n->config.log, DR_LOG_WARN, "raft snapshot", &err);
         raft_free(*bufs);
         *bufs = NULL;
-        n->held = NULL;
+        n->captured = NULL;
         return RAFT_NOMEM;
     }
-    n->held_index = raft_last_applied(&n->raft);
+    n->captured_index = raft_last_applied(&n->raft);
     return 0;
 }
 
 static int end_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct dr_node *n = fsm->data;
-    if (n->held != NULL) {
-        n->fsm.snapshot_end(n->fsm.arg, n->held);
-        n->held = NULL;
+    if (n->captured != NULL) {
+        n->fsm.snapshot_end(n->fsm.arg, n->captured);
+        n->captured = NULL;
     }
     if (*bufs != NULL) {
         raft_free((*bufs)->base);
@@ -115,7 +115,7 @@ static enum dr_code encode_snapshot(struct dr_node *n, struct raft_buffer **bufs
 {
     DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
-    DR_TRY(n->fsm.snapshot_encode(n->fsm.arg, n->held, &text, &bytes, err));
+    DR_TRY(n->fsm.snapshot_encode(n->fsm.arg, n->captured, &text, &bytes, err));
     if (bytes > DR_SNAPSHOT_BYTES_MAX) {
         return dr_fail(err, DR_REFUSED, "a snapshot of %zu bytes is larger than the %d allowed",
                        bytes, DR_SNAPSHOT_BYTES_MAX);
@@ -125,7 +125,7 @@ static enum dr_code encode_snapshot(struct dr_node *n, struct raft_buffer **bufs
     if ((*bufs)->base == NULL) {
         return dr_fail_nomem(err);
     }
-    dr_wire_put_snapshot((*bufs)->base, n->held_index, text, bytes);
+    dr_wire_put_snapshot((*bufs)->base, n->captured_index, text, bytes);
     return DR_OK;
 }
 

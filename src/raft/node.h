@@ -45,10 +45,10 @@ struct dr_fsm {
                           struct dr_apply_result *result, struct dr_err *err);
     /* Three steps of a snapshot: reference the state (quick), encode it as text (dr_free; on a
      * worker thread while further entries are applied), and release it. */
-    enum dr_code (*snapshot_begin)(void *arg, void **held_out, struct dr_err *err);
-    enum dr_code (*snapshot_encode)(void *arg, void *held, char **text_out, size_t *bytes_out,
+    enum dr_code (*snapshot_begin)(void *arg, void **captured_out, struct dr_err *err);
+    enum dr_code (*snapshot_encode)(void *arg, void *captured, char **text_out, size_t *bytes_out,
                                     struct dr_err *err);
-    void (*snapshot_end)(void *arg, void *held);
+    void (*snapshot_end)(void *arg, void *captured);
     /* Replace the state by a snapshot whose last entry is `index`. */
     enum dr_code (*restore)(void *arg, uint64_t index, const char *text, size_t bytes,
                             struct dr_err *err);

@@ -99,12 +99,12 @@ struct dr_node {
     struct filter filter;
     struct contacts contacts;
     struct rejoin rejoin;
-    struct raft_transfer farewell; /* of a graceful stop */
-    uint64_t nonce;                /* set once: tells our tokens from those of an earlier run */
+    struct raft_transfer last_transfer; /* of a graceful stop */
+    uint64_t nonce; /* set once: tells our tokens from those of an earlier run */
     struct node_request *first_waiting, *last_waiting; /* proposals by index */
     uint32_t waiting_count;
-    void *held; /* state of the snapshot being written */
-    uint64_t held_index, snapshot_index;
+    void *captured; /* state of the snapshot being written */
+    uint64_t captured_index, snapshot_index;
     dr_mono_ms no_snapshot_until;
     dr_mono_ms leave_by; /* 0: not leaving */
     bool is_closing;

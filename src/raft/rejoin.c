@@ -168,19 +168,19 @@ static void note_leader(struct dr_node *n, const struct raft_append_entries *sen
 }
 
 /* The voter that has accepted entries most recently, or 0 if none has within an election time. */
-static uint64_t choose_heir(const struct dr_node *n)
+static uint64_t choose_successor(const struct dr_node *n)
 {
     dr_mono_ms newest = dr_mono_now() - n->config.election_ms;
-    uint64_t heir = 0;
+    uint64_t successor = 0;
     for (unsigned i = 0; i < n->contacts.count; i++) {
         const struct contact *c = &n->contacts.of[i];
         if (libraft_members(&n->raft)->servers[i].role == RAFT_VOTER && c->accepted_at != 0 &&
             c->accepted_at > newest) {
             newest = c->accepted_at;
-            heir = c->id;
+            successor = c->id;
         }
     }
-    return heir;
+    return successor;
 }
 
 /* A leader never resends what a member has accepted in its term, so the term has to end. A handover
@@ -192,12 +192,12 @@ static bool end_term(struct dr_node *n, struct raft_message *message)
     if (libraft_is_handing_over(&n->raft)) {
         return false;
     }
-    uint64_t heir = r->handover_term == n->contacts.term ? 0 : choose_heir(n);
+    uint64_t successor = r->handover_term == n->contacts.term ? 0 : choose_successor(n);
     r->handover_term = n->contacts.term;
     dr_log(n->config.log, DR_LOG_WARN,
            "a member has lost entries: electing a leader to resend them", "member=%llu heir=%llu",
-           message->server_id, (unsigned long long)heir);
-    if (heir != 0 && raft_transfer(&n->raft, &r->handover, heir, NULL) == 0) {
+           message->server_id, (unsigned long long)successor);
+    if (successor != 0 && raft_transfer(&n->raft, &r->handover, successor, NULL) == 0) {
         return false;
     }
     message->append_entries_result.term++;

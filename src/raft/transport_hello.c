@@ -22,25 +22,25 @@ enum {
 };
 _Static_assert(MAC_AT + HELLO_MAC_BYTES == HELLO_ANSWER_BYTES, "the answer has no gaps");
 
-static const char challenge_mark[4] = {'D', 'R', 'R', 'C'};
-static const char answer_mark[4] = {'D', 'R', 'R', 'H'};
-static const char welcome_mark[4] = {'D', 'R', 'R', 'W'};
+static const char challenge_magic[4] = {'D', 'R', 'R', 'C'};
+static const char answer_magic[4] = {'D', 'R', 'R', 'H'};
+static const char welcome_magic[4] = {'D', 'R', 'R', 'W'};
 /* What libraft's own transport says first: its protocol version, 1, in 8 bytes. */
 static const unsigned char bare_head[HELLO_HEAD_BYTES] = {1, 0, 0, 0, 0, 0, 0, 0};
 /* One for each direction, so that a MAC cannot be reflected. Padded with zeros. */
 static const char connector_label[LABEL_BYTES] = "drover raft connector";
 static const char listener_label[LABEL_BYTES] = "drover raft listener";
 
-static void put_head(unsigned char *at, const char *mark)
+static void put_head(unsigned char *at, const char *magic)
 {
-    memcpy(at, mark, 4);
+    memcpy(at, magic, 4);
     dr_put_le(at + 4, HELLO_VERSION, 4);
 }
 
-static enum dr_code check_head(const unsigned char *at, const char *mark, const char *what,
+static enum dr_code check_head(const unsigned char *at, const char *magic, const char *what,
                                struct dr_err *err)
 {
-    if (memcmp(at, mark, 4) != 0) {
+    if (memcmp(at, magic, 4) != 0) {
         return dr_fail(err, DR_CORRUPT, "the message is not a drover peer's %s", what);
     }
     uint64_t version = dr_get_le(at + 4, 4);
@@ -85,13 +85,13 @@ enum dr_code dr_hello_nonce(unsigned char *nonce_out, struct dr_err *err)
 
 void dr_hello_put_challenge(const unsigned char *nonce, unsigned char *challenge_out)
 {
-    put_head(challenge_out, challenge_mark);
+    put_head(challenge_out, challenge_magic);
     memcpy(challenge_out + HELLO_HEAD_BYTES, nonce, HELLO_NONCE_BYTES);
 }
 
 enum dr_code dr_hello_check_challenge(const unsigned char *challenge, struct dr_err *err)
 {
-    return check_head(challenge, challenge_mark, "challenge", err);
+    return check_head(challenge, challenge_magic, "challenge", err);
 }
 
 enum dr_code dr_hello_put_answer(const struct hello_secret *s, const unsigned char *challenge,
@@ -99,7 +99,7 @@ enum dr_code dr_hello_put_answer(const struct hello_secret *s, const unsigned ch
                                  unsigned char *answer_out, struct dr_err *err)
 {
     memset(answer_out, 0, HELLO_ANSWER_BYTES);
-    put_head(answer_out, answer_mark);
+    put_head(answer_out, answer_magic);
     dr_put_le(answer_out + FROM_ID_AT, ends->from_id, 8);
     dr_put_le(answer_out + TO_ID_AT, ends->to_id, 8);
     memcpy(answer_out + NONCE_AT, nonce, HELLO_NONCE_BYTES);
@@ -116,7 +116,7 @@ enum dr_code dr_hello_check_head(const unsigned char *head, struct dr_err *err)
         return dr_fail(err, DR_DENIED,
                        "this peer has no secret; give it the --raft-secret-file of the others");
     }
-    return check_head(head, answer_mark, "answer", err);
+    return check_head(head, answer_magic, "answer", err);
 }
 
 /* An address ends within its field, and only zeros follow it. */
@@ -174,7 +174,7 @@ enum dr_code dr_hello_put_welcome(const struct hello_secret *s, const unsigned c
                                   const unsigned char *answer, unsigned char *welcome_out,
                                   struct dr_err *err)
 {
-    put_head(welcome_out, welcome_mark);
+    put_head(welcome_out, welcome_magic);
     return make_mac(s, listener_label, challenge, answer, HELLO_ANSWER_BYTES,
                     welcome_out + HELLO_HEAD_BYTES, err);
 }
@@ -184,7 +184,7 @@ enum dr_code dr_hello_check_welcome(const struct hello_secret *s, const unsigned
                                     struct dr_err *err)
 {
     unsigned char mac[HELLO_MAC_BYTES];
-    DR_TRY(check_head(welcome, welcome_mark, "welcome", err));
+    DR_TRY(check_head(welcome, welcome_magic, "welcome", err));
     DR_TRY(make_mac(s, listener_label, challenge, answer, HELLO_ANSWER_BYTES, mac, err));
     if (CRYPTO_memcmp(mac, welcome + HELLO_HEAD_BYTES, sizeof mac) != 0) {
         return dr_fail(err, DR_DENIED, "the listener has another secret");

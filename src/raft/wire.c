@@ -12,8 +12,8 @@
 #include "base/bytes.h"
 #include "raft/raft_private.h"
 
-static const char entry_mark[4] = {'D', 'R', 'E', '1'};
-static const char snapshot_mark[4] = {'D', 'R', 'S', '1'};
+static const char entry_magic[4] = {'D', 'R', 'E', '1'};
+static const char snapshot_magic[4] = {'D', 'R', 'S', '1'};
 
 static size_t round_up(size_t bytes)
 {
@@ -29,7 +29,7 @@ void dr_wire_put_entry(void *base, const struct entry_header *h, const char *ent
 {
     unsigned char *at = base;
     size_t bytes = (size_t)h->bytes;
-    memcpy(at, entry_mark, sizeof entry_mark);
+    memcpy(at, entry_magic, sizeof entry_magic);
     dr_put_le(at + 4, h->format, 4);
     dr_put_le(at + 8, h->nonce, 8);
     dr_put_le(at + 16, h->token, 8);
@@ -44,7 +44,7 @@ enum dr_code dr_wire_get_entry(const struct raft_buffer *buf, struct entry_heade
     const unsigned char *at = buf->base;
     *h = (struct entry_header){0};
     *entry_out = NULL;
-    if (buf->len < ENTRY_HEADER_BYTES || memcmp(at, entry_mark, sizeof entry_mark) != 0) {
+    if (buf->len < ENTRY_HEADER_BYTES || memcmp(at, entry_magic, sizeof entry_magic) != 0) {
         return dr_fail(err, DR_CORRUPT, "a log entry of %zu bytes does not begin with DRE1",
                        buf->len);
     }
@@ -73,7 +73,7 @@ size_t dr_wire_snapshot_bytes(size_t bytes)
 void dr_wire_put_snapshot(void *base, uint64_t index, const char *text, size_t bytes)
 {
     unsigned char *at = base;
-    memcpy(at, snapshot_mark, sizeof snapshot_mark);
+    memcpy(at, snapshot_magic, sizeof snapshot_magic);
     dr_put_le(at + 4, DR_RAFT_FORMAT, 4);
     dr_put_le(at + 8, index, 8);
     dr_put_le(at + 16, bytes, 8);
@@ -85,7 +85,8 @@ enum dr_code dr_wire_get_snapshot(const struct raft_buffer *buf, uint64_t *index
                                   const char **text_out, size_t *bytes_out, struct dr_err *err)
 {
     const unsigned char *at = buf->base;
-    if (buf->len < SNAPSHOT_HEADER_BYTES || memcmp(at, snapshot_mark, sizeof snapshot_mark) != 0) {
+    if (buf->len < SNAPSHOT_HEADER_BYTES ||
+        memcmp(at, snapshot_magic, sizeof snapshot_magic) != 0) {
         return dr_fail(err, DR_CORRUPT, "a snapshot of %zu bytes does not begin with DRS1",
                        buf->len);
     }

@@ -42,7 +42,7 @@ void dr_batch_reset(struct dr_batch *b)
     b->may_read_on = false;
     b->is_sparse = false;
     b->is_suspect = false;
-    b->read_mark = 0;
+    b->read_token = 0;
     b->looked = 0;
     b->scanned = 0;
     b->search_us = 0;

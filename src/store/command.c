@@ -20,8 +20,8 @@ static const char *const action_names[] = {
     [DR_DO_DROP_INDEX] = "drop_index",
     [DR_DO_TRUNCATE] = "truncate",
     [DR_DO_RENAME] = "rename",
-    [DR_DO_HOLD] = "hold",
-    [DR_DO_DROP_HELD] = "drop_held",
+    [DR_DO_WAIT_UNTIL] = "hold",
+    [DR_DO_DROP_AFTER_GRACE] = "drop_held",
     [DR_DO_DROP_DATABASE] = "drop_database",
     [DR_DO_ADD_MEMBER] = "add_member",
     [DR_DO_REMOVE_MEMBER] = "remove_member",
@@ -61,7 +61,7 @@ void dr_store_command_encode(const struct dr_store_command *c, struct dr_str *ou
     if (c->document != NULL) {
         dr_str_addf(out, ",\"document\":%s", c->document);
     }
-    if (c->action == DR_DO_HOLD) {
+    if (c->action == DR_DO_WAIT_UNTIL) {
         dr_str_addf(out, ",\"until\":%" PRId64, c->until);
     }
     dr_str_addc(out, '}');
@@ -127,7 +127,7 @@ static void read_fields(struct dr_jr *r, struct dr_arena *a, struct dr_store_com
     c->member = dr_store_read_text(r, "member", a);
     c->statement = dr_store_read_text(r, "statement", a);
     c->document = dr_store_read_document(r, "document", a);
-    (void)dr_jr_i64(r, "until", c->action == DR_DO_HOLD, 0, INT64_MAX, &c->until);
+    (void)dr_jr_i64(r, "until", c->action == DR_DO_WAIT_UNTIL, 0, INT64_MAX, &c->until);
 }
 
 static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struct dr_arena *a,
@@ -157,8 +157,8 @@ static bool is_name(const char *name)
 static bool is_held(const char *name)
 {
     size_t bytes = strlen(name);
-    size_t suffix = strlen(DR_HOLD_SUFFIX);
-    return bytes > suffix && strcmp(name + bytes - suffix, DR_HOLD_SUFFIX) == 0;
+    size_t suffix = strlen(DR_SOFT_DROPPED_SUFFIX);
+    return bytes > suffix && strcmp(name + bytes - suffix, DR_SOFT_DROPPED_SUFFIX) == 0;
 }
 
 static bool is_valid(const struct dr_store_command *c)
@@ -179,9 +179,9 @@ static bool is_valid(const struct dr_store_command *c)
         return has_full_name;
     case DR_DO_RENAME:
         return has_full_name && is_name(c->to) && is_held(c->table) != is_held(c->to);
-    case DR_DO_HOLD:
+    case DR_DO_WAIT_UNTIL:
         return c->until >= 0;
-    case DR_DO_DROP_HELD:
+    case DR_DO_DROP_AFTER_GRACE:
         return has_full_name && is_held(c->table);
     case DR_DO_DROP_DATABASE:
         return is_name(c->schema);
@@ -229,7 +229,7 @@ enum dr_code dr_store_command_unsupported(const struct dr_store_command *c, cons
                    action_names[c->action]);
 }
 
-enum dr_code dr_store_hold_until(dr_wall_ms until, dr_wall_ms now, struct dr_err *err)
+enum dr_code dr_store_wait_until(dr_wall_ms until, dr_wall_ms now, struct dr_err *err)
 {
     char date[DATE_BYTES];
     return now >= until

@@ -13,7 +13,7 @@
 #include "base/str.h"
 
 /* A table that is to be dropped with its rows is first renamed to end in this. */
-#define DR_HOLD_SUFFIX "_drover_hold"
+#define DR_SOFT_DROPPED_SUFFIX "_drover_hold"
 
 /* The longest name of a held table: PostgreSQL would silently cut a longer one. */
 enum { DR_HOLD_NAME_BYTES_MAX = 63 };
@@ -26,15 +26,16 @@ enum dr_store_action {
     DR_DO_CREATE_INDEX, /* table, index, and either column or statement */
     DR_DO_DROP_INDEX,   /* index; the table is looked up when it is not given */
     DR_DO_TRUNCATE,     /* schema, table */
-    DR_DO_RENAME,       /* schema, table, to; exactly one of the names ends in DR_HOLD_SUFFIX */
-    DR_DO_HOLD,         /* until; DR_BRAKED before that time */
-    DR_DO_DROP_HELD,    /* schema, table, which ends in DR_HOLD_SUFFIX; drops the rows too */
-    DR_DO_DROP_DATABASE, /* schema; refused unless it is empty */
-    DR_DO_ADD_MEMBER,    /* set, member */
-    DR_DO_REMOVE_MEMBER, /* set, member */
-    DR_DO_STATEMENT,     /* statement; "exists already" counts as done */
-    DR_DO_ANALYZE,       /* schema, table; refreshes its statistics, if it still exists */
-    DR_DO_DOCUMENT,      /* schema, document */
+    DR_DO_RENAME, /* schema, table, to; exactly one of the names ends in DR_SOFT_DROPPED_SUFFIX */
+    DR_DO_WAIT_UNTIL,       /* until; DR_BRAKED before that time */
+    DR_DO_DROP_AFTER_GRACE, /* schema, table, which ends in DR_SOFT_DROPPED_SUFFIX; drops the rows
+                               too */
+    DR_DO_DROP_DATABASE,    /* schema; refused unless it is empty */
+    DR_DO_ADD_MEMBER,       /* set, member */
+    DR_DO_REMOVE_MEMBER,    /* set, member */
+    DR_DO_STATEMENT,        /* statement; "exists already" counts as done */
+    DR_DO_ANALYZE,          /* schema, table; refreshes its statistics, if it still exists */
+    DR_DO_DOCUMENT,         /* schema, document */
 };
 
 /* Names are given without quotes. Unused fields are NULL. */
@@ -78,4 +79,4 @@ DR_MUST enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_fo
 DR_MUST enum dr_code dr_store_command_unsupported(const struct dr_store_command *c,
                                                   const char *database, struct dr_err *err);
 /* DR_BRAKED, with the date, while `now` is before `until`. */
-DR_MUST enum dr_code dr_store_hold_until(dr_wall_ms until, dr_wall_ms now, struct dr_err *err);
+DR_MUST enum dr_code dr_store_wait_until(dr_wall_ms until, dr_wall_ms now, struct dr_err *err);

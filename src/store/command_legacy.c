@@ -144,8 +144,10 @@ static enum dr_code read_statement(struct reader *r, struct dr_store_command *c)
         const char *words;
         enum dr_store_action action;
     } forms[] = {
-        {"DROP TABLE", DR_DO_DROP_TABLE},     {"DROP INDEX", DR_DO_DROP_INDEX},
-        {"DROP HELD TABLE", DR_DO_DROP_HELD}, {"TRUNCATE TABLE", DR_DO_TRUNCATE},
+        {"DROP TABLE", DR_DO_DROP_TABLE},
+        {"DROP INDEX", DR_DO_DROP_INDEX},
+        {"DROP HELD TABLE", DR_DO_DROP_AFTER_GRACE},
+        {"TRUNCATE TABLE", DR_DO_TRUNCATE},
         {"ALTER TABLE", DR_DO_RENAME},
     };
     const char *statement = r->at;
@@ -158,7 +160,7 @@ static enum dr_code read_statement(struct reader *r, struct dr_store_command *c)
         return read_create(r, statement, c) ? DR_OK : DR_REFUSED;
     }
     if (take(r, "HOLD UNTIL")) {
-        c->action = DR_DO_HOLD;
+        c->action = DR_DO_WAIT_UNTIL;
         return dr_parse_i64(r->at, &c->until) ? DR_OK : DR_INPUT;
     }
     for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
@@ -192,7 +194,7 @@ static enum dr_code read_sql(struct reader *r, struct dr_store_command *c)
     r->at = keep(r, start, end);
     enum dr_code rc = read_statement(r, c);
     r->at = rest;
-    bool is_always_alone = c->action == DR_DO_TRUNCATE || c->action == DR_DO_DROP_HELD;
+    bool is_always_alone = c->action == DR_DO_TRUNCATE || c->action == DR_DO_DROP_AFTER_GRACE;
     return is_always_alone && *rest != '\0' ? DR_INPUT : rc;
 }
 

@@ -46,7 +46,8 @@ struct dr_store_description {
     bool is_internal;  /* users never type its scheme, and dr_url_engine does not know it */
     unsigned rank;     /* higher ones come first in menus and guesses */
     struct dr_url_rules url;
-    const char *url_marks;   /* as in care/access/marks.txt; other parameters need the role admin */
+    const char
+        *url_access; /* as in management/access/rules.txt; other parameters need the role admin */
     const char *example_url; /* for checking a policy whose store is unknown; may be NULL */
     /* Optional, and needs url.password_variable. Names a password in the client's files, if any. */
     const char *(*find_default_password)(void);

@@ -226,8 +226,8 @@ enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database
 static enum dr_code guard_renamed(struct dr_store *s, const struct dr_store_command *c,
                                   struct dr_arena *a, struct dr_err *err)
 {
-    const char *former =
-        dr_arena_printf(a, "%.*s", (int)(strlen(c->table) - strlen(DR_HOLD_SUFFIX)), c->table);
+    const char *former = dr_arena_printf(
+        a, "%.*s", (int)(strlen(c->table) - strlen(DR_SOFT_DROPPED_SUFFIX)), c->table);
     DR_TRY(dr_store_guard_legal_table(s, c->schema, c->table, err));
     return dr_store_guard_legal_table(s, c->schema, former, err);
 }
@@ -253,7 +253,7 @@ static enum dr_code guard_command(struct dr_store *s, const struct dr_store_comm
     case DR_DO_TRUNCATE:
     case DR_DO_RENAME:
         return dr_store_guard_legal_table(s, c->schema, c->table, err);
-    case DR_DO_DROP_HELD:
+    case DR_DO_DROP_AFTER_GRACE:
         return guard_renamed(s, c, a, err);
     case DR_DO_DROP_DATABASE:
         return dr_store_guard_legal_table(s, c->schema, NULL, err);
@@ -264,7 +264,7 @@ static enum dr_code guard_command(struct dr_store *s, const struct dr_store_comm
     case DR_DO_CREATE_TABLE:
     case DR_DO_CREATE_INDEX:
     case DR_DO_DROP_INDEX:
-    case DR_DO_HOLD:
+    case DR_DO_WAIT_UNTIL:
     case DR_DO_ADD_MEMBER:
     case DR_DO_REMOVE_MEMBER: /* only drover's own marks */
     case DR_DO_STATEMENT:     /* a definition */

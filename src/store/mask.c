@@ -240,15 +240,16 @@ static void make_digits(const struct dr_mask *m, const struct dr_mask_keys *keys
     static const struct dr_mask_keys none = {.seed = ""};
     uint8_t hash[2 * DR_MASK_DIGITS];
     uint8_t seed[DR_CIPHER_KEY_BYTES];
-    uint8_t place[DR_CIPHER_KEY_BYTES];
+    uint8_t position[DR_CIPHER_KEY_BYTES];
     keys = keys != NULL ? keys : &none;
     if (m->kind == DR_MASK_HASH) {
         dr_keyed_hash_raw(keys->key.bytes, sizeof keys->key.bytes, from->value, from->value_bytes,
                           hash, sizeof hash);
     } else {
         dr_keyed_hash_raw(NULL, 0, keys->seed, strlen(keys->seed), seed, sizeof seed);
-        dr_keyed_hash_raw(seed, sizeof seed, from->place, strlen(from->place), place, sizeof place);
-        dr_keyed_hash_raw(place, sizeof place, from->key, from->key_bytes, hash, sizeof hash);
+        dr_keyed_hash_raw(seed, sizeof seed, from->position, strlen(from->position), position,
+                          sizeof position);
+        dr_keyed_hash_raw(position, sizeof position, from->key, from->key_bytes, hash, sizeof hash);
     }
     for (size_t i = 0; i < DR_MASK_DIGITS; i++) {
         const size_t number = (size_t)hash[2 * i] << 8 | hash[2 * i + 1];

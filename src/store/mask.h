@@ -68,8 +68,8 @@ void dr_mask_derive_key(const void *secret, size_t bytes, struct dr_mask_keys *k
 struct dr_mask_source {
     const void *key; /* of the item */
     size_t key_bytes;
-    const char *place; /* in the item */
-    const char *value; /* UTF-8 */
+    const char *position; /* in the item */
+    const char *value;    /* UTF-8 */
     size_t value_bytes;
 };
 /* Appends the token with so many digits. Without keys it makes one that is good for a rehearsal. */

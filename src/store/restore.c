@@ -7,27 +7,27 @@
 const char *dr_reject_cause_name(enum dr_reject_cause cause)
 {
     static const char *const names[] = {
-#define X(name, text, fate) text,
+#define X(name, text, disposition) text,
         DR_REJECT_MAP(X)
 #undef X
     };
     return names[cause];
 }
 
-enum dr_fate dr_reject_fate(enum dr_reject_cause cause)
+enum dr_disposition dr_reject_disposition(enum dr_reject_cause cause)
 {
-    static const enum dr_fate fates[] = {
-#define X(name, text, fate) DR_FATE_##fate,
+    static const enum dr_disposition fates[] = {
+#define X(name, text, disposition) DR_DISPOSITION_##disposition,
         DR_REJECT_MAP(X)
 #undef X
     };
     return fates[cause];
 }
 
-const char *dr_fate_name(enum dr_fate fate)
+const char *dr_disposition_name(enum dr_disposition disposition)
 {
     static const char *const names[] = {"conflict", "misfit", "damaged"};
-    return names[fate];
+    return names[disposition];
 }
 
 const char *dr_difference_name(enum dr_difference_kind kind)
@@ -137,12 +137,12 @@ static bool is_equal(const char *text, const char *name)
 }
 
 /* 0 if `text` does not name the column, or with a NULL column the table. More is more exact. */
-static int rank(const char *text, const struct dr_fit_place *p, const char *column)
+static int rank(const char *text, const struct dr_fit_location *p, const char *column)
 {
     if (column == NULL) {
         return is_equal(after(text, p->schema), p->table) ? 2 : is_equal(text, p->table);
     }
-    for (const struct dr_fit_place *up = p; up != NULL; up = up->ancestor) {
+    for (const struct dr_fit_location *up = p; up != NULL; up = up->ancestor) {
         if (is_equal(after(after(text, up->schema), up->table), column)) {
             return up == p ? 4 : 2;
         }
@@ -153,7 +153,7 @@ static int rank(const char *text, const struct dr_fit_place *p, const char *colu
     return is_equal(text, column);
 }
 
-static bool is_listed(const struct dr_fit_place *p, const char *option, const char *column)
+static bool is_listed(const struct dr_fit_location *p, const char *option, const char *column)
 {
     const json_t *list = json_object_get(p->fit, option);
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -164,7 +164,7 @@ static bool is_listed(const struct dr_fit_place *p, const char *option, const ch
     return false;
 }
 
-static const char *look_up(const struct dr_fit_place *p, const char *option, const char *column)
+static const char *look_up(const struct dr_fit_location *p, const char *option, const char *column)
 {
     const char *found = NULL;
     const char *name;
@@ -180,27 +180,27 @@ static const char *look_up(const struct dr_fit_place *p, const char *option, con
     return found;
 }
 
-bool dr_fit_drops(const struct dr_fit_place *p, const char *column)
+bool dr_fit_drops(const struct dr_fit_location *p, const char *column)
 {
     return is_listed(p, "drop_column", column);
 }
 
-bool dr_fit_converts(const struct dr_fit_place *p, const char *column)
+bool dr_fit_converts(const struct dr_fit_location *p, const char *column)
 {
     return is_listed(p, "convert_column", column);
 }
 
-const char *dr_fit_column_name(const struct dr_fit_place *p, const char *column)
+const char *dr_fit_column_name(const struct dr_fit_location *p, const char *column)
 {
     return look_up(p, "rename_column", column);
 }
 
-const char *dr_fit_fill(const struct dr_fit_place *p, const char *column)
+const char *dr_fit_fill(const struct dr_fit_location *p, const char *column)
 {
     return look_up(p, "fill_column", column);
 }
 
-const char *dr_fit_table_name(const struct dr_fit_place *p)
+const char *dr_fit_table_name(const struct dr_fit_location *p)
 {
     return look_up(p, "rename_table", NULL);
 }

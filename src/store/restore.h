@@ -28,14 +28,14 @@
     X(TRIGGERED, "trigger_changed", CONFLICT)       /* it is there, but a trigger changed it */
 /* clang-format on */
 enum dr_reject_cause {
-#define X(name, text, fate) DR_REJECT_##name,
+#define X(name, text, disposition) DR_REJECT_##name,
     DR_REJECT_MAP(X)
 #undef X
 };
-enum dr_fate { DR_FATE_CONFLICT, DR_FATE_MISFIT, DR_FATE_DAMAGED };
+enum dr_disposition { DR_DISPOSITION_CONFLICT, DR_DISPOSITION_MISFIT, DR_DISPOSITION_DAMAGED };
 const char *dr_reject_cause_name(enum dr_reject_cause cause);
-enum dr_fate dr_reject_fate(enum dr_reject_cause cause);
-const char *dr_fate_name(enum dr_fate fate);
+enum dr_disposition dr_reject_disposition(enum dr_reject_cause cause);
+const char *dr_disposition_name(enum dr_disposition disposition);
 
 /* Why an item was not put back. The store holds no altered copy of it, unless it is TRIGGERED. */
 struct dr_reject {
@@ -114,14 +114,14 @@ DR_MUST enum dr_code dr_restore_warn(const struct dr_restore *restore, const cha
  * TABLE is "name" or "schema.name", and COLUMN is "column" or "TABLE.column", all as archived; a
  * column to fill has today's name. DR_INPUT names what is wrong. */
 DR_MUST enum dr_code dr_fit_check(const json_t *fit, struct dr_err *err);
-struct dr_fit_place {
+struct dr_fit_location {
     const json_t *fit; /* may be NULL */
     const char *schema, *table;
-    const struct dr_fit_place *ancestor; /* whose options for columns it inherits, or NULL */
+    const struct dr_fit_location *ancestor; /* whose options for columns it inherits, or NULL */
 };
-bool dr_fit_drops(const struct dr_fit_place *p, const char *column);
-bool dr_fit_converts(const struct dr_fit_place *p, const char *column);
+bool dr_fit_drops(const struct dr_fit_location *p, const char *column);
+bool dr_fit_converts(const struct dr_fit_location *p, const char *column);
 /* Each returns NULL if there is no such option. */
-const char *dr_fit_column_name(const struct dr_fit_place *p, const char *column);
-const char *dr_fit_fill(const struct dr_fit_place *p, const char *column);
-const char *dr_fit_table_name(const struct dr_fit_place *p); /* "name" or "schema.name" */
+const char *dr_fit_column_name(const struct dr_fit_location *p, const char *column);
+const char *dr_fit_fill(const struct dr_fit_location *p, const char *column);
+const char *dr_fit_table_name(const struct dr_fit_location *p); /* "name" or "schema.name" */

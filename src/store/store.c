@@ -298,8 +298,8 @@ enum dr_code dr_store_recreate(struct dr_store *s, const char *node, const char 
         return s->ops->command(s->impl, node, text, err);
     }
     DR_TRY(decode(s, text, &a, &c, err));
-    for (; c != NULL && c->action == DR_DO_HOLD; c = c->next) {
-        DR_TRY(dr_store_hold_until(c->until, dr_wall_now(), err));
+    for (; c != NULL && c->action == DR_DO_WAIT_UNTIL; c = c->next) {
+        DR_TRY(dr_store_wait_until(c->until, dr_wall_now(), err));
     }
     if (c != NULL) {
         DR_TRY(how != NULL && s->ops->recreate != NULL ? s->ops->recreate(s->impl, c, how, err)
@@ -315,7 +315,7 @@ static enum dr_code check_commands(struct dr_store *s, const char *node, const c
     struct dr_store_command *c = NULL;
     DR_TRY(decode(s, text, &a, &c, err));
     for (; c != NULL && s->ops->can_run != NULL; c = c->next) {
-        if (c->action != DR_DO_HOLD) {
+        if (c->action != DR_DO_WAIT_UNTIL) {
             DR_TRY(s->ops->can_run(s->impl, node, c, is_now, err));
         }
     }

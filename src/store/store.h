@@ -241,7 +241,7 @@ struct dr_batch {
     bool may_read_on; /* the next batch may be read or taken before this one is erased */
     bool is_sparse;   /* another index found its items, so any number of others may lie between */
     struct dr_cursor after; /* where the next scan goes on */
-    uint64_t read_mark;     /* adapter-specific: the node's state at this read */
+    uint64_t read_token;    /* adapter-specific: the node's state at this read */
     double scanned;         /* share of the range read so far, if only a scan can tell; or 0 */
     uint64_t search_us; /* with `scanned`: how much of the call's time went into finding items */
     bool is_proven;     /* the store's acknowledgements make a full verification needless */
@@ -395,7 +395,7 @@ struct dr_store_ops {
                           struct dr_err *err);
     /* Appends to `tables` as sql/table/outline.h describes. */
     enum dr_code (*outline)(void *impl, const char *database, json_t *tables, struct dr_err *err);
-    const struct dr_shard_ops *shard;         /* shards/shard.h; NULL: this store holds no shards */
+    const struct dr_shard_ops *shard; /* shard_admin/shard.h; NULL: this store holds no shards */
     const struct dr_partition_ops *partition; /* store/partition.h */
     const struct dr_legal_ops *legal;         /* store/legal_hold.h; NULL: no work under a hold */
 };

@@ -44,9 +44,9 @@ static const struct {
     [DR_TC_VERIFY] = {"verify", HAS_SHARD | HAS_MOVE},
     [DR_TC_CUTOVER] = {"cutover", HAS_SHARD | HAS_SWITCH},
     [DR_TC_CUTBACK] = {"cutback", HAS_SHARD | HAS_SWITCH},
-    [DR_TC_HOLD] = {"hold", HAS_SHARD},
-    [DR_TC_UNHOLD] = {"unhold", HAS_SHARD},
-    [DR_TC_HOLD_UNTIL] = {"hold-until", HAS_UNTIL},
+    [DR_TC_SOFT_DROP] = {"hold", HAS_SHARD},
+    [DR_TC_UNDROP] = {"unhold", HAS_SHARD},
+    [DR_TC_WAIT_UNTIL] = {"hold-until", HAS_UNTIL},
     [DR_TC_RETIRE] = {"retire", HAS_SHARD | HAS_RETIRE | HAS_LOCK},
     [DR_TC_CLEAN] = {"clean", HAS_SHARD | HAS_URL},
     [DR_TC_GIVE_UP] = {"give-up", 0},
@@ -144,7 +144,7 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     }
     if ((has & HAS_UNTIL) != 0) {
         dr_json_put(&j, "until", json_integer(c->until));
-        dr_json_put(&j, "hold_s", json_integer((json_int_t)c->hold_s));
+        dr_json_put(&j, "hold_s", json_integer((json_int_t)c->grace_s));
     }
     if ((has & HAS_RETIRE) != 0) {
         dr_json_put(&j, "uncapture",
@@ -332,7 +332,7 @@ static void read_fields(struct dr_jr *r, unsigned has, struct dr_table_command *
     }
     if ((has & HAS_UNTIL) != 0) {
         (void)dr_jr_i64(r, "until", true, 0, INT64_MAX, &c->until);
-        (void)dr_jr_u64(r, "hold_s", false, 0, UINT32_MAX, &c->hold_s);
+        (void)dr_jr_u64(r, "hold_s", false, 0, UINT32_MAX, &c->grace_s);
     }
     if ((has & HAS_RETIRE) != 0) {
         read_retire(r, c);

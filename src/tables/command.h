@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/json.h"
-#include "shards/shard.h"
+#include "shard_admin/shard.h"
 
 /* The node of steps that are about the catalog, or about no node at all. */
 #define DR_TABLE_CATALOG_NODE "catalog"
@@ -24,9 +24,9 @@ enum dr_table_verb {
     DR_TC_VERIFY,
     DR_TC_CUTOVER,
     DR_TC_CUTBACK,
-    DR_TC_HOLD,
-    DR_TC_UNHOLD,
-    DR_TC_HOLD_UNTIL,
+    DR_TC_SOFT_DROP,
+    DR_TC_UNDROP,
+    DR_TC_WAIT_UNTIL,
     DR_TC_RETIRE,
     DR_TC_CLEAN,
     DR_TC_GIVE_UP,
@@ -64,8 +64,8 @@ struct dr_table_command {
     const char *command;   /* clean: a command for the node's own store, or NULL */
     const char *statement; /* exec, unexec */
     uint64_t number, fence_ms, left_max;
-    int64_t until;   /* hold-until: the earliest end */
-    uint64_t hold_s; /* and its length from when it is reached; 0 in older queues */
+    int64_t until;    /* hold-until: the earliest end */
+    uint64_t grace_s; /* and its length from when it is reached; 0 in older queues */
     bool is_only_empty;
     const char *like; /* ensure: the shard on `source` whose definition it gets, or NULL */
     json_t *from_layout, *to_layout; /* see record.h; for a switch with "rf" */

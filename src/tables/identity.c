@@ -12,7 +12,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
-#include "shards/admin.h"
+#include "shard_admin/admin.h"
 #include "tables/catalog/record.h"
 
 static bool is_peer(const char *data_dir)

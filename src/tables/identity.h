@@ -3,7 +3,7 @@
  * birth, because a copy of the folder would share anything that is written inside. Any thread. */
 #pragma once
 
-#include "shards/shard.h"
+#include "shard_admin/shard.h"
 #include "tables/port.h"
 
 enum { DR_IDENTITY_BYTES = 64 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How tables/ reads and changes its records. care/catalog.h makes the port. */
+/* How tables/ reads and changes its records. management/catalog.h makes the port. */
 #pragma once
 
 #include "base/json.h"

@@ -36,7 +36,7 @@ static enum dr_code take_claim(void *arg, const struct dr_value *v, uint32_t cou
         return DR_OK;
     }
     a->won.uid[a->won.count++] = v[0].i;
-    a->claims->held[a->claims->held_count++] = v[0].i;
+    a->claims->claimed[a->claims->claimed_count++] = v[0].i;
     return DR_OK;
 }
 
@@ -45,7 +45,7 @@ enum dr_code dr_purge_claim(struct dr_tokenserver *t, struct dr_purge_batch *bat
 {
     struct dr_purge_claims *c = &t->claims;
     if (t->o.is_dry_run || c->is_off || dr_sqldb_info(t->db)->is_pooled || batch->count == 0 ||
-        c->held_count + c->dropped_count + batch->count > DR_PURGE_CLAIMS_MAX) {
+        c->claimed_count + c->dropped_count + batch->count > DR_PURGE_CLAIMS_MAX) {
         return DR_OK;
     }
     struct attempt attempt = {.claims = c, .asked = batch->count};
@@ -69,9 +69,9 @@ enum dr_code dr_purge_claim(struct dr_tokenserver *t, struct dr_purge_batch *bat
 void dr_purge_drop_claim(struct dr_tokenserver *t, int64_t uid)
 {
     struct dr_purge_claims *c = &t->claims;
-    for (size_t i = 0; i < c->held_count; i++) {
-        if (c->held[i] == uid) {
-            c->held[i] = c->held[--c->held_count];
+    for (size_t i = 0; i < c->claimed_count; i++) {
+        if (c->claimed[i] == uid) {
+            c->claimed[i] = c->claimed[--c->claimed_count];
             c->dropped[c->dropped_count++] = uid;
             return;
         }

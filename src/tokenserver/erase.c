@@ -102,7 +102,7 @@ static enum dr_code erase_in_transaction(struct dr_tokenserver *t, struct erasur
 {
     DR_TRY(dr_sqldb_begin(t->db, err));
     DR_TRY(delete_unchanged(t, e, err));
-    dr_fault_mark("tokenserver.deleted");
+    dr_fault_point("tokenserver.deleted");
     if (frees_slots) {
         DR_TRY(free_slots(t, e, err));
     }
@@ -168,7 +168,7 @@ static enum dr_code erase_some(struct dr_tokenserver *t, enum dr_purge_kind kind
         return rc;
     }
     t->gone_count[kind] -= count;
-    dr_fault_mark("tokenserver.erased");
+    dr_fault_point("tokenserver.erased");
     for (uint32_t i = 0; i < count; i++) {
         dr_purge_drop_claim(t, e.gone[i].uid);
     }

@@ -128,13 +128,13 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
 /* Resets the state of a run. Open requests are cancelled, and their rows stay for the next run. */
 static void reset_run(struct dr_tokenserver *t)
 {
-    if (t->flying != NULL) {
+    if (t->in_flight != NULL) {
         dr_http_destroy(t->http);
         t->http = NULL;
     }
-    while (t->flying != NULL) {
-        DR_AUTO(free) struct dr_purge_row *row = t->flying;
-        t->flying = row->next;
+    while (t->in_flight != NULL) {
+        DR_AUTO(free) struct dr_purge_row *row = t->in_flight;
+        t->in_flight = row->next;
         row->node->in_flight--;
     }
     dr_purge_reset_nodes(t);

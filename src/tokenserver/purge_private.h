@@ -90,9 +90,9 @@ struct dr_purge_batch {
 };
 
 struct dr_purge_claims {
-    int64_t held[DR_PURGE_CLAIMS_MAX];
+    int64_t claimed[DR_PURGE_CLAIMS_MAX];
     int64_t dropped[DR_PURGE_CLAIMS_MAX]; /* still locked, no longer needed */
-    size_t held_count, dropped_count;
+    size_t claimed_count, dropped_count;
     bool is_contended; /* this pass skipped a record that another purger holds */
     bool is_off;
     uint64_t waited_ms; /* for other purgers */
@@ -124,7 +124,7 @@ enum dr_purge_blame {
 struct dr_purge_trial {
     bool is_open;
     uint32_t wanted, unsent; /* witnesses that are still to be fetched, and to be sent */
-    uint32_t acquittals;     /* since its last suspension */
+    uint32_t passed_trials;  /* since its last suspension */
 };
 
 struct dr_purge_node {
@@ -175,8 +175,8 @@ struct dr_tokenserver {
     bool is_insert_denied;
     uint32_t deletes_uncounted; /* confirmed requests not yet sent to statsd */
     struct dr_purge_claims claims;
-    bool is_denied;              /* a node refused our signature */
-    struct dr_purge_row *flying; /* rows whose requests are open */
+    bool is_denied;                 /* a node refused our signature */
+    struct dr_purge_row *in_flight; /* rows whose requests are open */
     struct dr_purge_scan scan;
     struct dr_purge_gone *gone[DR_PURGE_KINDS];
     uint32_t gone_count[DR_PURGE_KINDS];

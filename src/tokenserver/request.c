@@ -56,7 +56,7 @@ static void keep_gone(struct dr_tokenserver *t, const struct dr_purge_row *row,
 void dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row, enum dr_purge_kind kind)
 {
     if (!t->o.is_dry_run) {
-        dr_fault_mark("tokenserver.confirmed");
+        dr_fault_point("tokenserver.confirmed");
         keep_gone(t, row, kind);
     } else if (kind == DR_PURGE_NODELESS) {
         dr_log(t->log, DR_LOG_INFO, "would delete a record without a node",
@@ -182,7 +182,7 @@ static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *ro
 static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row *row,
                                    struct dr_err *err)
 {
-    static const char *const said[][2] = {
+    static const char *const message_text[][2] = {
         [DR_USE_NONE] = {"would purge", "purge_user"},
         [DR_USE_SHARED] = {"would delete only the record, its data is in use", "delete_record"},
         [DR_USE_SOLE] = {"would replace the record with one on the Spanner node", "move_record"}};
@@ -197,21 +197,22 @@ static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row
         keep_record(t, row);
         return DR_OK;
     }
-    dr_log(t->log, DR_LOG_INFO, rc == DR_OK ? said[use][0] : "would defer, the key id is not valid",
+    dr_log(t->log, DR_LOG_INFO,
+           rc == DR_OK ? message_text[use][0] : "would defer, the key id is not valid",
            "uid=%" PRId64 " node=%s forced=%d action=%s", row->uid, row->node->url, row->is_forced,
-           rc == DR_OK ? said[use][1] : "defer");
+           rc == DR_OK ? message_text[use][1] : "defer");
     dr_purge_confirm(t, row, kind_of(row));
     return DR_OK;
 }
 
-static void note_flying(struct dr_tokenserver *t, struct dr_purge_row *row)
+static void note_in_flight(struct dr_tokenserver *t, struct dr_purge_row *row)
 {
     row->prev = NULL;
-    row->next = t->flying;
-    if (t->flying != NULL) {
-        t->flying->prev = row;
+    row->next = t->in_flight;
+    if (t->in_flight != NULL) {
+        t->in_flight->prev = row;
     }
-    t->flying = row;
+    t->in_flight = row;
 }
 
 static void note_landed(struct dr_tokenserver *t, struct dr_purge_row *row)
@@ -219,8 +220,8 @@ static void note_landed(struct dr_tokenserver *t, struct dr_purge_row *row)
     if (row->prev != NULL) {
         row->prev->next = row->next;
     } else {
-        assert(t->flying == row);
-        t->flying = row->next;
+        assert(t->in_flight == row);
+        t->in_flight = row->next;
     }
     if (row->next != NULL) {
         row->next->prev = row->prev;
@@ -255,7 +256,7 @@ enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *r
     }
     row->tries++;
     row->node->in_flight++;
-    note_flying(t, row);
+    note_in_flight(t, row);
     dr_log(t->log, DR_LOG_DEBUG, "purging", "uid=%" PRId64 " node=%s forced=%d action=purge_user",
            row->uid, row->node->url, row->is_forced);
     return DR_OK;

@@ -5,13 +5,14 @@
  * trial. One thread. */
 #include "tokenserver/purge_private.h"
 
-enum { WITNESSES = 8, ACQUITTALS_COUNTED_MAX = 6 };
+enum { WITNESSES = 8, PASSED_TRIALS_COUNTED_MAX = 6 };
 
 /* Each trial that the node has passed doubles the failures that the next one needs. */
 static bool is_too_much(const struct dr_tokenserver *t, const struct dr_purge_node *n)
 {
-    const uint32_t doublings =
-        n->trial.acquittals < ACQUITTALS_COUNTED_MAX ? n->trial.acquittals : ACQUITTALS_COUNTED_MAX;
+    const uint32_t doublings = n->trial.passed_trials < PASSED_TRIALS_COUNTED_MAX
+                                   ? n->trial.passed_trials
+                                   : PASSED_TRIALS_COUNTED_MAX;
     const uint64_t failures_max = (uint64_t)t->breaker_rule.failures_max << doublings;
     return failures_max != 0 && n->breaker.failures >= failures_max;
 }
@@ -30,7 +31,7 @@ static void note_success(struct dr_tokenserver *t, struct dr_purge_node *n)
 {
     if (n->trial.is_open) {
         dr_log(t->log, DR_LOG_WARN, "node works, but fails for some users", "node=%s", n->url);
-        n->trial = (struct dr_purge_trial){.acquittals = n->trial.acquittals + 1};
+        n->trial = (struct dr_purge_trial){.passed_trials = n->trial.passed_trials + 1};
     }
 }
 
@@ -40,7 +41,7 @@ void dr_purge_note_result(struct dr_tokenserver *t, struct dr_purge_node *n, boo
     const dr_mono_ms now = dr_mono_now();
     const bool is_in_doubt =
         blame == DR_BLAME_EITHER || (blame == DR_BLAME_NODE_RATHER &&
-                                     (is_probe || n->trial.acquittals > 0 || n->trial.is_open));
+                                     (is_probe || n->trial.passed_trials > 0 || n->trial.is_open));
     if (blame == DR_BLAME_NOBODY) {
         note_success(t, n);
     }
@@ -54,7 +55,7 @@ void dr_purge_note_result(struct dr_tokenserver *t, struct dr_purge_node *n, boo
     if (dr_breaker_doubt(&n->breaker, is_probe) && !n->trial.is_open &&
         (is_probe || is_too_much(t, n))) {
         n->trial.is_open = true;
-        n->trial.wanted = blame == DR_BLAME_EITHER || n->trial.acquittals > 0 ? WITNESSES : 1;
+        n->trial.wanted = blame == DR_BLAME_EITHER || n->trial.passed_trials > 0 ? WITNESSES : 1;
     }
 }
 

@@ -47,7 +47,7 @@ struct bench {
     struct dr_queue *queue;
     struct dr_metrics *metrics;
     atomic_bool ask_stop;
-    enum dr_error_source place;
+    enum dr_error_source error_source;
     struct dr_serve serve;
     struct dr_api *api;
 };
@@ -108,7 +108,7 @@ static inline struct bench *make_bench(const char *config_json)
                                  .config = &b->config,
                                  .listen = "127.0.0.1:0",
                                  .ask_stop = &b->ask_stop,
-                                 .place = &b->place};
+                                 .error_source = &b->error_source};
     return b;
 }
 

@@ -11,8 +11,8 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "care/catalog.h"
 #include "collections/cluster/cluster.h"
+#include "management/catalog.h"
 
 struct dr_cluster {
     pthread_mutex_t mutex;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core tsan threads=src/api/server.c threads=src/care/notify.c */
+/* labels: core tsan threads=src/api/server.c threads=src/management/notify.c */
 /* The promises of the API about operations: storing, looking, steering, the description, the
  * daemon. */
 #include "api/api_help.h"

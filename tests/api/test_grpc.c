@@ -586,7 +586,7 @@ static void tokens_are_asked_for_and_the_health_check_is_open(void **state)
     end(b);
 }
 
-/* The catalog's calls have no marks in care/access, so they must not take a place. */
+/* The catalog's calls have no marks in management/access, so they must not take a place. */
 static void assert_names_no_place(const ProtobufCMessageDescriptor *m, unsigned depth)
 {
     static const char *const words[] = {"url", "uri", "path", "file", "location", "host", "env"};

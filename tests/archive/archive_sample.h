@@ -31,7 +31,7 @@ static const char context[] = "{\"store\":\"sqlite:/a/x.db\",\"collection\":\"ac
 
 static char folder[64];
 static char segment[160];
-static struct dr_archive_location place;
+static struct dr_archive_location location;
 
 static inline void remove_tree(void)
 {
@@ -49,12 +49,12 @@ static inline int make_folder(void **state)
     if (mkdtemp(folder) == NULL) {
         return -1;
     }
-    place = (struct dr_archive_location){.repository = dr_repository_folder(folder),
-                                         .installation = "1234",
-                                         .op_uid = "abcd",
-                                         .op_id = OP,
-                                         .step_id = STEP};
-    (void)dr_archive_path(&place, segment, sizeof segment);
+    location = (struct dr_archive_location){.repository = dr_repository_folder(folder),
+                                            .installation = "1234",
+                                            .op_uid = "abcd",
+                                            .op_id = OP,
+                                            .step_id = STEP};
+    (void)dr_archive_path(&location, segment, sizeof segment);
     return 0;
 }
 
@@ -135,20 +135,20 @@ static inline struct dr_archive_known acked(uint64_t frames, uint64_t bytes)
 static inline enum dr_code open_writer(struct dr_archive_known known, struct dr_archive_writer **w,
                                        struct dr_err *err)
 {
-    return dr_archive_open(&place, &known, DR_ARCHIVE_REFUSE_DAMAGE, w, err);
+    return dr_archive_open(&location, &known, DR_ARCHIVE_REFUSE_DAMAGE, w, err);
 }
 
 static inline struct dr_archive_reader *open_reader(struct dr_archive_known known)
 {
     struct dr_archive_reader *r = NULL;
-    assert_int_equal(dr_archive_read_open(&place, &known, &r, NULL), DR_OK);
+    assert_int_equal(dr_archive_read_open(&location, &known, &r, NULL), DR_OK);
     return r;
 }
 
 static inline enum dr_code verify(struct dr_archive_known known)
 {
     struct dr_archive_summary summary;
-    return verify_archive(&place, &known, &summary, NULL);
+    return verify_archive(&location, &known, &summary, NULL);
 }
 
 /* ---- images of a segment ---- */
@@ -224,8 +224,8 @@ static inline void make_old_image(struct image *image)
     }
     image->data = (char *)data;
     image->bytes = at;
-    place.op_uid[0] = '\0';
-    (void)snprintf(op_folder, sizeof op_folder, DR_ARCHIVE_FOLDER, folder, place.op_id);
+    location.op_uid[0] = '\0';
+    (void)snprintf(op_folder, sizeof op_folder, DR_ARCHIVE_FOLDER, folder, location.op_id);
     assert_int_equal(dr_dir_make(op_folder, NULL), DR_OK);
     store(data, at);
 }
@@ -258,7 +258,8 @@ static inline void assert_holds(uint64_t frames)
 {
     struct dr_archive_summary summary;
     assert_int_equal(read_right_frames(acked(0, 0), frames), (1U << frames) - 1);
-    assert_int_equal(verify_archive(&place, &(struct dr_archive_known){0}, &summary, NULL), DR_OK);
+    assert_int_equal(verify_archive(&location, &(struct dr_archive_known){0}, &summary, NULL),
+                     DR_OK);
     assert_int_equal(summary.torn_bytes, 0);
 }
 

@@ -400,7 +400,8 @@ static void reading_survives_any_failure(void **state)
             struct dr_err err = {0};
             struct dr_archive_reader *r = NULL;
             (void)arm[k](n);
-            enum dr_code rc = dr_archive_read_open(&place, &(struct dr_archive_known){0}, &r, &err);
+            enum dr_code rc =
+                dr_archive_read_open(&location, &(struct dr_archive_known){0}, &r, &err);
             for (uint64_t i = 0; rc == DR_OK && i < FRAMES - 1; i++) {
                 const struct dr_archive_item *item = NULL;
                 uint64_t count = 0;
@@ -468,10 +469,10 @@ static void what_does_not_fit_is_refused(void **state)
 static void write_segment(int64_t op_id, const char *uid, int64_t step_id)
 {
     struct image image;
-    place.op_id = op_id;
-    place.step_id = step_id;
-    (void)snprintf(place.op_uid, sizeof place.op_uid, "%s", uid);
-    (void)dr_archive_path(&place, segment, sizeof segment);
+    location.op_id = op_id;
+    location.step_id = step_id;
+    (void)snprintf(location.op_uid, sizeof location.op_uid, "%s", uid);
+    (void)dr_archive_path(&location, segment, sizeof segment);
     make_image(&image);
     dr_free(image.data);
 }
@@ -479,7 +480,7 @@ static void write_segment(int64_t op_id, const char *uid, int64_t step_id)
 static size_t count_segments(void)
 {
     struct dr_archive_objects found;
-    assert_int_equal(dr_archive_list_segments(&place, &found, NULL), DR_OK);
+    assert_int_equal(dr_archive_list_segments(&location, &found, NULL), DR_OK);
     dr_free(found.at);
     return found.count;
 }
@@ -487,7 +488,7 @@ static size_t count_segments(void)
 static void save_manifest(struct dr_archive_object *object)
 {
     struct dr_manifest m = {.facts = json_pack("{s:s}", "note", "why"), .objects = {object, 1, 1}};
-    assert_int_equal(dr_manifest_save(&place, &m, NULL), DR_OK);
+    assert_int_equal(dr_manifest_save(&location, &m, NULL), DR_OK);
     json_decref(m.facts);
 }
 
@@ -497,7 +498,7 @@ static void removing_takes_the_whole_folder_of_one_operation(void **state)
     char path[sizeof segment];
     uint64_t bytes = 1;
     uint64_t sum = 0;
-    assert_int_equal(dr_archive_remove(&place, &bytes, NULL), DR_OK);
+    assert_int_equal(dr_archive_remove(&location, &bytes, NULL), DR_OK);
     assert_int_equal(bytes, 0);
     for (int64_t step = 1; step <= 3; step++) {
         write_segment(OP + 1, "ef", step);
@@ -509,15 +510,15 @@ static void removing_takes_the_whole_folder_of_one_operation(void **state)
     uint64_t n = 1;
     for (; rc == DR_IO && n < LOOP_MAX; n++) { /* may fail anywhere, and is then repeated */
         (void)dr_fault_io_at(n);
-        rc = dr_archive_remove(&place, &bytes, NULL);
+        rc = dr_archive_remove(&location, &bytes, NULL);
         (void)dr_fault_io_at(0);
         sum -= bytes;
     }
     assert_int_equal(rc, DR_OK);
     assert_true(n > 3);
     assert_int_equal(sum, 0);
-    assert_int_equal(bytes_of(dr_archive_folder_path(&place, path, sizeof path)), UINT64_MAX);
-    place.op_id = OP + 1;
+    assert_int_equal(bytes_of(dr_archive_folder_path(&location, path, sizeof path)), UINT64_MAX);
+    location.op_id = OP + 1;
     assert_int_equal(count_segments(), 3);
 }
 
@@ -527,13 +528,13 @@ static void removing_leaves_what_belongs_to_another_operation(void **state)
     struct dr_manifest m;
     write_segment(OP, "ef", 1);
     save_manifest(&(struct dr_archive_object){.id = 1});
-    const struct dr_archive_location other = place;
+    const struct dr_archive_location other = location;
     write_segment(OP, "abcd", 2);
-    assert_int_equal(dr_archive_remove(&place, NULL, NULL), DR_OK);
+    assert_int_equal(dr_archive_remove(&location, NULL, NULL), DR_OK);
     assert_int_equal(count_segments(), 1);
-    assert_int_equal(dr_manifest_load(&place, &m, NULL), DR_CONFLICT);
+    assert_int_equal(dr_manifest_load(&location, &m, NULL), DR_CONFLICT);
     dr_manifest_fini(&m);
-    place = other;
+    location = other;
     assert_holds(FRAMES);
 }
 
@@ -549,9 +550,9 @@ static void a_seal_gives_the_totals_without_reading_the_frames(void **state)
         struct dr_archive_object object = {.id = STEP};
         store(image.data, image.bytes - cut);
         (void)dr_fault_io_at(0);
-        assert_int_equal(dr_archive_describe(&place, &object, NULL), DR_OK);
+        assert_int_equal(dr_archive_describe(&location, &object, NULL), DR_OK);
         assert_int_equal(dr_fault_io_at(0) <= 4, cut == 0);
-        assert_int_equal(verify_archive(&place, &(struct dr_archive_known){0}, &summary, NULL),
+        assert_int_equal(verify_archive(&location, &(struct dr_archive_known){0}, &summary, NULL),
                          DR_OK);
         assert_true(object.has_checksum);
         assert_int_equal(object.checksum, summary.checksum);
@@ -560,7 +561,7 @@ static void a_seal_gives_the_totals_without_reading_the_frames(void **state)
         assert_int_equal(object.items, summary.items);
     }
     struct dr_archive_object longer = {.id = STEP, .bytes = image.bytes, .frames = FRAMES};
-    assert_int_equal(dr_archive_describe(&place, &longer, NULL), DR_OK);
+    assert_int_equal(dr_archive_describe(&location, &longer, NULL), DR_OK);
     assert_int_equal(longer.bytes, image.bytes); /* a loss is not the new truth */
     assert_false(longer.has_checksum);
     dr_free(image.data);
@@ -571,20 +572,20 @@ static void a_manifest_is_read_back_or_found_damaged(void **state)
     (void)state;
     struct image text;
     struct dr_manifest m;
-    assert_int_equal(dr_manifest_load(&place, &m, NULL), DR_NOT_FOUND);
+    assert_int_equal(dr_manifest_load(&location, &m, NULL), DR_NOT_FOUND);
     save_manifest(&(struct dr_archive_object){
         .id = STEP, .bytes = 9, .checksum = UINT64_MAX - 1, .has_checksum = true});
-    assert_int_equal(dr_manifest_load(&place, &m, NULL), DR_OK);
+    assert_int_equal(dr_manifest_load(&location, &m, NULL), DR_OK);
     assert_string_equal(json_string_value(json_object_get(m.facts, "note")), "why");
     assert_int_equal(dr_archive_objects_find(&m.objects, STEP)->checksum, UINT64_MAX - 1);
     dr_manifest_fini(&m);
     (void)snprintf(segment, sizeof segment, DR_ARCHIVE_FOLDER "/manifest.json", folder,
-                   place.op_id);
+                   location.op_id);
     load(&text);
     for (size_t i = 0; i < text.bytes; i++) {
         text.data[i] ^= 1;
         store(text.data, text.bytes);
-        assert_int_equal(dr_manifest_load(&place, &m, NULL), DR_CORRUPT);
+        assert_int_equal(dr_manifest_load(&location, &m, NULL), DR_CORRUPT);
         text.data[i] ^= 1;
     }
     dr_free(text.data);

@@ -30,7 +30,7 @@ static void assert_goes_on(const struct image *image, const char *data, size_t b
         assert_int_equal(open_writer(known, &w, NULL), DR_CORRUPT);
         assert_stored(data, bytes);
     }
-    assert_int_equal(dr_archive_open(&place, &known, DR_ARCHIVE_ACCEPT_DAMAGE, &w, NULL), DR_OK);
+    assert_int_equal(dr_archive_open(&location, &known, DR_ARCHIVE_ACCEPT_DAMAGE, &w, NULL), DR_OK);
     assert_int_equal(put_sample(w, FRAMES, NULL), DR_OK);
     assert_true(dr_archive_length(w) > image->bytes);
     dr_archive_close(w);
@@ -191,8 +191,8 @@ static void rows_that_hold_a_segment_are_not_frames(void **state)
     struct image outer;
     struct dr_archive_writer *w = NULL;
     make_image(&inner);
-    place.step_id++;
-    (void)dr_archive_path(&place, segment, sizeof segment);
+    location.step_id++;
+    (void)dr_archive_path(&location, segment, sizeof segment);
     make_image(&outer);
     const size_t head = (size_t)outer.begin[1] - 1; /* a torn record, with such a row after it */
     outer.data = dr_realloc(outer.data, head + inner.bytes);
@@ -255,7 +255,7 @@ static void assert_foreign(const struct image *image, struct dr_archive_known kn
     struct dr_archive_writer *w = NULL;
     store(image->data, image->bytes);
     assert_int_equal(verify(known), DR_CONFLICT);
-    assert_int_equal(dr_archive_open(&place, &known, DR_ARCHIVE_ACCEPT_DAMAGE, &w, NULL),
+    assert_int_equal(dr_archive_open(&location, &known, DR_ARCHIVE_ACCEPT_DAMAGE, &w, NULL),
                      DR_CONFLICT);
     assert_stored(image->data, image->bytes);
 }
@@ -265,21 +265,21 @@ static void a_segment_of_another_owner_is_left_alone(void **state)
     (void)state;
     struct image image;
     make_image(&image);
-    const struct dr_archive_location own = place;
+    const struct dr_archive_location own = location;
     struct dr_archive_location other[] = {own, own, own, own};
     other[0].installation[0]++;
     other[1].op_uid[0]++;
     other[2].op_uid[0] = '\0';
     other[3].step_id++;
     for (size_t i = 0; i < sizeof other / sizeof other[0]; i++) {
-        place = other[i];
-        (void)dr_archive_path(&place, segment, sizeof segment);
+        location = other[i];
+        (void)dr_archive_path(&location, segment, sizeof segment);
         assert_foreign(&image, acked(0, 0));
-        assert_int_equal(dr_archive_discard(&place, NULL), DR_CONFLICT);
+        assert_int_equal(dr_archive_discard(&location, NULL), DR_CONFLICT);
         if (i > 0) { /* the records name their owner too */
             image.data[20] ^= 1;
             assert_foreign(&image, acked(0, 0));
-            assert_int_equal(dr_archive_discard(&place, NULL), DR_CONFLICT);
+            assert_int_equal(dr_archive_discard(&location, NULL), DR_CONFLICT);
             image.data[20] ^= 1;
         }
     }
@@ -303,7 +303,7 @@ static void a_segment_of_format_1_is_known_by_its_context(void **state)
         assert_foreign(&image, (struct dr_archive_known){.context = others[i]});
     }
     assert_foreign(&image, acked(2, image.end[1] - 1)); /* another file of that table */
-    place.op_uid[0] = 'a';
+    location.op_uid[0] = 'a';
     assert_foreign(&image, acked(0, 0));
     image.data[20] ^= 1;
     assert_foreign(&image, acked(0, 0));

@@ -6,7 +6,7 @@
 
 static int make_repository(void **state)
 {
-    *state = &place.repository;
+    *state = &location.repository;
     return make_folder(state);
 }
 

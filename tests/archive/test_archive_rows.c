@@ -47,8 +47,8 @@ static json_t *parse(const char *text)
 static void begin_step(int64_t step)
 {
     dr_archive_close(writer);
-    place.step_id = step;
-    assert_int_equal(dr_archive_open(&place, &(struct dr_archive_known){0},
+    location.step_id = step;
+    assert_int_equal(dr_archive_open(&location, &(struct dr_archive_known){0},
                                      DR_ARCHIVE_REFUSE_DAMAGE, &writer, &err),
                      DR_OK);
 }
@@ -108,7 +108,7 @@ static void save_manifest(const char *facts, struct dr_archive_object object)
 {
     struct dr_manifest m = {.facts = parse(facts)};
     dr_archive_objects_add(&m.objects, &object);
-    assert_int_equal(dr_manifest_save(&place, &m, &err), DR_OK);
+    assert_int_equal(dr_manifest_save(&location, &m, &err), DR_OK);
     dr_manifest_fini(&m);
 }
 
@@ -116,7 +116,7 @@ static void save_manifest(const char *facts, struct dr_archive_object object)
 static void open_rows(void)
 {
     dr_rows_close(rows);
-    assert_int_equal(dr_rows_open(&place, NULL, &rows, &err), DR_OK);
+    assert_int_equal(dr_rows_open(&location, NULL, &rows, &err), DR_OK);
 }
 
 static int close_all(void **state)
@@ -577,10 +577,10 @@ static void keys_and_counts_need_few_frames(void **state)
     static struct dr_repository_ops ops;
     (void)state;
     put_many();
-    folder_ops = place.repository.ops;
+    folder_ops = location.repository.ops;
     ops = *folder_ops;
     ops.get = count_bytes;
-    place.repository.ops = &ops;
+    location.repository.ops = &ops;
     open_rows();
     bytes_read = 0;
     assert_int_equal(count("t"), MANY_FRAMES * MANY_ROWS);
@@ -601,7 +601,8 @@ static void the_index_of_a_frame_never_changes(void **state)
     for (size_t i = 0; i < sizeof typed_cases / sizeof typed_cases[0]; i++) {
         put(typed_cases[i].schema, typed_cases[i].rows, "D");
     }
-    assert_int_equal(dr_archive_read_open(&place, &(struct dr_archive_known){0}, &r, &err), DR_OK);
+    assert_int_equal(dr_archive_read_open(&location, &(struct dr_archive_known){0}, &r, &err),
+                     DR_OK);
     for (uint64_t n = 0; n < dr_archive_frame_count(r); n++) {
         const uint8_t *sections = NULL;
         size_t bytes = 0;
@@ -657,7 +658,7 @@ static enum dr_code count_selected(const struct dr_rows_query *query, int *count
 {
     struct dr_rows *r = NULL;
     const struct dr_archived_row *row = NULL;
-    enum dr_code rc = dr_rows_open(&place, NULL, &r, &err);
+    enum dr_code rc = dr_rows_open(&location, NULL, &r, &err);
     if (rc == DR_OK) {
         rc = dr_rows_select(r, query, &err);
     }

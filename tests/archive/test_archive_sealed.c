@@ -24,8 +24,8 @@ static int make_encrypted_folder(void **state)
     (void)snprintf(key_file, sizeof key_file, "%s/secret", folder);
     assert_int_equal(dr_key_file_create(key_file, &public_key, NULL), DR_OK);
     use_key_file(key_file);
-    dr_data_key_make(&key, place.op_uid);
-    assert_int_equal(dr_data_key_store(&place, &key, NULL), DR_OK);
+    dr_data_key_make(&key, location.op_uid);
+    assert_int_equal(dr_data_key_store(&location, &key, NULL), DR_OK);
     return 0;
 }
 
@@ -80,7 +80,7 @@ static void a_writer_without_the_key_changes_nothing(void **state)
     assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_REFUSED);
     assert_int_equal(verify(acked(FRAMES, image.bytes)), DR_OK);
     use_key_file(key_file);
-    assert_int_equal(dr_data_key_destroy(&place, NULL), DR_OK);
+    assert_int_equal(dr_data_key_destroy(&location, NULL), DR_OK);
     assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_CORRUPT);
     assert_stored(image.data, image.bytes);
     dr_free(image.data);

@@ -62,11 +62,11 @@ static void test_late_pieces_and_claims_hide_nothing(void **state)
 static struct dr_archive_location new_place(void)
 {
     static int number;
-    struct dr_archive_location place = {.op_id = 1, .step_id = 1};
-    (void)snprintf(place.installation, sizeof place.installation, "%032d", 1);
-    (void)snprintf(place.op_uid, sizeof place.op_uid, "%032d", ++number);
-    place.repository = dr_remote_repository("s3://drover/a b", &place);
-    return place;
+    struct dr_archive_location location = {.op_id = 1, .step_id = 1};
+    (void)snprintf(location.installation, sizeof location.installation, "%032d", 1);
+    (void)snprintf(location.op_uid, sizeof location.op_uid, "%032d", ++number);
+    location.repository = dr_remote_repository("s3://drover/a b", &location);
+    return location;
 }
 
 static struct dr_appender *open_segment(const struct dr_repository *r)
@@ -158,12 +158,12 @@ static uint32_t fill_value(uint64_t n, uint8_t value[VALUE_BYTES])
 static void test_overlapping_uploads_are_read_in_both_directions(void **state)
 {
     static uint8_t value[VALUE_BYTES];
-    const struct dr_archive_location place = new_place();
+    const struct dr_archive_location location = new_place();
     const struct dr_archive_known none = {0};
     struct dr_archive_writer *w = NULL;
     struct dr_archive_reader *r = NULL;
     struct dr_archive_objects left = {0};
-    assert_int_equal(dr_archive_open(&place, &none, DR_ARCHIVE_REFUSE_DAMAGE, &w, NULL), DR_OK);
+    assert_int_equal(dr_archive_open(&location, &none, DR_ARCHIVE_REFUSE_DAMAGE, &w, NULL), DR_OK);
     dr_remote_set_wait(w, DR_REMOTE_LATER);
     for (uint64_t n = 0; n < FRAMES; n++) {
         const struct dr_archive_item item = {
@@ -173,7 +173,7 @@ static void test_overlapping_uploads_are_read_in_both_directions(void **state)
     }
     dr_archive_close(w);
 
-    assert_int_equal(dr_archive_read_open(&place, &none, &r, NULL), DR_OK);
+    assert_int_equal(dr_archive_read_open(&location, &none, &r, NULL), DR_OK);
     assert_int_equal(dr_archive_frame_count(r), FRAMES);
     for (uint64_t turn = 0; turn < 2 * FRAMES; turn++) {
         const uint64_t n = turn < FRAMES ? FRAMES - 1 - turn : turn - FRAMES;
@@ -185,8 +185,8 @@ static void test_overlapping_uploads_are_read_in_both_directions(void **state)
         assert_int_equal(item->outcome, DR_ARCHIVE_DELETED);
     }
     dr_archive_read_close(r);
-    assert_int_equal(dr_archive_remove(&place, NULL, NULL), DR_OK);
-    assert_int_equal(dr_archive_list_segments(&place, &left, NULL), DR_OK);
+    assert_int_equal(dr_archive_remove(&location, NULL, NULL), DR_OK);
+    assert_int_equal(dr_archive_list_segments(&location, &left, NULL), DR_OK);
     assert_int_equal(left.count, 0);
 }
 

@@ -109,7 +109,7 @@ static void assert_ends_the_process(void (*allocate)(void))
 {
     int ends[2];
     int status = 0;
-    char said[80] = "";
+    char message_text[80] = "";
     assert_int_equal(pipe(ends), 0);
     const pid_t child = fork();
     if (child == 0) {
@@ -118,12 +118,12 @@ static void assert_ends_the_process(void (*allocate)(void))
         _exit(0);
     }
     (void)close(ends[1]);
-    assert_true(read(ends[0], said, sizeof said - 1) > 0);
+    assert_true(read(ends[0], message_text, sizeof message_text - 1) > 0);
     (void)close(ends[0]);
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 1);
-    assert_non_null(strstr(said, "memory"));
+    assert_non_null(strstr(message_text, "memory"));
 }
 
 static void allocate_on_heap(void)

@@ -313,14 +313,14 @@ static void fault_points_act_at_the_named_passing(void **state)
     assert_int_equal(dr_fault_pass("a", &err), DR_OK);
     assert_int_equal(dr_fault_pass("b", &err), DR_FULL);
     dr_mono_ms before = dr_mono_now();
-    dr_fault_mark("c");
+    dr_fault_point("c");
     assert_true(dr_mono_now() - before >= 29);
     assert_int_equal(dr_fault_pass("other", &err), DR_OK);
     dr_fault_arm(NULL);
     assert_int_equal(dr_fault_pass("b", &err), DR_OK);
 #else
     assert_int_equal(dr_fault_pass("a", NULL), DR_OK);
-    dr_fault_mark("a");
+    dr_fault_point("a");
 #endif
 }
 
@@ -333,7 +333,7 @@ static void fault_kill_is_immediate(void **state)
     if (child == 0) {
         dr_fault_arm("boom@3=kill");
         for (int i = 0; i < 3; i++) {
-            dr_fault_mark("boom");
+            dr_fault_point("boom");
         }
         _exit(0);
     }

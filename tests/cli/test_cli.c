@@ -527,7 +527,7 @@ static void result_codes_map_to_the_documented_exit_codes(void **state)
 {
     static const struct {
         enum dr_code code;
-        enum dr_error_source place;
+        enum dr_error_source error_source;
         int exit;
     } table[] = {
         {DR_OK, DR_AT_NOTHING, 0},        {DR_USAGE, DR_AT_NOTHING, 2},
@@ -548,14 +548,15 @@ static void result_codes_map_to_the_documented_exit_codes(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
-        if ((int)dr_exit_of(table[i].code, table[i].place) != table[i].exit) {
-            print_error("%s at %d\n", dr_code_name(table[i].code), (int)table[i].place);
+        if ((int)dr_exit_of(table[i].code, table[i].error_source) != table[i].exit) {
+            print_error("%s at %d\n", dr_code_name(table[i].code), (int)table[i].error_source);
             fail();
         }
     }
     for (int code = DR_OK + 1; code < DR_CODE_COUNT; code++) {
-        for (int place = DR_AT_NOTHING; place <= DR_AT_ARCHIVE; place++) {
-            assert_int_not_equal(dr_exit_of((enum dr_code)code, (enum dr_error_source)place), 0);
+        for (int error_source = DR_AT_NOTHING; error_source <= DR_AT_ARCHIVE; error_source++) {
+            assert_int_not_equal(dr_exit_of((enum dr_code)code, (enum dr_error_source)error_source),
+                                 0);
         }
     }
 }

@@ -44,7 +44,7 @@ static int remove_folder(void **state)
     return system(command) == 0 ? 0 : -1;
 }
 
-static char said[8192]; /* both outputs of the last drive() */
+static char message_text[8192]; /* both outputs of the last drive() */
 
 static char words[8192];
 static const char *word[64];
@@ -63,7 +63,7 @@ static void copy_words(const char *const *argv, int argc)
     }
 }
 
-/* Run the program with these arguments; its output goes to `said`. */
+/* Run the program with these arguments; its output goes to `message_text`. */
 static int drive(const char *const *argv)
 {
     struct dr_cli_stop stop = {0};
@@ -92,7 +92,7 @@ static int drive(const char *const *argv)
     (void)fclose(file);
     struct dr_err failure = {0};
     assert_int_equal(dr_file_load(path, 1 << 20, &text, &bytes, &failure), DR_OK);
-    dr_copy_text(said, sizeof said, text);
+    dr_copy_text(message_text, sizeof message_text, text);
     dr_free(text);
     return code;
 }
@@ -120,11 +120,11 @@ static void wrong_command_lines_end_with_2_and_one_line(void **state)
     (void)state;
     assert_int_equal(drive((const char *const[]){"drover", NULL}), 2);
     assert_int_equal(DRIVE("statsu"), 2);
-    assert_has(said, "drover: ");
-    assert_has(said, "status");
+    assert_has(message_text, "drover: ");
+    assert_has(message_text, "status");
     assert_int_equal(DRIVE("status", "--jsno"), 2);
     assert_int_equal(DRIVE("pause", "seven"), 2);
-    assert_has(said, "seven");
+    assert_has(message_text, "seven");
     assert_int_equal(DRIVE("pause"), 2);
     assert_int_equal(DRIVE("status", "1", "2"), 2);
     assert_int_equal(DRIVE("archive"), 2);
@@ -133,38 +133,39 @@ static void wrong_command_lines_end_with_2_and_one_line(void **state)
     assert_int_equal(DRIVE("--log-level", "loud", "status"), 2);
     assert_int_equal(DRIVE("run", "1", "--dry-run"), 2);
     assert_int_equal(DRIVE("purge", "--store", "memory:x"), 2);
-    assert_has(said, "--database");
+    assert_has(message_text, "--database");
     assert_int_equal(DRIVE("completion", "tcsh"), 2);
-    assert_int_equal(strchr(said, '\n') - said, (ptrdiff_t)strlen(said) - 1);
+    assert_int_equal(strchr(message_text, '\n') - message_text,
+                     (ptrdiff_t)strlen(message_text) - 1);
 }
 
 static void help_is_given_for_every_command_in_every_form(void **state)
 {
     (void)state;
     assert_int_equal(DRIVE("help"), 0);
-    assert_has(said, "sql purge");
+    assert_has(message_text, "sql purge");
     assert_int_equal(DRIVE("help", "all"), 0);
-    assert_has(said, "quarantine retry");
+    assert_has(message_text, "quarantine retry");
     assert_int_equal(DRIVE("--help"), 0);
     assert_int_equal(DRIVE("run", "--help"), 0);
-    assert_has(said, "usage: drover run JOB|OP");
+    assert_has(message_text, "usage: drover run JOB|OP");
     assert_int_equal(DRIVE("help", "archive", "list"), 0);
-    assert_has(said, "usage: drover archive list");
+    assert_has(message_text, "usage: drover archive list");
     assert_int_equal(DRIVE("help", "collection"), 0);
-    assert_has(said, "collection promote NAME");
-    assert_null(strstr(said, "archive"));
+    assert_has(message_text, "collection promote NAME");
+    assert_null(strstr(message_text, "archive"));
     assert_int_equal(DRIVE("help", "nothing"), 2);
     assert_int_equal(DRIVE("help", "collection", "nothing"), 2);
     assert_int_equal(DRIVE("--version"), 0);
-    assert_has(said, "drover " DROVER_VERSION);
-    assert_has(said, "sqlite");
+    assert_has(message_text, "drover " DROVER_VERSION);
+    assert_has(message_text, "sqlite");
 }
 
 static void looking_where_nothing_is_ends_with_11_and_makes_nothing(void **state)
 {
     (void)state;
     assert_int_equal(DRIVE("status"), 11);
-    assert_has(said, "--data");
+    assert_has(message_text, "--data");
     assert_int_equal(DRIVE("pause", "1"), 11);
     assert_int_equal(DRIVE("run", "1", "--yes"), 11);
     assert_int_equal(DRIVE("work"), 11);
@@ -175,9 +176,9 @@ static void a_wrong_job_file_ends_with_4(void **state)
 {
     (void)state;
     assert_int_equal(DRIVE("plan", "/nothere/job.json"), 4);
-    assert_has(said, "/nothere/job.json");
+    assert_has(message_text, "/nothere/job.json");
     assert_int_equal(DRIVE("run", write_job("broken", "{\"kind\": \n,}"), "--yes"), 4);
-    assert_has(said, "broken:2:");
+    assert_has(message_text, "broken:2:");
     assert_int_equal(DRIVE("plan", write_job("list", "[1]")), 4);
     assert_false(is_there("data"));
 }
@@ -189,13 +190,13 @@ static void the_configuration_is_strict(void **state)
     assert_int_equal(DRIVE("--config", "/nothere/drover.json", "status"), 4);
     dr_copy_text(path, sizeof path, write_job("c1", "{\"protected\": []}"));
     assert_int_equal(DRIVE("--config", path, "status"), 4);
-    assert_has(said, "protect");
+    assert_has(message_text, "protect");
     dr_copy_text(path, sizeof path, write_job("c2", "{\"protect\": [7]}"));
     assert_int_equal(DRIVE("--config", path, "status"), 4);
-    assert_has(said, "protect[0]");
+    assert_has(message_text, "protect[0]");
     dr_copy_text(path, sizeof path, write_job("c3", "{\"defaults\": {\"rat\": 5}}"));
     assert_int_equal(DRIVE("--config", path, "status"), 4);
-    assert_has(said, "defaults");
+    assert_has(message_text, "defaults");
     dr_copy_text(path, sizeof path, write_job("c4", "{\"log_level\": \"loud\"}"));
     assert_int_equal(DRIVE("--config", path, "status"), 4);
     dr_copy_text(path, sizeof path,
@@ -210,7 +211,7 @@ static void an_empty_collection_name_never_means_all_of_them(void **state)
     assert_int_equal(DRIVE("tenant", "drop", "--store", "memory:none", "--database", "acme",
                            "--collection", "", "--dry-run"),
                      4);
-    assert_has(said, "--table");
+    assert_has(message_text, "--table");
 }
 
 static void a_protected_name_is_refused_before_the_store_is_asked(void **state)
@@ -219,14 +220,14 @@ static void a_protected_name_is_refused_before_the_store_is_asked(void **state)
     (void)state;
     assert_int_equal(DRIVE("tenant", "drop", "--store", "nosuch:x", "--database", "admin", "--yes"),
                      3);
-    assert_has(said, "protected");
+    assert_has(message_text, "protected");
     dr_copy_text(config, sizeof config, write_job("conf", "{\"protect\": [\"acm*\"]}"));
     assert_int_equal(DRIVE("--config", config, "tenant", "drop", "--store", "nosuch:x",
                            "--database", "acme", "--yes"),
                      3);
     assert_int_equal(DRIVE("tenant", "drop", "--store", "nosuch:x", "--database", "acme", "--yes"),
                      4);
-    assert_has(said, "nosuch");
+    assert_has(message_text, "nosuch");
     assert_false(is_there("data"));
 }
 
@@ -258,31 +259,31 @@ static void a_plan_is_stored_approved_and_steered(void **state)
     (void)state;
     dr_copy_text(job, sizeof job, make_store_and_job());
     assert_int_equal(DRIVE("plan", job), 0);
-    assert_has(said, "DRY RUN");
+    assert_has(message_text, "DRY RUN");
     assert_int_equal(DRIVE("run", job, "--dry-run", "--json"), 0);
     assert_false(is_there("data"));
     assert_int_equal(DRIVE("plan", job, "--save"), 0);
-    assert_has(said, "operation 1");
+    assert_has(message_text, "operation 1");
     assert_int_equal(DRIVE("status", "1"), 0);
-    assert_has(said, "planned");
+    assert_has(message_text, "planned");
     assert_int_equal(DRIVE("steps", "1", "--status", "nonsense"), 2);
     assert_int_equal(DRIVE("steps", "1", "--limit", "1"), 0);
     assert_int_equal(DRIVE("submit", job, "--yes", "--json", "--key", "k"), 0);
-    assert_has(said, "\"operation\": 2");
+    assert_has(message_text, "\"operation\": 2");
     assert_int_equal(DRIVE("submit", job, "--yes", "--json", "--key", "k"), 0);
-    assert_has(said, "\"operation\": 2");
+    assert_has(message_text, "\"operation\": 2");
     assert_int_equal(DRIVE("pause", "2", "--reason", "lunch"), 0);
     assert_int_equal(DRIVE("explain", "2"), 0);
-    assert_has(said, "lunch");
+    assert_has(message_text, "lunch");
     assert_int_equal(DRIVE("tune", "2", "--rate", "77", "--quiet-hours", "08:00-09:00"), 0);
     assert_int_equal(DRIVE("tune", "2", "--quiet-hours", ""), 0);
-    assert_has(said, "77");
+    assert_has(message_text, "77");
     assert_int_equal(DRIVE("tune", "2", "--quiet-hours", "8-9"), 4);
     assert_int_equal(DRIVE("explain", "2"), 0);
-    assert_names(said, " 77 *--rate");
+    assert_names(message_text, " 77 *--rate");
     assert_int_equal(DRIVE("archive", "expire", "2", "--yes"), 3);
     assert_int_equal(DRIVE("audit", "2"), 0);
-    assert_has(said, "lunch");
+    assert_has(message_text, "lunch");
 }
 
 /* Whatever happened to a plan before its approval, work on it starts with the question. */
@@ -299,7 +300,7 @@ static void no_way_leads_around_the_approval(void **state)
     (void)DRIVE("stop", "1");
     assert_int_equal(DRIVE("resume", "1"), 3);
     assert_int_equal(DRIVE("run", "1"), 3);
-    assert_has(said, "--yes");
+    assert_has(message_text, "--yes");
 }
 
 #endif
@@ -315,7 +316,7 @@ static void passwords_leave_the_command_line(void **state)
     assert_int_equal(strspn(word[4], "*"), strlen(url));
     assert_int_equal(strspn(word[10], "*"), strlen("mysql://r:hunter3@127.0.0.1:1/"));
     assert_string_equal(word[12], "stays");
-    assert_null(strstr(said, "hunter"));
+    assert_null(strstr(message_text, "hunter"));
     (void)DRIVE("tenant", "drop", "--store=redis://:hunter2@127.0.0.1:1", "--database", "a",
                 "--dry-run");
     assert_non_null(strstr(word[3], "--store=***"));

@@ -241,7 +241,7 @@ static void secrets_come_from_the_environment_or_a_file(void **state)
 
 /* --- the program ----------------------------------------------------------------------------- */
 
-static char said[16384];
+static char message_text[16384];
 
 static char words[8192];
 static const char *word[64];
@@ -288,7 +288,7 @@ static int drive(const char *const *argv)
     (void)fclose(file);
     struct dr_err failure = {0};
     assert_int_equal(dr_file_load(path, 1 << 20, &text, &bytes, &failure), DR_OK);
-    dr_copy_text(said, sizeof said, text);
+    dr_copy_text(message_text, sizeof message_text, text);
     dr_free(text);
     return code;
 }
@@ -302,59 +302,59 @@ static void a_command_line_says_all_in_one_place(void **state)
     (void)state;
     const char *path = write_file("c.json", LEAST "}");
     assert_int_equal(drive((const char *const[]){"drover", "mongodb", "drop", NULL}), 2);
-    assert_has(said, "--url");
+    assert_has(message_text, "--url");
     assert_int_equal(DROP("--uri", NOBODY), 2);
-    assert_has(said, "--database");
+    assert_has(message_text, "--database");
     assert_int_equal(DROP("--config", path, "--database", "other"), 2);
-    assert_has(said, "--database: with --config this is a key of the file");
+    assert_has(message_text, "--database: with --config this is a key of the file");
     assert_int_equal(DROP("--config", path, "--filter", "{}"), 2);
     assert_int_equal(DROP("--config", path, "--live", "--dry-run"), 2);
-    assert_has(said, "contradict");
+    assert_has(message_text, "contradict");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--live"), 2);
-    assert_has(said, "--live");
+    assert_has(message_text, "--live");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--rebalance-check", "2d"), 2);
-    assert_has(said, "--rebalance-check");
+    assert_has(message_text, "--rebalance-check");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--rebalance-check", "0"), 2);
     assert_int_equal(drive((const char *const[]){"drover", "mongodb", NULL}), 2);
-    assert_has(said, "drop");
+    assert_has(message_text, "drop");
     assert_int_equal(drive((const char *const[]){"drover", "help", "mongodb", "drop", NULL}), 0);
-    assert_has(said, "--live");
-    assert_has(said, "--stop-balancer");
+    assert_has(message_text, "--live");
+    assert_has(message_text, "--stop-balancer");
 }
 
 static void wrong_input_ends_with_4(void **state)
 {
     (void)state;
     assert_int_equal(DROP("--config", "/nowhere/c.json"), 4);
-    assert_names(said, "/nowhere/c.json: *configuration");
+    assert_names(message_text, "/nowhere/c.json: *configuration");
     assert_int_equal(DROP("--config", write_file("c.json", "{")), 4);
     assert_int_equal(DROP("--config", write_file("c.json", LEAST ",\"colections\":[]}")), 4);
-    assert_has(said, "colections");
+    assert_has(message_text, "colections");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--filter", "{"), 4);
-    assert_has(said, "--filter");
+    assert_has(message_text, "--filter");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--filter", "{\"a\":1}"), 4);
-    assert_names(said, "filter: *collection* 0");
+    assert_names(message_text, "filter: *collection* 0");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--write-concern", "{\"x\":1}"),
                      4);
-    assert_has(said, "options.writeConcern");
+    assert_has(message_text, "options.writeConcern");
     assert_int_equal(DROP("--uri", "localhost", "--database", "acme"), 4);
-    assert_names(said, "\"localhost\"*\"stores\"");
+    assert_names(message_text, "\"localhost\"*\"stores\"");
     assert_int_equal(DROP("--uri", "localhost:27017", "--database", "acme"), 4);
-    assert_names(said, "mongodb://*mongodb+srv://");
+    assert_names(message_text, "mongodb://*mongodb+srv://");
 }
 
 static void guards_come_before_the_server(void **state)
 {
     (void)state;
     assert_int_equal(DROP("--uri", NOBODY, "--database", "admin", "--yes"), 3);
-    assert_has(said, "protected");
+    assert_has(message_text, "protected");
     assert_int_equal(
         DROP("--uri", NOBODY, "--database", "acme", "--collection", "c", "--filter", "{}", "--yes"),
         3);
-    assert_names(said, "filter*{}*acme.c");
+    assert_names(message_text, "filter*{}*acme.c");
     assert_int_equal(
         DROP("--uri", NOBODY, "--database", "acme", "--status-database", "acme", "--yes"), 3);
-    assert_names(said, "status*database: \"acme\"");
+    assert_names(message_text, "status*database: \"acme\"");
 }
 
 static void a_file_erases_only_when_it_says_so(void **state)
@@ -364,19 +364,19 @@ static void a_file_erases_only_when_it_says_so(void **state)
     static const char live[] =
         "{\"mongo_uri\":\"" NOBODY "\",\"tenant_db_name\":\"acme\",\"dry_run\":false}";
     assert_int_not_equal(DROP("--config", write_file("c.json", dry), "--yes"), 0);
-    assert_has(said, "rolling drop of acme on mongodb://u:***@127.0.0.1:9/");
-    assert_has(said, ": dry run, nothing is touched, started ");
-    assert_has(said, "rolling drop failed (dry run), ended ");
-    assert_has(said, " after 0h 0m ");
-    assert_null(strstr(said, "hunter2"));
+    assert_has(message_text, "rolling drop of acme on mongodb://u:***@127.0.0.1:9/");
+    assert_has(message_text, ": dry run, nothing is touched, started ");
+    assert_has(message_text, "rolling drop failed (dry run), ended ");
+    assert_has(message_text, " after 0h 0m ");
+    assert_null(strstr(message_text, "hunter2"));
     assert_int_not_equal(DROP("--config", write_file("c.json", dry), "--yes", "--live"), 0);
-    assert_has(said, ": LIVE, started ");
+    assert_has(message_text, ": LIVE, started ");
     assert_int_not_equal(DROP("--config", write_file("c.json", live), "--yes"), 0);
-    assert_has(said, ": LIVE, started ");
+    assert_has(message_text, ": LIVE, started ");
     assert_int_not_equal(DROP("--config", write_file("c.json", live), "--yes", "--dry-run"), 0);
-    assert_has(said, ": dry run, nothing is touched, started ");
+    assert_has(message_text, ": dry run, nothing is touched, started ");
     assert_int_not_equal(DROP("--uri", NOBODY, "--database", "acme", "--yes"), 0);
-    assert_has(said, ": LIVE, started ");
+    assert_has(message_text, ": LIVE, started ");
 }
 
 static void the_log_file_is_opened_before_anything_happens(void **state)
@@ -388,8 +388,8 @@ static void the_log_file_is_opened_before_anything_happens(void **state)
                    "\"%s/nowhere/drop.log\"}",
                    folder);
     assert_int_not_equal(DROP("--config", write_file("c.json", text)), 0);
-    assert_has(said, "log_file");
-    assert_null(strstr(said, "started"));
+    assert_has(message_text, "log_file");
+    assert_null(strstr(message_text, "started"));
     (void)snprintf(text, sizeof text,
                    "{\"mongo_uri\":\"" NOBODY "\",\"tenant_db_name\":\"acme\",\"log_file\":"
                    "\"%s/drop.log\",\"log_level\":\"DEBUG\"}",
@@ -411,7 +411,7 @@ static void the_configuration_beside_the_data_still_counts(void **state)
     assert_int_equal(dr_dir_make(data, &err), DR_OK);
     (void)write_file("data/drover.json", own);
     assert_int_equal(DROP("--config", write_file("c.json", LEAST "}")), 3);
-    assert_has(said, "acme*");
+    assert_has(message_text, "acme*");
     (void)snprintf(data, sizeof data, "%s/data/drover.json", folder);
     assert_int_equal(unlink(data), 0);
 }

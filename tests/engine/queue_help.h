@@ -126,7 +126,7 @@ static DR_UNUSED struct rig *make_empty_rig(void)
                              .target = "acme",
                              .store_url = "sqlite:/data",
                              .request_json = "{\"kind\":\"tenant.drop\"}",
-                             .wish = DR_WISH_RUN,
+                             .desired_state = DR_DESIRED_RUN,
                              .plan_hash = 42,
                              .by = "ann@host"};
     r->rules = (struct dr_lease_rules){
@@ -379,15 +379,17 @@ static DR_UNUSED int run_all(struct rig *r)
     return count;
 }
 
-static DR_UNUSED void wish(struct rig *r, int64_t op_id, enum dr_wish w)
+static DR_UNUSED void desired_state(struct rig *r, int64_t op_id, enum dr_desired_state w)
 {
-    OK(r, dr_queue_wish(r->q, op_id, w, "bob@host", "because", &r->err));
+    OK(r, dr_queue_set_desired_state(r->q, op_id, w, "bob@host", "because", &r->err));
 }
 
-static DR_UNUSED void refuse_wish(struct rig *r, int64_t op_id, enum dr_wish w, const char *part)
+static DR_UNUSED void refuse_desired_state(struct rig *r, int64_t op_id, enum dr_desired_state w,
+                                           const char *part)
 {
     struct dr_op before = op_of(r, op_id);
-    assert_int_equal(dr_queue_wish(r->q, op_id, w, "bob@host", "because", &r->err), DR_REFUSED);
+    assert_int_equal(dr_queue_set_desired_state(r->q, op_id, w, "bob@host", "because", &r->err),
+                     DR_REFUSED);
     assert_names(r->err.msg, part);
     struct dr_op after = op_of(r, op_id);
     assert_memory_equal(&before, &after, sizeof before);

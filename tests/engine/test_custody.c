@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: core quick */
 /* When an archive expires, and what failures do to manifests, health checks and expiry.
- * tests/e2e/archive/test_archive.sh covers the rest of engine/custody. */
+ * tests/e2e/archive/test_archive.sh covers the rest of engine/archive_registry. */
 #include "engine/queue_help.h"
 
 #include "archive/writer/writer.h"
-#include "care/health.h"
-#include "engine/custody/inventory.h"
+#include "engine/archive_registry/inventory.h"
 #include "engine/expiry/expiry.h"
+#include "management/health.h"
 
 enum { HOUR_MS = 3600 * 1000, FAILURES_MAX = 2000 };
 
@@ -15,22 +15,22 @@ static void only_an_operation_that_has_ended_is_due(void **state)
 {
     (void)state;
     struct dr_op op = {.status = DR_O_DONE, .archive_until = 100};
-    assert_false(dr_custody_is_due(&op, 99));
-    assert_true(dr_custody_is_due(&op, 100));
+    assert_false(dr_registry_is_due(&op, 99));
+    assert_true(dr_registry_is_due(&op, 100));
     op.status = DR_O_PAUSED;
-    assert_false(dr_custody_is_due(&op, 100));
+    assert_false(dr_registry_is_due(&op, 100));
     op = (struct dr_op){.status = DR_O_DONE};
-    assert_false(dr_custody_is_due(&op, 100));
+    assert_false(dr_registry_is_due(&op, 100));
     op = (struct dr_op){.status = DR_O_ROLLBACK_BLOCKED,
-                        .wish = DR_WISH_ROLLBACK,
+                        .desired_state = DR_DESIRED_ROLLBACK,
                         .archive_until = 100,
                         .items_misfit = 1};
     op.count[DR_S_UNDO_FAILED] = 1;
-    assert_false(dr_custody_is_due(&op, 100));
+    assert_false(dr_registry_is_due(&op, 100));
     op.count[DR_S_UNDO_FAILED] = 0;
     op.count[DR_S_UNDONE] = 1;
     op.ended_at = 1;
-    assert_true(dr_custody_is_due(&op, 100));
+    assert_true(dr_registry_is_due(&op, 100));
 }
 
 static void a_clock_that_jumps_ahead_is_trusted_after_a_day(void **state)
@@ -38,14 +38,14 @@ static void a_clock_that_jumps_ahead_is_trusted_after_a_day(void **state)
     (void)state;
     const dr_wall_ms ahead = 90LL * 24 * HOUR_MS;
     struct dr_clock_watch watch = {0};
-    assert_true(dr_custody_trusts_clock(&watch, 5000, 1));
-    assert_true(dr_custody_trusts_clock(&watch, 9000, 2));
-    assert_false(dr_custody_trusts_clock(&watch, ahead, 3));
-    assert_true(dr_custody_trusts_clock(&watch, 9000, 4)); /* set back */
-    assert_false(dr_custody_trusts_clock(&watch, ahead, 5));
-    assert_false(dr_custody_trusts_clock(&watch, ahead + 23LL * HOUR_MS, 23LL * HOUR_MS));
-    assert_true(dr_custody_trusts_clock(&watch, ahead + 25LL * HOUR_MS, 25LL * HOUR_MS));
-    assert_true(dr_custody_trusts_clock(&watch, ahead + 26LL * HOUR_MS, 26LL * HOUR_MS));
+    assert_true(dr_registry_trusts_clock(&watch, 5000, 1));
+    assert_true(dr_registry_trusts_clock(&watch, 9000, 2));
+    assert_false(dr_registry_trusts_clock(&watch, ahead, 3));
+    assert_true(dr_registry_trusts_clock(&watch, 9000, 4)); /* set back */
+    assert_false(dr_registry_trusts_clock(&watch, ahead, 5));
+    assert_false(dr_registry_trusts_clock(&watch, ahead + 23LL * HOUR_MS, 23LL * HOUR_MS));
+    assert_true(dr_registry_trusts_clock(&watch, ahead + 25LL * HOUR_MS, 25LL * HOUR_MS));
+    assert_true(dr_registry_trusts_clock(&watch, ahead + 26LL * HOUR_MS, 26LL * HOUR_MS));
 }
 
 /* An operation that is done, with one frame and a manifest from its beginning. */
@@ -60,12 +60,12 @@ static struct dr_op put_archived(struct rig *r)
     add_many(r, 1, "s1", 1);
     const int64_t op_id = put(r);
     OK(r, dr_queue_lease(r->q, &r->rules, &l, 1, &count, &r->err));
-    OK(r, dr_custody_begin(r->q, &l, &r->err));
-    const struct dr_archive_location place = dr_custody_step_place(r->q, &l);
-    OK(r, dr_archive_open(&place, &(struct dr_archive_known){0}, DR_ARCHIVE_REFUSE_DAMAGE, &w,
+    OK(r, dr_registry_begin(r->q, &l, &r->err));
+    const struct dr_archive_location location = dr_registry_step_location(r->q, &l);
+    OK(r, dr_archive_open(&location, &(struct dr_archive_known){0}, DR_ARCHIVE_REFUSE_DAMAGE, &w,
                           &r->err));
     OK(r, dr_archive_put(w, NULL, &item, 1, &r->err));
-    l.mark = (struct dr_progress_mark){
+    l.checkpoint = (struct dr_checkpoint){
         .done = 1, .archive_frames = 1, .archive_bytes = dr_archive_length(w)};
     dr_archive_close(w);
     OK(r, dr_queue_finish(r->q, &l, &(struct dr_finish){.outcome = DR_OUT_DONE}, true, &r->err));
@@ -98,10 +98,10 @@ static void a_manifest_that_fails_is_written_next_time(void **state)
             assert_true(n < FAILURES_MAX);
             raw_exec(r, "UPDATE operations SET manifest_ended_at = 0");
             (void)arm[k](n);
-            const enum dr_code rc = dr_custody_record(r->q, &r->err);
+            const enum dr_code rc = dr_registry_record(r->q, &r->err);
             has_failed = arm[k](0) >= n;
             assert_true(has_failed || rc == DR_OK);
-            OK(r, dr_custody_record(r->q, &r->err));
+            OK(r, dr_registry_record(r->q, &r->err));
             assert_listed(r, &op);
         }
     }
@@ -116,7 +116,7 @@ static void a_lack_of_memory_is_not_reported_as_damage(void **state)
     bool has_failed = true;
     dr_health_rules_default(&rules);
     (void)put_archived(r);
-    OK(r, dr_custody_record(r->q, &r->err));
+    OK(r, dr_registry_record(r->q, &r->err));
     for (uint64_t n = 1; has_failed; n++) {
         struct dr_health_report report = {0};
         assert_true(n < FAILURES_MAX);
@@ -142,17 +142,17 @@ static void files_go_only_after_the_queue_has_forbidden_the_rollback(void **stat
         uint64_t bytes = 0;
         assert_true(n < FAILURES_MAX);
         struct dr_op op = put_archived(r);
-        const struct dr_archive_location place = dr_custody_place(r->q, &op);
+        const struct dr_archive_location location = dr_registry_location(r->q, &op);
         (void)dr_fault_io_at(n);
-        rc = dr_custody_expire(r->q, &op, "ann", &bytes, &r->err);
+        rc = dr_registry_expire(r->q, &op, "ann", &bytes, &r->err);
         rc = dr_fault_io_at(0) >= n ? DR_IO : rc;
         op = op_of(r, op.id);
         if (op.is_archive_expired) {
-            dr_custody_expire_on_time(r->q, 0, NULL);
-            assert_int_not_equal(access(dr_archive_folder_path(&place, path, sizeof path), F_OK),
+            dr_registry_expire_on_time(r->q, 0, NULL);
+            assert_int_not_equal(access(dr_archive_folder_path(&location, path, sizeof path), F_OK),
                                  0);
         } else {
-            OK(r, dr_custody_record(r->q, &r->err));
+            OK(r, dr_registry_record(r->q, &r->err));
             assert_listed(r, &op);
         }
     }

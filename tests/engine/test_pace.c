@@ -321,7 +321,7 @@ static void make_room(struct room *r, const char *job, const char *tuning)
                          .store_url = "memory:none",
                          .request_json = job,
                          .tuning_json = tuning,
-                         .wish = DR_WISH_RUN,
+                         .desired_state = DR_DESIRED_RUN,
                          .archive_days = 1,
                          .by = "me"};
     assert_int_equal(dr_queue_put(r->q, &put, one_step, &steps, &r->op, &r->err), DR_OK);
@@ -359,20 +359,20 @@ static void test_reservations_never_add_up_to_more_than_max_items(void **state)
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 0);
     assert_string_equal(why, "");
     dr_control_spent(r.c, r.op); /* not reached yet: the others may erase less */
-    assert_int_equal(op_of(&r).wish, DR_WISH_RUN);
+    assert_int_equal(op_of(&r).desired_state, DR_DESIRED_RUN);
     dr_control_settle(r.c, r.op, 60, 10);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 50);
     dr_control_settle(r.c, r.op, 50, 50);
     dr_control_settle(r.c, r.op, 40, 40);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 0);
     assert_string_equal(why, ""); /* just enough is no reason to pause: one may still look */
-    assert_int_equal(op_of(&r).wish, DR_WISH_RUN);
+    assert_int_equal(op_of(&r).desired_state, DR_DESIRED_RUN);
     dr_control_spent(r.c, r.op);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 0);
     assert_names(why, "max_items*--max-items");
     struct dr_op op = op_of(&r);
-    assert_int_equal(op.wish, DR_WISH_PAUSE);
-    assert_names(op.wish_reason, "max_items*--max-items");
+    assert_int_equal(op.desired_state, DR_DESIRED_PAUSE);
+    assert_names(op.request_reason, "max_items*--max-items");
     assert_false(dr_control_may_start(r.c, r.op, "memory:none", "s1"));
     free_room(&r);
 }
@@ -388,7 +388,8 @@ static void test_a_raised_limit_lets_a_resumed_operation_go_on(void **state)
     dr_control_spent(r.c, r.op);
     dr_control_refresh(r.c);
     assert_int_equal(dr_queue_tune(r.q, r.op, "{\"max_items\": 25}", 0, "me", &r.err), DR_OK);
-    assert_int_equal(dr_queue_wish(r.q, r.op, DR_WISH_RUN, "me", "", &r.err), DR_OK);
+    assert_int_equal(dr_queue_set_desired_state(r.q, r.op, DR_DESIRED_RUN, "me", "", &r.err),
+                     DR_OK);
     dr_control_refresh(r.c);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 15);
     free_room(&r);
@@ -406,7 +407,8 @@ static void test_drift_pauses_and_a_resume_grants_the_same_slack_again(void **st
     assert_int_equal(dr_control_reserve(r.c, r.op, 5, why, sizeof why), 0);
     assert_non_null(strstr(why, "drift"));
     dr_control_refresh(r.c);
-    assert_int_equal(dr_queue_wish(r.q, r.op, DR_WISH_RUN, "me", "", &r.err), DR_OK);
+    assert_int_equal(dr_queue_set_desired_state(r.q, r.op, DR_DESIRED_RUN, "me", "", &r.err),
+                     DR_OK);
     dr_control_refresh(r.c);
     assert_int_equal(dr_control_reserve(r.c, r.op, 5, why, sizeof why), 5);
     dr_control_settle(r.c, r.op, 5, 1600); /* 1151 + 1600 > 1151 * 1.5 + 1000 */

@@ -27,7 +27,7 @@ static void what_was_put_reads_back_whole(void **state)
     assert_string_equal(op.kind, "tenant.drop");
     assert_string_equal(op.target, "acme");
     assert_string_equal(op.store_url, "sqlite:/data");
-    assert_int_equal(op.wish, DR_WISH_RUN);
+    assert_int_equal(op.desired_state, DR_DESIRED_RUN);
     assert_int_equal(op.status, DR_O_QUEUED);
     assert_int_equal(op.priority, 7);
     assert_int_equal(op.plan_hash, 42);
@@ -119,7 +119,7 @@ static void plans_that_cannot_work_are_refused_whole(void **state)
     r->step[1].number = 3;
     expect_put_refused(r, DR_INTERNAL, "comes after");
     add_many(r, 1, "s1", 1);
-    r->put.wish = DR_WISH_ROLLBACK;
+    r->put.desired_state = DR_DESIRED_ROLLBACK;
     expect_put_refused(r, DR_INTERNAL, "to hold or to run");
     free_rig(r);
 }
@@ -132,12 +132,12 @@ static void an_irreversible_plan_may_lack_undo_and_cannot_roll_back(void **state
     add(r, "s1", 1)->rollback_query = NULL;
     int64_t id = put(r);
     assert_true(op_of(r, id).is_irreversible);
-    refuse_wish(r, id, DR_WISH_ROLLBACK, "irreversible");
+    refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "irreversible");
     struct dr_lease l;
     lease_step(r, id, 1, &l);
     assert_null(l.rollback_query);
     finish(r, &l, DR_OUT_DONE);
-    refuse_wish(r, id, DR_WISH_ROLLBACK, "irreversible");
+    refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "irreversible");
     free_rig(r);
 }
 
@@ -497,12 +497,12 @@ static void a_lease_carries_everything_and_a_save_comes_back(void **state)
     assert_true(l.until > dr_mono_now());
     assert_true(op_of(r, id).started_at > 0);
     assert_string_equal(step_of(r, id, 1).lease_owner, "host:1:1");
-    l.mark = (struct dr_progress_mark){.done = 4,
-                                       .archive_bytes = 99,
-                                       .archive_frames = 3,
-                                       .pass = 2,
-                                       .cursor = dr_memdup("a\0b", 3),
-                                       .cursor_len = 3};
+    l.checkpoint = (struct dr_checkpoint){.done = 4,
+                                          .archive_bytes = 99,
+                                          .archive_frames = 3,
+                                          .pass = 2,
+                                          .cursor = dr_memdup("a\0b", 3),
+                                          .cursor_len = 3};
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, true, &r->err));
     assert_int_equal(op_of(r, id).items_done, 4);
     assert_true(op_of(r, id).progress_at > 0);
@@ -511,20 +511,20 @@ static void a_lease_carries_everything_and_a_save_comes_back(void **state)
     OK(r, dr_queue_segments(r->q, id, l.step_id - 1, &segment, 1, &segments, &r->err));
     assert_int_equal(segment.bytes, 99);
     assert_int_equal(segment.frames, 3);
-    l.mark.done = 6;
+    l.checkpoint.done = 6;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, false, &r->err));
     OK(r, dr_queue_flush(r->q, &r->err));
     assert_int_equal(op_of(r, id).items_done, 6);
     finish(r, &l, DR_OUT_RELEASE);
     assert_string_equal(step_of(r, id, 1).lease_owner, "");
     lease_step(r, id, 1, &l);
-    assert_int_equal(l.mark.done, 6);
-    assert_int_equal(l.mark.archive_bytes, 99);
-    assert_int_equal(l.mark.archive_frames, 3);
-    assert_int_equal(l.mark.pass, 2);
-    assert_int_equal(l.mark.cursor_len, 3);
-    assert_memory_equal(l.mark.cursor, "a\0b", 3);
-    l.mark.done = 9;
+    assert_int_equal(l.checkpoint.done, 6);
+    assert_int_equal(l.checkpoint.archive_bytes, 99);
+    assert_int_equal(l.checkpoint.archive_frames, 3);
+    assert_int_equal(l.checkpoint.pass, 2);
+    assert_int_equal(l.checkpoint.cursor_len, 3);
+    assert_memory_equal(l.checkpoint.cursor, "a\0b", 3);
+    l.checkpoint.done = 9;
     finish(r, &l, DR_OUT_DONE);
     struct dr_step s = step_of(r, id, 1);
     assert_int_equal(s.done, 9);
@@ -615,7 +615,7 @@ static void an_old_token_changes_nothing(void **state)
     assert_true(new.token > old.token);
     struct dr_step before = step_of(r, id, 1);
     struct dr_finish f = {.outcome = DR_OUT_DONE};
-    old.mark.done = 5;
+    old.checkpoint.done = 5;
     assert_int_equal(dr_queue_renew(r->q, &old, LEASE_MS, &r->err), DR_LOST);
     assert_int_equal(dr_queue_save(r->q, &old, LEASE_MS, true, &r->err), DR_LOST);
     assert_int_equal(dr_queue_finish(r->q, &old, &f, true, &r->err), DR_LOST);

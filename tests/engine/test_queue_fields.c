@@ -42,7 +42,7 @@ static bool is_cleanup(struct rig *r, int64_t op)
 static uint64_t count_events(struct rig *r, int64_t op, enum dr_audit_type type, int64_t step_id,
                              const char *mark)
 {
-    const struct dr_audit_event event = {.type = type, .step_id = step_id, .mark = mark};
+    const struct dr_audit_event event = {.type = type, .step_id = step_id, .checkpoint = mark};
     uint64_t count = 0;
     OK(r, dr_queue_count_events(r->q, op, &event, &count, &r->err));
     return count;
@@ -81,10 +81,11 @@ static void write_lookalikes(struct rig *r, int64_t op)
        dr_queue_audit(r->q, op, "verify step 1", "5 late items are left to the next run", &r->err));
     OK(r, dr_queue_audit(r->q, op, "drover", "recovery: step 1 put back", &r->err));
     OK(r, dr_queue_note(r->q, op, DR_NOTE_PLAIN, OLD_REWRITTEN, &r->err));
-    OK(r,
-       dr_queue_wish(r->q, op, DR_WISH_PAUSE, "ann@host", "drift: 5 items are deleted", &r->err));
+    OK(r, dr_queue_set_desired_state(r->q, op, DR_DESIRED_PAUSE, "ann@host",
+                                     "drift: 5 items are deleted", &r->err));
     assert_int_equal(op_of(r, op).pause_cause, DR_CAUSE_USER);
-    OK(r, dr_queue_wish(r->q, op, DR_WISH_ROLLBACK, "ann@host", OLD_CLEANUP, &r->err));
+    OK(r,
+       dr_queue_set_desired_state(r->q, op, DR_DESIRED_ROLLBACK, "ann@host", OLD_CLEANUP, &r->err));
 }
 
 static void text_that_looks_like_an_old_sentence_decides_nothing(void **state)
@@ -361,11 +362,11 @@ static void answers_say_why_an_operation_waits_or_is_paused(void **state)
     OK(r, dr_queue_pause_at_limit(r->q, op, DR_CAUSE_MAX_ITEMS, "words", &r->err));
     reopen_queue(r);
     expect_cause(r, op, "max_items null null");
-    wish(r, op, DR_WISH_RUN);
+    desired_state(r, op, DR_DESIRED_RUN);
     expect_cause(r, op, "null null null");
-    wish(r, op, DR_WISH_PAUSE);
+    desired_state(r, op, DR_DESIRED_PAUSE);
     expect_cause(r, op, "user null null");
-    wish(r, op, DR_WISH_STOP);
+    desired_state(r, op, DR_DESIRED_STOP);
     expect_cause(r, op, "null null null");
     free_rig(r);
 }
@@ -383,7 +384,7 @@ static void answers_give_the_code_of_a_failing_step(void **state)
     expect_cause(r, op, "retry null UNREACHABLE");
     fail_step(r, DR_OUT_QUARANTINE, DR_DENIED);
     expect_cause(r, op, "quarantine null DENIED");
-    wish(r, op, DR_WISH_ROLLBACK);
+    desired_state(r, op, DR_DESIRED_ROLLBACK);
     fail_step(r, DR_OUT_QUARANTINE, DR_CORRUPT);
     expect_cause(r, op, "quarantine null CORRUPT");
     const struct dr_step step = step_of(r, op, 1);
@@ -477,8 +478,9 @@ static void only_a_store_command_makes_an_irreversible_operation_undoable(void *
         add(r, "s1", 2)->rollback_query = NULL;
         const int64_t op = put(r);
         run_step(r, op, 1, DR_OUT_DONE);
-        assert_int_equal(dr_queue_wish(r->q, op, DR_WISH_ROLLBACK, "ann", "", &r->err),
-                         cases[i].code);
+        assert_int_equal(
+            dr_queue_set_desired_state(r->q, op, DR_DESIRED_ROLLBACK, "ann", "", &r->err),
+            cases[i].code);
         free_rig(r);
     }
 }

@@ -238,7 +238,7 @@ static enum dr_code put_one(struct dr_queue *q, int64_t *op, struct dr_err *err)
                          .target = "t",
                          .store_url = "memory:x",
                          .request_json = "{}",
-                         .wish = DR_WISH_RUN,
+                         .desired_state = DR_DESIRED_RUN,
                          .archive_days = 1,
                          .by = "test"};
     int64_t n = 0;
@@ -254,8 +254,8 @@ static enum dr_code do_step(struct dr_queue *q, bool *has_out, struct dr_err *er
     enum dr_code rc = dr_queue_lease(q, &rules, &l, 1, &count, err);
     *has_out = count > 0;
     if (rc == DR_OK && count > 0) {
-        l.mark.done = l.is_undo ? l.mark.done : 7;
-        l.mark.undone = l.is_undo ? 7 : 0;
+        l.checkpoint.done = l.is_undo ? l.checkpoint.done : 7;
+        l.checkpoint.undone = l.is_undo ? 7 : 0;
         rc = dr_queue_save(q, &l, 60000, true, err);
         if (rc == DR_OK) {
             rc = dr_queue_finish(q, &l, &f, true, err);
@@ -284,7 +284,7 @@ static enum dr_code run_script(const char *dir, struct told *t, struct dr_err *e
         rc = dr_queue_tune(q, t->op, "{\"rate\": 5}", 3, "test", err);
     }
     if (rc == DR_OK) {
-        rc = dr_queue_wish(q, t->op, DR_WISH_ROLLBACK, "test", "why not", err);
+        rc = dr_queue_set_desired_state(q, t->op, DR_DESIRED_ROLLBACK, "test", "why not", err);
         t->is_rolling_back = rc == DR_OK;
     }
     for (int i = 0; rc == DR_OK && i < 3; i++) {
@@ -311,7 +311,7 @@ static void check_whole(struct dr_queue *q, const struct told *t, int64_t op_id)
     assert_int_equal(sum, STEPS);
     assert_true(op.items_done >= 7 * (uint64_t)t->done);
     if (t->is_rolling_back) {
-        assert_int_equal(op.wish, DR_WISH_ROLLBACK);
+        assert_int_equal(op.desired_state, DR_DESIRED_ROLLBACK);
     }
 }
 
@@ -325,8 +325,8 @@ static void drive_to_the_end(struct dr_queue *q, int64_t op_id)
     }
     assert_int_equal(dr_queue_op(q, op_id, &op, &err), DR_OK);
     assert_true(dr_op_status_is_final(op.status));
-    assert_int_equal(op.items_done,
-                     op.wish == DR_WISH_ROLLBACK ? op.items_undone : UINT64_C(7) * STEPS);
+    assert_int_equal(op.items_done, op.desired_state == DR_DESIRED_ROLLBACK ? op.items_undone
+                                                                            : UINT64_C(7) * STEPS);
 }
 
 static void remove_dir(const char *dir)

@@ -18,7 +18,7 @@ static void an_expired_archive_refuses_rollback(void **state)
     assert_int_equal(dr_queue_archive_expire(r->q, id, "bob", &r->err), DR_REFUSED);
     assert_has(r->err.msg, dr_op_status_name(DR_O_QUEUED));
     assert_int_equal(run_all(r), 1);
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     assert_int_equal(dr_queue_archive_expire(r->q, id, "bob", &r->err), DR_REFUSED);
     assert_int_equal(run_all(r), 1);
     add_many(r, 1, "s1", 1);
@@ -27,7 +27,7 @@ static void an_expired_archive_refuses_rollback(void **state)
     assert_false(op_of(r, id).is_archive_expired);
     OK(r, dr_queue_archive_expire(r->q, id, "bob", &r->err));
     assert_true(op_of(r, id).is_archive_expired);
-    refuse_wish(r, id, DR_WISH_ROLLBACK, "archive");
+    refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "archive");
     assert_int_equal(dr_queue_archive_expire(r->q, 99, "bob", &r->err), DR_NOT_FOUND);
     free_rig(r);
 }
@@ -61,7 +61,7 @@ static void a_cleanup_is_on_record_before_its_step_runs_and_due_after_the_end(vo
     finish(r, &l, DR_OUT_RELEASE);
     run_step(r, id, 1, DR_OUT_DONE); /* again: still one record */
     assert_int_equal(cleanups(r, false, c), 1);
-    wish(r, id, DR_WISH_STOP);
+    desired_state(r, id, DR_DESIRED_STOP);
     assert_int_equal(cleanups(r, true, c), 1);
     OK(r, dr_queue_cleanup_done(r->q, c[0].id, "s1 is away", &r->err));
     assert_int_equal(cleanups(r, true, c), 1);
@@ -70,7 +70,7 @@ static void a_cleanup_is_on_record_before_its_step_runs_and_due_after_the_end(vo
     OK(r, dr_queue_cleanup_done(r->q, c[0].id, NULL, &r->err));
     assert_int_equal(cleanups(r, false, c), 0);
     /* What was removed after the stop is made again, and its removal is due again. */
-    wish(r, id, DR_WISH_RUN);
+    desired_state(r, id, DR_DESIRED_RUN);
     assert_int_equal(run_all(r), 2);
     assert_int_equal(cleanups(r, true, c), 2);
     assert_string_equal(c[0].command, "DROP INDEX a");
@@ -89,14 +89,14 @@ static void what_is_made_a_second_time_is_cleaned_a_second_time(void **state)
     add(r, "s1", 1)->cleanup = "DROP INDEX a";
     int64_t id = put(r);
     lease_step(r, id, 1, &l);
-    wish(r, id, DR_WISH_STOP);
+    desired_state(r, id, DR_DESIRED_STOP);
     finish(r, &l, DR_OUT_RELEASE);
     assert_int_equal(cleanups(r, true, c), 1);
     OK(r, dr_queue_cleanup_done(r->q, c[0].id, NULL, &r->err));
-    wish(r, id, DR_WISH_RUN);
+    desired_state(r, id, DR_DESIRED_RUN);
     run_step(r, id, 1, DR_OUT_DONE);
     assert_int_equal(cleanups(r, true, c), 1);
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     assert_int_equal(cleanups(r, true, c), 0); /* not while it goes on */
     run_step(r, id, 1, DR_OUT_DONE);
     assert_int_equal(cleanups(r, true, c), 1);
@@ -140,13 +140,13 @@ static void the_audit_knows_who_did_what(void **state)
     assert_non_null(a);
     add_many(r, 2, "s1", 1);
     int64_t id = put(r);
-    wish(r, id, DR_WISH_PAUSE);
-    wish(r, id, DR_WISH_RUN);
+    desired_state(r, id, DR_DESIRED_PAUSE);
+    desired_state(r, id, DR_DESIRED_RUN);
     run_step(r, id, 1, DR_OUT_QUARANTINE);
     OK(r, dr_queue_tune(r->q, id, "{\"per_node\":3}", 1, "eve", &r->err));
     OK(r, dr_queue_retry(r->q, id, 0, NULL, "bob", &redriven, &r->err));
-    wish(r, id, DR_WISH_STOP);
-    refuse_wish(r, id, DR_WISH_PAUSE, "pause"); /* what was refused did not happen */
+    desired_state(r, id, DR_DESIRED_STOP);
+    refuse_desired_state(r, id, DR_DESIRED_PAUSE, "pause"); /* what was refused did not happen */
     OK(r, dr_queue_archive_expire(r->q, id, "bob", &r->err));
     OK(r, dr_queue_audit(r->q, id, "carl", "looked at it", &r->err));
     OK(r, dr_queue_audits(r->q, id, 0, a, ROWS + 1, &count, &r->err));
@@ -159,7 +159,7 @@ static void the_audit_knows_who_did_what(void **state)
     }
     OK(r, dr_queue_audits(r->q, id, a[5].id, a, ROWS, &count, &r->err));
     assert_int_equal(count, 2);
-    r->put.wish = DR_WISH_HOLD;
+    r->put.desired_state = DR_DESIRED_UNAPPROVED;
     add_many(r, 1, "s1", 1);
     int64_t held = put(r);
     OK(r, dr_queue_audits(r->q, held, 0, a, ROWS, &count, &r->err));
@@ -261,9 +261,9 @@ static void a_reason_that_a_wish_cleared_is_told_again(void **state)
     report_retry(r, id, "s1 is away");
     expect_waiting(r, id, "s1 is away");
     OK(r, open_at(r->dir, true, &other, &r->err));
-    OK(r, dr_queue_wish(other, id, DR_WISH_PAUSE, "bob", "", &r->err));
+    OK(r, dr_queue_set_desired_state(other, id, DR_DESIRED_PAUSE, "bob", "", &r->err));
     assert_string_equal(op_of(r, id).waiting, "");
-    OK(r, dr_queue_wish(other, id, DR_WISH_RUN, "bob", "", &r->err));
+    OK(r, dr_queue_set_desired_state(other, id, DR_DESIRED_RUN, "bob", "", &r->err));
     dr_mono_ms limit = dr_mono_now() + 60000;
     while (op_of(r, id).waiting[0] == '\0' && dr_mono_now() < limit) {
         report_retry(r, id, "s1 is away");
@@ -292,14 +292,14 @@ static void the_version_changes_whoever_writes(void **state)
     uint64_t theirs = version(r, other);
     assert_int_equal(version(r, r->q), mine);
     assert_int_equal(version(r, other), theirs);
-    OK(r, dr_queue_wish(other, id, DR_WISH_PAUSE, "bob", "", &r->err));
+    OK(r, dr_queue_set_desired_state(other, id, DR_DESIRED_PAUSE, "bob", "", &r->err));
     assert_true(version(r, r->q) != mine);
     assert_true(version(r, other) != theirs);
     mine = version(r, r->q);
     theirs = version(r, other);
     (void)op_of(r, id);
     assert_int_equal(version(r, r->q), mine);
-    wish(r, id, DR_WISH_RUN);
+    desired_state(r, id, DR_DESIRED_RUN);
     run_step(r, id, 1, DR_OUT_DONE);
     assert_true(version(r, r->q) != mine);
     assert_true(version(r, other) != theirs);
@@ -341,7 +341,7 @@ static void retention_removes_old_ends_and_nothing_else(void **state)
     add_many(r, 3, "s1", 1);
     int64_t archived = put(r);
     lease_step(r, archived, 1, &l);
-    l.mark.done = 1;
+    l.checkpoint.done = 1;
     finish(r, &l, DR_OUT_DONE);
     assert_int_equal(run_all(r), 2);
     add_many(r, 4, "s1", 1);
@@ -394,7 +394,7 @@ static void retention_goes_in_slices_and_a_broken_one_goes_on(void **state)
     uint64_t ops = 99;
     uint64_t steps = 99;
     OK(r, dr_queue_put(r->q, &r->put, next_same, &at, &id, &r->err));
-    wish(r, id, DR_WISH_STOP);
+    desired_state(r, id, DR_DESIRED_STOP);
     dr_wall_ms later = dr_wall_now() + 1000;
     dr_fault_arm("queue.commit.before@2=error");
     assert_int_equal(dr_queue_retain(r->q, later, false, &ops, &steps, &r->err), DR_IO);

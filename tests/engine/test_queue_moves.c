@@ -111,46 +111,47 @@ static void the_status_of_an_operation_follows_wish_and_counts(void **state)
 {
     (void)state;
     static const struct {
-        enum dr_wish wish;
+        enum dr_desired_state desired_state;
         const char *counts, *status;
     } rows[] = {
-        {DR_WISH_HOLD, "c3", "planned"},
-        {DR_WISH_RUN, "c3", "queued"},
-        {DR_WISH_RUN, "c2 l1", "running"},
-        {DR_WISH_RUN, "c2 w1", "running"},
-        {DR_WISH_RUN, "c2 u1", "running"},
-        {DR_WISH_RUN, "w1 f1", "running"},
-        {DR_WISH_RUN, "c2 f1", "blocked"},
-        {DR_WISH_RUN, "p2 f1", "blocked"},
-        {DR_WISH_RUN, "p3", "done"},
-        {DR_WISH_PAUSE, "c2 l1", "pausing"},
-        {DR_WISH_PAUSE, "c2 p1", "paused"},
-        {DR_WISH_PAUSE, "c2 w1", "paused"},
-        {DR_WISH_PAUSE, "f1", "paused"},
-        {DR_WISH_PAUSE, "p3", "done"},
-        {DR_WISH_PAUSE, "n1 d1", "paused"},
-        {DR_WISH_PAUSE, "e1 d1", "paused"},
-        {DR_WISH_PAUSE, "l1 d1", "pausing"},
-        {DR_WISH_PAUSE, "x1 d1", "rolled back"},
-        {DR_WISH_STOP, "l1 x2", "stopping"},
-        {DR_WISH_STOP, "p1 x2", "stopped"},
-        {DR_WISH_STOP, "p1 f2", "stopped"},
-        {DR_WISH_STOP, "p3", "done"},
-        {DR_WISH_ROLLBACK, "n2", "rolling back"},
-        {DR_WISH_ROLLBACK, "l1 d2", "rolling back"},
-        {DR_WISH_ROLLBACK, "w1 e1", "rolling back"},
-        {DR_WISH_ROLLBACK, "u1 e1", "rolling back"},
-        {DR_WISH_ROLLBACK, "p1 d1", "rolling back"},
-        {DR_WISH_ROLLBACK, "d1 e1", "rollback blocked"},
-        {DR_WISH_ROLLBACK, "d2 x3", "rolled back"},
-        {DR_WISH_ROLLBACK, "x3", "rolled back"},
+        {DR_DESIRED_UNAPPROVED, "c3", "planned"},
+        {DR_DESIRED_RUN, "c3", "queued"},
+        {DR_DESIRED_RUN, "c2 l1", "running"},
+        {DR_DESIRED_RUN, "c2 w1", "running"},
+        {DR_DESIRED_RUN, "c2 u1", "running"},
+        {DR_DESIRED_RUN, "w1 f1", "running"},
+        {DR_DESIRED_RUN, "c2 f1", "blocked"},
+        {DR_DESIRED_RUN, "p2 f1", "blocked"},
+        {DR_DESIRED_RUN, "p3", "done"},
+        {DR_DESIRED_PAUSE, "c2 l1", "pausing"},
+        {DR_DESIRED_PAUSE, "c2 p1", "paused"},
+        {DR_DESIRED_PAUSE, "c2 w1", "paused"},
+        {DR_DESIRED_PAUSE, "f1", "paused"},
+        {DR_DESIRED_PAUSE, "p3", "done"},
+        {DR_DESIRED_PAUSE, "n1 d1", "paused"},
+        {DR_DESIRED_PAUSE, "e1 d1", "paused"},
+        {DR_DESIRED_PAUSE, "l1 d1", "pausing"},
+        {DR_DESIRED_PAUSE, "x1 d1", "rolled back"},
+        {DR_DESIRED_STOP, "l1 x2", "stopping"},
+        {DR_DESIRED_STOP, "p1 x2", "stopped"},
+        {DR_DESIRED_STOP, "p1 f2", "stopped"},
+        {DR_DESIRED_STOP, "p3", "done"},
+        {DR_DESIRED_ROLLBACK, "n2", "rolling back"},
+        {DR_DESIRED_ROLLBACK, "l1 d2", "rolling back"},
+        {DR_DESIRED_ROLLBACK, "w1 e1", "rolling back"},
+        {DR_DESIRED_ROLLBACK, "u1 e1", "rolling back"},
+        {DR_DESIRED_ROLLBACK, "p1 d1", "rolling back"},
+        {DR_DESIRED_ROLLBACK, "d1 e1", "rollback blocked"},
+        {DR_DESIRED_ROLLBACK, "d2 x3", "rolled back"},
+        {DR_DESIRED_ROLLBACK, "x3", "rolled back"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         uint64_t count[DR_S_COUNT];
         read_counts(rows[i].counts, count);
-        enum dr_op_status s = dr_op_status_of(rows[i].wish, count);
+        enum dr_op_status s = dr_op_status_of(rows[i].desired_state, count);
         if (strcmp(dr_op_status_name(s), rows[i].status) != 0) {
-            print_error("row %zu: %s %s\n", i, dr_wish_name(rows[i].wish), rows[i].counts);
+            print_error("row %zu: %s %s\n", i, dr_desired_state_name(rows[i].desired_state),
+                        rows[i].counts);
         }
         assert_string_equal(dr_op_status_name(s), rows[i].status);
     }

@@ -8,8 +8,8 @@
 
 static enum dr_code rollback_to(struct rig *r, int64_t op, int64_t step, const char *reason)
 {
-    const struct dr_rollback_wish wish = {.to_step = step, .by = "ann", .reason = reason};
-    return dr_queue_rollback(r->q, op, &wish, &r->err);
+    const struct dr_rollback_order desired_state = {.to_step = step, .by = "ann", .reason = reason};
+    return dr_queue_rollback(r->q, op, &desired_state, &r->err);
 }
 
 static void make_command(struct dr_plan_step *s, const char *undo)
@@ -117,11 +117,11 @@ static void a_failure_while_paused_turns_back_only_when_it_is_resumed(void **sta
     int64_t op = put_atomic(r, 3);
     run_step(r, op, 1, DR_OUT_DONE);
     lease_step(r, op, 2, &l);
-    wish(r, op, DR_WISH_PAUSE);
+    desired_state(r, op, DR_DESIRED_PAUSE);
     finish(r, &l, DR_OUT_QUARANTINE);
     expect_op(r, op, DR_O_PAUSED);
     expect_no_lease(r);
-    wish(r, op, DR_WISH_RUN);
+    desired_state(r, op, DR_DESIRED_RUN);
     expect_op(r, op, DR_O_ROLLING_BACK);
     assert_int_equal(run_all(r), 2);
     expect_op(r, op, DR_O_ROLLED_BACK);
@@ -181,7 +181,7 @@ static void before_the_point_of_no_return_everything_goes_back(void **state)
     run_step(r, op, 1, DR_OUT_DONE);
     run_step(r, op, 2, DR_OUT_DONE);
     assert_false(op_of(r, op).is_past_no_return);
-    wish(r, op, DR_WISH_ROLLBACK);
+    desired_state(r, op, DR_DESIRED_ROLLBACK);
     assert_int_equal(run_all(r), 2);
     expect_op(r, op, DR_O_ROLLED_BACK);
     assert_string_equal(last_run(r, op).trigger, "person");
@@ -199,9 +199,9 @@ static void behind_it_there_is_only_forward(void **state)
     const char *names_step = "operation 1 *step 3 *undone";
     lease_step(r, op, 3, &l); /* it may be half done from this moment on */
     assert_true(op_of(r, op).is_past_no_return);
-    refuse_wish(r, op, DR_WISH_ROLLBACK, names_step);
+    refuse_desired_state(r, op, DR_DESIRED_ROLLBACK, names_step);
     finish(r, &l, DR_OUT_RELEASE);
-    refuse_wish(r, op, DR_WISH_ROLLBACK, names_step);
+    refuse_desired_state(r, op, DR_DESIRED_ROLLBACK, names_step);
     assert_int_equal(rollback_to(r, op, step_of(r, op, 1).id, "x"), DR_REFUSED);
     assert_names(r->err.msg, names_step);
     run_step(r, op, 3, DR_OUT_QUARANTINE); /* it does not turn back by itself either */
@@ -252,12 +252,12 @@ static void a_partial_rollback_keeps_what_stands_before_and_runs_on(void **state
     assert_int_equal(run.to_step, step_of(r, op, 1).id);
     assert_int_equal(run.undone, 2);
     expect_counts_agree(r);
-    wish(r, op, DR_WISH_RUN);
+    desired_state(r, op, DR_DESIRED_RUN);
     run_step(r, op, 2, DR_OUT_DONE); /* the third waits for it again */
     run_step(r, op, 3, DR_OUT_DONE);
     run_step(r, op, 4, DR_OUT_DONE);
     expect_op(r, op, DR_O_DONE);
-    wish(r, op, DR_WISH_ROLLBACK); /* and all the way */
+    desired_state(r, op, DR_DESIRED_ROLLBACK); /* and all the way */
     assert_int_equal(run_all(r), 4);
     expect_op(r, op, DR_O_ROLLED_BACK);
     assert_int_equal(count_runs(r, op), 2);
@@ -310,7 +310,7 @@ static void what_could_not_be_put_back_whole_keeps_its_step_undone(void **state)
     assert_int_equal(run_all(r), 2);
     OK(r, rollback_to(r, op, step_of(r, op, 1).id, "x"));
     lease_step(r, op, 2, &l);
-    l.mark.conflicts = 1;
+    l.checkpoint.conflicts = 1;
     finish(r, &l, DR_OUT_DONE);
     expect_op(r, op, DR_O_STOPPED);
     expect_step(r, op, 2, DR_S_UNDONE);
@@ -402,10 +402,10 @@ static void the_numbers_of_health_follow_the_operations(void **state)
     assert_int_equal(numbers(r).ops_running, 1);
     run_step(r, op, 1, DR_OUT_DONE);
     assert_int_equal(numbers(r).depth, 4);
-    wish(r, op, DR_WISH_PAUSE);
+    desired_state(r, op, DR_DESIRED_PAUSE);
     assert_int_equal(numbers(r).depth, 0);
     assert_int_equal(numbers(r).ops_paused, 1);
-    wish(r, op, DR_WISH_ROLLBACK);
+    desired_state(r, op, DR_DESIRED_ROLLBACK);
     assert_int_equal(numbers(r).ops_rolling_back, 1);
     assert_int_equal(numbers(r).rollbacks, 1);
     assert_int_equal(run_all(r), 1);

@@ -5,7 +5,7 @@
 
 #include "base/url.h"
 #include "engine/address/address.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/queue_help.h"
 
 static int set_up(void **state)
@@ -22,7 +22,7 @@ static int tear_down(void **state)
 
 static enum dr_code ask(struct rig *r, int64_t op, const char *fit, const char *url)
 {
-    const struct dr_rollback_wish w = {.fit_json = fit, .store_url = url, .by = "ann"};
+    const struct dr_rollback_order w = {.fit_json = fit, .store_url = url, .by = "ann"};
     return dr_queue_rollback(r->q, op, &w, &r->err);
 }
 
@@ -43,11 +43,11 @@ static void undo_step(struct rig *r, int64_t op, int n, uint64_t misfits, const 
 {
     struct dr_lease l;
     lease_step(r, op, n, &l);
-    assert_int_equal(l.mark.undo_position + l.mark.undone + l.mark.misfits, 0);
+    assert_int_equal(l.checkpoint.undo_position + l.checkpoint.undone + l.checkpoint.misfits, 0);
     OK(r, dr_queue_note_history(r->q, op, l.node, history, &r->err));
-    l.mark.undone = 10 - misfits;
-    l.mark.misfits = misfits;
-    l.mark.undo_position = 1;
+    l.checkpoint.undone = 10 - misfits;
+    l.checkpoint.misfits = misfits;
+    l.checkpoint.undo_position = 1;
     finish(r, &l, DR_OUT_DONE);
 }
 
@@ -170,7 +170,7 @@ static void test_new_options_in_mid_round_apply_to_every_step(void **state)
     expect_op(r, op, DR_O_ROLLED_BACK);
     assert_string_equal(op_of(r, op).store_url, "sqlite:/moved");
     OK(r, dr_queue_undo_facts(r->q, op, &facts, &r->err));
-    assert_true(dr_fit_drops(&(struct dr_fit_place){facts.fit, "main", "t", NULL}, "a"));
+    assert_true(dr_fit_drops(&(struct dr_fit_location){facts.fit, "main", "t", NULL}, "a"));
     json_decref(facts.fit);
 }
 
@@ -217,8 +217,8 @@ static void test_only_the_login_may_differ_in_the_same_place(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        assert_int_equal(dr_url_is_same_place(cases[i].a, cases[i].b), cases[i].is_same);
-        assert_int_equal(dr_url_is_same_place(cases[i].b, cases[i].a), cases[i].is_same);
+        assert_int_equal(dr_url_is_same_location(cases[i].a, cases[i].b), cases[i].is_same);
+        assert_int_equal(dr_url_is_same_location(cases[i].b, cases[i].a), cases[i].is_same);
     }
     assert_true(dr_identity_shares_word("a bc", "x bc y"));
     assert_false(dr_identity_shares_word("a bc ", " b abc"));
@@ -232,11 +232,14 @@ static void test_the_most_exact_option_wins(void **state)
                              0, NULL);
     struct rig *r = *state;
     OK(r, dr_fit_check(fit, &r->err));
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "s", "t", NULL}, "a"), "z");
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "r", "t", NULL}, "a"), "y");
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_place){fit, "s", "u", NULL}, "a"), "x");
-    assert_null(dr_fit_table_name(&(struct dr_fit_place){fit, "s", "tt", NULL}));
-    assert_false(dr_fit_drops(&(struct dr_fit_place){fit, "s", "t", NULL}, "a"));
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "s", "t", NULL}, "a"),
+                        "z");
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "r", "t", NULL}, "a"),
+                        "y");
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "s", "u", NULL}, "a"),
+                        "x");
+    assert_null(dr_fit_table_name(&(struct dr_fit_location){fit, "s", "tt", NULL}));
+    assert_false(dr_fit_drops(&(struct dr_fit_location){fit, "s", "t", NULL}, "a"));
     json_decref(fit);
 }
 

@@ -23,7 +23,7 @@ struct model_step {
 
 struct model_op {
     int64_t id;
-    enum dr_wish wish;
+    enum dr_desired_state desired_state;
     bool is_rolling;
     int32_t priority;
     int steps;
@@ -82,7 +82,7 @@ static bool is_undo_open(const struct model_step *t)
 static bool can_lease(const struct model_op *o, int n)
 {
     const struct model_step *t = &o->step[n];
-    if (o->wish == DR_WISH_RUN) {
+    if (o->desired_state == DR_DESIRED_RUN) {
         for (int i = 0; i < o->steps; i++) {
             if (is_open(&o->step[i]) && o->step[i].stage < t->stage) {
                 return false;
@@ -90,7 +90,7 @@ static bool can_lease(const struct model_op *o, int n)
         }
         return (t->status == DR_S_CREATED && t->ready) || t->status == DR_S_UNKNOWN;
     }
-    if (o->wish != DR_WISH_ROLLBACK) {
+    if (o->desired_state != DR_DESIRED_ROLLBACK) {
         return false;
     }
     for (int i = 0; i < o->steps; i++) {
@@ -139,11 +139,11 @@ static void settle(struct model_op *o)
         if (t->is_undo) {
             continue;
         }
-        if (o->wish == DR_WISH_RUN && t->status == DR_S_CANCELLED) {
+        if (o->desired_state == DR_DESIRED_RUN && t->status == DR_S_CANCELLED) {
             t->status = DR_S_CREATED;
-        } else if (o->wish == DR_WISH_STOP && is_loose) {
+        } else if (o->desired_state == DR_DESIRED_STOP && is_loose) {
             t->status = DR_S_CANCELLED;
-        } else if (o->wish == DR_WISH_ROLLBACK && t->status != DR_S_LEASED) {
+        } else if (o->desired_state == DR_DESIRED_ROLLBACK && t->status != DR_S_LEASED) {
             if (t->touched) {
                 turn(t);
             } else {
@@ -162,7 +162,7 @@ static void land(struct model_op *o, struct model_step *t, enum dr_step_status t
     }
     if (o->is_rolling) {
         turn(t);
-    } else if (o->wish == DR_WISH_STOP && to != DR_S_PROCESSED && to != DR_S_FAILED) {
+    } else if (o->desired_state == DR_DESIRED_STOP && to != DR_S_PROCESSED && to != DR_S_FAILED) {
         t->status = DR_S_CANCELLED;
     }
 }
@@ -221,9 +221,11 @@ static void check_op(struct sim *s, int n)
     OK(s->r, dr_queue_can_move(s->r->q, o->id, &can_move, &s->r->err));
     for (int i = 0; i < o->steps; i++) {
         const struct model_step *t = &o->step[i];
-        bool is_wished = o->wish == DR_WISH_RUN || o->wish == DR_WISH_ROLLBACK;
-        expected = expected || can_lease(o, i) || t->status == DR_S_LEASED ||
-                   (is_wished && (t->status == DR_S_WAITING || t->status == DR_S_UNKNOWN));
+        bool matches_desired_state =
+            o->desired_state == DR_DESIRED_RUN || o->desired_state == DR_DESIRED_ROLLBACK;
+        expected =
+            expected || can_lease(o, i) || t->status == DR_S_LEASED ||
+            (matches_desired_state && (t->status == DR_S_WAITING || t->status == DR_S_UNKNOWN));
     }
     expect(s, can_move == expected, "can_move", n, -1);
 }
@@ -245,8 +247,9 @@ static void put_one(struct sim *s)
     struct model_op *o = &s->op[s->ops];
     struct dr_step real[STEPS];
     uint32_t got = 0;
-    *o = (struct model_op){
-        .wish = DR_WISH_RUN, .priority = (int32_t)pick(s, 3), .steps = 1 + (int)pick(s, STEPS)};
+    *o = (struct model_op){.desired_state = DR_DESIRED_RUN,
+                           .priority = (int32_t)pick(s, 3),
+                           .steps = 1 + (int)pick(s, STEPS)};
     for (int i = 0; i < o->steps; i++) {
         struct model_step *t = &o->step[i];
         uint32_t stage = i == 0 ? 1 : o->step[i - 1].stage + (pick(s, 4) == 0 ? 1 : 0);
@@ -321,7 +324,8 @@ static bool lease_one(struct sim *s, struct held *h)
     struct model_step *t = &o->step[at];
     expect(s, h->l.is_undo == t->is_undo, "the direction", n, at);
     expect(s, t->status != DR_S_UNKNOWN || h->l.needs_probe, "not probed", n, at);
-    expect(s, h->l.mark.done == t->done && h->l.mark.undone == t->undone, "the mark", n, at);
+    expect(s, h->l.checkpoint.done == t->done && h->l.checkpoint.undone == t->undone, "the mark", n,
+           at);
     t->status = DR_S_LEASED;
     t->touched = true;
     h->op = n;
@@ -333,13 +337,13 @@ static bool lease_one(struct sim *s, struct held *h)
 
 static void mark_more(struct sim *s, struct held *h)
 {
-    *(h->l.is_undo ? &h->l.mark.undone : &h->l.mark.done) += pick(s, 4);
+    *(h->l.is_undo ? &h->l.checkpoint.undone : &h->l.checkpoint.done) += pick(s, 4);
 }
 
 static void keep_mark(struct sim *s, const struct held *h)
 {
-    s->op[h->op].step[h->step].done = h->l.mark.done;
-    s->op[h->op].step[h->step].undone = h->l.mark.undone;
+    s->op[h->op].step[h->step].done = h->l.checkpoint.done;
+    s->op[h->op].step[h->step].undone = h->l.checkpoint.undone;
 }
 
 static void save_one(struct sim *s, struct held *h)
@@ -415,34 +419,35 @@ static void crash(struct sim *s)
     }
 }
 
-static bool may_wish(const struct model_op *o, enum dr_wish w, enum dr_op_status status)
+static bool may_request(const struct model_op *o, enum dr_desired_state w, enum dr_op_status status)
 {
     switch (w) {
-    case DR_WISH_RUN:
+    case DR_DESIRED_RUN:
         return status != DR_O_DONE && status != DR_O_ROLLED_BACK && status != DR_O_ROLLING_BACK &&
                status != DR_O_ROLLBACK_BLOCKED;
-    case DR_WISH_PAUSE:
+    case DR_DESIRED_PAUSE:
         return !dr_op_status_is_final(status) && status != DR_O_STOPPING;
-    case DR_WISH_STOP:
+    case DR_DESIRED_STOP:
         return status != DR_O_DONE && status != DR_O_ROLLED_BACK && !o->is_rolling;
-    case DR_WISH_ROLLBACK:
+    case DR_DESIRED_ROLLBACK:
         return status != DR_O_ROLLED_BACK;
-    case DR_WISH_HOLD:
-    case DR_WISH_COUNT:
+    case DR_DESIRED_UNAPPROVED:
+    case DR_DESIRED_COUNT:
         break;
     }
     return false;
 }
 
-static void wish_one(struct sim *s, int n, enum dr_wish w)
+static void request_one(struct sim *s, int n, enum dr_desired_state w)
 {
     struct model_op *o = &s->op[n];
     enum dr_op_status status = op_of(s->r, o->id).status;
-    enum dr_code rc = dr_queue_wish(s->r->q, o->id, w, "bob", "", &s->r->err);
-    expect(s, rc == (may_wish(o, w, status) ? DR_OK : DR_REFUSED), dr_wish_name(w), n, -1);
+    enum dr_code rc = dr_queue_set_desired_state(s->r->q, o->id, w, "bob", "", &s->r->err);
+    expect(s, rc == (may_request(o, w, status) ? DR_OK : DR_REFUSED), dr_desired_state_name(w), n,
+           -1);
     if (rc == DR_OK) {
-        o->wish = w == DR_WISH_RUN && o->is_rolling ? DR_WISH_ROLLBACK : w;
-        o->is_rolling = o->is_rolling || w == DR_WISH_ROLLBACK;
+        o->desired_state = w == DR_DESIRED_RUN && o->is_rolling ? DR_DESIRED_ROLLBACK : w;
+        o->is_rolling = o->is_rolling || w == DR_DESIRED_ROLLBACK;
         settle(o);
     }
 }
@@ -489,11 +494,11 @@ static void one_event(struct sim *s)
     } else if (what < 93) {
         redrive_one(s, n);
     } else if (what < 94) {
-        wish_one(s, n, DR_WISH_ROLLBACK);
+        request_one(s, n, DR_DESIRED_ROLLBACK);
     } else if (what < 97) {
-        wish_one(s, n, DR_WISH_RUN);
+        request_one(s, n, DR_DESIRED_RUN);
     } else {
-        wish_one(s, n, pick(s, 3) == 0 ? DR_WISH_STOP : DR_WISH_PAUSE);
+        request_one(s, n, pick(s, 3) == 0 ? DR_DESIRED_STOP : DR_DESIRED_PAUSE);
     }
 }
 
@@ -507,7 +512,7 @@ static void run_to_the_end(struct sim *s)
     }
     for (int n = 0; n < s->ops; n++) {
         redrive_one(s, n);
-        wish_one(s, n, pick(s, 2) == 0 ? DR_WISH_RUN : DR_WISH_ROLLBACK);
+        request_one(s, n, pick(s, 2) == 0 ? DR_DESIRED_RUN : DR_DESIRED_ROLLBACK);
     }
     for (int i = 0; i < OPS; i++) {
         sweep_all(s);

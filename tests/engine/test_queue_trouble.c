@@ -225,8 +225,8 @@ static void there_is_one_owner_and_its_death_frees_the_folder(void **state)
     assert_has(r->err.msg, part);
     assert_has(r->err.msg, r->dir);
     expect_step(r, id, 1, DR_S_LEASED); /* reading works, and so does steering */
-    wish(r, id, DR_WISH_PAUSE);
-    wish(r, id, DR_WISH_RUN);
+    desired_state(r, id, DR_DESIRED_PAUSE);
+    desired_state(r, id, DR_DESIRED_RUN);
     assert_int_equal(kill(pid, SIGKILL), 0);
     assert_int_equal(waitpid(pid, NULL, 0), pid);
     assert_false(dr_queue_is_owned(r->q, holder, sizeof holder));
@@ -250,7 +250,7 @@ static void a_posted_failure_shows_at_the_next_call(void **state)
     int64_t id = put(r);
     lease_step(r, id, 1, &a);
     lease_step(r, id, 2, &b);
-    a.mark.done = 5;
+    a.checkpoint.done = 5;
     dr_fault_arm("queue.commit.before=full");
     OK(r, dr_queue_save(r->q, &a, LEASE_MS, false, &r->err));
     assert_int_equal(dr_queue_flush(r->q, &r->err), DR_FULL);
@@ -284,13 +284,13 @@ static void closing_writes_what_was_posted(void **state)
     struct dr_finish f = {.outcome = DR_OUT_DONE};
     for (int i = 0; i < 20; i++) {
         assert_true(lease(r, &l));
-        l.mark.done = 1;
-        l.mark.cursor = dr_strdup("cursor");
-        l.mark.cursor_len = 6;
+        l.checkpoint.done = 1;
+        l.checkpoint.cursor = dr_strdup("cursor");
+        l.checkpoint.cursor_len = 6;
         OK(r, dr_queue_save(r->q, &l, LEASE_MS, false, &r->err));
-        l.mark.done = 2;
+        l.checkpoint.done = 2;
         OK(r, dr_queue_finish(r->q, &l, &f, false, &r->err));
-        memset((void *)(uintptr_t)l.mark.cursor, 'x', 6);
+        memset((void *)(uintptr_t)l.checkpoint.cursor, 'x', 6);
         dr_lease_fini(&l); /* the posted ones have copies of their own */
     }
     reopen_queue(r);
@@ -325,10 +325,10 @@ static void one_that_fails_takes_nobody_of_its_group_along(void **state)
     add_many(r, 6, "s1", 1);
     r->fail_at = 5; /* four steps are in the table by then */
     dr_fault_arm("queue.commit.before=delay:300");
-    l.mark.done = 1;
+    l.checkpoint.done = 1;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, false, &r->err));
     assert_int_equal(pthread_create(&thread, NULL, put_and_fail, r), 0);
-    l.mark.done = 2;
+    l.checkpoint.done = 2;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, false, &r->err));
     assert_int_equal(pthread_join(thread, &bad), 0);
     assert_null(bad);
@@ -359,9 +359,9 @@ static enum dr_code live(struct rig *r, int64_t *op, struct dr_err *err)
             break;
         }
         if (i == 4) {
-            rc = dr_queue_wish(r->q, *op, DR_WISH_ROLLBACK, "bob", "why", err);
+            rc = dr_queue_set_desired_state(r->q, *op, DR_DESIRED_ROLLBACK, "bob", "why", err);
         }
-        l.mark.done = 2;
+        l.checkpoint.done = 2;
         if (rc == DR_OK) {
             rc = dr_queue_save(r->q, &l, LEASE_MS, i % 2 == 0, err);
         }
@@ -400,8 +400,8 @@ static void expect_healthy(struct rig *r, int64_t steps)
     if (count == 1) {
         assert_int_equal(op[0].steps, steps);
         assert_int_equal(raw_int(r, "SELECT count(*) FROM texts"), 1);
-        if (op[0].wish == DR_WISH_RUN && op[0].status != DR_O_DONE) {
-            wish(r, op[0].id, DR_WISH_ROLLBACK);
+        if (op[0].desired_state == DR_DESIRED_RUN && op[0].status != DR_O_DONE) {
+            desired_state(r, op[0].id, DR_DESIRED_ROLLBACK);
         }
         do {
             (void)run_all(r);
@@ -505,7 +505,7 @@ static void *work(void *arg)
         failures += dr_queue_lease(c->r->q, &rules, l, me % 2 ? 4 : 1, &count, &err) != DR_OK;
         for (uint32_t k = 0; k < count; k++) {
             struct dr_finish f = {.outcome = (i + me) % 5 == 0 ? DR_OUT_RELEASE : DR_OUT_DONE};
-            l[k].mark.done = 1;
+            l[k].checkpoint.done = 1;
             failures += i % 3 == 0 && dr_queue_save(c->r->q, &l[k], LEASE_MS, false, &err) != DR_OK;
             if (f.outcome == DR_OUT_DONE) {
                 note_done(c, &l[k]);
@@ -546,8 +546,8 @@ static void eight_threads_do_every_step_exactly_once(void **state)
     }
     /* Meanwhile a second handle steers. Running again is refused only when all is done. */
     for (int i = 0; i < 20; i++) {
-        enum dr_wish w = i % 2 == 0 ? DR_WISH_PAUSE : DR_WISH_RUN;
-        enum dr_code rc = dr_queue_wish(other, id, w, "bob", "", &c->r->err);
+        enum dr_desired_state w = i % 2 == 0 ? DR_DESIRED_PAUSE : DR_DESIRED_RUN;
+        enum dr_code rc = dr_queue_set_desired_state(other, id, w, "bob", "", &c->r->err);
         assert_true(rc == DR_OK || (rc == DR_REFUSED && op_of(c->r, id).status == DR_O_DONE));
     }
     for (int i = 0; i < THREADS; i++) {

@@ -15,7 +15,7 @@ struct scene {
 
 static void make_planned(struct scene *s)
 {
-    s->r->put.wish = DR_WISH_HOLD;
+    s->r->put.desired_state = DR_DESIRED_UNAPPROVED;
     add_many(s->r, 2, "s1", 1);
     s->op = put(s->r);
 }
@@ -35,27 +35,27 @@ static void make_running(struct scene *s)
 static void make_pausing(struct scene *s)
 {
     make_running(s);
-    wish(s->r, s->op, DR_WISH_PAUSE);
+    desired_state(s->r, s->op, DR_DESIRED_PAUSE);
 }
 
 static void make_paused(struct scene *s)
 {
     make_queued(s);
     run_step(s->r, s->op, 1, DR_OUT_DONE);
-    wish(s->r, s->op, DR_WISH_PAUSE);
+    desired_state(s->r, s->op, DR_DESIRED_PAUSE);
 }
 
 static void make_stopping(struct scene *s)
 {
     make_running(s);
-    wish(s->r, s->op, DR_WISH_STOP);
+    desired_state(s->r, s->op, DR_DESIRED_STOP);
 }
 
 static void make_stopped(struct scene *s)
 {
     make_queued(s);
     run_step(s->r, s->op, 1, DR_OUT_DONE);
-    wish(s->r, s->op, DR_WISH_STOP);
+    desired_state(s->r, s->op, DR_DESIRED_STOP);
 }
 
 static void make_blocked(struct scene *s)
@@ -74,13 +74,13 @@ static void make_done(struct scene *s)
 static void make_rolling_back(struct scene *s)
 {
     make_done(s);
-    wish(s->r, s->op, DR_WISH_ROLLBACK);
+    desired_state(s->r, s->op, DR_DESIRED_ROLLBACK);
 }
 
 static void make_undo_paused(struct scene *s)
 {
     make_rolling_back(s);
-    wish(s->r, s->op, DR_WISH_PAUSE);
+    desired_state(s->r, s->op, DR_DESIRED_PAUSE);
 }
 
 static void make_rolled_back(struct scene *s)
@@ -118,7 +118,8 @@ static const struct row {
      "rollback blocked", false},
 };
 
-static void check_one_wish(const struct row *row, enum dr_wish w, const char *expected)
+static void check_one_desired_state(const struct row *row, enum dr_desired_state w,
+                                    const char *expected)
 {
     struct scene s = {.r = make_rig()};
     row->make(&s);
@@ -127,17 +128,17 @@ static void check_one_wish(const struct row *row, enum dr_wish w, const char *ex
     expect_can_move(s.r, s.op, row->can_move);
     expect_idle(s.r, !row->can_move);
     if (expected[0] == '!') {
-        refuse_wish(s.r, s.op, w, expected + 1);
+        refuse_desired_state(s.r, s.op, w, expected + 1);
     } else {
-        wish(s.r, s.op, w);
+        desired_state(s.r, s.op, w);
         struct dr_op op = op_of(s.r, s.op);
         if (strcmp(dr_op_status_name(op.status), expected) != 0) {
-            print_error("%s + %s:\n", row->status, dr_wish_name(w));
+            print_error("%s + %s:\n", row->status, dr_desired_state_name(w));
         }
         assert_string_equal(dr_op_status_name(op.status), expected);
         assert_int_equal(op.ended_at > 0, dr_op_status_is_final(op.status));
-        assert_string_equal(op.wish_by, "bob@host");
-        assert_string_equal(op.wish_reason, "because");
+        assert_string_equal(op.requested_by, "bob@host");
+        assert_string_equal(op.request_reason, "because");
     }
     expect_counts_agree(s.r);
     dr_lease_fini(&s.held);
@@ -148,18 +149,21 @@ static void every_wish_in_every_state_moves_or_says_why_not(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        check_one_wish(&rows[i], DR_WISH_RUN, rows[i].run);
-        check_one_wish(&rows[i], DR_WISH_PAUSE, rows[i].pause);
-        check_one_wish(&rows[i], DR_WISH_STOP, rows[i].stop);
-        check_one_wish(&rows[i], DR_WISH_ROLLBACK, rows[i].rollback);
+        check_one_desired_state(&rows[i], DR_DESIRED_RUN, rows[i].run);
+        check_one_desired_state(&rows[i], DR_DESIRED_PAUSE, rows[i].pause);
+        check_one_desired_state(&rows[i], DR_DESIRED_STOP, rows[i].stop);
+        check_one_desired_state(&rows[i], DR_DESIRED_ROLLBACK, rows[i].rollback);
     }
     struct rig *r = make_rig();
-    assert_int_equal(dr_queue_wish(r->q, 5, DR_WISH_RUN, "bob", "", &r->err), DR_NOT_FOUND);
+    assert_int_equal(dr_queue_set_desired_state(r->q, 5, DR_DESIRED_RUN, "bob", "", &r->err),
+                     DR_NOT_FOUND);
     assert_has(r->err.msg, "5");
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
-    assert_int_equal(dr_queue_wish(r->q, id, DR_WISH_HOLD, "bob", "", &r->err), DR_INTERNAL);
-    assert_int_equal(op_of(r, id).wish, DR_WISH_RUN);
+    assert_int_equal(
+        dr_queue_set_desired_state(r->q, id, DR_DESIRED_UNAPPROVED, "bob", "", &r->err),
+        DR_INTERNAL);
+    assert_int_equal(op_of(r, id).desired_state, DR_DESIRED_RUN);
     assert_int_equal(run_all(r), 1);
     bool can = true;
     OK(r, dr_queue_can_move(r->q, 5, &can, &r->err));
@@ -180,7 +184,7 @@ static void a_paused_operation_leases_nothing_until_it_runs_again(void **state)
     finish(s.r, &s.held, DR_OUT_RELEASE);
     expect_op(s.r, s.op, DR_O_PAUSED);
     expect_no_lease(s.r);
-    wish(s.r, s.op, DR_WISH_RUN);
+    desired_state(s.r, s.op, DR_DESIRED_RUN);
     assert_int_equal(run_all(s.r), 2);
     expect_op(s.r, s.op, DR_O_DONE);
     free_rig(s.r);
@@ -194,7 +198,7 @@ static void the_last_step_done_while_pausing_ends_the_operation(void **state)
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
     lease_step(r, id, 1, &l);
-    wish(r, id, DR_WISH_PAUSE);
+    desired_state(r, id, DR_DESIRED_PAUSE);
     finish(r, &l, DR_OUT_DONE);
     expect_op(r, id, DR_O_DONE);
     assert_true(op_of(r, id).ended_at > 0);
@@ -222,7 +226,7 @@ static void a_step_held_while_stopping_ends_as_its_outcome_says(void **state)
         assert_true(op_of(s.r, s.op).ended_at > 0);
         expect_no_lease(s.r);
         expect_counts_agree(s.r);
-        wish(s.r, s.op, DR_WISH_RUN);
+        desired_state(s.r, s.op, DR_DESIRED_RUN);
         assert_int_equal(op_of(s.r, s.op).ended_at, 0);
         if (after[o] == DR_S_CANCELLED) {
             lease_step(s.r, s.op, 1, &l);
@@ -244,7 +248,7 @@ static void a_lease_lost_while_stopping_is_cancelled_and_probed_when_run_again(v
     assert_int_equal(sweep_late(s.r), 1);
     expect_step(s.r, s.op, 1, DR_S_CANCELLED);
     expect_op(s.r, s.op, DR_O_STOPPED);
-    wish(s.r, s.op, DR_WISH_RUN);
+    desired_state(s.r, s.op, DR_DESIRED_RUN);
     lease_step(s.r, s.op, 1, &s.held);
     assert_true(s.held.needs_probe);
     finish(s.r, &s.held, DR_OUT_DONE);
@@ -271,7 +275,7 @@ static void undo_goes_backwards_by_stage_and_id(void **state)
     add_many(r, 2, "s1", 4);
     int64_t id = put(r);
     assert_int_equal(run_all(r), 6);
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     assert_int_equal(op_of(r, id).ended_at, 0);
     assert_int_equal(step_of(r, id, 1).waits_for_stage, 4);
     lease_step(r, id, 6, &a);
@@ -303,7 +307,7 @@ static void undo_waits_for_the_step_it_names(void **state)
     r->step[2].rollback_wait_for = 1;
     int64_t id = put(r);
     assert_int_equal(run_all(r), 3);
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     assert_int_equal(step_of(r, id, 3).waits_for_step, step_of(r, id, 1).id);
     expect_step(r, id, 1, DR_S_UNDOING);
     run_step(r, id, 2, DR_OUT_DONE);
@@ -337,7 +341,7 @@ static void nothing_is_undone_beneath_a_step_that_still_runs_forward(void **stat
     int64_t id = put(r);
     run_step(r, id, 1, DR_OUT_DONE);
     lease_step(r, id, 2, &l);
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     expect_step(r, id, 1, DR_S_UNDOING);
     expect_no_lease(r);
     expect_can_move(r, id, true);
@@ -350,7 +354,7 @@ static void nothing_is_undone_beneath_a_step_that_still_runs_forward(void **stat
     id = put(r);
     run_step(r, id, 1, DR_OUT_DONE);
     lease_step(r, id, 2, &l);
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     expect_no_lease(r);
     finish(r, &l, DR_OUT_RELEASE);
     assert_int_equal(run_all(r), 2);
@@ -373,7 +377,7 @@ static void only_what_was_touched_is_undone(void **state)
     run_step(r, id, 5, DR_OUT_RELEASE); /* a worker held it: it may have done something */
     assert_int_equal(step_of(r, id, 6).waits_for_step, step_of(r, id, 5).id);
     expect_step(r, id, 5, DR_S_CREATED);
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     for (int i = 1; i <= 5; i++) {
         expect_step(r, id, i, DR_S_UNDOING);
         assert_int_equal(step_of(r, id, i).tries, 0);
@@ -392,7 +396,7 @@ static void a_stopped_operation_rolls_back_what_it_did(void **state)
     struct scene s = {.r = make_rig()};
     make_stopping(&s);
     finish(s.r, &s.held, DR_OUT_RELEASE); /* cancelled, but touched */
-    wish(s.r, s.op, DR_WISH_ROLLBACK);
+    desired_state(s.r, s.op, DR_DESIRED_ROLLBACK);
     expect_step(s.r, s.op, 1, DR_S_UNDOING);
     expect_step(s.r, s.op, 2, DR_S_CANCELLED);
     run_step(s.r, s.op, 1, DR_OUT_DONE);
@@ -410,11 +414,11 @@ static void a_step_held_when_rollback_is_wished_is_undone_whatever_its_outcome(v
         lease_step(s.r, s.op, 1, &s.held);
         finish(s.r, &s.held, DR_OUT_UNKNOWN); /* a try, and something to probe */
         lease_step(s.r, s.op, 1, &s.held);
-        wish(s.r, s.op, DR_WISH_ROLLBACK);
+        desired_state(s.r, s.op, DR_DESIRED_ROLLBACK);
         expect_step(s.r, s.op, 1, DR_S_LEASED);
         expect_step(s.r, s.op, 2, DR_S_CANCELLED);
         expect_op(s.r, s.op, DR_O_ROLLING_BACK);
-        s.held.mark.done = 3;
+        s.held.checkpoint.done = 3;
         if (o <= DR_OUT_QUARANTINE) {
             finish(s.r, &s.held, (enum dr_outcome)o);
         } else { /* its time runs out; its process dies */
@@ -432,7 +436,7 @@ static void a_step_held_when_rollback_is_wished_is_undone_whatever_its_outcome(v
         assert_true(l.is_undo);
         assert_false(l.needs_probe);
         assert_int_equal(l.tries, 0);
-        assert_int_equal(l.mark.done, 3);
+        assert_int_equal(l.checkpoint.done, 3);
         finish(s.r, &l, DR_OUT_DONE);
         expect_op(s.r, s.op, DR_O_ROLLED_BACK);
         free_rig(s.r);
@@ -448,10 +452,10 @@ static void a_rollback_paused_with_a_step_still_running_forward_forgets_nothing(
         make_queued(&s);
         run_step(s.r, s.op, 1, DR_OUT_DONE);
         lease_step(s.r, s.op, 2, &s.held);
-        wish(s.r, s.op, DR_WISH_ROLLBACK);
+        desired_state(s.r, s.op, DR_DESIRED_ROLLBACK);
         lease_step(s.r, s.op, 1, &l);
         finish(s.r, &l, DR_OUT_DONE);
-        wish(s.r, s.op, DR_WISH_PAUSE);
+        desired_state(s.r, s.op, DR_DESIRED_PAUSE);
         if (o <= DR_OUT_QUARANTINE) {
             finish(s.r, &s.held, (enum dr_outcome)o);
         } else {
@@ -464,7 +468,7 @@ static void a_rollback_paused_with_a_step_still_running_forward_forgets_nothing(
         }
         expect_op(s.r, s.op, DR_O_PAUSED);
         assert_int_equal(op_of(s.r, s.op).ended_at, 0);
-        wish(s.r, s.op, DR_WISH_RUN);
+        desired_state(s.r, s.op, DR_DESIRED_RUN);
         expect_op(s.r, s.op, DR_O_ROLLING_BACK);
         run_step(s.r, s.op, 2, DR_OUT_DONE);
         expect_op(s.r, s.op, DR_O_ROLLED_BACK);
@@ -482,32 +486,32 @@ static void undo_keeps_its_progress_and_sums_are_exact(void **state)
     int64_t id = put(r);
     for (int i = 1; i <= 2; i++) {
         lease_step(r, id, i, &l);
-        l.mark.done = 10;
+        l.checkpoint.done = 10;
         finish(r, &l, DR_OUT_DONE);
     }
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     lease_step(r, id, 2, &l);
-    l.mark.undone = 4;
-    l.mark.conflicts = 1;
-    l.mark.undo_position = 3;
+    l.checkpoint.undone = 4;
+    l.checkpoint.conflicts = 1;
+    l.checkpoint.undo_position = 3;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, true, &r->err));
     finish(r, &l, DR_OUT_RELEASE);
     expect_step(r, id, 2, DR_S_UNDOING);
     lease_step(r, id, 2, &l);
-    assert_int_equal(l.mark.undone, 4);
-    assert_int_equal(l.mark.conflicts, 1);
-    assert_int_equal(l.mark.undo_position, 3);
+    assert_int_equal(l.checkpoint.undone, 4);
+    assert_int_equal(l.checkpoint.conflicts, 1);
+    assert_int_equal(l.checkpoint.undo_position, 3);
     finish(r, &l, DR_OUT_RETRY);
     run_step(r, id, 1, DR_OUT_UNKNOWN);
     assert_int_equal(sweep_late(r), 1);
     lease_step(r, id, 1, &l); /* unknown goes first */
     assert_true(l.is_undo && l.needs_probe);
-    l.mark.undone = 10;
+    l.checkpoint.undone = 10;
     finish(r, &l, DR_OUT_DONE);
     lease_step(r, id, 2, &l);
     assert_int_equal(l.tries, 1);
-    l.mark.undone = 8;
-    l.mark.conflicts = 2;
+    l.checkpoint.undone = 8;
+    l.checkpoint.conflicts = 2;
     finish(r, &l, DR_OUT_DONE);
     struct dr_op op = op_of(r, id);
     assert_int_equal(op.status, DR_O_ROLLED_BACK);
@@ -583,13 +587,13 @@ static void redriving_a_stopped_operation_does_not_make_it_done(void **state)
     struct scene s = {.r = make_rig()};
     uint64_t count = 0;
     make_blocked(&s);
-    wish(s.r, s.op, DR_WISH_STOP);
+    desired_state(s.r, s.op, DR_DESIRED_STOP);
     OK(s.r, dr_queue_retry(s.r->q, s.op, 0, NULL, "bob@host", &count, &s.r->err));
     assert_int_equal(count, 1);
     expect_op(s.r, s.op, DR_O_STOPPED);
     expect_no_lease(s.r);
     expect_counts_agree(s.r);
-    wish(s.r, s.op, DR_WISH_RUN);
+    desired_state(s.r, s.op, DR_DESIRED_RUN);
     run_step(s.r, s.op, 1, DR_OUT_DONE);
     expect_op(s.r, s.op, DR_O_DONE);
     free_rig(s.r);
@@ -604,9 +608,9 @@ static void an_irreversible_plan_can_be_undone_until_a_step_without_undo_begins(
     add(r, "s1", 1)->rollback_query = "ALTER TABLE held RENAME TO t";
     add(r, "s1", 2)->rollback_query = NULL;
     int64_t id = put(r);
-    refuse_wish(r, id, DR_WISH_ROLLBACK, "irreversible"); /* nothing was done */
+    refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "irreversible"); /* nothing was done */
     run_step(r, id, 1, DR_OUT_DONE);
-    wish(r, id, DR_WISH_ROLLBACK);
+    desired_state(r, id, DR_DESIRED_ROLLBACK);
     assert_int_equal(run_all(r), 1);
     assert_string_equal(dr_op_status_name(op_of(r, id).status), "rolled back");
     free_rig(r);
@@ -619,9 +623,9 @@ static void an_irreversible_plan_can_be_undone_until_a_step_without_undo_begins(
     run_step(r, id, 1, DR_OUT_DONE);
     struct dr_lease l;
     lease_step(r, id, 2, &l);
-    refuse_wish(r, id, DR_WISH_ROLLBACK, "irreversible"); /* it may be done by now */
+    refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "irreversible"); /* it may be done by now */
     finish(r, &l, DR_OUT_DONE);
-    refuse_wish(r, id, DR_WISH_ROLLBACK, "irreversible");
+    refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "irreversible");
     free_rig(r);
 }
 

@@ -20,11 +20,11 @@ struct scan {
     bool is_marked;
 };
 
-static struct dr_progress_mark after_a_tenth(struct scan s)
+static struct dr_checkpoint after_a_tenth(struct scan s)
 {
     static struct dr_batch b;
     struct dr_scan_notes notes = {0};
-    struct dr_progress_mark mark = {0};
+    struct dr_checkpoint mark = {0};
     const struct dr_step_report report = {.is_swept_later = s.is_marked};
     struct dr_scan_batch last = {.batch = &b, .report = &report};
     for (int i = s.first + 1; i <= s.first + BATCHES / 10; i++) {
@@ -43,7 +43,7 @@ static struct dr_progress_mark after_a_tenth(struct scan s)
 static void a_scan_without_matches_makes_progress(void **state)
 {
     (void)state;
-    const struct dr_progress_mark m = after_a_tenth((struct scan){0});
+    const struct dr_checkpoint m = after_a_tenth((struct scan){0});
     assert_in_range((int)(m.scan.share * 1000), 99, 100);
     assert_in_range(m.scan.left_ms, 899, 900);
 }
@@ -51,7 +51,7 @@ static void a_scan_without_matches_makes_progress(void **state)
 static void a_resumed_scan_measures_its_own_speed(void **state)
 {
     (void)state;
-    const struct dr_progress_mark m = after_a_tenth((struct scan){.matches = 500, .first = 40});
+    const struct dr_checkpoint m = after_a_tenth((struct scan){.matches = 500, .first = 40});
     assert_in_range((int)(m.scan.share * 1000), 499, 500);
     assert_in_range(m.scan.left_ms, 1499, 1500);
     assert_in_range(m.expected, 50000, 50001);
@@ -61,7 +61,7 @@ static void a_resumed_scan_measures_its_own_speed(void **state)
 static void the_eta_includes_sweep_and_verification(void **state)
 {
     (void)state;
-    const struct dr_progress_mark m =
+    const struct dr_checkpoint m =
         after_a_tenth((struct scan){.matches = 500, .wait_us = 70000, .is_marked = true});
     assert_in_range(m.scan.left_ms, 13499, 13500);
     assert_int_equal((int)(m.scan.share * 1000), 68);

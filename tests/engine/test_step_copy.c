@@ -55,7 +55,7 @@ static void give_back(struct hand *h)
     dr_free(h->lease.node);
     dr_free(h->lease.query);
     dr_free(h->lease.rollback_query);
-    dr_free(h->lease.mark.cursor);
+    dr_free(h->lease.checkpoint.cursor);
     dr_session_close(&h->session);
 }
 
@@ -80,19 +80,19 @@ static void a_copy_goes_on_where_its_mark_says(void **state)
     make_target();
     take(&h, DR_STEP_COPY, copy_query, NULL);
     must(batch(&h, 50));
-    assert_int_equal(h.lease.mark.done, 50);
+    assert_int_equal(h.lease.checkpoint.done, 50);
     assert_int_equal(h.report.read, 50);
     assert_false(h.report.is_done);
-    assert_true(h.lease.mark.cursor_len > 0);
+    assert_true(h.lease.checkpoint.cursor_len > 0);
     change_hands(&h);
     must(batch(&h, 50));
     assert_int_equal(h.report.items, 50);
     change_hands(&h);
     must(batch(&h, 50));
     assert_true(h.report.is_done);
-    assert_int_equal(h.lease.mark.done, ROWS_BEFORE); /* none was copied twice */
+    assert_int_equal(h.lease.checkpoint.done, ROWS_BEFORE); /* none was copied twice */
     assert_int_equal(ask_sql(1, "SELECT count(*) FROM users_s0"), ROWS_BEFORE);
-    assert_int_equal(h.lease.mark.cursor_len, 0);
+    assert_int_equal(h.lease.checkpoint.cursor_len, 0);
     give_back(&h);
 }
 
@@ -122,7 +122,7 @@ static void an_undone_copy_begins_at_the_start(void **state)
     change_hands(&h);
     must(batch(&h, 50));
     assert_true(h.report.is_done);
-    assert_int_equal(h.lease.mark.cursor_len, 0);
+    assert_int_equal(h.lease.checkpoint.cursor_len, 0);
     give_back(&h);
 }
 

@@ -41,14 +41,14 @@ static void check(size_t bytes)
 {
     static const struct dr_repository_ops ops = {
         .get = get_range, .stat = stat_image, .locate = locate};
-    const struct dr_archive_location place = {.repository.ops = &ops, .op_id = 1, .step_id = 1};
+    const struct dr_archive_location location = {.repository.ops = &ops, .op_id = 1, .step_id = 1};
     const struct dr_archive_known known = {.frames = bytes % 3,
                                            .bytes = bytes % 3 * bytes,
                                            .context = "{\"store\":\"a://b/c\",\"node\":\"d\"}"};
     struct dr_archive_summary summary;
     struct dr_err err = {0};
     image_bytes = bytes;
-    verified += is_ok(verify_archive(&place, &known, &summary, &err), &err);
+    verified += is_ok(verify_archive(&location, &known, &summary, &err), &err);
 }
 
 static void check_records(size_t at, const uint8_t *data, size_t size)

@@ -57,12 +57,12 @@ static bool put_with_checksum(const struct fuzz_input *in)
     return is_object;
 }
 
-static void check_again(const struct dr_archive_location *place, const struct dr_manifest *m)
+static void check_again(const struct dr_archive_location *location, const struct dr_manifest *m)
 {
     struct dr_manifest again;
     struct dr_err err = {0};
-    must_succeed(dr_manifest_save(place, m, &err), &err);
-    must_succeed(dr_manifest_load(place, &again, &err), &err);
+    must_succeed(dr_manifest_save(location, m, &err), &err);
+    must_succeed(dr_manifest_load(location, &again, &err), &err);
     must(again.objects.count == m->objects.count);
     for (size_t i = 0; i < m->objects.count; i++) {
         const struct dr_archive_object *a = &m->objects.at[i];
@@ -78,19 +78,20 @@ FUZZ_HARNESS(manifest, 3000)
 {
     static const struct dr_repository_ops ops = {
         .put = put, .get = get, .stat = measure, .locate = locate};
-    const struct dr_archive_location place = {.repository.ops = &ops,
-                                              .installation = "here",
-                                              .op_uid = "u1",
-                                              .op_id = 7,
-                                              .step_shift = (int64_t)(fuzz_hash(in) % 2) * 100};
+    const struct dr_archive_location location = {.repository.ops = &ops,
+                                                 .installation = "here",
+                                                 .op_uid = "u1",
+                                                 .op_id = 7,
+                                                 .step_shift = (int64_t)(fuzz_hash(in) % 2) * 100};
     struct dr_manifest m;
     struct dr_err err = {0};
     (void)put(NULL, "", in->data, in->bytes, NULL);
-    (void)is_ok(dr_manifest_load(&place, &m, &err), &err);
+    (void)is_ok(dr_manifest_load(&location, &m, &err), &err);
     dr_manifest_fini(&m);
-    const bool is_read = put_with_checksum(in) && is_ok(dr_manifest_load(&place, &m, &err), &err);
+    const bool is_read =
+        put_with_checksum(in) && is_ok(dr_manifest_load(&location, &m, &err), &err);
     if (is_read) {
-        check_again(&place, &m);
+        check_again(&location, &m);
     }
     dr_manifest_fini(&m);
     return is_read;

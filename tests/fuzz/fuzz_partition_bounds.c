@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as the list of a partition's bounds. Splitting loses nothing but blanks, and a literal
  * that holds the text is one item. */
-#include "adapters/sql_server/partition_private.h"
+#include "adapters/postgres_mysql/partition/partition_private.h"
 #include "fuzz/harness.h"
 
 static bool check_dialect(const struct fuzz_input *in, bool is_pg)

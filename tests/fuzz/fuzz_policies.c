@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any bytes as the policy file. Each policy is found by its name and has a next time, and what is
  * stored of it is JSON. A file that is refused has a list of mistakes. */
-#include "care/policy/file.h"
 #include "fuzz/harness.h"
+#include "management/policy/file.h"
 
 #define NOW_MS INT64_C(1700000000123)
 

@@ -4,7 +4,7 @@
 #include <sqlite3.h>
 
 #include "fuzz/harness.h"
-#include "shards/front_private.h"
+#include "shard_admin/front_private.h"
 #include "sql/postgres/postgres_private.h"
 #include "sql/text/sqlscan.h"
 

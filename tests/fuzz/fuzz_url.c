@@ -118,7 +118,7 @@ FUZZ_HARNESS(url, 3000)
     check_split(in->text, false);
     check_host(in->text);
     check_password(in);
-    must(dr_url_is_same_place(in->text, in->text));
+    must(dr_url_is_same_location(in->text, in->text));
     (void)dr_secret_hide(in->text, strlen(in->text), hidden, sizeof hidden);
     must(dr_secret_is_in(in->text) || strcmp(hidden, in->text) == 0);
     return read_sql(in->text, &err) || read_redis(in->text, &err) || read_mongodb(in->text, &err) ||

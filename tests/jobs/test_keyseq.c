@@ -381,7 +381,7 @@ static const struct {
     {"stats/{service:1006}/cinstance:a60/metric:255/month:20151001", DR_KEY_OTHER},
     {"stats/{service:1006}/cinstance:a60/metric:255/hour:201512062", DR_KEY_SELECTED},
     {"stats/{service:1006}/cinstance:a60/metric:255/hour:20151207", DR_KEY_OTHER},
-    {"stats/{service:1006}/cinstance:a60/metric:255/hour:20151129235", DR_KEY_ALIEN},
+    {"stats/{service:1006}/cinstance:a60/metric:255/hour:20151129235", DR_KEY_UNRELATED},
     {"stats/{service:1006}/cinstance:a60/metric:N/A/week:20151130", DR_KEY_SELECTED},
     {"stats/{service:1006}/cinstance:N/A/metric:255/week:20151130", DR_KEY_OTHER},
     {"stats/{service:1006}/cinstance:a60/metric:7/week:20151130", DR_KEY_OTHER},
@@ -389,39 +389,39 @@ static const struct {
     {"stats/{service:1006}/uinstance:N/A/metric:255/week:20151130", DR_KEY_SELECTED},
     {"stats/{service:1006}/uinstance:N/A/response_code:4XX/week:20151130", DR_KEY_SELECTED},
     {"stats/{service:1006}/response_code:N/A/week:20151130", DR_KEY_SELECTED},
-    {"stats/{service:1006}/response_code:418/week:20151130", DR_KEY_ALIEN},
+    {"stats/{service:1006}/response_code:418/week:20151130", DR_KEY_UNRELATED},
     {"stats/{service:10060}/metric:255/week:20151130", DR_KEY_OTHER},
     {"stats/{service:N/A}/metric:255/week:20151130", DR_KEY_OTHER},
-    {"stats/{service:1006}x/metric:255/week:20151130", DR_KEY_ALIEN},
-    {"stats/{service:10}06}/metric:255/week:20151130", DR_KEY_ALIEN},
-    {"stats/{service:}/metric:255/week:20151130", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:/week:20151130", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/week:20151201", DR_KEY_ALIEN}, /* a Tuesday */
-    {"stats/{service:1006}/metric:255/week:20151130000000", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/week:2015113", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/week:", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/week", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/eternity:", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/eternity:20151130", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/day:20150229", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/day:20151301", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/day:2015120x", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/hour:2015120124", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/hour:2015120110", DR_KEY_ALIEN}, /* 10:00 ends in 1 */
-    {"stats/{service:1006}/metric:255/minute:201512010101", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/year:20150101", DR_KEY_ALIEN}, /* has no years */
-    {"stats/{service:1006}/metric:255", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/", DR_KEY_ALIEN},
-    {"stats/{service:1006}/metric:255/extra:1/week:20151130", DR_KEY_ALIEN},
-    {"stats/{service:1006}/week:20151130", DR_KEY_ALIEN},
-    {"stats/{service:1006}/cinstances:a60/metric:255/week:20151130", DR_KEY_ALIEN},
-    {"stats/{service:1006}/cinstances", DR_KEY_ALIEN},
-    {"stats/{service:1006}/cinstance:a60/metric:cinstances/eternity", DR_KEY_ALIEN},
-    {"xstats/{service:1006}/metric:255/week:20151130", DR_KEY_ALIEN},
-    {"stats/", DR_KEY_ALIEN},
-    {"stats", DR_KEY_ALIEN},
-    {"", DR_KEY_ALIEN},
-    {"//", DR_KEY_ALIEN},
+    {"stats/{service:1006}x/metric:255/week:20151130", DR_KEY_UNRELATED},
+    {"stats/{service:10}06}/metric:255/week:20151130", DR_KEY_UNRELATED},
+    {"stats/{service:}/metric:255/week:20151130", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:/week:20151130", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/week:20151201", DR_KEY_UNRELATED}, /* a Tuesday */
+    {"stats/{service:1006}/metric:255/week:20151130000000", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/week:2015113", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/week:", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/week", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/eternity:", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/eternity:20151130", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/day:20150229", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/day:20151301", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/day:2015120x", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/hour:2015120124", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/hour:2015120110", DR_KEY_UNRELATED}, /* 10:00 ends in 1 */
+    {"stats/{service:1006}/metric:255/minute:201512010101", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/year:20150101", DR_KEY_UNRELATED}, /* has no years */
+    {"stats/{service:1006}/metric:255", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/metric:255/extra:1/week:20151130", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/week:20151130", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/cinstances:a60/metric:255/week:20151130", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/cinstances", DR_KEY_UNRELATED},
+    {"stats/{service:1006}/cinstance:a60/metric:cinstances/eternity", DR_KEY_UNRELATED},
+    {"xstats/{service:1006}/metric:255/week:20151130", DR_KEY_UNRELATED},
+    {"stats/", DR_KEY_UNRELATED},
+    {"stats", DR_KEY_UNRELATED},
+    {"", DR_KEY_UNRELATED},
+    {"//", DR_KEY_UNRELATED},
 };
 
 static void only_the_described_is_selected(void **state)
@@ -437,13 +437,13 @@ static void only_the_described_is_selected(void **state)
         }
     }
     const char with_nul[] = "stats/{service:1006}/metric:2\0005/eternity";
-    assert_int_equal(dr_keyseq_classify(s, with_nul, sizeof with_nul - 1), DR_KEY_ALIEN);
+    assert_int_equal(dr_keyseq_classify(s, with_nul, sizeof with_nul - 1), DR_KEY_UNRELATED);
     char *huge = malloc(100000);
     assert_non_null(huge);
     memset(huge, 'x', 100000);
     memcpy(huge, "stats/{service:1006}/metric:", 28);
     memcpy(huge + 100000 - 9, "/eternity", 9);
-    assert_int_equal(dr_keyseq_classify(s, huge, 100000), DR_KEY_ALIEN);
+    assert_int_equal(dr_keyseq_classify(s, huge, 100000), DR_KEY_UNRELATED);
     free(huge);
     dr_keyseq_destroy(s);
 }
@@ -626,9 +626,9 @@ static void a_layout_of_ones_own_is_followed(void **state)
     assert_string_equal(dr_keyseq_pattern(s, UINT32_MAX), "c:*");
     assert_string_equal(dr_keyseq_marked_set(s), "gone");
     assert_int_equal(kind_of(s, "c:x/k-r-k/all/m/eternity"), DR_KEY_SELECTED);
-    assert_int_equal(kind_of(s, "c:x/k-r-/all/m/eternity"), DR_KEY_ALIEN);
-    assert_int_equal(kind_of(s, "c:x/k-k/all/m/eternity"), DR_KEY_ALIEN);
-    assert_int_equal(kind_of(s, "c:x/k-r-k/all2/m/eternity"), DR_KEY_ALIEN);
+    assert_int_equal(kind_of(s, "c:x/k-r-/all/m/eternity"), DR_KEY_UNRELATED);
+    assert_int_equal(kind_of(s, "c:x/k-k/all/m/eternity"), DR_KEY_UNRELATED);
+    assert_int_equal(kind_of(s, "c:x/k-r-k/all2/m/eternity"), DR_KEY_UNRELATED);
     dr_str_fini(&text);
     dr_keyseq_destroy(s);
 }

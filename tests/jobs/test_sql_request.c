@@ -83,7 +83,7 @@ static void a_whole_job_is_read(void **state)
     assert_string_equal(p->key[1], "b");
     assert_true(p->allow_no_key && r->whole_collection && r->allow_scan);
     assert_int_equal(p->mode, DR_SQL_ROWS);
-    assert_int_equal(p->hold_until, 0);
+    assert_int_equal(p->grace_until, 0);
     assert_true(r->kind->needs_spec);
     assert_null(r->filter);
     dr_request_destroy(r);
@@ -140,23 +140,23 @@ static void a_drop_is_held_until_a_date_that_is_stored(void **state)
     int64_t before = dr_wall_now();
     struct dr_request *r = parse_sound(LITE ",\"mode\":\"drop\",\"hold_days\":2,"
                                             "\"irreversible\":true}");
-    int64_t until = dr_sql_purge_of(r)->hold_until;
+    int64_t until = dr_sql_purge_of(r)->grace_until;
     assert_true(until >= before + 2 * INT64_C(86400000));
     assert_true(until <= dr_wall_now() + 2 * INT64_C(86400000));
     assert_int_equal(json_integer_value(json_object_get(r->json, "hold_until")), until);
     /* What is stored means the same date whenever it is read again. */
     char *text = dr_request_json_text(r);
     struct dr_request *again = parse_sound(text);
-    assert_int_equal(dr_sql_purge_of(again)->hold_until, until);
+    assert_int_equal(dr_sql_purge_of(again)->grace_until, until);
     dr_free(text);
     dr_request_destroy(again);
     dr_request_destroy(r);
     r = parse_sound(LITE ",\"mode\":\"drop\",\"hold_days\":\"1d12h\",\"irreversible\":true}");
-    assert_in_range(dr_sql_purge_of(r)->hold_until - 36 * INT64_C(3600000), before, dr_wall_now());
+    assert_in_range(dr_sql_purge_of(r)->grace_until - 36 * INT64_C(3600000), before, dr_wall_now());
     dr_request_destroy(r);
     refuse(LITE ",\"mode\":\"drop\",\"hold_days\":\"soon\"}", "job.json.hold_days");
     r = parse_sound(LITE ",\"mode\":\"drop\",\"irreversible\":true}");
-    assert_int_equal(dr_sql_purge_of(r)->hold_until, 0);
+    assert_int_equal(dr_sql_purge_of(r)->grace_until, 0);
     assert_null(json_object_get(r->json, "hold_until"));
     dr_request_destroy(r);
 }

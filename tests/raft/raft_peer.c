@@ -61,16 +61,16 @@ static enum dr_code toy_apply(void *arg, uint64_t index, const char *entry, size
     return DR_OK;
 }
 
-static enum dr_code toy_begin(void *arg, void **held_out, struct dr_err *err)
+static enum dr_code toy_begin(void *arg, void **captured_out, struct dr_err *err)
 {
-    *held_out = dr_memdup(arg, sizeof(struct toy));
-    return *held_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    *captured_out = dr_memdup(arg, sizeof(struct toy));
+    return *captured_out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code toy_encode(void *arg, void *held, char **text_out, size_t *bytes_out,
+static enum dr_code toy_encode(void *arg, void *captured, char **text_out, size_t *bytes_out,
                                struct dr_err *err)
 {
-    const struct toy *t = held;
+    const struct toy *t = captured;
     (void)arg;
     *text_out = dr_asprintf("%" PRIu64 " %" PRIu64 " %" PRIu64, t->hash, t->count, t->index);
     if (*text_out == NULL) {
@@ -80,10 +80,10 @@ static enum dr_code toy_encode(void *arg, void *held, char **text_out, size_t *b
     return DR_OK;
 }
 
-static void toy_end(void *arg, void *held)
+static void toy_end(void *arg, void *captured)
 {
     (void)arg;
-    dr_free(held);
+    dr_free(captured);
 }
 
 static enum dr_code toy_restore(void *arg, uint64_t index, const char *text, size_t bytes,

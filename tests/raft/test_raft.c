@@ -396,10 +396,10 @@ static enum dr_code accept_entry(void *arg, uint64_t index, const char *entry, s
     return DR_OK;
 }
 
-static enum dr_code no_begin(void *arg, void **held_out, struct dr_err *err)
+static enum dr_code no_begin(void *arg, void **captured_out, struct dr_err *err)
 {
     (void)arg;
-    *held_out = NULL;
+    *captured_out = NULL;
     return dr_fail(err, DR_NOMEM, "none");
 }
 

@@ -227,7 +227,7 @@ static void one_peer_killed_at_every_point_ends_like_one_that_was_not(void **sta
                                          "catalog.config-removed",  "catalog.mapping-removed"};
     static const char *const entries[] = {PEER_1, CREATE, PROMOTE, DELETE};
     enum { ENTRIES = sizeof entries / sizeof entries[0] };
-    unsigned deaths = 0;
+    unsigned crash_count = 0;
     for (size_t i = 0; i < 2 * sizeof points / sizeof points[0]; i++) {
         struct cluster c;
         char fault[64];
@@ -239,7 +239,7 @@ static void one_peer_killed_at_every_point_ends_like_one_that_was_not(void **sta
         for (size_t e = 0; e < ENTRIES; e++) {
             (void)ask(&c, 1, "propose 10000 %s", entries[e]);
             if (c.line[0] == '\0') {
-                deaths++;
+                crash_count++;
                 reap(&c.peer[1]);
                 start_ready(&c, 1);
                 assert_files(&c);
@@ -258,7 +258,7 @@ static void one_peer_killed_at_every_point_ends_like_one_that_was_not(void **sta
         assert_false(has_in_file(&c, 1, "shard_key_mapping.json", ""));
         end_cluster(&c);
     }
-    assert_true(deaths >= 9); /* six points; three of them are passed twice */
+    assert_true(crash_count >= 9); /* six points; three of them are passed twice */
 }
 
 static void collections_without_a_log_are_not_guessed_at(void **state)

@@ -137,13 +137,13 @@ static int choose(struct raft_io *io, int min, int max)
     return min;
 }
 
-static enum dr_code begin(void *arg, void **held_out, struct dr_err *err)
+static enum dr_code begin(void *arg, void **captured_out, struct dr_err *err)
 {
-    *held_out = &played;
+    *captured_out = &played;
     return DR_OK;
 }
 
-static void end(void *arg, void *held)
+static void end(void *arg, void *captured)
 {
 }
 

@@ -16,7 +16,7 @@
 #define OTHER_SECRET "secret*stage=answer cause=handshake"
 #define NO_SECRET "--raft-secret-file*stage=head cause=handshake"
 #define OPTIONS "toy election=1000 secret=" SECRET
-enum { STRANGER_MS = 10000, CROWD = 1000 };
+enum { UNKNOWN_ITEM_MS = 10000, CROWD = 1000 };
 
 static const struct hello_secret secret = {(const unsigned char *)SECRET, sizeof SECRET - 1};
 static const struct hello_secret other_secret = {(const unsigned char *)"another-secret-of-16", 20};
@@ -38,7 +38,7 @@ static bool receive(int fd, unsigned char *into, size_t bytes)
 {
     for (size_t got = 0; got < bytes;) {
         struct pollfd wait = {.fd = fd, .events = POLLIN};
-        if (poll(&wait, 1, STRANGER_MS) <= 0) {
+        if (poll(&wait, 1, UNKNOWN_ITEM_MS) <= 0) {
             print_error("the peer neither answers nor ends the connection\n");
             fail();
         }

@@ -127,10 +127,10 @@ static void malformed_commands_and_drops_of_unheld_tables_are_refused(void **sta
 static void a_hold_brakes_until_its_date(void **state)
 {
     (void)state;
-    assert_int_equal(dr_store_hold_until(1700000000000, 1699999999999, &err), DR_BRAKED);
+    assert_int_equal(dr_store_wait_until(1700000000000, 1699999999999, &err), DR_BRAKED);
     assert_non_null(strstr(err.msg, "2023-11-14T22:13:20"));
     assert_non_null(strstr(err.msg, "drover rollback"));
-    assert_int_equal(dr_store_hold_until(1700000000000, 1700000000000, &err), DR_OK);
+    assert_int_equal(dr_store_wait_until(1700000000000, 1700000000000, &err), DR_OK);
 }
 
 int main(void)

@@ -4,11 +4,11 @@
 
 #include "archive/archive.h"
 
-static inline enum dr_code verify_archive(const struct dr_archive_location *place,
+static inline enum dr_code verify_archive(const struct dr_archive_location *location,
                                           const struct dr_archive_known *known,
                                           struct dr_archive_summary *summary_out,
                                           struct dr_err *err)
 {
     struct dr_archive_portion all = {.bytes = UINT64_MAX};
-    return dr_archive_verify_part(place, known, &all, summary_out, err);
+    return dr_archive_verify_part(location, known, &all, summary_out, err);
 }

@@ -13,7 +13,7 @@
 #include "adapters/sqlite_store_help.h"
 #include "base/backoff.h"
 #include "engine/step/step.h"
-#include "shards/shard.h"
+#include "shard_admin/shard.h"
 #include "tables/port.h"
 #include "tables/runner/runner.h"
 

@@ -4,9 +4,9 @@
 #pragma once
 
 #include "base/json.h"
-#include "care/health.h"
 #include "engine/queue_help.h"
-#include "shards/admin.h"
+#include "management/health.h"
+#include "shard_admin/admin.h"
 #include "tables/identity.h"
 #include "tables/port.h"
 

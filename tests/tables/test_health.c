@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: core quick tsan threads=src/tables/health/nodes.c */
-/* The promises of care/health.h about looking, recovering and cleaning up. */
+/* The promises of management/health.h about looking, recovering and cleaning up. */
 #include "tables/health_help.h"
 
 #define HOUR "3600000"
@@ -77,10 +77,10 @@ static void what_is_braked_or_paused_is_not_stuck(void **state)
     report_waiting(r, op, DR_CAUSE_DISK_FULL, "quiet hours filled the disk");
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 1);
     report_waiting(r, op, DR_CAUSE_NONE, "");
-    wish(r, op, DR_WISH_PAUSE);
+    desired_state(r, op, DR_DESIRED_PAUSE);
     age_queue(r, HOUR);
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
-    wish(r, op, DR_WISH_RUN); /* a moment ago: it shall have its time */
+    desired_state(r, op, DR_DESIRED_RUN); /* a moment ago: it shall have its time */
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
     free_rig(r);
 }
@@ -149,7 +149,7 @@ static void failed_operations_and_rollbacks_are_issues(void **state)
     add_many(r, 1, "s1", 1);
     int64_t back = put(r);
     run_step(r, back, 1, DR_OUT_DONE);
-    wish(r, back, DR_WISH_ROLLBACK);
+    desired_state(r, back, DR_DESIRED_ROLLBACK);
     run_step(r, back, 1, DR_OUT_QUARANTINE);
     assert_int_equal(count_found(r, NULL, "rollback_failures"), 1);
     assert_int_equal(count_found(r, NULL, "failed_operations"), 1);
@@ -213,10 +213,10 @@ static void what_cannot_heal_or_is_paused_is_left_alone(void **state)
     add_many(r, 2, "s2", 1);
     int64_t paused = put(r);
     fail_after_a_retry(r, paused, 1);
-    wish(r, paused, DR_WISH_PAUSE);
+    desired_state(r, paused, DR_DESIRED_PAUSE);
     json_decref(recover(r, NULL));
     expect_step(r, paused, 1, DR_S_FAILED);
-    wish(r, paused, DR_WISH_RUN);
+    desired_state(r, paused, DR_DESIRED_RUN);
     json_decref(recover(r, NULL));
     expect_step(r, paused, 1, DR_S_CREATED);
     free_rig(r);
@@ -229,7 +229,7 @@ static void a_failed_rollback_is_put_back(void **state)
     add_many(r, 1, "s1", 1);
     int64_t op = put(r);
     run_step(r, op, 1, DR_OUT_DONE);
-    wish(r, op, DR_WISH_ROLLBACK);
+    desired_state(r, op, DR_DESIRED_ROLLBACK);
     run_step(r, op, 1, DR_OUT_QUARANTINE);
     json_decref(recover(r, NULL));
     expect_step(r, op, 1, DR_S_UNDOING);
@@ -264,41 +264,42 @@ static void what_the_catalog_places_is_nobodys_orphan(void **state)
     free_town(t);
 }
 
-static int64_t put_table_operation(struct town *t, enum dr_wish w)
+static int64_t put_table_operation(struct town *t, enum dr_desired_state w)
 {
     struct rig *r = t->r;
     r->put.kind = "table.rebalance";
     r->put.request_json = "{\"kind\":\"table.rebalance\",\"operation\":\"" MOVE_UUID "\"}";
-    r->put.wish = w;
+    r->put.desired_state = w;
     add_many(r, 1, "s1", 1);
     int64_t op = put(r);
     r->put.kind = "tenant.drop";
     r->put.request_json = "{\"kind\":\"tenant.drop\"}";
-    r->put.wish = DR_WISH_RUN;
+    r->put.desired_state = DR_DESIRED_RUN;
     return op;
 }
 
 static void what_an_operation_owns_stays_whatever_its_age(void **state)
 {
     (void)state;
-    static const enum dr_wish wishes[] = {DR_WISH_RUN, DR_WISH_PAUSE, DR_WISH_HOLD};
+    static const enum dr_desired_state wishes[] = {DR_DESIRED_RUN, DR_DESIRED_PAUSE,
+                                                   DR_DESIRED_UNAPPROVED};
     struct town *t = make_town();
     add_table(t, "users", "ready", "", "n0", "n1");
     make_shard(t, 0, "users_s0", "users", TABLE_UUID, CREATE_UUID);
     make_shard(t, 1, "users_s1", "users", TABLE_UUID, CREATE_UUID);
     make_shard(t, 1, "users_s0", "users", TABLE_UUID, MOVE_UUID); /* half a move */
     age_records(t);
-    int64_t op = put_table_operation(t, DR_WISH_HOLD);
+    int64_t op = put_table_operation(t, DR_DESIRED_UNAPPROVED);
     for (size_t i = 0; i < sizeof wishes / sizeof wishes[0]; i++) {
-        if (wishes[i] != DR_WISH_HOLD) {
-            wish(t->r, op, wishes[i]);
+        if (wishes[i] != DR_DESIRED_UNAPPROVED) {
+            desired_state(t->r, op, wishes[i]);
         }
         assert_int_equal(count_found(t->r, &t->world, "orphaned_resources"), 0);
         json_decref(clean(t->r, &t->world, DR_CLEAN_CLUSTERS, false));
         assert_int_equal(
             ask_node_int(t, 1, "SELECT count(*) FROM sqlite_master WHERE name='users_s0'"), 1);
     }
-    wish(t->r, op, DR_WISH_RUN);
+    desired_state(t->r, op, DR_DESIRED_RUN);
     run_step(t->r, op, 1, DR_OUT_DONE); /* over: now it belongs to nobody */
     assert_int_equal(count_found(t->r, &t->world, "orphaned_resources"), 1);
     free_town(t);
@@ -406,7 +407,7 @@ static void what_holds_rows_goes_when_it_is_retired_or_one_copy_too_many(void **
     const struct dr_shard_id id = {
         .name = "gone_s0", .table = "gone", .owner = OTHER_UUID, .operation = CREATE_UUID};
     OK(t->r, dr_store_open(t->node[0], &s, &t->r->err));
-    OK(t->r, dr_shard_hold(s, &id, true, &t->r->err));
+    OK(t->r, dr_shard_soft_drop(s, &id, true, &t->r->err));
     dr_store_close(s);
     age_records(t);
     json_t *did = clean(t->r, &t->world, DR_CLEAN_CLUSTERS, false);
@@ -452,7 +453,8 @@ static void a_rollback_by_a_person_is_kept_whatever_its_reason(void **state)
     int64_t by_cleanup = put(r);
     (void)run_all(r);
     const char *lookalike = "cleanup: failed and left alone"; /* wording: stored by 0.2.0 */
-    OK(r, dr_queue_wish(r->q, by_person, DR_WISH_ROLLBACK, "ann", lookalike, &r->err));
+    OK(r,
+       dr_queue_set_desired_state(r->q, by_person, DR_DESIRED_ROLLBACK, "ann", lookalike, &r->err));
     OK(r, dr_queue_rollback_as_cleanup(r->q, by_cleanup, "ann", "other words", &r->err));
     (void)run_all(r);
     age_queue(r, TWO_DAYS);

@@ -8,7 +8,7 @@
 #include "tables/rehearse/rehearse.h"
 
 #ifdef DROVER_RAFT
-#include "care/catalog.h"
+#include "management/catalog.h"
 
 struct theatre {
     struct town *t;
@@ -63,9 +63,10 @@ static void close_theatre(struct theatre *h)
 
 static void prepare(struct theatre *h, json_t *job, struct dr_prepared *p)
 {
-    enum dr_error_source place = DR_AT_NOTHING;
+    enum dr_error_source error_source = DR_AT_NOTHING;
     assert_non_null(job);
-    OK(h->t->r, dr_job_prepare(&h->rules, &h->context, job, "job", p, &place, &h->t->r->err));
+    OK(h->t->r,
+       dr_job_prepare(&h->rules, &h->context, job, "job", p, &error_source, &h->t->r->err));
 }
 
 static json_t *create_job(struct theatre *h)
@@ -165,11 +166,11 @@ static void make_table(struct theatre *h)
 {
     struct rig *r = h->t->r;
     struct dr_prepared p = {0};
-    enum dr_error_source place = DR_AT_NOTHING;
+    enum dr_error_source error_source = DR_AT_NOTHING;
     int64_t op = 0;
-    const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = "ann@host"};
+    const struct dr_job_put put = {.desired_state = DR_DESIRED_RUN, .by = "ann@host"};
     prepare(h, create_job(h), &p);
-    OK(r, dr_job_store(r->q, &p, &put, &op, NULL, &place, &r->err));
+    OK(r, dr_job_store(r->q, &p, &put, &op, NULL, &error_source, &r->err));
     dr_prepared_fini(&p);
     const struct dr_pool_config pool = {
         .queue = r->q, .context = &h->context, .threads = 2, .until_op = op};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: slow core quick */
-/* The promises of shards/shard.h, kept by SQLite files. */
-#include "shards/admin.h"
+/* The promises of shard_admin/shard.h, kept by SQLite files. */
+#include "shard_admin/admin.h"
 #include "support/sqlite_waits.h"
 #include "tables/fleet_world.h"
 
@@ -349,19 +349,19 @@ static void what_is_held_is_out_of_use_and_comes_back_as_it_was(void **state)
     run_sql(0, "INSERT INTO users_s0 VALUES(1, 1, 'a')");
     must(dr_shard_capture(node[0], &users_s0, true, &err));
     must(dr_shard_fence(node[0], &users_s0, true, 500, &err));
-    must(dr_shard_hold(node[0], &users_s0, true, &err));
-    must(dr_shard_hold(node[0], &users_s0, true, &err));
+    must(dr_shard_soft_drop(node[0], &users_s0, true, &err));
+    must(dr_shard_soft_drop(node[0], &users_s0, true, &err));
     struct dr_shard_facts f = facts_of(0);
-    assert_true(f.is_held && !f.exists && f.is_owned && f.rows == 1);
+    assert_true(f.is_soft_dropped && !f.exists && f.is_owned && f.rows == 1);
     must(dr_shard_drop(node[0], &users_s0, false, &err)); /* the one in use: there is none */
-    assert_true(facts_of(0).is_held);
-    must(dr_shard_hold(node[0], &users_s0, false, &err));
-    must(dr_shard_hold(node[0], &users_s0, false, &err));
+    assert_true(facts_of(0).is_soft_dropped);
+    must(dr_shard_soft_drop(node[0], &users_s0, false, &err));
+    must(dr_shard_soft_drop(node[0], &users_s0, false, &err));
     f = facts_of(0);
-    assert_true(f.exists && !f.is_held && f.is_fenced && f.is_captured);
+    assert_true(f.exists && !f.is_soft_dropped && f.is_fenced && f.is_captured);
     must(dr_shard_drop(node[0], &users_s0, true, &err)); /* the held one: there is none */
     assert_true(facts_of(0).exists);
-    must(dr_shard_hold(node[0], &users_s0, true, &err));
+    must(dr_shard_soft_drop(node[0], &users_s0, true, &err));
     must(dr_shard_drop(node[0], &users_s0, true, &err));
     must(dr_shard_drop(node[0], &users_s0, true, &err));
     assert_clean(0, false);
@@ -374,7 +374,7 @@ static void what_is_not_on_record_is_left_alone(void **state)
     run_sql(0, "CREATE TABLE users_s0(id INTEGER PRIMARY KEY); INSERT INTO users_s0 VALUES(1)");
     assert_int_equal(dr_shard_ensure(node[0], &users_s0, COLUMNS, "", &err), DR_EXISTS);
     assert_int_equal(dr_shard_drop(node[0], &users_s0, false, &err), DR_REFUSED);
-    assert_int_equal(dr_shard_hold(node[0], &users_s0, true, &err), DR_REFUSED);
+    assert_int_equal(dr_shard_soft_drop(node[0], &users_s0, true, &err), DR_REFUSED);
     assert_int_equal(dr_shard_fence(node[0], &users_s0, true, 100, &err), DR_REFUSED);
     assert_int_equal(dr_shard_capture(node[0], &users_s0, true, &err), DR_REFUSED);
     assert_int_equal(ask_sql(0, "SELECT count(*) FROM users_s0"), 1);
@@ -469,7 +469,7 @@ static void lost_replies_may_be_repeated(void **state)
             AGAIN(dr_shard_follow(node[0], &node[1], 1, &users_s0, &all_of_it, &a, &b, &err));
             assert_equal(0, 1);
             AGAIN(dr_shard_fence(node[0], &users_s0, true, 500, &err));
-            AGAIN(dr_shard_hold(node[0], &users_s0, true, &err));
+            AGAIN(dr_shard_soft_drop(node[0], &users_s0, true, &err));
             AGAIN(dr_shard_drop(node[0], &users_s0, true, &err));
             dr_fault_arm(NULL);
             dr_free(cursor);
@@ -504,7 +504,7 @@ static void records_say_what_is_there(void **state)
     assert_int_equal(count, 0);
     must(dr_shard_ensure(node[0], &users_s0, COLUMNS, "", &err));
     must(dr_shard_capture(node[0], &users_s0, true, &err));
-    must(dr_shard_hold(node[0], &users_s0, true, &err));
+    must(dr_shard_soft_drop(node[0], &users_s0, true, &err));
     must(dr_shard_records(node[0], a, &r, &count, &err));
     assert_int_equal(count, 2);
     assert_string_equal(r[0].role, "held");

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "adapters/manticore/manticore_private.h"
-#include "base/discreet.h"
 #include "base/fault.h"
+#include "base/redact.h"
 #include "base/text.h"
 #include "base/url.h"
 
@@ -293,7 +293,7 @@ static enum dr_code fail_statement(struct manticore_store *s, const char *sql, b
         return rc;
     }
     enum dr_code rc = code_of(number, text);
-    text = has_rows && rc != DR_DENIED ? dr_discreet(text) : text;
+    text = has_rows && rc != DR_DENIED ? dr_redact(text) : text;
     return dr_fail(err, rc, "Manticore node %s: \"%.*s\": %s%s", s->shown, shown, sql, text,
                    rc == DR_REFUSED ? "; a restart frees the ports of deleted clusters" : "");
 }
@@ -333,7 +333,7 @@ static enum dr_code send_statement(struct manticore_store *s, const char *sql, b
                                    struct dr_err *err)
 {
     if (!is_alive(s)) {
-        if (s->holds_lock) {
+        if (s->has_lock) {
             return dr_fail(err, DR_UNREACHABLE, "Manticore node %s closed the connection",
                            s->shown);
         }
@@ -396,12 +396,12 @@ enum dr_code manticore_change_locked(struct manticore_store *s, const char *tabl
     char lock[MANTICORE_SHOWN_BYTES];
     (void)snprintf(lock, sizeof lock, "LOCK TABLES %s READ", table);
     DR_TRY(manticore_ask(s, lock, NULL, NULL, err));
-    s->holds_lock = true;
+    s->has_lock = true;
     enum dr_code rc = manticore_change(s, sql, err);
     if (manticore_ask(s, "UNLOCK TABLES", NULL, NULL, NULL) != DR_OK) {
         disconnect(s);
     }
-    s->holds_lock = false;
+    s->has_lock = false;
     return rc;
 }
 

@@ -11,7 +11,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "shards/manticore_command.h"
+#include "shard_admin/manticore_command.h"
 
 enum {
     MANTICORE_SQL_PORT = 9306,
@@ -28,7 +28,7 @@ struct manticore_store {
     unsigned connect_s, read_s;
     unsigned warnings; /* of the last question: parts of its answer are missing */
     char *binary;      /* address for peers as the URL says, or NULL: asked of the node */
-    bool holds_lock;   /* a new connection would not have it, so none is made */
+    bool has_lock;     /* a new connection would not have it, so none is made */
     char shown[MANTICORE_SHOWN_BYTES];
 };
 

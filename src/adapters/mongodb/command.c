@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 
 enum { WHAT_BYTES = 256, UNAUTHORIZED = 13, SHARD_NOT_FOUND = 70 };
 
@@ -27,16 +27,17 @@ static bool is_done_already(const char *name, const bson_t *reply)
     static const char *const removes[] = {"drop", "dropIndexes", "deleteIndexes", "dropDatabase",
                                           NULL};
     int32_t code = mongodb_reply_code(reply);
-    const char *said = mongodb_text(reply, "errmsg");
+    const char *message_text = mongodb_text(reply, "errmsg");
     if (bson_has_field(reply, "writeConcernError")) {
         return false;
     }
     if (is_one_of(name, makes)) {
-        return code == 48 || code == 68 || code == 23 || strstr(said, "already exists") != NULL ||
-               strstr(said, "already enabled") != NULL;
+        return code == 48 || code == 68 || code == 23 ||
+               strstr(message_text, "already exists") != NULL ||
+               strstr(message_text, "already enabled") != NULL;
     }
     return is_one_of(name, removes) &&
-           (code == 26 || code == 27 || strstr(said, "ns not found") != NULL);
+           (code == 26 || code == 27 || strstr(message_text, "ns not found") != NULL);
 }
 
 /* A primary shard that is no longer available must not keep documents from coming back. */

@@ -7,8 +7,8 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "adapters/mongodb/series_private.h"
-#include "adapters/mongodb/survey_private.h"
+#include "adapters/mongodb/series/series_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 #include "base/words.h"
 
 enum { TURN_MS = 30000 };
@@ -21,7 +21,7 @@ static struct {
 } turn = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* Takes, renews or, with 0 ms, gives up the turn. False if another node has it. */
-static bool hold_turn(const char *node, dr_mono_ms ms)
+static bool claim_turn(const char *node, dr_mono_ms ms)
 {
     pthread_mutex_lock(&turn.lock);
     const bool is_free = dr_mono_now() >= turn.until || strcmp(turn.node, node) == 0;
@@ -97,7 +97,7 @@ static enum dr_code scan_whole(struct mongodb_store *s, const struct dr_range *w
                                struct dr_batch *batch, struct dr_err *err)
 {
     static const struct dr_cursor start = {0};
-    if (!hold_turn(whole->node, TURN_MS)) {
+    if (!claim_turn(whole->node, TURN_MS)) {
         return dr_fail(err, DR_BUSY, "%s has a new shard key, so its steps run one after another",
                        whole->collection);
     }
@@ -107,7 +107,7 @@ static enum dr_code scan_whole(struct mongodb_store *s, const struct dr_range *w
         rc = mongodb_scan(s, whole, budget, &start, batch, err);
     }
     if (rc != DR_OK || batch->count == 0) {
-        (void)hold_turn(whole->node, rc == DR_OK && !batch->is_end ? TURN_MS : 0);
+        (void)claim_turn(whole->node, rc == DR_OK && !batch->is_end ? TURN_MS : 0);
     }
     return rc;
 }
@@ -155,7 +155,7 @@ enum dr_code mongodb_follow_erase(void *impl, const struct dr_range *range,
                  : mongodb_erase(impl, &now, batch, tally, err);
     }
     if (batch->is_end) {
-        (void)hold_turn(range->node, 0);
+        (void)claim_turn(range->node, 0);
     }
     return rc;
 }

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/restore_private.h"
-#include "adapters/mongodb/select_private.h"
+#include "adapters/mongodb/restore/restore_private.h"
+#include "adapters/mongodb/survey/select_private.h"
 #include "base/json_scan.h"
 #include "data/document.h"
 

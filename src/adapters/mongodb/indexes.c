@@ -2,7 +2,7 @@
 /* Lists a collection's indexes and finds the one on its shard key. */
 #include <string.h>
 
-#include "adapters/mongodb/survey_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 
 enum dr_code mongodb_read_indexes(struct mongodb_store *s, bson_t *out, struct dr_err *err)
 {

@@ -6,8 +6,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "adapters/mongodb/number_private.h"
-#include "adapters/mongodb/survey_private.h"
+#include "adapters/mongodb/documents/number_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/words.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "adapters/mongodb/select_private.h"
+#include "adapters/mongodb/survey/select_private.h"
 #include "base/hex.h"
 #include "base/words.h"
 #include "sql/table/table.h"

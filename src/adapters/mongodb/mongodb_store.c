@@ -5,7 +5,7 @@
 
 #include <pthread.h>
 
-#include "adapters/mongodb/select_private.h"
+#include "adapters/mongodb/survey/select_private.h"
 
 static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 
 enum { LOCK_TAKEN = 2 };
 

@@ -5,7 +5,7 @@
  * stays if the collection's collation would keep it. Runs on the handle's thread. */
 #include <string.h>
 
-#include "adapters/mongodb/select_private.h"
+#include "adapters/mongodb/survey/select_private.h"
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "base/json_scan.h"

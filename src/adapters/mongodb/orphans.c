@@ -6,8 +6,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey_private.h"
-#include "adapters/mongodb/walk_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/walk/walk_private.h"
 
 enum { CLEANUP_MS = 2000, RANGES_MAX = 1000 * 1000, TIME_EXPIRED = 50 };
 

@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 #include "base/named.h"
 #include "base/text.h"
 
 enum { UPDATES_MAX = 500, DUPLICATE_KEY = 11000 };
 
-struct place {
+struct location {
     mongoc_client_t *client; /* NULL: the request wants no status documents */
     bool is_own;             /* opened here */
     char tenant[MONGODB_NAME_BYTES];
@@ -21,12 +21,12 @@ struct place {
     char collection[MONGODB_NS_BYTES];
 };
 
-static void close_place(struct place *p)
+static void close_place(struct location *p)
 {
     if (p->is_own) {
         mongoc_client_destroy(p->client);
     }
-    *p = (struct place){0};
+    *p = (struct location){0};
 }
 
 static enum dr_code parse_store_url(const char *store, struct mongodb_url *parts,
@@ -37,7 +37,7 @@ static enum dr_code parse_store_url(const char *store, struct mongodb_url *parts
     return mongodb_url_parse(resolved != NULL ? resolved : store, parts, err);
 }
 
-static enum dr_code connect_place(struct mongodb_store *s, const char *store, struct place *p,
+static enum dr_code connect_place(struct mongodb_store *s, const char *store, struct location *p,
                                   struct dr_err *err)
 {
     struct mongodb_url parts;
@@ -56,11 +56,11 @@ static enum dr_code connect_place(struct mongodb_store *s, const char *store, st
     return rc;
 }
 
-static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct place *p,
+static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct location *p,
                                struct dr_err *err)
 {
     json_t *job = NULL;
-    *p = (struct place){0};
+    *p = (struct location){0};
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     const char *database = dr_json_get_text(job, "status_database");
     const char *tenant = dr_json_get_text(job, "database");
@@ -87,7 +87,7 @@ static void append_text(bson_t *to, const char *field, const json_t *value)
 
 /* {q: {collection_name, shard}, u: {$set: ...}, upsert: true}. The fixed _id keeps two upserts from
  * both inserting: the server may still be working on that of a killed drover. */
-static enum dr_code append_update(const struct place *p, const json_t *entry, uint32_t number,
+static enum dr_code append_update(const struct location *p, const json_t *entry, uint32_t number,
                                   bson_t *updates, struct dr_err *err)
 {
     const char *collection = dr_json_get_text(entry, "collection");
@@ -132,7 +132,7 @@ static enum dr_code append_update(const struct place *p, const json_t *entry, ui
     return DR_OK;
 }
 
-static enum dr_code send_updates(struct mongodb_store *s, const struct place *p,
+static enum dr_code send_updates(struct mongodb_store *s, const struct location *p,
                                  const json_t *entries, size_t from, size_t upto,
                                  struct dr_err *err)
 {
@@ -170,7 +170,7 @@ static enum dr_code send_updates(struct mongodb_store *s, const struct place *p,
 enum dr_code mongodb_publish(void *impl, const char *spec, const char *state, struct dr_err *err)
 {
     struct mongodb_store *s = impl;
-    struct place p;
+    struct location p;
     DR_AUTO(json) json_t *entries = NULL;
     DR_TRY(open_place(s, spec, &p, err));
     if (p.client == NULL) {
@@ -214,7 +214,7 @@ static enum dr_code add_completed(const bson_t *doc, json_t *out, struct dr_err 
 enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t *out,
                                struct dr_err *err)
 {
-    struct place p;
+    struct location p;
     const bson_t *doc = NULL;
     DR_TRY(open_place(s, spec, &p, err));
     if (p.client == NULL) {

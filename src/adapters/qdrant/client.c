@@ -9,9 +9,9 @@
 
 #include "adapters/qdrant/limits_private.h"
 #include "base/build.h"
-#include "base/discreet.h"
 #include "base/mem.h"
 #include "base/named.h"
+#include "base/redact.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "net/http/http.h"
@@ -216,9 +216,9 @@ static enum dr_code explain_refusal(const struct dr_qdrant *q, const struct dr_h
     const char *advice = a->status == 401 && q->authorization == NULL
                              ? "; set QDRANT_API_KEY, or add ?password_env=NAME to the URL"
                              : "";
-    const char *said = json_is_string(text) ? json_string_value(text) : a->detail;
+    const char *message_text = json_is_string(text) ? json_string_value(text) : a->detail;
     (void)dr_fail(err, code, "%s answered %u: %.600s%s", q->base, a->status,
-                  has_points && code == DR_INPUT ? dr_discreet(said) : said, advice);
+                  has_points && code == DR_INPUT ? dr_redact(message_text) : message_text, advice);
     return code;
 }
 

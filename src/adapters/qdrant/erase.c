@@ -9,7 +9,7 @@
 
 #include "adapters/qdrant/point.h"
 #include "adapters/qdrant/qdrant_private.h"
-#include "base/discreet.h"
+#include "base/redact.h"
 
 enum { FIRST_POINTS = 16 /* until their size is known */, BATCH_BYTES_MAX = 8 * 1024 * 1024 };
 
@@ -369,7 +369,7 @@ enum dr_code qdrant_check_undo(void *impl, const struct dr_range *range,
                      " points stay, because a rollback could not write their vectors, which hold "
                      "NaN or infinity. Repair them and retry, or stop this operation and purge "
                      "them with --irreversible. Ids: %s%s",
-                     chosen.group.collection, m.count, dr_discreet(dr_str_text(&m.ids)),
+                     chosen.group.collection, m.count, dr_redact(dr_str_text(&m.ids)),
                      m.count > NAMED_POINTS_MAX ? ", ..." : "");
     }
     dr_str_fini(&m.ids);

@@ -13,7 +13,7 @@ struct restore {
     struct qdrant_store *store;
     const struct dr_batch *batch;
     const struct dr_restore *how;
-    struct dr_fit_place place;
+    struct dr_fit_location location;
     struct dr_qdrant_collection today;
     struct dr_str key; /* holds a shard key that the operator gave */
     json_t *schema;
@@ -40,7 +40,8 @@ static void reject(struct restore *r, const struct dr_item *item, enum dr_reject
     const bool has_id = dr_qdrant_parse(qdrant_id_of(item), &id, NULL) == DR_OK;
     r->rc = dr_batch_reject(r->batch, (uint64_t)(item - r->batch->item), cause,
                             has_id ? json_pack("{s:o}", "id", id) : json_object(), reason, r->err);
-    *(dr_reject_fate(cause) == DR_FATE_CONFLICT ? &r->tally->conflicts : &r->tally->misfits) += 1;
+    *(dr_reject_disposition(cause) == DR_DISPOSITION_CONFLICT ? &r->tally->conflicts
+                                                              : &r->tally->misfits) += 1;
 }
 
 static void reject_all(struct restore *r, enum dr_reject_cause cause, const char *reason)
@@ -97,7 +98,7 @@ static void fit_vectors(struct restore *r, const char *table)
         json_object_foreach(archived, name, then)
         {
             fit_vector(r, table, name, then,
-                       dr_fit_drops(&r->place, name) ? NULL : json_object_get(now, name));
+                       dr_fit_drops(&r->location, name) ? NULL : json_object_get(now, name));
         }
     }
 }
@@ -118,7 +119,7 @@ static bool add_without_dropped(struct restore *r, const char *table, struct dr_
     while (dr_json_scan_next(&rest, &name, &value)) {
         char text[VECTOR_NAME_BYTES];
         dr_copy_text(text, name.len < sizeof text ? name.len + 1 : sizeof text, name.at);
-        if (dr_fit_drops(&r->place, text)) {
+        if (dr_fit_drops(&r->location, text)) {
             note_difference(
                 r, &(struct dr_difference){DR_COLUMN_DROPPED, table, text, .is_settled = true});
             has_dropped = true;
@@ -191,7 +192,7 @@ static void find_copies(struct restore *r, const char *table)
             dr_arena_printf(r->batch->arena,
                             "%s is being resharded; once that has switched, the application sees "
                             "the points only with --rename-table %s=%s",
-                            now, r->place.table, successor);
+                            now, r->location.table, successor);
         r->rc = dr_restore_warn(r->how, table, NULL, text, r->err);
     }
 }
@@ -223,7 +224,7 @@ static void list_new_keys(struct restore *r)
 
 static void fit_keys(struct restore *r, const char *table)
 {
-    const char *given = dr_fit_fill(&r->place, "shard_key");
+    const char *given = dr_fit_fill(&r->location, "shard_key");
     const struct dr_json_span former =
         dr_json_scan_member(qdrant_point_of(r->group.item[0]), "shard_key");
     size_t kept = 0;
@@ -252,8 +253,8 @@ static void fit_keys(struct restore *r, const char *table)
 
 static enum dr_code fit(struct restore *r, const char *table)
 {
-    const char *renamed = dr_fit_table_name(&r->place);
-    r->group.collection = renamed != NULL ? renamed : r->place.table;
+    const char *renamed = dr_fit_table_name(&r->location);
+    r->group.collection = renamed != NULL ? renamed : r->location.table;
     enum dr_code rc = dr_qdrant_describe(r->store->client, r->group.collection, &r->today, r->err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(r->err);
@@ -368,7 +369,7 @@ static enum dr_code look_elsewhere(struct restore *r, struct qdrant_group g)
     DR_AUTO(str) struct dr_str others = {0};
     const bool is_unique =
         r->former_key.at == NULL || json_is_false(sharding_then(r, "ids_repeat"));
-    if (json_array_size(r->today.keys) < 2 || dr_fit_converts(&r->place, "id") ||
+    if (json_array_size(r->today.keys) < 2 || dr_fit_converts(&r->location, "id") ||
         (!is_unique && (dr_json_span_equals(g.key, r->former_key) ||
                         !dr_qdrant_has_key(&r->today, r->former_key)))) {
         return DR_OK;
@@ -463,8 +464,8 @@ enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const stru
     static const struct dr_restore plainly = {.mode = DR_RESTORE_WRITE};
     struct restore r = {.store = impl, .batch = batch, .tally = tally, .err = err};
     r.how = range->restore != NULL ? range->restore : &plainly;
-    r.place = (struct dr_fit_place){r.how->fit, DR_QDRANT_DATABASE,
-                                    strchr(range->collection, '.') + 1, NULL};
+    r.location = (struct dr_fit_location){r.how->fit, DR_QDRANT_DATABASE,
+                                          strchr(range->collection, '.') + 1, NULL};
     r.group.item = dr_calloc(batch->count, sizeof(struct dr_item *));
     r.target = dr_calloc(batch->count, sizeof *r.target);
     enum dr_code rc = restore_all(&r, range, batch, err);

@@ -167,10 +167,10 @@ enum dr_code redis_age_check(struct redis_store *s, const char *node, const stru
 enum dr_code redis_age_guard(struct redis_spec *p, struct dr_err *err)
 {
     const struct dr_age *age = p->age;
-    const char *place = age->column != NULL ? age->column : "the value";
+    const char *location = age->column != NULL ? age->column : "the value";
     enum dr_time_type unused;
     if (age->type != DR_TIME_UNKNOWN) {
-        return dr_age_choose_type(age, place, p->forms_seen, &unused, err);
+        return dr_age_choose_type(age, location, p->forms_seen, &unused, err);
     }
     return p->times_asked == 0 || p->forms_seen > 1 || (p->forms_seen == 0 && p->has_placeholder)
                ? DR_OK
@@ -178,5 +178,5 @@ enum dr_code redis_age_guard(struct redis_spec *p, struct dr_err *err)
                          "%s is not a plausible time in any of %" PRIu64
                          " keys; check \"older_than.column\", which names a hash's field, or set "
                          "\"older_than.type\" if it is right%s",
-                         place, p->times_asked, dr_candidates_text(&p->fields));
+                         location, p->times_asked, dr_candidates_text(&p->fields));
 }

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "adapters/redis/big_private.h"
-#include "base/discreet.h"
+#include "base/redact.h"
 
 enum {
     PART_BYTES = 4 * 1024 * 1024,
@@ -158,7 +158,7 @@ void redis_explain_kept(const struct dr_item *key, struct dr_err *err)
     dr_wrap(err,
             "the key %s is not deleted, because a rollback could not put it back (--irreversible "
             "deletes it without an archive)",
-            dr_discreet(shown));
+            dr_redact(shown));
 }
 
 static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct dr_batch *batch,

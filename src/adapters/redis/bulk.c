@@ -78,10 +78,10 @@ static enum dr_code note_expiries(const struct redis_store *s, struct redis_node
     char db[16];
     char line[128];
     DR_AUTO(reply) redisReply *reply = NULL;
-    if (n->expiries_mark == s->mark) {
+    if (n->expiries_token == s->token) {
         return DR_OK;
     }
-    n->expiries_mark = s->mark;
+    n->expiries_token = s->token;
     enum dr_code rc = n->lacks_info ? DR_OK : redis_ask(n, &reply, err, 2, words);
     (void)snprintf(db, sizeof db, "db%u", s->db);
     n->has_no_expiries =

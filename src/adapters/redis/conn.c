@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "adapters/redis/redis_private.h"
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "base/words.h"
 
 void redis_node_drop(struct redis_node *n)
@@ -18,7 +18,7 @@ void redis_node_drop(struct redis_node *n)
         redisFree(n->c);
         n->c = NULL;
     }
-    n->watch_mark = 0;
+    n->watch_token = 0;
     n->has_asked_no_touch = false;
     n->traffic = (struct redis_traffic){.shared_until = n->traffic.shared_until};
 }
@@ -84,20 +84,21 @@ enum dr_code redis_fail_reply(struct redis_node *n, const redisReply *r, const c
                        what, r == NULL ? 0 : r->type);
     }
     /* Redis puts keys and arguments in quotes, but also the command that an ACL forbids. */
-    char said[DR_ERR_BYTES];
+    char message_text[DR_ERR_BYTES];
     const size_t plain = strcspn(
         r->str, fnmatch("NOPERM * command*([a-z ])", r->str, FNM_EXTMATCH) == 0 ? "" : "'`\"");
-    (void)snprintf(said, sizeof said, "%.*s%s", (int)plain, r->str, dr_discreet(r->str + plain));
+    (void)snprintf(message_text, sizeof message_text, "%.*s%s", (int)plain, r->str,
+                   dr_redact(r->str + plain));
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         if (dr_starts_with(r->str, rules[i].prefix)) {
             if (rules[i].code == DR_UNREACHABLE || rules[i].code == DR_DENIED) {
                 redis_node_drop(n);
             }
-            return dr_fail(err, rules[i].code, "redis %s: %s: %.200s%s", n->name, what, said,
-                           rules[i].advice);
+            return dr_fail(err, rules[i].code, "redis %s: %s: %.200s%s", n->name, what,
+                           message_text, rules[i].advice);
         }
     }
-    return dr_fail(err, DR_UNSUPPORTED, "redis %s: %s: %.200s", n->name, what, said);
+    return dr_fail(err, DR_UNSUPPORTED, "redis %s: %s: %.200s", n->name, what, message_text);
 }
 
 static enum dr_code fail_lost(struct redis_node *n, bool is_write, struct dr_err *err)

@@ -36,7 +36,7 @@ static const char script[] =
 
 enum dr_code redis_compare_contents(struct redis_store *s, const char *node,
                                     const struct dr_item *item, const struct redis_value *was,
-                                    enum redis_likeness *out, struct dr_err *err)
+                                    enum redis_comparison *out, struct dr_err *err)
 {
     struct dr_item name;
     *out = REDIS_NOT_COMPARABLE;

@@ -214,7 +214,7 @@ static enum dr_code run_transaction(struct redis_erase_run *run, const struct re
         return dr_fail(err, DR_UNKNOWN, "redis %s: a change was sent, but its reply was not read",
                        n->name);
     }
-    n->watch_mark = 0; /* EXEC forgets all that is watched, whatever it answers */
+    n->watch_token = 0; /* EXEC forgets all that is watched, whatever it answers */
     rc = receive_and_judge(run, n, g, sent, out, err);
     if (rc == DR_FULL) {
         *out = OUT_DONE;
@@ -347,7 +347,7 @@ static enum dr_code erase_one(struct redis_erase_run *run, const struct redis_er
         if (verdict != REDIS_UNCHANGED || tries == TRIES_MAX) {
             run->tally->absent += verdict == REDIS_ABSENT;
             run->tally->changed += verdict != REDIS_ABSENT;
-            to.node->watch_mark = REDIS_WATCH_STRAY;
+            to.node->watch_token = REDIS_WATCH_STRAY;
             return DR_OK;
         }
         DR_TRY(run_transaction(run, &to, g, &outcome, err));
@@ -381,7 +381,7 @@ static enum dr_code compare_group(struct redis_erase_run *run, struct redis_eras
     size_t kept = 0;
     DR_TRY(redis_look(run->s, run->range->node, g->item, g->count, true, &look, err));
     *node_out = look.call[0].to;
-    (*node_out)->watch_mark = REDIS_WATCH_STRAY;
+    (*node_out)->watch_token = REDIS_WATCH_STRAY;
     *is_split = redirects != run->s->redirects;
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && !*is_split && i < g->count; i++) {
@@ -442,7 +442,7 @@ static enum dr_code erase_watched(struct redis_erase_run *run, struct redis_eras
     enum outcome outcome = OUT_ELSEWHERE;
     DR_TRY(redis_route(run->s, run->range->node,
                        redis_slot_of(run->s, g.item[0].key, g.item[0].key_len), &to.node, err));
-    if (to.node->watch_mark == run->s->mark) {
+    if (to.node->watch_token == run->s->token) {
         DR_TRY(run_transaction(run, &to, &g, &outcome, err));
         if (outcome == OUT_DONE) {
             return DR_OK;
@@ -493,7 +493,7 @@ static enum dr_code erase_big_keys(struct redis_erase_run *run, struct dr_err *e
 static enum dr_code erase_values(struct redis_erase_run *run, struct dr_err *err)
 {
     const struct redis_erase_group *all = &run->all;
-    bool is_read_here = run->batch->read_mark != 0 && run->batch->read_mark == run->s->mark;
+    bool is_read_here = run->batch->read_token != 0 && run->batch->read_token == run->s->token;
     uint64_t watched = is_read_here ? run->s->watched : 0;
     bool are_strings = all->item[0].value == NULL || all->more[0].is_plain;
     if (are_strings && !run->s->lacks_eval) {

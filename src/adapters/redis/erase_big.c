@@ -17,7 +17,7 @@ enum dr_code redis_erase_look_at_big(struct redis_erase_run *run, struct redis_t
                           err));
     to->node = watch->to;
     to->is_asking = s->is_cluster && redis_owner(s, watch->slot) != to->node;
-    to->node->watch_mark = REDIS_WATCH_STRAY;
+    to->node->watch_token = REDIS_WATCH_STRAY;
     enum dr_code rc = DR_OK;
     if (watch->reply->type != REDIS_REPLY_STATUS) {
         rc = redis_fail_reply(to->node, watch->reply, "WATCH", err);
@@ -25,7 +25,7 @@ enum dr_code redis_erase_look_at_big(struct redis_erase_run *run, struct redis_t
     redis_calls_free(watch, 1);
     DR_TRY(rc);
     DR_TRY(redis_big_compare(s, run->range->node, item, &was, 0, out, err));
-    if (to->node->watch_mark != REDIS_WATCH_STRAY) {
+    if (to->node->watch_token != REDIS_WATCH_STRAY) {
         *out = REDIS_ELSEWHERE; /* the WATCH has ended with its connection */
     }
     return dr_fault_pass("store.redis.erase.compared", err);

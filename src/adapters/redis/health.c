@@ -57,12 +57,12 @@ static void check_replicas(const struct redis_node *n, const char *info, uint64_
 static void check_info(const struct redis_store *s, const struct redis_node *n, const char *info,
                        struct dr_health *out)
 {
-    const bool minds_forks = s->number[REDIS_WAIT_FOR_FORK] != 0;
+    const bool waits_for_forks = s->number[REDIS_WAIT_FOR_FORK] != 0;
     if (redis_info_number(info, "loading") != 0) {
         say(out, DR_BRAKE_LOADING, n, "is loading its data set");
-    } else if (minds_forks && redis_info_number(info, "rdb_bgsave_in_progress") != 0) {
+    } else if (waits_for_forks && redis_info_number(info, "rdb_bgsave_in_progress") != 0) {
         say(out, DR_BRAKE_FORK, n, "a fork is writing a snapshot (BGSAVE)");
-    } else if (minds_forks && redis_info_number(info, "aof_rewrite_in_progress") != 0) {
+    } else if (waits_for_forks && redis_info_number(info, "aof_rewrite_in_progress") != 0) {
         say(out, DR_BRAKE_FORK, n, "a fork is rewriting the append-only file");
     } else if (s->number[REDIS_MAX_LAG_BYTES] > 0) {
         check_replicas(n, info, s->number[REDIS_MAX_LAG_BYTES], out);

@@ -24,7 +24,7 @@ struct server_facts {
     char run_id[REDIS_RUN_ID_BYTES];
     char replication_id[REDIS_RUN_ID_BYTES];
     char earlier_replication_id[REDIS_RUN_ID_BYTES];
-    uint64_t place;
+    uint64_t location;
 };
 
 /* A word that does not fit is left out. */
@@ -87,10 +87,10 @@ static enum dr_code read_facts(struct redis_store *s, struct redis_node *n,
     (void)redis_info_field(info, "run_id", out->run_id, REDIS_RUN_ID_BYTES);
     (void)redis_info_field(info, "master_replid", out->replication_id, REDIS_RUN_ID_BYTES);
     (void)redis_info_field(info, "master_replid2", out->earlier_replication_id, REDIS_RUN_ID_BYTES);
-    out->place = dr_fnv1a_text(dr_fnv1a_text(DR_FNV_START, n->name), n->host);
-    out->place = dr_fnv1a(out->place, &n->port, sizeof n->port);
-    out->place =
-        dr_fnv1a_text(out->place, redis_info_field(info, "config_file", path, sizeof path));
+    out->location = dr_fnv1a_text(dr_fnv1a_text(DR_FNV_START, n->name), n->host);
+    out->location = dr_fnv1a(out->location, &n->port, sizeof n->port);
+    out->location =
+        dr_fnv1a_text(out->location, redis_info_field(info, "config_file", path, sizeof path));
     return rc;
 }
 
@@ -111,8 +111,8 @@ static enum dr_code add_servers(struct redis_store *s, struct dr_store_identity 
         if (rc != DR_OK) { /* one of several may be down; the database is then unknown */
             return rc == DR_UNREACHABLE && s->seed_count > 1 ? DR_OK : rc;
         }
-        places += dr_fnv1a_text(f.place, folder);
-        runs += f.run_id[0] != '\0' ? dr_fnv1a_text(DR_FNV_START, f.run_id) : f.place;
+        places += dr_fnv1a_text(f.location, folder);
+        runs += f.run_id[0] != '\0' ? dr_fnv1a_text(DR_FNV_START, f.run_id) : f.location;
     }
     add_hash(s, out->database, places);
     add_hash(s, out->database, runs);
@@ -194,7 +194,7 @@ static enum dr_code add_history(struct redis_store *s, struct redis_node *n, uin
 {
     struct server_facts f;
     enum dr_code rc = read_facts(s, n, &f, err);
-    *sum += dr_fnv1a_text(dr_fnv1a_text(f.place, f.run_id), f.replication_id);
+    *sum += dr_fnv1a_text(dr_fnv1a_text(f.location, f.run_id), f.replication_id);
     return rc;
 }
 

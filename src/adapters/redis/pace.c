@@ -2,7 +2,7 @@
 /* Sizes round trips by the server's latency, and finds out whether anybody else would feel them.
  *
  * Redis has one thread: another client waits for as long as the commands that drover sent at once
- * take. That time is the round trip minus that of a PING. It is kept near `hold_us`, or near the
+ * take. That time is the round trip minus that of a PING. It is kept near `block_us`, or near the
  * shortest round trip on a slower network, where it then at most doubles what other clients see. */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 enum { KEYS_MIN = 16, KEYS_FIRST = 32, KEYS_MAX = 1024, SMOOTHING = 8 };
 enum { PINGS = 5, PACKETS_PER_MEASUREMENT = 100, JITTER_FACTOR_MAX = 2 };
 enum {
-    ALONE_HOLD_FACTOR = 20,
+    ALONE_BLOCK_FACTOR = 20,
     LISTEN_MS = 20,   /* the shortest silence that counts */
     SHARED_MS = 60000 /* how long another client is expected to come back */
 };
@@ -43,7 +43,7 @@ static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool 
 }
 
 /* The median of a few PINGs. Where processes wake up slowly, it exceeds the shortest round trip by
- * more than `hold_us`, and smaller packets would not change that. */
+ * more than `block_us`, and smaller packets would not change that. */
 static enum dr_code measure_ping(struct redis_node *n, struct dr_err *err)
 {
     int64_t sorted_us[PINGS] = {0};
@@ -79,7 +79,7 @@ enum dr_code redis_pace_listen(struct redis_store *s, bool is_new_range, struct 
 
 bool redis_pace_overlaps(const struct redis_store *s, const struct redis_node *n)
 {
-    return n->traffic.is_alone || s->number[REDIS_HOLD_US] == 0;
+    return n->traffic.is_alone || s->number[REDIS_BLOCK_US] == 0;
 }
 
 struct redis_pace *redis_pace_of(struct redis_store *s, const char *command)
@@ -111,19 +111,19 @@ static int64_t work_us(const struct redis_node *n, int64_t spent_us, int64_t all
 void redis_pace_note(const struct redis_store *s, struct redis_pace *p, struct redis_node *n,
                      size_t keys, int64_t spent_us)
 {
-    const int64_t hold_us =
-        (int64_t)s->number[REDIS_HOLD_US] * (n->traffic.is_alone ? ALONE_HOLD_FACTOR : 1);
+    const int64_t block_us =
+        (int64_t)s->number[REDIS_BLOCK_US] * (n->traffic.is_alone ? ALONE_BLOCK_FACTOR : 1);
     n->traffic.is_paced = true;
     n->traffic.packets++;
     n->idle_us = spent_us < n->idle_us ? spent_us : n->idle_us;
-    const int64_t allowed_us = hold_us > n->idle_us ? hold_us : n->idle_us;
+    const int64_t allowed_us = block_us > n->idle_us ? block_us : n->idle_us;
     const int64_t busy_us = work_us(n, spent_us, allowed_us);
     const size_t most = 2 * p->keys;
     if (keys < p->keys / 2 && busy_us < allowed_us) {
         return; /* a short packet says nothing about a full one */
     }
     const double fitting = (double)keys * (double)allowed_us / (double)(busy_us + 1);
-    const size_t wanted = hold_us == 0 || fitting > (double)most ? most : (size_t)fitting;
+    const size_t wanted = block_us == 0 || fitting > (double)most ? most : (size_t)fitting;
     p->keys = (p->keys * (SMOOTHING - 1) + wanted + SMOOTHING / 2) / SMOOTHING;
     p->keys = p->keys < KEYS_MIN ? KEYS_MIN : p->keys > KEYS_MAX ? KEYS_MAX : p->keys;
 }

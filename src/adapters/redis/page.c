@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "adapters/redis/redis_private.h"
-#include "base/discreet.h"
+#include "base/redact.h"
 
 /* Limits of one call. */
 enum { FOUND_MAX = 2048, PAGES_MAX = 64, SEARCH_US_MAX = 50000 };
@@ -26,7 +26,7 @@ static void note_unclear(const redisReply *key, struct dr_batch *batch)
         return;
     }
     const char *example = redis_printable(batch->arena, key);
-    batch->unclear_example = dr_discreet(example);
+    batch->unclear_example = dr_redact(example);
 }
 
 /* Sorting also brings the keys of a slot together, so that they can share a command. */
@@ -145,7 +145,7 @@ enum dr_code redis_read_pages(struct redis_store *s, struct redis_node *n, const
 {
     const int64_t start_us = dr_mono_us();
     dr_batch_reset(s->rest);
-    s->rest_from = s->rest_mark = 0;
+    s->rest_from = s->rest_token = 0;
     dr_copy_text(s->rest_next, sizeof s->rest_next, cursor);
     enum dr_code rc = read_on(s, n, budget, batch, start_us, err);
     if (rc != DR_OK) {

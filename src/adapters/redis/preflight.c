@@ -37,7 +37,7 @@ static enum dr_code has_transactions(struct redis_store *s, struct redis_node *n
                                      struct dr_err *err)
 {
     enum dr_code rc = is_allowed(n, (const char *[]){"UNWATCH", NULL}, has_out, err);
-    n->watch_mark = 0;
+    n->watch_token = 0;
     DR_TRY(rc);
     if (*has_out) {
         DR_TRY(is_allowed(n, (const char *[]){"MULTI", NULL}, has_out, err));

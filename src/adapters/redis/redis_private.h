@@ -96,7 +96,7 @@ enum redis_option {
     REDIS_MAX_PING_MS,
     REDIS_MAX_LAG_BYTES,
     REDIS_WAIT_FOR_FORK,
-    REDIS_HOLD_US,
+    REDIS_BLOCK_US,
     REDIS_DB,
     REDIS_OPTION_COUNT,
 };
@@ -148,8 +148,8 @@ struct redis_node {
     bool lacks_info;
     bool has_long_values;     /* its keys take much memory on average */
     bool has_no_expiries;     /* no key of the database expires, */
-    uint64_t expiries_mark;   /* as of this read */
-    uint64_t watch_mark;      /* the read whose keys are WATCHed on this very connection; 0: none */
+    uint64_t expiries_token;  /* as of this read */
+    uint64_t watch_token;     /* the read whose keys are WATCHed on this very connection; 0: none */
     bool has_asked_no_touch;  /* on this connection */
     dr_mono_ms replica_since; /* when it was first found to be one; 0: it is a primary */
     bool is_replica;
@@ -216,7 +216,7 @@ struct redis_store {
     uint16_t owner[REDIS_SLOTS]; /* index of the node + 1; 0: nobody */
     uint64_t table_hash;
     uint64_t redirects; /* redirections followed so far */
-    uint64_t mark;      /* number of the last read that watched */
+    uint64_t token;     /* number of the last read that watched */
     uint64_t watched;   /* how many of its items, from the first on, are watched */
     struct dr_arena *scratch;
     struct redis_spec *spec;
@@ -224,7 +224,7 @@ struct redis_store {
     bool lacks_unlink, lacks_pexpiretime, lacks_scan_type; /* some server does not know these */
     struct dr_batch *rest; /* keys that SCAN has found and no batch has taken yet */
     uint64_t rest_from;    /* its first item not given yet */
-    uint64_t rest_mark;    /* random: the cursor that may claim it */
+    uint64_t rest_token;   /* random: the cursor that may claim it */
     char rest_next[24];    /* SCAN's cursor after them */
 };
 
@@ -476,11 +476,11 @@ DR_MUST enum dr_code redis_look_in_bulk(struct redis_store *s, const char *node,
                                         const struct dr_item *item, size_t count, bool are_strings,
                                         struct redis_look *out, struct dr_err *err);
 /* contents.c: whether a key holds what `was` holds, although their dumps differ. */
-enum redis_likeness { REDIS_ALIKE, REDIS_UNLIKE, REDIS_NOT_COMPARABLE };
+enum redis_comparison { REDIS_ALIKE, REDIS_UNLIKE, REDIS_NOT_COMPARABLE };
 DR_MUST enum dr_code redis_compare_contents(struct redis_store *s, const char *node,
                                             const struct dr_item *item,
-                                            const struct redis_value *was, enum redis_likeness *out,
-                                            struct dr_err *err);
+                                            const struct redis_value *was,
+                                            enum redis_comparison *out, struct dr_err *err);
 /* About how much memory each key takes; 0 if it is absent, or if the server will not say. Without
  * `type`, only strings are measured. */
 DR_MUST enum dr_code redis_sizes(struct redis_store *s, const char *node,

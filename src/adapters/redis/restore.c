@@ -24,7 +24,7 @@ enum dr_code redis_reject(struct redis_restoring *run, struct redis_entry *e,
                           enum dr_reject_cause cause, const char *reason, struct dr_err *err)
 {
     const struct dr_value key = {.type = DR_V_TEXT, .data = e->item->key, .len = e->item->key_len};
-    const bool is_conflict = dr_reject_fate(cause) == DR_FATE_CONFLICT;
+    const bool is_conflict = dr_reject_disposition(cause) == DR_DISPOSITION_CONFLICT;
     redis_settle(e, is_conflict ? &run->tally->conflicts : &run->tally->misfits);
     return dr_batch_reject(run->batch, (uint64_t)(e->item - run->batch->item), cause,
                            json_pack("{s:o}", "key", dr_value_to_json(&key)), reason, err);

@@ -99,7 +99,7 @@ static const redisReply *find_error(const redisReply *r)
     return r->type == REDIS_REPLY_ERROR ? r : NULL;
 }
 
-static enum dr_code fail_disturbed(const struct building *b, struct dr_err *err)
+static enum dr_code fail_modified(const struct building *b, struct dr_err *err)
 {
     b->run->s->is_table_fresh = false;
     return dr_fail(err, DR_BUSY,
@@ -112,7 +112,7 @@ static enum dr_code fail_disturbed(const struct building *b, struct dr_err *err)
 static enum dr_code judge_error(struct building *b, const redisReply *r, struct dr_err *err)
 {
     if (redis_is_error(r, "MOVED ") || redis_is_error(r, "ASK ")) {
-        return fail_disturbed(b, err);
+        return fail_modified(b, err);
     }
     if (redis_is_error(r, "ERR no such key")) {
         return dr_fail(err, DR_NOT_FOUND, "redis %s: a big key vanished while it was put together",
@@ -140,13 +140,13 @@ static enum dr_code commit(struct building *b, redisReply **exec_out, struct dr_
         redis_node_drop(b->n);
         return dr_fail(err, DR_UNKNOWN, "redis: a change was sent, but its reply was not read");
     }
-    b->n->watch_mark = 0;
+    b->n->watch_token = 0;
     DR_TRY(redis_receive_transaction(b->n, b->commands, &refusal, exec_out, err));
     const redisReply *error = refusal != NULL ? refusal : find_error(*exec_out);
     if (error != NULL) {
         DR_TRY(judge_error(b, error, err));
     } else if ((*exec_out)->type != REDIS_REPLY_ARRAY) {
-        return fail_disturbed(b, err);
+        return fail_modified(b, err);
     }
     return DR_OK;
 }
@@ -306,7 +306,7 @@ static enum dr_code send_alone(struct building *b, const char *command, struct d
     if (call->reply->type == REDIS_REPLY_ERROR) {
         rc = redis_fail_reply(call->to, call->reply, command, err);
     } else if (call->to != b->n && strcmp(command, "WATCH") == 0) {
-        rc = fail_disturbed(b, err);
+        rc = fail_modified(b, err);
     }
     redis_calls_free(call, 1);
     return rc;
@@ -367,7 +367,7 @@ static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
     bool is_equal = false;
     bool is_renamed = false;
     enum dr_code rc = send_alone(b, "WATCH", err);
-    b->n->watch_mark = REDIS_WATCH_STRAY;
+    b->n->watch_token = REDIS_WATCH_STRAY;
     DR_TRY(rc);
     DR_TRY(redis_big_has_contents(run->s, run->node, &b->name, &b->e->value, b->horizon_ms,
                                   &is_equal, err));
@@ -375,9 +375,9 @@ static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
         return redis_reject(run, b->e, DR_REJECT_ALTERED,
                             "the key was not read back as it was written", err);
     }
-    dr_fault_mark("store.redis.restore.built");
-    rc = b->n->watch_mark == REDIS_WATCH_STRAY ? publish(b, &is_renamed, err)
-                                               : fail_disturbed(b, err);
+    dr_fault_point("store.redis.restore.built");
+    rc = b->n->watch_token == REDIS_WATCH_STRAY ? publish(b, &is_renamed, err)
+                                                : fail_modified(b, err);
     if (rc == DR_OK && is_renamed) {
         redis_settle(b->e, &run->tally->restored);
     } else if (rc == DR_OK) {
@@ -387,7 +387,7 @@ static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
         redis_settle(b->e, &run->tally->same);
         rc = DR_OK;
     }
-    return rc == DR_OK && b->e->state != REDIS_SETTLED ? fail_disturbed(b, err) : rc;
+    return rc == DR_OK && b->e->state != REDIS_SETTLED ? fail_modified(b, err) : rc;
 }
 
 static enum dr_code write_and_publish(struct building *b, struct dr_err *err)
@@ -395,7 +395,7 @@ static enum dr_code write_and_publish(struct building *b, struct dr_err *err)
     DR_TRY(send_alone(b, unlink_command(b), err));
     DR_TRY(check_room(b, err));
     enum dr_code rc = redis_pieces_visit(&b->e->value, b->run->parts, write_piece, b, err);
-    rc = rc == DR_NOT_FOUND ? fail_disturbed(b, err) : rc;
+    rc = rc == DR_NOT_FOUND ? fail_modified(b, err) : rc;
     DR_TRY(rc);
     return verify_and_publish(b, err);
 }

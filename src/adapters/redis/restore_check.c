@@ -76,7 +76,7 @@ static enum dr_code check_in_bulk(struct redis_restoring *run, const struct chec
                                   struct dr_err *err)
 {
     struct redis_look look = {0};
-    run->s->mark++; /* the write may have added the first key that expires */
+    run->s->token++; /* the write may have added the first key that expires */
     enum dr_code rc = redis_look_in_bulk(run->s, run->node, c->item, c->count,
                                          c->entry[0]->value.is_plain, &look, err);
     for (size_t i = 0; rc == DR_OK && i < c->count; i++) {
@@ -134,7 +134,7 @@ static enum dr_code judge_value(struct redis_restoring *run, struct redis_entry 
                                 const struct redis_value *is, struct dr_err *err)
 {
     const struct redis_value *was = &e->value;
-    enum redis_likeness likeness = REDIS_UNLIKE;
+    enum redis_comparison likeness = REDIS_UNLIKE;
     enum dr_code rc = DR_OK;
     if (is->payload == NULL) {
         return settle_absent(run, e, err);

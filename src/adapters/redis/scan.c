@@ -35,15 +35,15 @@ static enum dr_code unwatch_all(struct redis_store *s, struct dr_err *err)
 {
     static const char *words[] = {"UNWATCH"};
     enum dr_code rc = DR_OK;
-    s->mark++;
+    s->token++;
     s->watched = 0;
     for (uint32_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         struct redis_node *n = s->node[i];
         redisReply *reply = NULL;
-        if (n->watch_mark == 0) {
+        if (n->watch_token == 0) {
             continue;
         }
-        n->watch_mark = 0;
+        n->watch_token = 0;
         if (n->c != NULL) {
             rc = redis_ask(n, &reply, err, 1, words);
             freeReplyObject(reply);
@@ -305,7 +305,7 @@ static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
 static enum dr_code add_pieces(struct fetching *f, bool *needs_whole_out, struct dr_err *err)
 {
     f->s->short_strings = 0;
-    f->batch->read_mark = 0; /* the WATCHes end here */
+    f->batch->read_token = 0; /* the WATCHes end here */
     return redis_big_take(f->s, f->range, &f->picked->item[f->done], f->picked->type[f->done],
                           f->batch, needs_whole_out, err);
 }
@@ -347,14 +347,14 @@ static enum dr_code add_whole(struct fetching *f, size_t count, struct dr_err *e
     struct redis_look look = {0};
     const struct dr_item *item = &f->picked->item[f->done];
     const bool is_bulk = f->are_strings || s->spec->keys.is_general;
-    const bool watch = !is_bulk && batch->read_mark != 0 && s->watched == batch->count &&
+    const bool watch = !is_bulk && batch->read_token != 0 && s->watched == batch->count &&
                        batch->count + count <= REDIS_WATCHED_MAX;
     const uint64_t redirects = s->redirects;
     enum dr_code rc =
         is_bulk ? redis_look_in_bulk(s, f->range->node, item, count, f->are_strings, &look, err)
                 : redis_look(s, f->range->node, item, count, watch, &look, err);
     for (size_t c = 0; watch && rc == DR_OK && c < look.call_count; c++) {
-        look.call[c].to->watch_mark = s->mark;
+        look.call[c].to->watch_token = s->token;
     }
     for (size_t k = 0; rc == DR_OK && k < count && !is_batch_full(f); k++, f->done++) {
         rc = add_value(f, &look.value[k], err);
@@ -576,7 +576,7 @@ enum dr_code redis_scan(void *impl, const struct dr_range *range, const struct d
     enum dr_code rc = DR_OK;
     if (budget->with_values) {
         rc = unwatch_all(s, err);
-        batch->read_mark = s->mark;
+        batch->read_token = s->token;
         batch->schema = redis_schema(p);
     }
     DR_TRY(rc);

@@ -32,7 +32,7 @@ struct facts {
     uint32_t up;
 };
 
-static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err *err)
+static enum dr_code read_options(const char *spec, struct facts *f, struct dr_err *err)
 {
     json_t *job = NULL;
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
@@ -262,7 +262,7 @@ static enum dr_code gather_facts(struct redis_store *s, struct facts *f, const c
                                  struct dr_survey *survey, struct dr_err *err)
 {
     struct redis_spec *p = NULL;
-    DR_TRY(read_wishes(spec, f, err));
+    DR_TRY(read_options(spec, f, err));
     s->is_dry_run = dr_json_get_flag(f->job, "is_dry_run");
     DR_TRY(redis_spec_use(s, spec, &p, err));
     DR_TRY(redis_learn(s, err));

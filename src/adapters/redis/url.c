@@ -102,7 +102,7 @@ static const struct {
     [REDIS_MAX_PING_MS] = {"max_ping_ms", 100},
     [REDIS_MAX_LAG_BYTES] = {"max_lag_bytes", UINT64_C(16) << 20},
     [REDIS_WAIT_FOR_FORK] = {"wait_for_fork", 1},
-    [REDIS_HOLD_US] = {"hold_us", 75},
+    [REDIS_BLOCK_US] = {"hold_us", 75},
     [REDIS_DB] = {"db", 0},
 };
 

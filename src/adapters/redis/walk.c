@@ -26,7 +26,7 @@ struct position {
     char run_id[REDIS_RUN_ID_BYTES];
     char node[NAME_BYTES];
     char page[24]; /* SCAN's cursor, at_start or at_end */
-    uint64_t rest_mark;
+    uint64_t rest_token;
     uint64_t looked, size; /* keys of this server: read so far, and at the start (0: not asked) */
 };
 
@@ -47,7 +47,7 @@ static void save_position(const struct position *p, struct dr_cursor *out)
         {.type = DR_V_TEXT, .data = p->run_id, .len = strlen(p->run_id)},
         {.type = DR_V_TEXT, .data = p->node, .len = strlen(p->node)},
         {.type = DR_V_TEXT, .data = p->page, .len = strlen(p->page)},
-        {.type = DR_V_INT, .i = (int64_t)p->rest_mark},
+        {.type = DR_V_INT, .i = (int64_t)p->rest_token},
         {.type = DR_V_INT, .i = (int64_t)p->looked},
         {.type = DR_V_INT, .i = (int64_t)p->size},
     };
@@ -78,7 +78,7 @@ static enum dr_code load_position(const struct dr_cursor *from, struct position 
     copy_value(p->run_id, sizeof p->run_id, &part[3]);
     copy_value(p->node, sizeof p->node, &part[4]);
     copy_value(p->page, sizeof p->page, &part[5]);
-    p->rest_mark = (uint64_t)part[6].i;
+    p->rest_token = (uint64_t)part[6].i;
     p->looked = (uint64_t)part[7].i;
     p->size = (uint64_t)part[8].i;
     return DR_OK;
@@ -171,7 +171,7 @@ static enum dr_code use_server(struct redis_store *s, struct position *p, struct
     if (strcmp(p->run_id, (*out)->run_id) != 0) {
         dr_copy_text(p->run_id, sizeof p->run_id, (*out)->run_id);
         dr_copy_text(p->page, sizeof p->page, at_start);
-        p->rest_mark = p->looked = 0;
+        p->rest_token = p->looked = 0;
         if (s->is_cluster && s->has_slot_cursors) {
             DR_TRY(read_size(*out, &p->size, err));
         }
@@ -221,16 +221,16 @@ static enum dr_code take_rest(struct redis_store *s, const struct dr_range *rang
     enum dr_code rc = redis_take(s, range, p, budget, s->rest->item + s->rest_from, (size_t)some,
                                  batch, &taken, err);
     if (rc != DR_OK) {
-        s->rest_mark = 0;
+        s->rest_token = 0;
         return rc;
     }
     s->rest_from += taken;
     if (s->rest_from < s->rest->count) {
-        s->rest_mark = dr_random() | 1;
-        at->rest_mark = s->rest_mark;
+        s->rest_token = dr_random() | 1;
+        at->rest_token = s->rest_token;
         return DR_OK;
     }
-    at->rest_mark = s->rest_mark = 0;
+    at->rest_token = s->rest_token = 0;
     dr_copy_text(at->page, sizeof at->page, s->rest_next);
     if (strcmp(at->page, at_start) == 0 && !(at->is_whole && next_primary(s, at))) {
         dr_copy_text(at->page, sizeof at->page, at_end);
@@ -258,14 +258,14 @@ static enum dr_code read_pages(struct redis_store *s, const struct dr_range *ran
          i++) {
         struct redis_node *n = NULL;
         DR_TRY(use_server(s, at, &n, err));
-        bool has_rest = at->rest_mark != 0 && at->rest_mark == s->rest_mark;
+        bool has_rest = at->rest_token != 0 && at->rest_token == s->rest_token;
         if (!has_rest) {
             const uint64_t looked = batch->looked;
             DR_TRY(redis_read_pages(s, n, at->page, budget, batch, err));
             at->looked += batch->looked - looked;
         }
         DR_TRY(take_rest(s, range, p, budget, at, batch, err));
-        if (at->rest_mark != 0) {
+        if (at->rest_token != 0) {
             break; /* the batch had no room for all keys of the page */
         }
     }
@@ -295,7 +295,7 @@ static double share_of_server(const struct redis_store *s, const struct position
         return at->looked < at->size ? (double)at->looked / (double)at->size : 0;
     }
     const double from = share_before(at->page);
-    if (at->rest_mark == 0) {
+    if (at->rest_token == 0) {
         return from;
     }
     const double upto = strcmp(s->rest_next, at_start) == 0 ? 1 : share_before(s->rest_next);

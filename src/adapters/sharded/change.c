@@ -118,7 +118,7 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
     return rc == DR_OK ? dr_fault_pass("store.sharded.copies_erased", err) : rc;
 }
 
-static enum dr_code tell_stayers(void *arg, struct dr_err *err)
+static enum dr_code report_undeleted_rows(void *arg, struct dr_err *err)
 {
     const struct dr_range *range = ((const struct erasure *)arg)->range;
     return range->hooks->before_partial_commit(range->hooks->arg, err);
@@ -137,11 +137,11 @@ static enum dr_code erase(struct sharded_store *s, const struct dr_range *range,
     DR_TRY(has_copies ? decode(s, batch, &e.rows, err) : DR_OK);
     DR_TRY(sharded_open(s, e.shard, 0, range, &first, err));
     struct dr_batch own = *batch;
-    own.read_mark = 0; /* it may be that of a copy which has been replaced since */
+    own.read_token = 0; /* it may be that of a copy which has been replaced since */
     assert(dr_range_hooks(range).may_commit == NULL); /* a sharded table has no "dest" */
     const bool reports = dr_range_hooks(range).before_partial_commit != NULL;
     first.range.hooks =
-        &(struct dr_commit_hooks){.before_partial_commit = reports ? tell_stayers : NULL,
+        &(struct dr_commit_hooks){.before_partial_commit = reports ? report_undeleted_rows : NULL,
                                   .before_commit = erase_copies,
                                   .arg = &e};
     return dr_store_erase(first.node->store, &first.range, &own, tally, err);

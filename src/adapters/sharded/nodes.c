@@ -7,7 +7,7 @@
 #include "adapters/sharded/sharded_private.h"
 #include "base/text.h"
 #include "base/url.h"
-#include "shards/admin.h"
+#include "shard_admin/admin.h"
 
 enum { BLOCK_BYTES = 16 * 1024, NUMBER_BYTES = 24 };
 

@@ -7,54 +7,55 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-struct place {
+struct position {
     uint32_t shard;
     bool is_done; /* with this shard; the cursor still tells where the last batch came from */
 };
 
-enum { PLACE_BYTES = 13 }; /* the shard, the mark of its layout, is_done */
+enum { POSITION_BYTES = 13 }; /* the shard, the mark of its layout, is_done */
 
-static uint64_t mark_of(const struct sharded_store *s, uint32_t shard)
+static uint64_t layout_token(const struct sharded_store *s, uint32_t shard)
 {
     const char *name = sharded_name(s, shard);
     return dr_fnv1a(DR_FNV_START + sharded_count(s), name, strlen(name));
 }
 
 /* False for the start, and for a place in another layout. */
-static bool read_place(const struct sharded_store *s, const struct dr_cursor *c, struct place *out)
+static bool read_position(const struct sharded_store *s, const struct dr_cursor *c,
+                          struct position *out)
 {
-    *out = (struct place){0};
-    const uint32_t shard = c->len < PLACE_BYTES ? UINT32_MAX : (uint32_t)dr_get_le(c->data, 4);
-    if (shard >= sharded_count(s) || dr_get_le(c->data + 4, 8) != mark_of(s, shard)) {
+    *out = (struct position){0};
+    const uint32_t shard = c->len < POSITION_BYTES ? UINT32_MAX : (uint32_t)dr_get_le(c->data, 4);
+    if (shard >= sharded_count(s) || dr_get_le(c->data + 4, 8) != layout_token(s, shard)) {
         return false;
     }
-    *out = (struct place){shard, c->data[PLACE_BYTES - 1] != 0};
+    *out = (struct position){shard, c->data[POSITION_BYTES - 1] != 0};
     return true;
 }
 
-static enum dr_code write_place(const struct sharded_store *s, uint32_t shard, struct dr_batch *b,
-                                struct dr_err *err)
+static enum dr_code write_position(const struct sharded_store *s, uint32_t shard,
+                                   struct dr_batch *b, struct dr_err *err)
 {
     struct dr_cursor *c = &b->after;
     c->len = b->is_end ? 0 : c->len;
-    if (c->len > DR_CURSOR_BYTES_MAX - PLACE_BYTES) {
+    if (c->len > DR_CURSOR_BYTES_MAX - POSITION_BYTES) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: a key is too long to walk by", s->table);
     }
-    memmove(c->data + PLACE_BYTES, c->data, c->len);
-    c->len += PLACE_BYTES;
+    memmove(c->data + POSITION_BYTES, c->data, c->len);
+    c->len += POSITION_BYTES;
     dr_put_le(c->data, shard, 4);
-    dr_put_le(c->data + 4, mark_of(s, shard), 8);
-    c->data[PLACE_BYTES - 1] = b->is_end;
+    dr_put_le(c->data + 4, layout_token(s, shard), 8);
+    c->data[POSITION_BYTES - 1] = b->is_end;
     return DR_OK;
 }
 
 bool sharded_origin(const struct sharded_store *s, const struct dr_batch *batch,
                     uint32_t *shard_out)
 {
-    struct place place;
+    struct position position;
     if (batch->schema == NULL) {
-        const bool is_known = read_place(s, &batch->after, &place);
-        *shard_out = place.shard;
+        const bool is_known = read_position(s, &batch->after, &position);
+        *shard_out = position.shard;
         return is_known;
     }
     DR_AUTO(json) json_t *schema = json_loads(batch->schema, 0, NULL);
@@ -84,15 +85,15 @@ static enum dr_code scan(struct sharded_store *s, const struct dr_range *range,
                          const struct dr_budget *budget, const struct dr_cursor *from,
                          struct dr_batch *b, struct dr_err *err)
 {
-    struct place place;
+    struct position position;
     struct sharded_copy copy;
     struct dr_budget own = *budget;
     struct dr_cursor inner = {0};
-    if (read_place(s, from, &place) && !place.is_done) {
-        inner.len = from->len - PLACE_BYTES;
-        memcpy(inner.data, from->data + PLACE_BYTES, inner.len);
+    if (read_position(s, from, &position) && !position.is_done) {
+        inner.len = from->len - POSITION_BYTES;
+        memcpy(inner.data, from->data + POSITION_BYTES, inner.len);
     }
-    s->shard = place.shard + place.is_done;
+    s->shard = position.shard + position.is_done;
     if (s->shard == sharded_count(s)) {
         b->is_end = true;
         return DR_OK;
@@ -104,7 +105,7 @@ static enum dr_code scan(struct sharded_store *s, const struct dr_range *range,
     if (b->schema != NULL) {
         DR_TRY(rename_schema(s, s->shard, b, err));
     }
-    DR_TRY(write_place(s, s->shard, b, err));
+    DR_TRY(write_position(s, s->shard, b, err));
     b->is_end = b->is_end && s->shard + 1 == sharded_count(s);
     b->looked = b->count == 0 && b->looked == 0 && !b->is_end ? 1 : b->looked;
     b->scanned = 0;

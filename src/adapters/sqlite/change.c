@@ -378,14 +378,14 @@ static enum dr_code check_epoch(void *arg, struct dr_err *err)
 static enum dr_code run_erase(void *arg, struct dr_err *err)
 {
     struct change *c = arg;
-    uint64_t mark = 0;
+    uint64_t token = 0;
     DR_TRY(load_for_writing(c, err));
     DR_TRY(dr_sql_legal_watch(c->node->db, &c->table->legal, c->table->described,
                               c->range->mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err));
     DR_TRY(dr_sqldb_watch(c->node->db, false, err));
-    DR_TRY(sqlite_node_mark(c->node, c->table->name, &mark, err));
+    DR_TRY(sqlite_node_version(c->node, c->table->name, &token, err));
     c->node->writes++;
-    bool is_unchanged = c->batch->read_mark != 0 && c->batch->read_mark == mark;
+    bool is_unchanged = c->batch->read_token != 0 && c->batch->read_token == token;
     return is_unchanged ? erase_unchanged(c, err) : erase_carefully(c, err);
 }
 

@@ -55,8 +55,8 @@ static bool is_about_index(const struct dr_store_command *c)
 static enum dr_code check_allowed(const struct sqlite_store *s, const struct dr_store_command *c,
                                   struct dr_err *err)
 {
-    bool is_whole =
-        c->action == DR_DO_RENAME || c->action == DR_DO_DROP_HELD || c->action == DR_DO_ANALYZE;
+    bool is_whole = c->action == DR_DO_RENAME || c->action == DR_DO_DROP_AFTER_GRACE ||
+                    c->action == DR_DO_ANALYZE;
     if (!is_whole && !is_about_index(c) && c->action != DR_DO_CREATE_TABLE &&
         c->action != DR_DO_DROP_TABLE) {
         return dr_store_command_unsupported(c, "SQLite", err);

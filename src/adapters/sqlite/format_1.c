@@ -72,13 +72,13 @@ static const char *column_part(const char *option)
     return dot == NULL ? option : dot + 1;
 }
 
-static const char *name_before(const struct dr_fit_place *place, const char *today)
+static const char *name_before(const struct dr_fit_location *location, const char *today)
 {
     const char *option;
     json_t *value;
-    json_object_foreach(json_object_get(place->fit, "rename_column"), option, value)
+    json_object_foreach(json_object_get(location->fit, "rename_column"), option, value)
     {
-        const char *now = dr_fit_column_name(place, column_part(option));
+        const char *now = dr_fit_column_name(location, column_part(option));
         if (now != NULL && sqlite3_stricmp(now, today) == 0) {
             return column_part(option);
         }
@@ -87,18 +87,19 @@ static const char *name_before(const struct dr_fit_place *place, const char *tod
 }
 
 static void list_names(struct search *s, const struct sqlite_open_table *t,
-                       const struct dr_fit_place *place, struct dr_arena *a)
+                       const struct dr_fit_location *location, struct dr_arena *a)
 {
-    const json_t *drops = json_object_get(place->fit, "drop_column");
+    const json_t *drops = json_object_get(location->fit, "drop_column");
     s->today = dr_arena_alloc(a, t->column_count * sizeof *s->today);
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (!t->column[i].is_generated) {
-            s->today[s->today_count++] = dr_arena_strdup(a, name_before(place, t->column[i].name));
+            s->today[s->today_count++] =
+                dr_arena_strdup(a, name_before(location, t->column[i].name));
         }
     }
     for (size_t i = 0; i < json_array_size(drops) && s->dropped_count < DROPPED_MAX; i++) {
         const char *name = column_part(json_string_value(json_array_get(drops, i)));
-        if (dr_fit_drops(place, name) && sqlite_column_find(t, name) < 0) {
+        if (dr_fit_drops(location, name) && sqlite_column_find(t, name) < 0) {
             s->dropped[s->dropped_count++] = name;
         }
     }
@@ -117,11 +118,11 @@ static void make_shape(struct dr_sql_batch *b, const struct search *s)
 
 /* Leaves the shape without columns if no names fit. `count` values follow the hash. */
 static void find_shape(struct dr_sql_batch *b, const struct sqlite_open_table *t,
-                       const struct dr_fit_place *place, int64_t hash, uint32_t count)
+                       const struct dr_fit_location *location, int64_t hash, uint32_t count)
 {
     static const char kinds[] = {HAS_ROWID_COLUMN, HAS_HIDDEN_ROWID, HAS_NO_ROWID};
     struct search s = {.hash = hash, .name = dr_arena_alloc(b->arena, count * sizeof *s.name)};
-    list_names(&s, t, place, b->arena);
+    list_names(&s, t, location, b->arena);
     bool is_found = false;
     for (size_t i = 0; !is_found && i < sizeof kinds; i++) {
         s.kind = kinds[i];
@@ -159,7 +160,7 @@ static void keep_row(struct dr_sql_batch *b, uint64_t i, struct dr_value *v)
 
 /* One statement read the rows of a frame, so they all have the same hash. */
 static void decode_rows(struct dr_sql_batch *b, const struct sqlite_open_table *t,
-                        const struct dr_fit_place *place)
+                        const struct dr_fit_location *location)
 {
     struct dr_value *v = dr_arena_alloc(b->arena, (VALUES_MAX + 1) * sizeof *v);
     uint32_t first_count = 0;
@@ -170,7 +171,7 @@ static void decode_rows(struct dr_sql_batch *b, const struct sqlite_open_table *
         if (is_row && first_count == 0) {
             first_count = count;
             first_hash = v[0].i;
-            find_shape(b, t, place, first_hash, count - 1);
+            find_shape(b, t, location, first_hash, count - 1);
         }
         if (!is_row || count != first_count || v[0].i != first_hash) {
             dr_sql_batch_reject(b, i, DR_REJECT_DAMAGED, "its archived bytes are not a row");
@@ -199,9 +200,9 @@ enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *
                                     struct dr_err *err)
 {
     const struct dr_restore *restore = b->range->restore;
-    const struct dr_fit_place place = {restore == NULL ? NULL : restore->fit, b->shape.schema,
-                                       b->shape.table, NULL};
-    const char *renamed = dr_fit_table_name(&place);
+    const struct dr_fit_location location = {restore == NULL ? NULL : restore->fit, b->shape.schema,
+                                             b->shape.table, NULL};
+    const char *renamed = dr_fit_table_name(&location);
     const struct sqlite_open_table *t = NULL;
     if (renamed != NULL && dr_starts_with(renamed, "main.")) {
         renamed += strlen("main.");
@@ -212,7 +213,7 @@ enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *
         return reject_all(b, err);
     }
     DR_TRY(rc);
-    decode_rows(b, t, &place);
+    decode_rows(b, t, &location);
     const uint32_t count = b->shape.column_count;
     return count > 0 && b->shape.column[count - 1].is_rowid ? sqlite_guess_twins(n, t, b, err)
                                                             : DR_OK;

@@ -28,7 +28,7 @@ static enum dr_code set_up(struct sqlite_node *n, struct dr_err *err)
                        n->path);
     }
     /* Starts at a random number, so that the marks of two connections differ. */
-    sqlite3_randomness((int)sizeof n->mark, &n->mark);
+    sqlite3_randomness((int)sizeof n->token, &n->token);
     n->mark_version = -1;
     sqlite_node_wrap(n);
     return DR_OK;
@@ -299,8 +299,8 @@ static uint64_t hash_name(const char *name)
     return dr_fnv1a(DR_FNV_START, name, strlen(name));
 }
 
-enum dr_code sqlite_node_mark(struct sqlite_node *n, const char *table, uint64_t *out,
-                              struct dr_err *err)
+enum dr_code sqlite_node_version(struct sqlite_node *n, const char *table, uint64_t *out,
+                                 struct dr_err *err)
 {
     int64_t version = 0;
     DR_TRY(sqlite_read_pragma(n, "PRAGMA data_version", &version, err));
@@ -308,9 +308,9 @@ enum dr_code sqlite_node_mark(struct sqlite_node *n, const char *table, uint64_t
     if (version != n->mark_version || n->writes != n->mark_writes) {
         n->mark_version = version;
         n->mark_writes = n->writes;
-        n->mark++;
+        n->token++;
     }
-    *out = n->mark ^ hash_name(table);
+    *out = n->token ^ hash_name(table);
     return DR_OK;
 }
 

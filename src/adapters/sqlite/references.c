@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps a purge away from rows that a foreign key still refers to, by the rules of
- * adapters/sql_server/references.c. drover's connection does not enforce the keys, so nothing else
- * would. */
+ * adapters/postgres_mysql/references.c. drover's connection does not enforce the keys, so nothing
+ * else would. */
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
@@ -61,8 +61,8 @@ void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_ar
     const struct dr_sql_table *t = w->table->described;
     struct sqlite_references *r = &w->references;
     DR_AUTO(str) struct dr_str test = {0};
-    const bool is_choosy = w->where != NULL || has_filter || w->table->legal.holds != NULL;
-    for (uint32_t i = 0; is_choosy && i < t->child_count; i++) {
+    const bool has_predicate = w->where != NULL || has_filter || w->table->legal.holds != NULL;
+    for (uint32_t i = 0; has_predicate && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
         dr_str_clear(&test);
         add_no_child(&test, w->table, k);

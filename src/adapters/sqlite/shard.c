@@ -53,10 +53,10 @@ static bool has_triggers(struct sqlite_shard *s, const char *prefix)
 static enum dr_code look(struct sqlite_shard *s)
 {
     s->log = dr_sql_format(&s->sql, SQLITE_SHARD_LOG "%s", s->id->name);
-    s->held = dr_sql_format(&s->sql, SQLITE_SHARD_HELD "%s", s->id->name);
+    s->soft_dropped = dr_sql_format(&s->sql, SQLITE_SHARD_SOFT_DROPPED "%s", s->id->name);
     s->has_tables = has_named(s, "table", "drover_shards");
     s->has_table = has_named(s, "[tv]*[^r]", s->id->name);
-    s->has_held = has_named(s, "table", s->held);
+    s->has_soft_dropped = has_named(s, "table", s->soft_dropped);
     s->has_log = has_named(s, "table", s->log);
     if (s->has_tables) {
         s->in_use = read_record(s, "shard");
@@ -160,11 +160,11 @@ static enum dr_code require_ours(struct sqlite_shard *s, const struct sqlite_sha
 
 enum dr_code sqlite_shard_find_table(struct sqlite_shard *s)
 {
-    if (!s->has_table && !s->has_held) {
+    if (!s->has_table && !s->has_soft_dropped) {
         return dr_sql_fail(&s->sql, DR_NOT_FOUND, "%s: there is no shard \"%s\"", s->node->path,
                            s->id->name);
     }
-    s->name = s->has_table ? s->id->name : s->held;
+    s->name = s->has_table ? s->id->name : s->soft_dropped;
     return require_ours(s, s->has_table ? &s->in_use : &s->out_of_use);
 }
 
@@ -297,31 +297,31 @@ enum dr_code sqlite_shard_drop_capture(struct sqlite_shard *s)
     return s->sql.rc;
 }
 
-static enum dr_code drop_form(struct sqlite_shard *s, bool is_held)
+static enum dr_code drop_form(struct sqlite_shard *s, bool is_soft_dropped)
 {
-    const struct sqlite_shard_record *record = is_held ? &s->out_of_use : &s->in_use;
-    bool is_there = is_held ? s->has_held : s->has_table;
-    bool is_other_there = is_held ? s->has_table : s->has_held;
+    const struct sqlite_shard_record *record = is_soft_dropped ? &s->out_of_use : &s->in_use;
+    bool is_there = is_soft_dropped ? s->has_soft_dropped : s->has_table;
+    bool is_other_there = is_soft_dropped ? s->has_table : s->has_soft_dropped;
     if (!is_there && !record->is_there) {
         return DR_OK;
     }
     DR_TRY(require_ours(s, record));
     if (is_there) {
-        dr_sql_exec(&s->sql, "DROP TABLE \"%s\"", is_held ? s->held : s->id->name);
+        dr_sql_exec(&s->sql, "DROP TABLE \"%s\"", is_soft_dropped ? s->soft_dropped : s->id->name);
     }
     /* The log is of whichever form is left. */
     if (!is_other_there) {
         sqlite_shard_drop_capture(s);
     }
-    return change_record(s, "DELETE FROM drover_shards", is_held ? "held" : "shard");
+    return change_record(s, "DELETE FROM drover_shards", is_soft_dropped ? "held" : "shard");
 }
 
-enum dr_code sqlite_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
+enum dr_code sqlite_shard_drop(void *impl, const struct dr_shard_id *id, bool is_soft_dropped,
                                struct dr_err *err)
 {
     struct sqlite_shard s;
     DR_TRY(sqlite_shard_begin_write(impl, id, false, &s, err));
-    return sqlite_shard_end(&s, drop_form(&s, is_held));
+    return sqlite_shard_end(&s, drop_form(&s, is_soft_dropped));
 }
 
 /* ---- holding ---- */
@@ -332,10 +332,10 @@ static enum dr_code change_form(struct sqlite_shard *s, bool is_on)
     struct dr_sql_script *x = &s->sql;
     const struct sqlite_shard_record *from = is_on ? &s->in_use : &s->out_of_use;
     const struct sqlite_shard_record *to = is_on ? &s->out_of_use : &s->in_use;
-    bool is_there = is_on ? s->has_table : s->has_held;
-    bool is_done = is_on ? s->has_held : s->has_table;
-    const char *from_name = is_on ? s->id->name : s->held;
-    const char *to_name = is_on ? s->held : s->id->name;
+    bool is_there = is_on ? s->has_table : s->has_soft_dropped;
+    bool is_done = is_on ? s->has_soft_dropped : s->has_table;
+    const char *from_name = is_on ? s->id->name : s->soft_dropped;
+    const char *to_name = is_on ? s->soft_dropped : s->id->name;
     if (!is_there) {
         return is_done ? require_ours(s, to)
                        : dr_sql_fail(x, DR_NOT_FOUND, "%s: there is no table \"%s\"", s->node->path,
@@ -351,8 +351,8 @@ static enum dr_code change_form(struct sqlite_shard *s, bool is_on)
                  : change_record(s, "UPDATE drover_shards SET role = 'shard'", "held");
 }
 
-enum dr_code sqlite_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,
-                               struct dr_err *err)
+enum dr_code sqlite_shard_soft_drop(void *impl, const struct dr_shard_id *id, bool is_on,
+                                    struct dr_err *err)
 {
     struct sqlite_shard s;
     DR_TRY(sqlite_shard_begin_write(impl, id, false, &s, err));
@@ -371,11 +371,11 @@ enum dr_code sqlite_shard_facts(void *impl, const struct dr_shard_id *id,
         .is_owned = s.in_use.is_there ? s.in_use.is_ours : !s.has_table && s.out_of_use.is_ours,
         .is_captured = s.is_captured,
         .is_fenced = s.is_fenced,
-        .is_held = s.has_held,
+        .is_soft_dropped = s.has_soft_dropped,
     };
-    if (s.has_table || s.has_held) {
-        out->rows =
-            dr_sql_count(&s.sql, "SELECT count(*) FROM \"%s\"", s.has_table ? id->name : s.held);
+    if (s.has_table || s.has_soft_dropped) {
+        out->rows = dr_sql_count(&s.sql, "SELECT count(*) FROM \"%s\"",
+                                 s.has_table ? id->name : s.soft_dropped);
     }
     if (s.is_captured) {
         out->log_rows = dr_sql_count(&s.sql, "SELECT count(*) FROM \"%s\"", s.log);
@@ -397,7 +397,7 @@ static enum dr_code list_records(struct sqlite_node *n, struct dr_arena *a,
         &x,
         "SELECT name, role, \"table\", owner, operation, created_at, EXISTS("
         "SELECT 1 FROM sqlite_master m WHERE m.type = 'table' AND m.name = CASE "
-        "role WHEN 'log' THEN '" SQLITE_SHARD_LOG "' WHEN 'held' THEN '" SQLITE_SHARD_HELD
+        "role WHEN 'log' THEN '" SQLITE_SHARD_LOG "' WHEN 'held' THEN '" SQLITE_SHARD_SOFT_DROPPED
         "' ELSE '' END || s.name COLLATE NOCASE) FROM drover_shards s ORDER BY "
         "name, role LIMIT %d",
         RECORDS_MAX);

@@ -118,7 +118,7 @@ static enum dr_code make_fence(struct sqlite_shard *s)
 
 static enum dr_code stop_fence(struct sqlite_shard *s)
 {
-    if (!s->has_table && !s->has_held) {
+    if (!s->has_table && !s->has_soft_dropped) {
         return DR_OK; /* its triggers went with it */
     }
     DR_TRY(sqlite_shard_find_table(s));

@@ -7,7 +7,7 @@
 
 #include "adapters/sqlite/shard_private.h"
 #include "base/clock.h"
-#include "shards/rows.h"
+#include "shard_admin/rows.h"
 
 /* ---- digest ---- */
 

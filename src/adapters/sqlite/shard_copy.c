@@ -60,7 +60,7 @@ static enum dr_code open_side(struct side *to, void *impl, const struct sqlite_s
     }
     sqlite_shard_pass_fence(s);
     dr_str_addf(&x->text, "REPLACE INTO \"%s\"(%s) VALUES(", s->name, from->shape.columns);
-    sqlite_shard_add_marks(&x->text, from->shape.column_count);
+    sqlite_shard_add_placeholders(&x->text, from->shape.column_count);
     dr_str_addc(&x->text, ')');
     to->put = sqlite_statement(s->node, x);
     dr_str_addf(&x->text, "DELETE FROM \"%s\"", s->name);

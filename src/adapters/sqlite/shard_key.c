@@ -53,7 +53,7 @@ enum dr_code sqlite_shard_read_shape(struct sqlite_shard *s, const char *table)
 
 /* ---- keys in statements ---- */
 
-void sqlite_shard_add_marks(struct dr_str *out, uint32_t count)
+void sqlite_shard_add_placeholders(struct dr_str *out, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         dr_str_add(out, i == 0 ? "?" : ", ?");

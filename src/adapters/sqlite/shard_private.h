@@ -2,18 +2,18 @@
 /* What the files of shards on SQLite share: one call about one shard, with all that the file says
  * of it. Every call is one transaction, so nothing half made is ever seen.
  *
- * Names in the file: the shard's table NAME or, held, drover_held_NAME; its log drover_log_NAME;
- * triggers drover_fence_?_NAME and drover_log_?_NAME, ? being i, u or d (and r or q, see
- * shard_capture.c). A trigger of the fence lets
- * writes pass while drover_pass has a row: only drover puts one there, and takes it away before its
- * transaction ends, so nobody else ever sees it. */
+ * Names in the file: the shard's table NAME or, held, drover_soft_dropped_NAME; its log
+ * drover_log_NAME; triggers drover_fence_?_NAME and drover_log_?_NAME, ? being i, u or d (and r or
+ * q, see shard_capture.c). A trigger of the fence lets writes pass while drover_pass has a row:
+ * only drover puts one there, and takes it away before its transaction ends, so nobody else ever
+ * sees it. */
 #pragma once
 
 #include "adapters/sqlite/sqlite_private.h"
-#include "shards/layout.h"
+#include "shard_admin/layout.h"
 
 #define SQLITE_SHARD_LOG "drover_log_"
-#define SQLITE_SHARD_HELD "drover_held_"
+#define SQLITE_SHARD_SOFT_DROPPED "drover_held_"
 #define SQLITE_SHARD_FENCE "drover_fence_"
 
 struct sqlite_shard_record {
@@ -38,9 +38,9 @@ struct sqlite_shard {
     struct sqlite_node *node; /* NULL: it is closed */
     struct dr_sql_script sql;
     const struct dr_shard_id *id;
-    const char *log, *held; /* names of tables */
-    bool has_tables;        /* the records' own */
-    bool has_table, has_held, has_log;
+    const char *log, *soft_dropped; /* names of tables */
+    bool has_tables;                /* the records' own */
+    bool has_table, has_soft_dropped, has_log;
     struct sqlite_shard_record in_use, out_of_use, logged;
     bool is_fenced;
     bool is_captured; /* log and all of its triggers */
@@ -79,10 +79,10 @@ enum dr_code sqlite_shard_drop_capture(struct sqlite_shard *s);
 enum dr_code sqlite_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
                                  const char *extra, const json_t *definition, struct dr_err *err);
 enum dr_code sqlite_shard_connect(void *impl, struct dr_sqldb **out, struct dr_err *err);
-enum dr_code sqlite_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
+enum dr_code sqlite_shard_drop(void *impl, const struct dr_shard_id *id, bool is_soft_dropped,
                                struct dr_err *err);
-enum dr_code sqlite_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,
-                               struct dr_err *err);
+enum dr_code sqlite_shard_soft_drop(void *impl, const struct dr_shard_id *id, bool is_on,
+                                    struct dr_err *err);
 enum dr_code sqlite_shard_facts(void *impl, const struct dr_shard_id *id,
                                 struct dr_shard_facts *out, struct dr_err *err);
 enum dr_code sqlite_shard_records(void *impl, struct dr_arena *a, struct dr_shard_record **out,
@@ -104,8 +104,8 @@ enum dr_code sqlite_shard_follow(void *source, void *const *target, uint32_t tar
 bool sqlite_shard_is_spent(const struct dr_budget *b, uint64_t rows, uint64_t bytes,
                            dr_mono_ms until);
 /* ---- shard_key.c ---- */
-void sqlite_shard_add_marks(struct dr_str *out, uint32_t count); /* "?, ?" */
-const char *sqlite_shard_log_columns(struct sqlite_shard *s);    /* "k0, k1" */
+void sqlite_shard_add_placeholders(struct dr_str *out, uint32_t count); /* "?, ?" */
+const char *sqlite_shard_log_columns(struct sqlite_shard *s);           /* "k0, k1" */
 /* Adds " WORD (keys) OP (?, ?)" for an encoded key, which it borrows, and returns the number of its
  * parts. Adds nothing for an empty one. */
 uint32_t sqlite_shard_add_bound(struct dr_sql_script *x, const char *word, const char *keys,

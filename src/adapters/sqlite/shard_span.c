@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the tables of a layout range by range, for shards/layout.c. */
+/* Reads the tables of a layout range by range, for shard_admin/layout.c. */
 #include <inttypes.h>
 #include <xxhash.h>
 
@@ -79,7 +79,7 @@ static enum dr_code read_rows(struct sqlite_shard *s, const struct reading *r)
     return sqlite_span_hash_rows(s, r->rows_max, r->sum, r->rows);
 }
 
-static enum dr_code read_table(const struct dr_shard_place *p, const struct reading *r,
+static enum dr_code read_table(const struct dr_shard_location *p, const struct reading *r,
                                struct dr_err *err)
 {
     struct sqlite_shard s;
@@ -89,20 +89,20 @@ static enum dr_code read_table(const struct dr_shard_place *p, const struct read
     return rc;
 }
 
-static enum dr_code narrow(const struct dr_shard_place *p, struct dr_shard_span *span,
+static enum dr_code narrow(const struct dr_shard_location *p, struct dr_shard_span *span,
                            uint64_t rows_max, struct dr_err *err)
 {
     return read_table(p, &(struct reading){.span = span, .rows_max = rows_max}, err);
 }
 
-static enum dr_code sum(const struct dr_shard_place *p, struct dr_shard_span *span,
+static enum dr_code sum(const struct dr_shard_location *p, struct dr_shard_span *span,
                         struct dr_shard_sum *total, struct dr_err *err)
 {
     return read_table(p, &(struct reading){.span = span, .rows_max = UINT64_MAX, .sum = total},
                       err);
 }
 
-static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *span, bool is_log,
+static enum dr_code list(const struct dr_shard_location *p, struct dr_shard_span *span, bool is_log,
                          uint64_t rows_max, struct dr_shard_rows *rows, struct dr_err *err)
 {
     const struct reading r = {.span = span, .rows_max = rows_max, .is_log = is_log, .rows = rows};

@@ -13,7 +13,7 @@
 enum { BATCH_ROWS_MAX = 5000 };
 
 struct file {
-    const struct dr_shard_place *place; /* one of those in it */
+    const struct dr_shard_location *location; /* one of those in it */
     struct sqlite_shard shard;
 };
 
@@ -24,7 +24,7 @@ struct target {
 
 struct batch {
     struct dr_shard_spread *x;
-    const struct dr_shard_place *from;
+    const struct dr_shard_location *from;
     struct file *file;
     uint32_t file_count;
     struct sqlite_shard *source;
@@ -34,27 +34,27 @@ struct batch {
 
 /* ---- the files ---- */
 
-static struct file *find_file(const struct batch *b, const struct dr_shard_place *place)
+static struct file *find_file(const struct batch *b, const struct dr_shard_location *location)
 {
     for (uint32_t i = 0; i < b->file_count; i++) {
-        if (b->file[i].place->impl == place->impl) {
+        if (b->file[i].location->impl == location->impl) {
             return &b->file[i];
         }
     }
     return NULL;
 }
 
-static void add_file(struct batch *b, const struct dr_shard_place *place)
+static void add_file(struct batch *b, const struct dr_shard_location *location)
 {
-    if (find_file(b, place) == NULL) {
-        b->file[b->file_count++] = (struct file){.place = place};
+    if (find_file(b, location) == NULL) {
+        b->file[b->file_count++] = (struct file){.location = location};
     }
 }
 
 static int compare_files(const void *a, const void *b)
 {
-    return strcmp(((const struct file *)a)->place->shown_url,
-                  ((const struct file *)b)->place->shown_url);
+    return strcmp(((const struct file *)a)->location->shown_url,
+                  ((const struct file *)b)->location->shown_url);
 }
 
 static enum dr_code lock_files(struct batch *b, struct dr_err *err)
@@ -70,13 +70,13 @@ static enum dr_code lock_files(struct batch *b, struct dr_err *err)
     add_file(b, b->from);
     for (uint32_t s = 0; s < to->shard_count; s++) {
         for (uint32_t i = 0; i < to->shard[s].count; i++) {
-            add_file(b, &to->shard[s].place[i]);
+            add_file(b, &to->shard[s].location[i]);
         }
     }
     qsort(b->file, b->file_count, sizeof *b->file, compare_files);
     b->source = &find_file(b, b->from)->shard;
     for (struct file *f = b->file; f < b->file + b->file_count; f++) {
-        DR_TRY(sqlite_shard_begin_write(f->place->impl, &b->from->id, true, &f->shard, err));
+        DR_TRY(sqlite_shard_begin_write(f->location->impl, &b->from->id, true, &f->shard, err));
         DR_TRY(sqlite_shard_pass_fence(&f->shard));
     }
     return DR_OK;
@@ -98,7 +98,7 @@ static enum dr_code end_batch(struct batch *b, enum dr_code rc, struct dr_err *e
         (void)sqlite3_finalize(b->target[i].drop);
     }
     for (uint32_t i = 0; i < b->file_count; i++) {
-        if (b->file[i].place->impl != b->from->impl) {
+        if (b->file[i].location->impl != b->from->impl) {
             rc = close_file(&b->file[i], rc, err);
         }
     }
@@ -129,7 +129,7 @@ static enum dr_code find_may_displace(struct batch *b)
 /* end_batch must follow in any case. */
 static enum dr_code begin_batch(struct batch *b, struct dr_err *err)
 {
-    b->from = b->x->from->shard[b->x->shard].place;
+    b->from = b->x->from->shard[b->x->shard].location;
     DR_TRY(lock_files(b, err));
     DR_TRY(sqlite_shard_find_table(b->source));
     DR_TRY(sqlite_shard_read_shape(b->source, b->from->id.name)); /* not under its held name */
@@ -154,11 +154,11 @@ static enum dr_code prepare_target(const struct batch *b, struct sqlite_node *n,
     struct dr_str drop = {0};
     dr_str_addf(&put, "INSERT OR %s INTO \"%s\"(%s) VALUES(", b->may_displace ? "REPLACE" : "ABORT",
                 name, b->source->shape.columns);
-    sqlite_shard_add_marks(&put, b->source->shape.column_count);
+    sqlite_shard_add_placeholders(&put, b->source->shape.column_count);
     dr_str_addc(&put, ')');
     DR_TRY(prepare(n, &put, &t->put, err));
     dr_str_addf(&drop, "DELETE FROM \"%s\" WHERE (%s) = (", name, b->source->shape.key_columns);
-    sqlite_shard_add_marks(&drop, b->source->shape.key_count);
+    sqlite_shard_add_placeholders(&drop, b->source->shape.key_count);
     dr_str_addc(&drop, ')');
     return prepare(n, &drop, &t->drop, err);
 }
@@ -200,9 +200,9 @@ static enum dr_code write_row(struct batch *b, sqlite3_stmt *row, bool is_delete
     const struct dr_shard_copies *copies = &b->x->to->shard[shard];
     for (uint32_t i = 0; i < copies->count; i++) {
         struct target *t = &b->target[(size_t)shard * DR_SHARD_TARGETS_MAX + i];
-        struct sqlite_node *n = find_file(b, &copies->place[i])->shard.node;
+        struct sqlite_node *n = find_file(b, &copies->location[i])->shard.node;
         if (t->put == NULL) {
-            DR_TRY(prepare_target(b, n, copies->place[i].id.name, t, err));
+            DR_TRY(prepare_target(b, n, copies->location[i].id.name, t, err));
         }
         if (is_delete || !b->may_displace) {
             DR_TRY(run_with(n, t->drop, row, 0, err));

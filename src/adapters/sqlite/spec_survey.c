@@ -146,7 +146,7 @@ static enum dr_code explain_selection(struct evidence *e, const struct dr_filter
     sqlite_add_where(&x, &e->walk, &is_first);
     (void)explain(&x, plan);
     if (forced != NULL && x.rc != DR_NOMEM) {
-        dr_sql_forgive(&x, x.rc); /* a partial index that lacks rows */
+        dr_sql_ignore_error(&x, x.rc); /* a partial index that lacks rows */
     }
     return x.rc;
 }

@@ -90,8 +90,8 @@ struct sqlite_node {
     struct sqlite_open_table *table[SQLITE_TABLES_MAX];
     uint32_t table_next;
     uint64_t writes; /* transactions this handle began: data_version does not count our own */
-    /* A mark names one state of the file as this connection saw it; see sqlite_node_mark(). */
-    uint64_t mark;
+    /* A mark names one state of the file as this connection saw it; see sqlite_node_version(). */
+    uint64_t token;
     uint64_t mark_writes;
     int64_t mark_version;
     struct dr_sql_loader *loader; /* NULL until it is needed */
@@ -151,8 +151,8 @@ enum dr_code sqlite_read_pragma(struct sqlite_node *n, const char *text, int64_t
 /* The mark of a table in the file's state; call inside a transaction. Equal marks of one handle
  * mean that nobody has committed anything to the file between the two calls. 0 stands for no mark.
  */
-enum dr_code sqlite_node_mark(struct sqlite_node *n, const char *table, uint64_t *out,
-                              struct dr_err *err);
+enum dr_code sqlite_node_version(struct sqlite_node *n, const char *table, uint64_t *out,
+                                 struct dr_err *err);
 /* A collection's table: "db.name" on a shard, the part after "main." in a plain file. */
 enum dr_code sqlite_table_name(const struct sqlite_store *s, const char *collection,
                                const char **out, struct dr_err *err);

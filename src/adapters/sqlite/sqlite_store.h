@@ -3,7 +3,7 @@
  *
  * `sqlite:PATH`. A file with a table drover_shards that has paths is a layout file; README.md
  * ("Sharded SQLite") shows its tables. Any other file is one node "main" with the database "main",
- * and may hold shards (shards/shard.h), whose records are in a drover_shards without paths. */
+ * and may hold shards (shard_admin/shard.h), whose records are in a drover_shards without paths. */
 #pragma once
 
 #include "store/store.h"

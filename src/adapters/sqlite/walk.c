@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "sql/text/sqltext.h"
 
 enum { SCAN_BLOCK_BYTES = 16 * 1024, CLOCK_EVERY_ROWS = 64 };
@@ -361,7 +361,7 @@ static enum dr_code fail_hash(const struct scan *c, const struct dr_value *store
         err, DR_CORRUPT,
         "node %s, table %s, row %.200s: the stored hash is %.40s, but %s hashes to %" PRId64
         "; correct the row before anything is deleted by its hash",
-        c->node->name, c->walk.table->name, dr_discreet(dr_str_text(&id)), dr_str_text(&shown),
+        c->node->name, c->walk.table->name, dr_redact(dr_str_text(&id)), dr_str_text(&shown),
         c->walk.table->column[c->walk.hashed_column].name, right);
 }
 
@@ -608,7 +608,7 @@ static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char 
 {
     const struct sqlite_open_table *t = NULL;
     DR_TRY(sqlite_table_usable(c->node, name, &t, err));
-    DR_TRY(sqlite_node_mark(c->node, t->name, &c->batch->read_mark, err));
+    DR_TRY(sqlite_node_version(c->node, t->name, &c->batch->read_token, err));
     DR_TRY(sqlite_walk_plan(s, c->node, t, c->range, c->sql.arena, &c->walk, err));
     if (c->range->mask == NULL) {
         sqlite_plan_references(&c->walk, c->range->filter != NULL, c->sql.arena);

@@ -59,7 +59,7 @@ enum dr_code dr_export_check_format(const char *format, bool *is_binary_out, str
     return DR_OK;
 }
 
-bool dr_export_holds_several_tables(const char *format)
+bool dr_export_contains_several_tables(const char *format)
 {
     const struct dr_export_format *found = find_format(format);
     return found != NULL && found->head != NULL;

@@ -56,72 +56,73 @@ bool dr_data_key_has_signed(const struct dr_cipher_key *key, const char *text, c
 
 /* ---- the object ---- */
 
-static enum dr_code refuse_object(const struct dr_archive_location *place, const char *state,
+static enum dr_code refuse_object(const struct dr_archive_location *location, const char *state,
                                   struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     char path[DR_REPOSITORY_PATH_BYTES];
-    const struct dr_repository *r = &place->repository;
+    const struct dr_repository *r = &location->repository;
     return dr_fail(err, DR_CORRUPT,
                    "%s: %s, and the encrypted archive cannot be read without it; restore the file "
                    "from a backup",
-                   r->ops->locate(r, dr_data_key_name(place->op_id, name), path, sizeof path),
+                   r->ops->locate(r, dr_data_key_name(location->op_id, name), path, sizeof path),
                    state);
 }
 
 /* *out is NULL if the object is not JSON. */
-static enum dr_code fetch(const struct dr_archive_location *place, json_t **out, struct dr_err *err)
+static enum dr_code fetch(const struct dr_archive_location *location, json_t **out,
+                          struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    const struct dr_repository *r = &place->repository;
+    const struct dr_repository *r = &location->repository;
     size_t bytes = 0;
     DR_AUTO(free) char *text = dr_malloc(OBJECT_BYTES_MAX);
     *out = NULL;
-    DR_TRY(r->ops->get(r, dr_data_key_name(place->op_id, name), 0, text, OBJECT_BYTES_MAX, &bytes,
-                       err));
+    DR_TRY(r->ops->get(r, dr_data_key_name(location->op_id, name), 0, text, OBJECT_BYTES_MAX,
+                       &bytes, err));
     *out = dr_json_parse_stored(text, bytes);
     return DR_OK;
 }
 
 /* Its entries: {"key": ID, "sealed": BASE64}, or the only one {"open": BASE64}. */
-static enum dr_code fetch_entries(const struct dr_archive_location *place, json_t **out,
+static enum dr_code fetch_entries(const struct dr_archive_location *location, json_t **out,
                                   struct dr_err *err)
 {
     DR_AUTO(json) json_t *object = NULL;
-    enum dr_code rc = fetch(place, &object, err);
+    enum dr_code rc = fetch(location, &object, err);
     json_t *entries = json_object_get(object, "recipients");
     if (rc == DR_NOT_FOUND) {
-        rc = refuse_object(place, "is missing", err);
+        rc = refuse_object(location, "is missing", err);
     } else if (rc == DR_OK &&
                (json_array_size(entries) == 0 || dr_json_get_integer(object, "format") != FORMAT)) {
-        rc = refuse_object(place, "is damaged", err);
-    } else if (rc == DR_OK && strcmp(dr_json_get_string(object, "uid"), place->op_uid) != 0) {
-        rc = refuse_object(place, "is not this operation's key", err);
+        rc = refuse_object(location, "is damaged", err);
+    } else if (rc == DR_OK && strcmp(dr_json_get_string(object, "uid"), location->op_uid) != 0) {
+        rc = refuse_object(location, "is not this operation's key", err);
     }
     *out = rc == DR_OK ? json_incref(entries) : NULL;
     return rc;
 }
 
 /* Takes the reference to `entries`, which is NULL if a text is not UTF-8. */
-static enum dr_code store_entries(const struct dr_archive_location *place, json_t *entries,
+static enum dr_code store_entries(const struct dr_archive_location *location, json_t *entries,
                                   struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    const struct dr_repository *r = &place->repository;
+    const struct dr_repository *r = &location->repository;
     if (json_array_size(entries) > DR_KEYS_MAX) {
         json_decref(entries);
         return dr_fail(err, DR_REFUSED, "an archive can have at most %d recipients", DR_KEYS_MAX);
     }
     DR_AUTO(json)
-    json_t *object =
-        json_pack("{s:i, s:s, s:o}", "format", FORMAT, "uid", place->op_uid, "recipients", entries);
+    json_t *object = json_pack("{s:i, s:s, s:o}", "format", FORMAT, "uid", location->op_uid,
+                               "recipients", entries);
     DR_AUTO(free) char *text = object == NULL ? NULL : dr_json_text_in_order(object);
     if (text == NULL) {
         return dr_fail_text(err);
     }
     const size_t bytes = strlen(text);
     text[bytes] = '\n';
-    return r->ops->put(r, dr_data_key_name(place->op_id, name), text, bytes + 1, err);
+    return r->ops->put(r, dr_data_key_name(location->op_id, name), text, bytes + 1, err);
 }
 
 static enum dr_code add_entries(const struct dr_cipher_key *key, const struct dr_public_keys *keys,
@@ -152,18 +153,18 @@ static json_t *open_entries_json(const struct dr_cipher_key *key)
                      sodium_bin2base64(text, sizeof text, key->bytes, sizeof key->bytes, BASE64));
 }
 
-enum dr_code dr_data_key_store(const struct dr_archive_location *place,
+enum dr_code dr_data_key_store(const struct dr_archive_location *location,
                                const struct dr_cipher_key *key, struct dr_err *err)
 {
     const struct dr_key_settings settings = dr_keyring_settings();
-    if (dr_uid_is_private(place->op_uid) && (settings.is_off || settings.key_file == NULL)) {
-        return store_entries(place, open_entries_json(key), err);
+    if (dr_uid_is_private(location->op_uid) && (settings.is_off || settings.key_file == NULL)) {
+        return store_entries(location, open_entries_json(key), err);
     }
     struct dr_public_keys recipients;
     DR_AUTO(json) json_t *entries = json_array();
     DR_TRY(dr_keyring_recipients(&recipients, err));
     DR_TRY(add_entries(key, &recipients, &entries, err));
-    return store_entries(place, json_incref(entries), err);
+    return store_entries(location, json_incref(entries), err);
 }
 
 /* ---- opening ---- */
@@ -198,7 +199,7 @@ static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_ke
 }
 
 /* `why` is the failure to read the key file, if any. */
-static enum dr_code refuse_locked(const struct dr_archive_location *place, const json_t *entries,
+static enum dr_code refuse_locked(const struct dr_archive_location *location, const json_t *entries,
                                   const struct dr_err *why, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str ids = {0};
@@ -210,16 +211,16 @@ static enum dr_code refuse_locked(const struct dr_archive_location *place, const
         (void)dr_fail(err, DR_REFUSED,
                       "operation %" PRId64 " is encrypted for the key %.100s, which is not in %s; "
                       "name the right file with --key-file",
-                      place->op_id, dr_str_text(&ids), dr_keyring_settings().key_file);
+                      location->op_id, dr_str_text(&ids), dr_keyring_settings().key_file);
     } else {
         (void)dr_fail(err, DR_REFUSED,
-                      "operation %" PRId64 " is encrypted for the key %.100s, but %s", place->op_id,
-                      dr_str_text(&ids), why->msg);
+                      "operation %" PRId64 " is encrypted for the key %.100s, but %s",
+                      location->op_id, dr_str_text(&ids), why->msg);
     }
     return DR_REFUSED;
 }
 
-static enum dr_code open_entries(const struct dr_archive_location *place, const json_t *entries,
+static enum dr_code open_entries(const struct dr_archive_location *location, const json_t *entries,
                                  struct dr_cipher_key *out, struct dr_err *err)
 {
     struct dr_public_keys own;
@@ -232,37 +233,37 @@ static enum dr_code open_entries(const struct dr_archive_location *place, const 
         const json_t *entry = json_array_get(entries, i);
         const bool is_own =
             is_open(entry) || dr_public_keys_have(&own, dr_json_get_string(entry, "key"));
-        if (is_own && open_entry(entry, place->op_uid, out)) {
+        if (is_own && open_entry(entry, location->op_uid, out)) {
             return DR_OK;
         }
         is_named = is_named || is_own;
     }
     dr_cipher_key_wipe(out);
-    return is_named ? refuse_object(place, "is damaged", err)
-                    : refuse_locked(place, entries, &why, err);
+    return is_named ? refuse_object(location, "is damaged", err)
+                    : refuse_locked(location, entries, &why, err);
 }
 
-enum dr_code dr_data_key_load(const struct dr_archive_location *place, struct dr_cipher_key *out,
+enum dr_code dr_data_key_load(const struct dr_archive_location *location, struct dr_cipher_key *out,
                               struct dr_err *err)
 {
     DR_AUTO(json) json_t *entries = NULL;
     *out = (struct dr_cipher_key){0};
-    if (!dr_uid_is_encrypted(place->op_uid) || keyring_recall(place->op_uid, out)) {
+    if (!dr_uid_is_encrypted(location->op_uid) || keyring_recall(location->op_uid, out)) {
         return DR_OK;
     }
-    DR_TRY(fetch_entries(place, &entries, err));
-    DR_TRY(open_entries(place, entries, out, err));
-    keyring_remember(place->op_uid, out);
+    DR_TRY(fetch_entries(location, &entries, err));
+    DR_TRY(open_entries(location, entries, out, err));
+    keyring_remember(location->op_uid, out);
     return DR_OK;
 }
 
 /* ---- recipients ---- */
 
-enum dr_code dr_data_key_recipients(const struct dr_archive_location *place, json_t **out,
+enum dr_code dr_data_key_recipients(const struct dr_archive_location *location, json_t **out,
                                     struct dr_err *err)
 {
     DR_AUTO(json) json_t *entries = NULL;
-    const enum dr_code rc = fetch_entries(place, &entries, err);
+    const enum dr_code rc = fetch_entries(location, &entries, err);
     *out = rc == DR_OK ? json_array() : NULL;
     for (size_t i = 0; i < json_array_size(entries) && !is_open(json_array_get(entries, i)); i++) {
         const char *id = dr_json_get_string(json_array_get(entries, i), "key");
@@ -271,7 +272,7 @@ enum dr_code dr_data_key_recipients(const struct dr_archive_location *place, jso
     return rc;
 }
 
-static enum dr_code reseal(const struct dr_archive_location *place,
+static enum dr_code reseal(const struct dr_archive_location *location,
                            const struct dr_public_keys *added, const json_t *removed,
                            struct dr_cipher_key *key, bool *is_changed_out, struct dr_err *err)
 {
@@ -279,8 +280,8 @@ static enum dr_code reseal(const struct dr_archive_location *place,
     DR_AUTO(json) json_t *after = json_array();
     size_t unchanged = 0;
     *is_changed_out = false;
-    DR_TRY(fetch_entries(place, &before, err));
-    DR_TRY(open_entries(place, before, key, err));
+    DR_TRY(fetch_entries(location, &before, err));
+    DR_TRY(open_entries(location, before, key, err));
     DR_TRY(add_entries(key, added, &after, err));
     for (size_t i = 0; i < json_array_size(before); i++) {
         json_t *entry = json_array_get(before, i);
@@ -294,36 +295,36 @@ static enum dr_code reseal(const struct dr_archive_location *place,
         unchanged += is_added || stays;
     }
     *is_changed_out = unchanged != json_array_size(before) || unchanged != json_array_size(after);
-    return *is_changed_out ? store_entries(place, json_incref(after), err) : DR_OK;
+    return *is_changed_out ? store_entries(location, json_incref(after), err) : DR_OK;
 }
 
-enum dr_code dr_data_key_reseal(const struct dr_archive_location *place,
+enum dr_code dr_data_key_reseal(const struct dr_archive_location *location,
                                 const struct dr_public_keys *added, const json_t *removed,
                                 bool *is_changed_out, struct dr_err *err)
 {
     struct dr_cipher_key key = {0};
-    enum dr_code rc = reseal(place, added, removed, &key, is_changed_out, err);
+    enum dr_code rc = reseal(location, added, removed, &key, is_changed_out, err);
     dr_cipher_key_wipe(&key);
     return rc;
 }
 
-enum dr_code dr_data_key_destroy(const struct dr_archive_location *place, struct dr_err *err)
+enum dr_code dr_data_key_destroy(const struct dr_archive_location *location, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    const struct dr_repository *r = &place->repository;
+    const struct dr_repository *r = &location->repository;
     DR_AUTO(json) json_t *object = NULL;
-    if (!dr_uid_is_encrypted(place->op_uid)) {
+    if (!dr_uid_is_encrypted(location->op_uid)) {
         return DR_OK;
     }
-    keyring_remember(place->op_uid, &(struct dr_cipher_key){0});
-    enum dr_code rc = fetch(place, &object, err);
+    keyring_remember(location->op_uid, &(struct dr_cipher_key){0});
+    enum dr_code rc = fetch(location, &object, err);
     const char *uid = dr_json_get_string(object, "uid");
-    const bool is_foreign = uid[0] != '\0' && strcmp(uid, place->op_uid) != 0;
+    const bool is_foreign = uid[0] != '\0' && strcmp(uid, location->op_uid) != 0;
     if (is_foreign || (rc != DR_OK && rc != DR_NOT_FOUND)) {
         return rc;
     }
     dr_err_clear(err);
-    rc = r->ops->remove(r, dr_data_key_name(place->op_id, name), err);
+    rc = r->ops->remove(r, dr_data_key_name(location->op_id, name), err);
     strchr(name, '/')[1] = '\0';
     return rc == DR_OK ? r->ops->remove(r, name, err) : rc; /* makes the removal durable */
 }

@@ -78,21 +78,21 @@ static inline void dr_uid_make_private(char *uid)
 void dr_data_key_make(struct dr_cipher_key *out, char uid_out[DR_ARCHIVE_ID_BYTES]);
 /* Stores it for the keyring's recipients; that of a private operation as it is, if the keyring has
  * none. Durable. */
-DR_MUST enum dr_code dr_data_key_store(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_data_key_store(const struct dr_archive_location *location,
                                        const struct dr_cipher_key *key, struct dr_err *err);
 /* A plain operation has no key, which is DR_OK. DR_REFUSED if this process is not a recipient, and
  * DR_CORRUPT if the object is missing or damaged. Keys are cached for a few seconds. */
-DR_MUST enum dr_code dr_data_key_load(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_data_key_load(const struct dr_archive_location *location,
                                       struct dr_cipher_key *out, struct dr_err *err);
 /* An array of the ids of its recipients; needs no secret key. DR_CORRUPT as above. */
-DR_MUST enum dr_code dr_data_key_recipients(const struct dr_archive_location *place, json_t **out,
-                                            struct dr_err *err);
+DR_MUST enum dr_code dr_data_key_recipients(const struct dr_archive_location *location,
+                                            json_t **out, struct dr_err *err);
 /* Seals it for `added`. Its other recipients stay, unless `removed`, an array, has their ids. */
-DR_MUST enum dr_code dr_data_key_reseal(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_data_key_reseal(const struct dr_archive_location *location,
                                         const struct dr_public_keys *added, const json_t *removed,
                                         bool *is_changed_out, struct dr_err *err);
 /* Removes the object durably, unless it is another operation's. Needs no secret key. */
-DR_MUST enum dr_code dr_data_key_destroy(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_data_key_destroy(const struct dr_archive_location *location,
                                          struct dr_err *err);
 char *dr_data_key_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
 

@@ -24,7 +24,7 @@ struct overview {
 
 static const char *name_of(const struct dr_remote_folder *f)
 {
-    return f->place.repository.folder;
+    return f->location.repository.folder;
 }
 
 /* The first object whose name, cut to `length` bytes, is above `text`, or equal if `or_equal`. */
@@ -50,8 +50,8 @@ static void take_segment(struct dr_remote_folder *f, const char *name,
     struct remote_map map;
     (void)snprintf(path, sizeof path, "/%.*s", (int)strcspn(name, "/"), name);
     remote_map_make(piece, count, &map);
-    const struct dr_archive_object segment = {.id = dr_archive_step_named(&f->place, path),
-                                              .bytes = map.held};
+    const struct dr_archive_object segment = {.id = dr_archive_step_named(&f->location, path),
+                                              .bytes = map.stored_bytes};
     dr_free(map.at);
     if (map.attempt == 0 || segment.id == 0) {
         return;
@@ -133,7 +133,7 @@ static enum dr_code divide(struct overview *o, struct dr_remote_folder **folder,
 enum dr_code dr_remote_overview(struct dr_remote_folder **folder, size_t count, struct dr_err *err)
 {
     struct overview o = {0};
-    enum dr_code rc = remote_client(folder[0]->place.repository.state, &o.s3, err);
+    enum dr_code rc = remote_client(folder[0]->location.repository.state, &o.s3, err);
     if (rc == DR_OK) {
         rc = divide(&o, folder, count, err);
     }

@@ -5,7 +5,7 @@
 #include "archive/manifest.h"
 
 struct dr_remote_folder {
-    struct dr_archive_location place;
+    struct dr_archive_location location;
     uint64_t objects; /* an estimate */
     bool is_wanted;   /* others are listed only where that is cheap */
     /* The results. */

@@ -87,7 +87,7 @@ static void keep_lineage(struct remote_map *m)
         }
         if (p.attempt == later.attempt && p.from < limit && p.from < p.upto) {
             p.end = p.upto < limit ? p.upto : limit;
-            m->held += p.stored < p.end - p.from ? p.stored : p.end - p.from;
+            m->stored_bytes += p.stored < p.end - p.from ? p.stored : p.end - p.from;
             limit = p.from;
             m->at[--first] = p;
         }

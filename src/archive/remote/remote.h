@@ -18,10 +18,11 @@ DR_MUST enum dr_code dr_remote_check(const char *url, struct dr_err *err);
 
 /* The repository of the operation at that location; it answers for every "op-N/". Sends nothing.
  * The process keeps one client for each URL. */
-struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_location *place);
+struct dr_repository dr_remote_repository(const char *url,
+                                          const struct dr_archive_location *location);
 /* Visits the operations' folders, until a visit fails. `url` may also name the folder of one
  * installation or operation. Only the location's repository, installation and op_uid are set. */
-typedef enum dr_code (*dr_remote_visit)(void *arg, const struct dr_archive_location *place,
+typedef enum dr_code (*dr_remote_visit)(void *arg, const struct dr_archive_location *location,
                                         struct dr_err *err);
 DR_MUST enum dr_code dr_remote_each_folder(const char *url, dr_remote_visit visit, void *arg,
                                            struct dr_err *err);

@@ -68,9 +68,9 @@ struct remote_map {
     struct remote_piece *at; /* those that count, in order; dr_free */
     size_t count;
     uint64_t bytes;
-    uint64_t held;    /* `bytes` without what is lost */
-    uint64_t attempt; /* the last that has written; 0: there is no segment */
-    uint64_t claimed; /* the last of all */
+    uint64_t stored_bytes; /* `bytes` without what is lost */
+    uint64_t attempt;      /* the last that has written; 0: there is no segment */
+    uint64_t claimed;      /* the last of all */
 };
 /* `prefix` is the segment's, with its slash. */
 char *remote_claim_key(const char *prefix, uint64_t attempt, char key[REMOTE_KEY_BYTES]);

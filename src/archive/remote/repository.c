@@ -141,7 +141,7 @@ static enum dr_code visit_entry(const char *folder, const struct remote_object *
     }
     remote_map_make(object, *count_out, &map);
     dr_free(map.at);
-    entry.bytes = map.held; /* so that a lost piece shows without reading */
+    entry.bytes = map.stored_bytes; /* so that a lost piece shows without reading */
     return map.attempt != 0 ? visit(arg, &entry, err) : DR_OK;
 }
 
@@ -249,15 +249,17 @@ enum dr_code dr_remote_remove_older(const struct dr_repository *r, const char *n
     return call(r, name, &(struct call){.verb = REMOVE_OLDER}, err);
 }
 
-struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_location *place)
+struct dr_repository dr_remote_repository(const char *url,
+                                          const struct dr_archive_location *location)
 {
     struct remote_bucket *bucket = remote_bucket_of(url);
     struct dr_repository r = {.ops = &ops, .location = remote_bucket_url(bucket), .state = bucket};
-    if (place->op_uid[0] != '\0') {
-        (void)snprintf(r.folder, sizeof r.folder, "%s/%s", place->installation, place->op_uid);
+    if (location->op_uid[0] != '\0') {
+        (void)snprintf(r.folder, sizeof r.folder, "%s/%s", location->installation,
+                       location->op_uid);
     } else {
-        (void)snprintf(r.folder, sizeof r.folder, "%s/op-%" PRId64, place->installation,
-                       place->written_op_id != 0 ? place->written_op_id : place->op_id);
+        (void)snprintf(r.folder, sizeof r.folder, "%s/op-%" PRId64, location->installation,
+                       location->written_op_id != 0 ? location->written_op_id : location->op_id);
     }
     return r;
 }

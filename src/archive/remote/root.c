@@ -107,7 +107,7 @@ struct walk {
     const char *root;
     dr_remote_visit visit;
     void *arg;
-    struct dr_archive_location place;
+    struct dr_archive_location location;
     size_t found;
 };
 
@@ -127,14 +127,14 @@ static int64_t old_number(const char *name)
 
 static enum dr_code visit_operation(struct walk *w, const char *name, struct dr_err *err)
 {
-    dr_copy_text(w->place.op_uid, sizeof w->place.op_uid, is_id(name) ? name : "");
-    w->place.written_op_id = old_number(name);
-    if (w->place.op_uid[0] == '\0' && w->place.written_op_id == 0) {
+    dr_copy_text(w->location.op_uid, sizeof w->location.op_uid, is_id(name) ? name : "");
+    w->location.written_op_id = old_number(name);
+    if (w->location.op_uid[0] == '\0' && w->location.written_op_id == 0) {
         return DR_OK;
     }
-    w->place.repository = dr_remote_repository(w->root, &w->place);
+    w->location.repository = dr_remote_repository(w->root, &w->location);
     w->found++;
-    return w->visit(w->arg, &w->place, err);
+    return w->visit(w->arg, &w->location, err);
 }
 
 /* `path` is "INSTALLATION", with or without "/" and the name of an operation's folder. */
@@ -142,11 +142,11 @@ static enum dr_code visit_installation(struct walk *w, const char *path, struct 
 {
     char prefix[DR_ARCHIVE_ID_BYTES + 1];
     struct remote_objects list = {0};
-    dr_copy_text(w->place.installation, sizeof w->place.installation, path);
+    dr_copy_text(w->location.installation, sizeof w->location.installation, path);
     if (strlen(path) > ID_DIGITS + 1) {
         return visit_operation(w, path + ID_DIGITS + 1, err);
     }
-    (void)snprintf(prefix, sizeof prefix, "%s/", w->place.installation);
+    (void)snprintf(prefix, sizeof prefix, "%s/", w->location.installation);
     enum dr_code rc = remote_list(w->s3, prefix, false, &list, err);
     for (size_t i = 0; rc == DR_OK && i < list.count; i++) {
         rc = visit_operation(w, list.at[i].name, err);

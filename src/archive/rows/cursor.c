@@ -37,10 +37,10 @@ enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
     }
     close_segment(c);
     if (r->given_schema == NULL) {
-        struct dr_archive_location place = r->place;
+        struct dr_archive_location location = r->location;
         const struct dr_archive_known known = {segment->known.frames, segment->known.bytes, NULL};
-        place.step_id = segment->known.id;
-        DR_TRY(dr_archive_read_open(&place, &known, &c->reader, err));
+        location.step_id = segment->known.id;
+        DR_TRY(dr_archive_read_open(&location, &known, &c->reader, err));
         const char *context = dr_archive_context(c->reader);
         c->context = dr_json_parse_stored(context, strlen(context));
         c->collection = dr_json_get_string(c->context, "collection");

@@ -23,8 +23,8 @@ struct rows_doubt {
     bool is_open; /* it may come again in any later frame */
 };
 
-enum rows_fate rows_fate_of(const struct dr_rows *r, const struct rows_cursor *c,
-                            const struct dr_archive_item *item)
+enum rows_disposition rows_disposition_of(const struct dr_rows *r, const struct rows_cursor *c,
+                                          const struct dr_archive_item *item)
 {
     if (r->is_for_undo) {
         return item->outcome == DR_ARCHIVE_STAYED && !c->contents.is_family ? ROWS_STAYED
@@ -145,7 +145,7 @@ static enum dr_code take_frame(struct dr_rows *r, const struct rows_cursor *c, b
                 continue;
             }
             const uint64_t identity = identify(c->run[i].form, &item[k], &d->scratch, &twins);
-            const bool is_in_doubt = rows_fate_of(r, c, &item[k]) == ROWS_IN_DOUBT;
+            const bool is_in_doubt = rows_disposition_of(r, c, &item[k]) == ROWS_IN_DOUBT;
             note_return(d, identity, frame, twins);
             if (is_in_window &&
                 (is_in_doubt || (twins > 0 && item[k].outcome == DR_ARCHIVE_UNKNOWN))) {
@@ -213,7 +213,7 @@ static void mark_items(struct dr_rows *r, bool *is_hidden_out, bool is_first_rou
     for (uint64_t i = 0, at = 0; i < c->run_count; at += c->run[i++].count) {
         for (uint64_t k = at; c->run[i].form != NULL && k < at + c->run[i].count; k++) {
             uint32_t twins = 0;
-            if (rows_fate_of(r, c, &c->item[k]) != ROWS_IN_DOUBT) {
+            if (rows_disposition_of(r, c, &c->item[k]) != ROWS_IN_DOUBT) {
                 continue;
             }
             struct rows_doubt *doubt = find_doubt(

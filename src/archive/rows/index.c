@@ -173,8 +173,8 @@ uint64_t rows_index_run(const struct rows_index *index, size_t i, uint64_t *hash
     return dr_get_le(index->run + i * ROWS_INDEX_RUN_BYTES + 8, 4);
 }
 
-bool rows_index_may_hold(const struct rows_index *index, uint64_t form_hash,
-                         const struct rows_keys *keys)
+bool rows_index_may_contain(const struct rows_index *index, uint64_t form_hash,
+                            const struct rows_keys *keys)
 {
     for (size_t i = 0; index->word_count > 0 && i < keys->set.count; i++) {
         size_t at = 0;

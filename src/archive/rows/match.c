@@ -76,7 +76,7 @@ static enum dr_code compile_term(const struct rows_table *table, const json_t *j
         struct rows_match *m = table->form[k]->match;
         m->term[m->term_count++] = (struct rows_term){
             .op = term->op,
-            .column = table->form[k]->place[column].column,
+            .column = table->form[k]->position[column].column,
             .count = term->value_count,
             .literal = dr_arena_alloc(a, (term->value_count + 1) * sizeof(struct rows_literal))};
     }

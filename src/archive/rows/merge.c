@@ -164,11 +164,11 @@ static void place_columns(const struct dr_sql_shape *shape, struct rows_form *fo
         const struct dr_sql_column *to = &shape->column[i];
         const uint32_t at = find_column(from, to->name, i);
         const struct dr_sql_column *c = at == ROWS_ABSENT ? to : &from->column[at];
-        form->place[i] = (struct rows_place){
+        form->position[i] = (struct rows_position){
             .column = at,
             .becomes_text = c->type != NULL && (c->logical != to->logical ||
                                                 !dr_is_same_text(c->charset, to->charset))};
-        form->is_direct = form->is_direct && at == i && !form->place[i].becomes_text;
+        form->is_direct = form->is_direct && at == i && !form->position[i].becomes_text;
     }
 }
 
@@ -194,7 +194,7 @@ void rows_table_merge(struct rows_table *table, struct dr_arena *a)
     merge_key(table);
     for (size_t i = 0; i < table->form_count; i++) {
         struct rows_form *form = table->form[i];
-        form->place = dr_arena_alloc(a, (shape->column_count + 1) * sizeof *form->place);
+        form->position = dr_arena_alloc(a, (shape->column_count + 1) * sizeof *form->position);
         lend_key(last, form, a);
         place_columns(shape, form);
     }

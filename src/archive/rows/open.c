@@ -196,9 +196,9 @@ static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_obj
     const struct dr_archive_objects *known = given != NULL ? given : &r->manifest.objects;
     struct dr_archive_objects found = {0};
     uint64_t spare = MISSING_FRAMES_MAX;
-    enum dr_code rc = given != NULL && (r->place.op_uid[0] == '\0' || r->is_for_undo)
+    enum dr_code rc = given != NULL && (r->location.op_uid[0] == '\0' || r->is_for_undo)
                           ? DR_OK
-                          : dr_archive_list_segments(&r->place, &found, err);
+                          : dr_archive_list_segments(&r->location, &found, err);
     r->segment = dr_calloc(known->count + found.count + 1, sizeof *r->segment);
     for (size_t i = 0; i < known->count; i++) {
         r->segment[r->segment_count++].known = known->at[i];
@@ -219,7 +219,7 @@ static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_obj
 
 static enum dr_code load_manifest(struct dr_rows *r, struct dr_err *err)
 {
-    enum dr_code rc = dr_manifest_load(&r->place, &r->manifest, err);
+    enum dr_code rc = dr_manifest_load(&r->location, &r->manifest, err);
     if (rc == DR_NOT_FOUND || rc == DR_CORRUPT || rc == DR_CONFLICT) {
         dr_manifest_fini(&r->manifest);
         r->manifest = (struct dr_manifest){0};
@@ -235,7 +235,7 @@ static enum dr_code survey_archive(struct dr_rows *r, const struct dr_archive_ob
 {
     DR_TRY(r->is_for_undo ? DR_OK : load_manifest(r, err));
     r->gaps.lacks_manifest = known == NULL && r->manifest.facts == NULL;
-    r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(r->place.op_uid);
+    r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(r->location.op_uid);
     DR_TRY(list_segments(r, known, err));
     for (size_t i = 0; i < r->segment_count; i++) {
         struct rows_segment *s = &r->segment[i];
@@ -287,30 +287,30 @@ static enum dr_code finish(struct dr_rows *r, enum dr_code rc, struct dr_rows **
     return DR_OK;
 }
 
-static enum dr_code open_archive(const struct dr_archive_location *place,
+static enum dr_code open_archive(const struct dr_archive_location *location,
                                  const struct dr_archive_objects *known, bool is_for_undo,
                                  struct dr_rows **out, struct dr_err *err)
 {
     struct dr_rows *r = dr_calloc(1, sizeof *r);
     *out = NULL;
-    r->place = *place;
+    r->location = *location;
     r->is_for_undo = is_for_undo;
     return finish(r, survey_archive(r, known, err), out, err);
 }
 
-enum dr_code dr_rows_open(const struct dr_archive_location *place,
+enum dr_code dr_rows_open(const struct dr_archive_location *location,
                           const struct dr_archive_objects *known, struct dr_rows **out,
                           struct dr_err *err)
 {
-    return open_archive(place, known, false, out, err);
+    return open_archive(location, known, false, out, err);
 }
 
-enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *place,
+enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *location,
                                    const struct dr_archive_object *known, struct dr_rows **out,
                                    struct dr_err *err)
 {
     struct dr_archive_object only = *known;
-    return open_archive(place, &(struct dr_archive_objects){.at = &only, .count = 1}, true, out,
+    return open_archive(location, &(struct dr_archive_objects){.at = &only, .count = 1}, true, out,
                         err);
 }
 
@@ -368,9 +368,9 @@ void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve)
     r->sieve = sieve;
 }
 
-const struct dr_archive_location *dr_rows_place(const struct dr_rows *r)
+const struct dr_archive_location *dr_rows_location(const struct dr_rows *r)
 {
-    return r->given_schema == NULL ? &r->place : NULL;
+    return r->given_schema == NULL ? &r->location : NULL;
 }
 
 const json_t *dr_rows_manifest(const struct dr_rows *r)

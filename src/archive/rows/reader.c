@@ -177,9 +177,9 @@ static enum dr_code want_frame(struct dr_rows *r, uint64_t n, bool *is_wanted_ou
     *is_wanted_out = c->run_count == 0;
     for (size_t i = 0; !*is_wanted_out && i < c->run_count; i++) {
         const struct rows_form *form = c->run[i].form;
-        *is_wanted_out =
-            form != NULL && form->match != NULL &&
-            (!form->match->has_hints || rows_index_may_hold(&index, form->hash, form->match->keys));
+        *is_wanted_out = form != NULL && form->match != NULL &&
+                         (!form->match->has_hints ||
+                          rows_index_may_contain(&index, form->hash, form->match->keys));
     }
     return rc;
 }
@@ -234,25 +234,26 @@ static enum dr_code next_frame(struct dr_rows *r, struct dr_err *err)
 static enum dr_code note_bad_item(struct dr_rows *r, struct dr_err *err)
 {
     const struct dr_archived_position *at = &r->walk->row.position;
-    const uint64_t place[] = {(uint64_t)at->step_id, at->frame, at->item};
+    const uint64_t location[] = {(uint64_t)at->step_id, at->frame, at->item};
     dr_err_clear(err);
-    if (dr_set_has(&r->bad_items, place, sizeof place)) {
+    if (dr_set_has(&r->bad_items, location, sizeof location)) {
         return DR_OK;
     }
     r->gaps.damaged_items++;
     return r->bad_items.count >= ROWS_BAD_ITEMS_MAX
                ? DR_OK
-               : dr_set_try_add(&r->bad_items, place, sizeof place, err);
+               : dr_set_try_add(&r->bad_items, location, sizeof location, err);
 }
 
 /* Sets row.is_uncertain too. Format 1 says for the whole archive that it has no outcomes. */
-static enum dr_code check_fate(struct dr_rows *r, enum rows_fate fate, bool *is_given_out,
-                               struct dr_err *err)
+static enum dr_code check_disposition(struct dr_rows *r, enum rows_disposition disposition,
+                                      bool *is_given_out, struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
-    w->row.is_uncertain = fate != ROWS_DELETED && w->row.item->outcome == DR_ARCHIVE_UNKNOWN &&
+    w->row.is_uncertain = disposition != ROWS_DELETED &&
+                          w->row.item->outcome == DR_ARCHIVE_UNKNOWN &&
                           w->row.item->guess != DR_ARCHIVE_DELETED && w->row.schema != NULL;
-    *is_given_out = fate != ROWS_IN_DOUBT;
+    *is_given_out = disposition != ROWS_IN_DOUBT;
     if (*is_given_out) {
         return DR_OK;
     }
@@ -277,18 +278,18 @@ static const struct dr_value *arrange(struct rows_walk *w, const struct rows_for
     const uint32_t count = form->table->shown.shape.column_count;
     dr_str_clear(&w->texts);
     for (uint32_t i = 0; i < count; i++) {
-        const struct rows_place *place = &form->place[i];
+        const struct rows_position *position = &form->position[i];
         struct dr_value *v = &w->value[i];
-        *v = place->column == ROWS_ABSENT ? null : value[place->column];
-        if (place->becomes_text && v->type != DR_V_NULL) {
+        *v = position->column == ROWS_ABSENT ? null : value[position->column];
+        if (position->becomes_text && v->type != DR_V_NULL) {
             const size_t from = w->texts.len;
-            dr_cell_add_text(&form->archived, place->column, v, &w->texts);
+            dr_cell_add_text(&form->archived, position->column, v, &w->texts);
             *v = (struct dr_value){.type = DR_V_TEXT, .len = w->texts.len - from};
         }
     }
     const char *text = dr_str_text(&w->texts);
     for (uint32_t i = 0; i < count; i++) {
-        if (form->place[i].becomes_text && w->value[i].type != DR_V_NULL) {
+        if (form->position[i].becomes_text && w->value[i].type != DR_V_NULL) {
             w->value[i].data = text;
             text += w->value[i].len;
         }
@@ -297,7 +298,7 @@ static const struct dr_value *arrange(struct rows_walk *w, const struct rows_for
 }
 
 static enum dr_code take_sql_item(struct dr_rows *r, const struct rows_form *form,
-                                  enum rows_fate fate, struct dr_err *err)
+                                  enum rows_disposition disposition, struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
     bool is_given = false;
@@ -305,8 +306,9 @@ static enum dr_code take_sql_item(struct dr_rows *r, const struct rows_form *for
     if (value == NULL) {
         return note_bad_item(r, err);
     }
-    enum dr_code rc =
-        rows_match_row(form, value, &w->scratch.room) ? check_fate(r, fate, &is_given, err) : DR_OK;
+    enum dr_code rc = rows_match_row(form, value, &w->scratch.room)
+                          ? check_disposition(r, disposition, &is_given, err)
+                          : DR_OK;
     if (is_given) {
         w->row.value = form->is_direct ? value : arrange(w, form, value);
     }
@@ -314,11 +316,11 @@ static enum dr_code take_sql_item(struct dr_rows *r, const struct rows_form *for
 }
 
 static enum dr_code start_decoding(struct dr_rows *r, const struct rows_form *form,
-                                   enum rows_fate fate, struct dr_err *err)
+                                   enum rows_disposition disposition, struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
     bool is_given = false;
-    enum dr_code rc = check_fate(r, fate, &is_given, err);
+    enum dr_code rc = check_disposition(r, disposition, &is_given, err);
     if (is_given && w->is_counting) {
         w->row.value = w->value;
     } else if (is_given) {
@@ -362,16 +364,16 @@ static enum dr_code take_item(struct dr_rows *r, struct dr_err *err)
     w->row.item = &c->item[w->item];
     w->row.position.item = w->item++;
     w->row.position.part = form->decoder == NULL; /* rows count from 1; 0 is before the item */
-    const enum rows_fate fate = rows_fate_of(r, c, w->row.item);
+    const enum rows_disposition disposition = rows_disposition_of(r, c, w->row.item);
     const bool needs_key = form->match->needs_key;
     w->key = needs_key && rows_item_key(form, w->row.item, &w->scratch)
                  ? rows_keys_find(form->match->keys, w->scratch.key.data, w->scratch.key.len)
                  : NULL;
-    if (fate == ROWS_STAYED || (needs_key && w->key == NULL)) {
+    if (disposition == ROWS_STAYED || (needs_key && w->key == NULL)) {
         return DR_OK;
     }
-    return form->decoder == NULL ? take_sql_item(r, form, fate, err)
-                                 : start_decoding(r, form, fate, err);
+    return form->decoder == NULL ? take_sql_item(r, form, disposition, err)
+                                 : start_decoding(r, form, disposition, err);
 }
 
 static bool was_given(const struct rows_walk *w)

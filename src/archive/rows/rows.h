@@ -22,7 +22,7 @@ enum dr_archived_kind {
     DR_ARCHIVED_SQL_ROW,
     DR_ARCHIVED_DOCUMENT,
     DR_ARCHIVED_KEY,
-    DR_ARCHIVED_POINT,
+    DR_ARCHIVED_JSON,
     DR_ARCHIVED_OBJECT
 };
 
@@ -65,12 +65,12 @@ struct dr_rows;
 /* Opens an operation's archive, and finds its tables. `known` lists its segments with what is
  * acknowledged; NULL: the manifest and the folder say it. Copies both arguments, but borrows the
  * repository. Damage does not make it fail; see dr_rows_gaps. */
-DR_MUST enum dr_code dr_rows_open(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_rows_open(const struct dr_archive_location *location,
                                   const struct dr_archive_objects *known, struct dr_rows **out,
                                   struct dr_err *err);
 /* Opens only the segment place->step_id, to give every item that an undo would try to put back:
  * also repeated ones, and those whose deletion is in doubt. */
-DR_MUST enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *location,
                                            const struct dr_archive_object *known,
                                            struct dr_rows **out, struct dr_err *err);
 /* Reads items that are in no archive as if they were its only frame. Borrows all arguments. */
@@ -91,7 +91,7 @@ struct dr_rows_sieve {
 };
 void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve);
 /* NULL for items that are in no archive. */
-const struct dr_archive_location *dr_rows_place(const struct dr_rows *r);
+const struct dr_archive_location *dr_rows_location(const struct dr_rows *r);
 /* The members of the manifest, valid until the reader is closed. NULL without one. */
 const json_t *dr_rows_manifest(const struct dr_rows *r);
 

@@ -52,10 +52,10 @@ struct rows_form {
     /* The rest is set by tables.c. */
     const char *collection; /* of its segments, if a decoder describes it */
     struct rows_table *table;
-    struct rows_place *place; /* for each column of the table */
-    bool has_lent_key;        /* a later form's, which its frames' indexes lack */
-    bool is_direct;           /* its values are those of the table */
-    struct rows_match *match; /* NULL outside the selection */
+    struct rows_position *position; /* for each column of the table */
+    bool has_lent_key;              /* a later form's, which its frames' indexes lack */
+    bool is_direct;                 /* its values are those of the table */
+    struct rows_match *match;       /* NULL outside the selection */
 };
 
 /* Successive items of a frame. Without a form they are not deleted rows. */
@@ -131,15 +131,15 @@ struct rows_index {
 struct rows_index rows_index_parse(const uint8_t *sections, size_t bytes, uint64_t frame);
 /* Returns the run's number of items. *hash_out is that of its form, or 0. */
 uint64_t rows_index_run(const struct rows_index *index, size_t i, uint64_t *hash_out);
-bool rows_index_may_hold(const struct rows_index *index, uint64_t form_hash,
-                         const struct rows_keys *keys);
+bool rows_index_may_contain(const struct rows_index *index, uint64_t form_hash,
+                            const struct rows_keys *keys);
 
 /* --- tables.c --- */
 
 #define ROWS_ABSENT UINT32_MAX
 
 /* Where a table's column is in a form. */
-struct rows_place {
+struct rows_position {
     uint32_t column; /* or ROWS_ABSENT */
     bool becomes_text;
 };
@@ -270,7 +270,7 @@ struct rows_doubts {                /* zeroed it is empty */
 };
 
 struct dr_rows {
-    struct dr_archive_location place;
+    struct dr_archive_location location;
     struct dr_manifest manifest;
     bool is_done; /* the operation has run to its end */
     bool is_for_undo;
@@ -306,10 +306,10 @@ DR_MUST enum dr_code rows_cursor_peek(struct dr_rows *r, struct rows_cursor *c, 
                                       bool with_keys, struct rows_index *index_out,
                                       struct dr_err *err);
 
-enum rows_fate { ROWS_STAYED, ROWS_DELETED, ROWS_UNCERTAIN, ROWS_IN_DOUBT };
+enum rows_disposition { ROWS_STAYED, ROWS_DELETED, ROWS_UNCERTAIN, ROWS_IN_DOUBT };
 /* By the notes alone. */
-enum rows_fate rows_fate_of(const struct dr_rows *r, const struct rows_cursor *c,
-                            const struct dr_archive_item *item);
+enum rows_disposition rows_disposition_of(const struct dr_rows *r, const struct rows_cursor *c,
+                                          const struct dr_archive_item *item);
 /* Sets is_hidden_out[i] for the items of the cursor's frame that are in doubt and come again. */
 DR_MUST enum dr_code rows_doubts_settle(struct dr_rows *r, bool *is_hidden_out, struct dr_err *err);
 void rows_doubts_fini(struct rows_doubts *d);

@@ -29,10 +29,10 @@ static void add_choices(struct choices *c, uint32_t part, const struct rows_rule
                         const struct rows_literal *literal)
 {
     DR_AUTO(str) struct dr_str key = {0};
-    const bool holds_reals =
+    const bool contains_reals =
         rule->reading == ROWS_AS_FLOAT || (rule->is_loose && literal->meaning[0].class != ROWS_INT);
     for (uint32_t i = 0; i < literal->count; i++) {
-        if (literal->meaning[i].class == ROWS_REAL && i > 0 && !holds_reals) {
+        if (literal->meaning[i].class == ROWS_REAL && i > 0 && !contains_reals) {
             continue;
         }
         dr_str_clear(&key);

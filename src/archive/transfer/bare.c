@@ -30,7 +30,7 @@ static const char *get_id(const json_t *identity, const char *key)
 }
 
 /* False if the manifest or file header does not name an operation. */
-static bool take_identity(struct dr_archive_location *place, const json_t *identity)
+static bool take_identity(struct dr_archive_location *location, const json_t *identity)
 {
     const char *installation = get_id(identity, "installation");
     const char *uid = get_id(identity, "uid");
@@ -38,18 +38,18 @@ static bool take_identity(struct dr_archive_location *place, const json_t *ident
     if (installation == NULL || uid == NULL || op_id <= 0) {
         return false;
     }
-    dr_copy_text(place->installation, sizeof place->installation, installation);
-    dr_copy_text(place->op_uid, sizeof place->op_uid, uid);
-    place->written_op_id = op_id;
-    place->op_id = place->op_id != 0 ? place->op_id : op_id;
+    dr_copy_text(location->installation, sizeof location->installation, installation);
+    dr_copy_text(location->op_uid, sizeof location->op_uid, uid);
+    location->written_op_id = op_id;
+    location->op_id = location->op_id != 0 ? location->op_id : op_id;
     return true;
 }
 
-static enum dr_code read_header(struct dr_archive_location place, int64_t step_id, json_t **out)
+static enum dr_code read_header(struct dr_archive_location location, int64_t step_id, json_t **out)
 {
     struct archive_segment s;
-    place.step_id = step_id;
-    archive_segment_init(&s, &place, &(struct dr_archive_known){0});
+    location.step_id = step_id;
+    archive_segment_init(&s, &location, &(struct dr_archive_known){0});
     enum dr_code rc = archive_segment_stat(&s, NULL);
     if (rc == DR_OK) {
         rc = archive_read_identity(&s, out, NULL);
@@ -59,42 +59,42 @@ static enum dr_code read_header(struct dr_archive_location place, int64_t step_i
 }
 
 /* A folder that cannot be read counts as an archive, so that its reader reports the error. */
-static enum dr_code identify(struct dr_archive_location *place, bool *is_archive_out)
+static enum dr_code identify(struct dr_archive_location *location, bool *is_archive_out)
 {
     struct dr_manifest manifest;
     DR_AUTO(objects) struct dr_archive_objects segments = {0};
-    enum dr_code rc = dr_manifest_load(place, &manifest, NULL);
-    bool is_known = take_identity(place, manifest.facts);
+    enum dr_code rc = dr_manifest_load(location, &manifest, NULL);
+    bool is_known = take_identity(location, manifest.facts);
     dr_manifest_fini(&manifest);
     *is_archive_out = rc != DR_NOT_FOUND;
     if (rc != DR_NOMEM && !is_known) {
-        rc = dr_archive_list_segments(place, &segments, NULL);
+        rc = dr_archive_list_segments(location, &segments, NULL);
     }
     for (size_t i = 0; rc != DR_NOMEM && !is_known && i < segments.count; i++) {
         DR_AUTO(json) json_t *header = NULL;
-        rc = read_header(*place, segments.at[i].id, &header);
-        is_known = take_identity(place, header);
+        rc = read_header(*location, segments.at[i].id, &header);
+        is_known = take_identity(location, header);
         *is_archive_out = true;
     }
     return rc == DR_NOMEM ? rc : DR_OK;
 }
 
-enum dr_code dr_bare_identify_remote(struct dr_archive_location *place, bool *is_archive_out,
+enum dr_code dr_bare_identify_remote(struct dr_archive_location *location, bool *is_archive_out,
                                      struct dr_err *err)
 {
     struct dr_manifest manifest;
     struct dr_archive_objects segments = {0};
-    enum dr_code rc = dr_manifest_load(place, &manifest, err);
-    *is_archive_out = take_identity(place, manifest.facts);
+    enum dr_code rc = dr_manifest_load(location, &manifest, err);
+    *is_archive_out = take_identity(location, manifest.facts);
     dr_manifest_fini(&manifest);
     if (rc == DR_NOT_FOUND || rc == DR_CORRUPT || rc == DR_CONFLICT || rc == DR_UNSUPPORTED) {
         dr_err_clear(err);
-        rc = *is_archive_out ? DR_OK : dr_archive_list_segments(place, &segments, err);
+        rc = *is_archive_out ? DR_OK : dr_archive_list_segments(location, &segments, err);
     }
     dr_free(segments.at);
     DR_TRY(rc);
     if (segments.count > 0) {
-        rc = identify(place, is_archive_out) == DR_OK ? DR_OK : dr_fail_nomem(err);
+        rc = identify(location, is_archive_out) == DR_OK ? DR_OK : dr_fail_nomem(err);
         *is_archive_out = true;
     }
     return rc;
@@ -110,17 +110,17 @@ static enum dr_code add_remote(void *arg, const struct dr_archive_location *foun
                                struct dr_err *err)
 {
     struct gathering *g = arg;
-    struct dr_archive_location place = *found;
+    struct dr_archive_location location = *found;
     bool is_archive = false;
-    if (dr_set_has_text(g->known, place.op_uid)) {
+    if (dr_set_has_text(g->known, location.op_uid)) {
         return DR_OK;
     }
-    DR_TRY(dr_bare_identify_remote(&place, &is_archive, err));
+    DR_TRY(dr_bare_identify_remote(&location, &is_archive, err));
     if (!is_archive) {
         return DR_OK;
     }
     DR_ARRAY_GROW_IN(g->list->arena, g->list->at, g->list->count, g->room);
-    g->list->at[g->list->count++] = place;
+    g->list->at[g->list->count++] = location;
     return DR_OK;
 }
 
@@ -155,12 +155,13 @@ static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, 
                                struct dr_err *err)
 {
     bool is_archive = false;
-    struct dr_archive_location place = {.repository = dr_repository_single(path), .op_id = op_id};
-    if (identify(&place, &is_archive) != DR_OK) {
+    struct dr_archive_location location = {.repository = dr_repository_single(path),
+                                           .op_id = op_id};
+    if (identify(&location, &is_archive) != DR_OK) {
         return dr_fail_nomem(err);
     }
     if (is_archive) {
-        list->at[list->count++] = place;
+        list->at[list->count++] = location;
     }
     return DR_OK;
 }

@@ -20,6 +20,6 @@ DR_MUST enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_arch
 DR_MUST enum dr_code dr_bare_archives_find_others(const char *url, const struct dr_set *known,
                                                   struct dr_bare_archives *out, struct dr_err *err);
 /* Completes a place from dr_remote_each_folder. */
-DR_MUST enum dr_code dr_bare_identify_remote(struct dr_archive_location *place,
+DR_MUST enum dr_code dr_bare_identify_remote(struct dr_archive_location *location,
                                              bool *is_archive_out, struct dr_err *err);
 void dr_bare_archives_fini(struct dr_bare_archives *list);

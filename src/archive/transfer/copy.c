@@ -59,7 +59,7 @@ static enum dr_code copy_object(const struct dr_repository *from, const char *na
     DR_TRY(to->ops->open(to, staged, true, &a, err));
     enum dr_code rc = copy_bytes(from, name, to, a, bytes, err);
     to->ops->close(a);
-    dr_fault_mark("import.copied");
+    dr_fault_point("import.copied");
     return rc;
 }
 
@@ -101,7 +101,7 @@ enum dr_code dr_archive_copy(const struct dr_archive_location *from, const struc
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     DR_AUTO(objects) struct dr_archive_objects segments = {0};
-    struct dr_archive_location place = *from;
+    struct dr_archive_location location = *from;
     DR_TRY(dr_archive_copy_drop(to, err));
     DR_TRY(copy_object(&from->repository, archive_manifest_name(from->op_id, name), to, err));
     if (dr_uid_is_encrypted(from->op_uid)) {
@@ -110,8 +110,8 @@ enum dr_code dr_archive_copy(const struct dr_archive_location *from, const struc
     DR_TRY(dr_archive_list_segments(from, &segments, err));
     DR_TRY(check_space(to, &segments, spare_bytes, err));
     for (size_t i = 0; i < segments.count; i++) {
-        place.step_id = segments.at[i].id;
-        DR_TRY(copy_segment(&place, to, err));
+        location.step_id = segments.at[i].id;
+        DR_TRY(copy_segment(&location, to, err));
     }
     return DR_OK;
 }
@@ -143,24 +143,24 @@ enum dr_code dr_archive_upload(const struct dr_archive_location *from,
                                const struct dr_repository *to, struct dr_err *err)
 {
     DR_AUTO(objects) struct dr_archive_objects segments = {0};
-    struct dr_archive_location place = *from;
+    struct dr_archive_location location = *from;
     DR_TRY(put_whole(from, "key", to, err));
     DR_TRY(dr_archive_list_segments(from, &segments, err));
     for (size_t i = 0; i < segments.count; i++) {
-        place.step_id = segments.at[i].id;
-        DR_TRY(copy_segment(&place, to, err));
+        location.step_id = segments.at[i].id;
+        DR_TRY(copy_segment(&location, to, err));
     }
     return put_whole(from, "manifest.json", to, err);
 }
 
-struct dr_archive_location dr_archive_copy_place(const struct dr_archive_location *from,
-                                                 const struct dr_repository *to,
-                                                 char path[DR_REPOSITORY_PATH_BYTES])
+struct dr_archive_location dr_archive_copy_location(const struct dr_archive_location *from,
+                                                    const struct dr_repository *to,
+                                                    char path[DR_REPOSITORY_PATH_BYTES])
 {
-    struct dr_archive_location place = *from;
-    place.repository =
+    struct dr_archive_location location = *from;
+    location.repository =
         dr_repository_single(to->ops->locate(to, STAGE, path, DR_REPOSITORY_PATH_BYTES));
-    return place;
+    return location;
 }
 
 enum dr_code dr_archive_copy_keep(const struct dr_repository *r, int64_t op_id, struct dr_err *err)

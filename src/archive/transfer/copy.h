@@ -11,9 +11,9 @@ DR_MUST enum dr_code dr_archive_copy(const struct dr_archive_location *from,
                                      const struct dr_repository *to, uint64_t spare_bytes,
                                      struct dr_err *err);
 /* Where that copy can be read. The result borrows `path`. */
-struct dr_archive_location dr_archive_copy_place(const struct dr_archive_location *from,
-                                                 const struct dr_repository *to,
-                                                 char path[DR_REPOSITORY_PATH_BYTES]);
+struct dr_archive_location dr_archive_copy_location(const struct dr_archive_location *from,
+                                                    const struct dr_repository *to,
+                                                    char path[DR_REPOSITORY_PATH_BYTES]);
 /* Makes the copy the folder of an operation that has none. */
 DR_MUST enum dr_code dr_archive_copy_keep(const struct dr_repository *r, int64_t op_id,
                                           struct dr_err *err);

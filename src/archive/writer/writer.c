@@ -18,7 +18,7 @@ struct dr_archive_writer {
     const struct dr_repository_ops *ops;
     struct dr_appender *appender;
     char path[DR_REPOSITORY_PATH_BYTES];
-    struct dr_archive_location place;
+    struct dr_archive_location location;
     struct dr_cipher_key key;
     uint64_t owner;
     uint64_t length; /* up to the end of the last whole record */
@@ -38,7 +38,7 @@ struct dr_archive_writer {
 static enum dr_code write_header(struct dr_archive_writer *w, const char *context,
                                  struct dr_err *err)
 {
-    DR_AUTO(free) char *text = archive_identity_text(&w->place, &w->key, context);
+    DR_AUTO(free) char *text = archive_identity_text(&w->location, &w->key, context);
     DR_TRY(archive_reserve(&w->record, ARCHIVE_FIXED_BYTES + strlen(text) + ARCHIVE_CHECKSUM_BYTES,
                            err));
     const size_t bytes = archive_header_encode(w->record.data, DR_ARCHIVE_VERSION, text);
@@ -95,7 +95,7 @@ static enum dr_code open_segment(struct dr_archive_writer *w, struct archive_seg
                                  struct dr_err *err)
 {
     const bool may_create = s->known_bytes == 0 || damage == DR_ARCHIVE_ACCEPT_DAMAGE;
-    enum dr_code rc = w->ops->open(&s->place.repository, s->name, may_create, &w->appender, err);
+    enum dr_code rc = w->ops->open(&s->location.repository, s->name, may_create, &w->appender, err);
     if (rc == DR_NOT_FOUND && !may_create) {
         s->summary.is_missing = true;
         return archive_refuse_damage(s, err);
@@ -110,26 +110,26 @@ static enum dr_code open_segment(struct dr_archive_writer *w, struct archive_seg
     return adopt(w, s, context, err);
 }
 
-enum dr_code dr_archive_open(const struct dr_archive_location *place,
+enum dr_code dr_archive_open(const struct dr_archive_location *location,
                              const struct dr_archive_known *known, enum dr_archive_damage damage,
                              struct dr_archive_writer **out, struct dr_err *err)
 {
     struct archive_segment s;
     *out = NULL;
-    assert(place->repository.ops->open != NULL);
+    assert(location->repository.ops->open != NULL);
     if (known->context != NULL && strlen(known->context) > ARCHIVE_CONTEXT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "archive: the context has %zu bytes, and at most %d fit",
                        strlen(known->context), ARCHIVE_CONTEXT_BYTES_MAX);
     }
     struct dr_archive_writer *w = dr_calloc(1, sizeof *w);
-    archive_segment_init(&s, place, known);
-    (void)dr_archive_path(place, w->path, sizeof w->path);
-    w->ops = place->repository.ops;
+    archive_segment_init(&s, location, known);
+    (void)dr_archive_path(location, w->path, sizeof w->path);
+    w->ops = location->repository.ops;
     w->owner = s.owner;
     w->packer = ZSTD_createCCtx();
     w->indexer = dr_indexer_create();
     enum dr_code rc = w->packer == NULL ? dr_fail_nomem(err) : archive_unlock(&s, true, err);
-    w->place = *place;
+    w->location = *location;
     w->key = s.key;
     if (rc == DR_OK) {
         rc = open_segment(w, &s, known->context, damage, err);
@@ -177,7 +177,7 @@ static enum dr_code append_record(struct dr_archive_writer *w, struct archive_re
     DR_TRY(cut_leftover(w, err));
     record->owner = w->owner;
     if (w->key.is_set && record->type != ARCHIVE_SEAL) {
-        archive_seal_record(&w->place, &w->key, record, w->record.data);
+        archive_seal_record(&w->location, &w->key, record, w->record.data);
     }
     archive_record_encode(w->record.data, record);
     const size_t bytes = (size_t)archive_record_bytes(record);
@@ -242,7 +242,7 @@ enum dr_code dr_archive_put(struct dr_archive_writer *w, const char *schema,
     }
     DR_TRY(pack_frame(w, schema == NULL ? "" : schema, item, &frame, err));
     DR_TRY(append_record(w, &frame, err));
-    dr_fault_mark("archive.put.synced");
+    dr_fault_point("archive.put.synced");
     w->frames++;
     w->items += count;
     w->last_count = count;

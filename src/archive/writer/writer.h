@@ -12,7 +12,7 @@ enum dr_archive_damage { DR_ARCHIVE_REFUSE_DAMAGE, DR_ARCHIVE_ACCEPT_DAMAGE };
 
 /* Opens or creates the segment, and cuts off what a crash has left unfinished. Acknowledged bytes
  * and whole frames always stay. DR_BUSY while another writer has it open. */
-DR_MUST enum dr_code dr_archive_open(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_archive_open(const struct dr_archive_location *location,
                                      const struct dr_archive_known *known,
                                      enum dr_archive_damage damage, struct dr_archive_writer **out,
                                      struct dr_err *err);

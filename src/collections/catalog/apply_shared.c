@@ -93,9 +93,9 @@ static void read_replicas(struct dr_apply *a, const json_t *peers, const json_t 
     }
     struct dr_replica *replica = dr_arena_alloc(a->arena, count * sizeof *replica);
     for (size_t i = 0; i < count; i++) {
-        const json_t *place = json_array_get(places, i);
-        json_int_t at = json_integer_value(place);
-        if (!json_is_integer(place) || at < 0 || (uint64_t)at >= json_array_size(peers)) {
+        const json_t *location = json_array_get(places, i);
+        json_int_t at = json_integer_value(location);
+        if (!json_is_integer(location) || at < 0 || (uint64_t)at >= json_array_size(peers)) {
             dr_apply_refuse(a, DR_INPUT, "entry.placement: invalid index into the peers");
             return;
         }

@@ -43,11 +43,11 @@ static void add_shards(struct dr_str *s, const struct dr_collection_info *c)
     dr_str_add(s, "\"shards\":[");
     for (uint32_t i = 0; i < c->shard_count; i++) {
         const struct dr_shard *shard = &c->shard[i];
-        long place = -1;
+        long location = -1;
         if (shard->has_key) {
-            place = (long)(dr_collection_ring(c, &shard->key) - c->key_ring);
+            location = (long)(dr_collection_ring(c, &shard->key) - c->key_ring);
         }
-        dr_str_addf(s, "%s[%u,%ld", i == 0 ? "" : ",", shard->id, place);
+        dr_str_addf(s, "%s[%u,%ld", i == 0 ? "" : ",", shard->id, location);
         for (uint32_t k = 0; k < shard->replica_count; k++) {
             dr_str_addf(s, ",%" PRIu64 ",\"%s\"", shard->replica[k].peer_id,
                         dr_replica_state_name(shard->replica[k].state));

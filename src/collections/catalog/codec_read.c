@@ -31,10 +31,10 @@ static enum dr_code read_shard(struct reading *r, const json_t *j, const struct 
         return fail_shard(r, at);
     }
     const json_t *id = json_array_get(j, 0);
-    const json_t *place = json_array_get(j, 1);
-    json_int_t key_at = json_integer_value(place);
+    const json_t *location = json_array_get(j, 1);
+    json_int_t key_at = json_integer_value(location);
     if (!json_is_integer(id) || json_integer_value(id) < 0 ||
-        json_integer_value(id) > UINT32_MAX - 1 || !json_is_integer(place) || key_at < -1 ||
+        json_integer_value(id) > UINT32_MAX - 1 || !json_is_integer(location) || key_at < -1 ||
         (key_at >= 0 && (size_t)key_at >= key_count)) {
         return fail_shard(r, at);
     }

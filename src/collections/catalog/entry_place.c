@@ -113,8 +113,8 @@ static enum dr_code add_placement(struct candidate *pool, uint32_t count, uint32
         json_t *places = json_array();
         DR_TRY(dr_json_add(placement, places, err));
         for (uint32_t k = 0; k < replicas; k++) {
-            uint32_t place = choose(pool, count, seed, s);
-            (void)json_array_append_new(places, json_integer(place));
+            uint32_t location = choose(pool, count, seed, s);
+            (void)json_array_append_new(places, json_integer(location));
         }
     }
     return DR_OK;

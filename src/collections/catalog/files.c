@@ -344,8 +344,8 @@ static enum dr_code drop_missing(const char *root, const struct dr_catalog *befo
 }
 
 /* Folders on the disk that the state does not know, and leftovers in those it knows. */
-static enum dr_code drop_strangers(const char *root, const struct dr_catalog *after,
-                                   struct dr_err *err)
+static enum dr_code drop_unknown_files(const char *root, const struct dr_catalog *after,
+                                       struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     DIR *d = opendir(root);
@@ -386,7 +386,7 @@ enum dr_code dr_catalog_write_files(const char *dir, const struct dr_catalog *be
         return DR_OK;
     }
     DR_TRY(make_root(dir, &root, err));
-    DR_TRY(before == NULL ? drop_strangers(root, after, err)
+    DR_TRY(before == NULL ? drop_unknown_files(root, after, err)
                           : drop_missing(root, before, after, err));
     for (uint32_t i = 0; i < dr_catalog_collection_count(after); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(after, i);

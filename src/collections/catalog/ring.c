@@ -38,7 +38,7 @@ struct node {
  * bucket's last node. */
 struct line {
     _Alignas(64) uint16_t key[LINE_NODES];
-    uint16_t place[LINE_NODES]; /* of the shard in shard_id */
+    uint16_t location[LINE_NODES]; /* of the shard in shard_id */
 };
 
 static_assert(sizeof(struct line) == 64, "a line is a cache line");
@@ -141,11 +141,11 @@ static void fill_line(const struct dr_ring *r, size_t bucket, struct line *line)
     const bool is_known = count < LINE_NODES && r->shard_count < PLACE_UNKNOWN;
     for (uint32_t i = 0; i < LINE_NODES; i++) {
         line->key[i] = UINT16_MAX;
-        line->place[i] = PLACE_UNKNOWN;
+        line->location[i] = PLACE_UNKNOWN;
     }
     for (uint32_t i = 0; is_known && i <= count; i++) {
         line->key[i] = i < count ? short_key(r, node[i].key) : UINT16_MAX;
-        line->place[i] = (uint16_t)node[i].shard_id; /* the sentinel follows the last */
+        line->location[i] = (uint16_t)node[i].shard_id; /* the sentinel follows the last */
     }
 }
 
@@ -234,11 +234,11 @@ static inline uint32_t look_up(const struct dr_ring *r, uint64_t hash)
     for (unsigned i = 0; i < LINE_NODES; i++) {
         below = (uint16_t)(below + (line->key[i] < key));
     }
-    const uint16_t place = line->place[below % LINE_NODES];
-    if (line->key[below % LINE_NODES] == key || place == PLACE_UNKNOWN) {
+    const uint16_t location = line->location[below % LINE_NODES];
+    if (line->key[below % LINE_NODES] == key || location == PLACE_UNKNOWN) {
         return find_owner(r, hash);
     }
-    return r->shard_id[place];
+    return r->shard_id[location];
 }
 
 uint32_t dr_ring_owner(const struct dr_ring *r, uint64_t hash)

@@ -144,9 +144,9 @@ static enum dr_code start_parts(struct dr_cluster *c, const struct dr_cluster_co
 {
     DR_TRY(copy_config(c, config, err));
     DR_TRY(dr_dir_make(c->dir, err));
-    const struct shard_place place = {
+    const struct shard_location location = {
         .dir = c->dir, .store = config->points_store, .peer_id = c->id, .log = c->log};
-    DR_TRY(dr_shards_init(&c->shards, &place, err));
+    DR_TRY(dr_shards_init(&c->shards, &location, err));
     if (c->is_distributed) {
         DR_TRY(dr_bootstrap_check(c, config, err));
     }

@@ -212,7 +212,7 @@ static enum dr_code next_generation(struct dr_cluster *c, const struct dr_catalo
     }
     c->folder.generation++;
     DR_TRY(save(c, cat, err));
-    dr_fault_mark("cluster.folder.before_propose");
+    dr_fault_point("cluster.folder.before_propose");
     struct dr_folder next = c->folder;
     next.cluster_id = next.cluster_id == 0 ? random_id() : next.cluster_id;
     DR_TRY(dr_entry_folder(c->id, &next, &entry, err));

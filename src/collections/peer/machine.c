@@ -54,22 +54,22 @@ static enum dr_code apply_entry(void *arg, uint64_t index, const char *entry, si
     return DR_OK;
 }
 
-static enum dr_code begin_snapshot(void *arg, void **held_out, struct dr_err *err)
+static enum dr_code begin_snapshot(void *arg, void **captured_out, struct dr_err *err)
 {
     struct catalog_machine *m = arg;
-    *held_out = dr_catalog_ref(m->state);
+    *captured_out = dr_catalog_ref(m->state);
     return DR_OK;
 }
 
-static enum dr_code encode_snapshot(void *arg, void *held, char **text_out, size_t *bytes_out,
+static enum dr_code encode_snapshot(void *arg, void *captured, char **text_out, size_t *bytes_out,
                                     struct dr_err *err)
 {
-    return dr_catalog_encode(held, text_out, bytes_out, err);
+    return dr_catalog_encode(captured, text_out, bytes_out, err);
 }
 
-static void end_snapshot(void *arg, void *held)
+static void end_snapshot(void *arg, void *captured)
 {
-    dr_catalog_unref(held);
+    dr_catalog_unref(captured);
 }
 
 /* The state is replaced as a whole; a collection whose method differs is the same collection (same

@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "collections/peer/calls.h"
-#include "collections/shards/shards.h"
+#include "collections/storage/shards.h"
 #include "net/http/http.h"
 
 enum {

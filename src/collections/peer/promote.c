@@ -192,7 +192,7 @@ static bool run_promotion(struct dr_cluster *c, const struct dr_cluster_caller *
         return false;
     }
     dr_promotions_enter(c, number, PROMOTION_PROPOSING);
-    dr_fault_mark("cluster.promote.before_propose");
+    dr_fault_point("cluster.promote.before_propose");
     dr_mono_ms left = until - dr_mono_now();
     struct dr_cluster_caller rest = {.who = who == NULL ? NULL : who->who,
                                      .timeout_ms = left < 1 ? 1 : (uint64_t)left};
@@ -202,7 +202,7 @@ static bool run_promotion(struct dr_cluster *c, const struct dr_cluster_caller *
     json_decref(out->result.value);
     out->result.value = NULL;
     dr_promotions_enter(c, number, PROMOTION_SETTLING);
-    dr_fault_mark("cluster.promote.before_settle");
+    dr_fault_point("cluster.promote.before_settle");
     left = until - dr_mono_now();
     (void)dr_peers_settle(c, out->index, left < 1 ? 1 : (uint64_t)left);
     return true;

@@ -49,17 +49,17 @@ static void show_running(struct dr_cluster *c)
 /* Reuses the slot of the oldest finished promotion. NULL: all are running. */
 static struct promotion *find_place(struct dr_cluster *c)
 {
-    struct promotion *place = NULL;
+    struct promotion *position = NULL;
     for (unsigned i = 0; i < PROMOTIONS_KEPT; i++) {
         struct promotion *p = &c->promotion[i];
         if (!p->is_used) {
             return p;
         }
-        if (p->ended != 0 && (place == NULL || p->number < place->number)) {
-            place = p;
+        if (p->ended != 0 && (position == NULL || p->number < position->number)) {
+            position = p;
         }
     }
-    return place;
+    return position;
 }
 
 /* A running promotion keeps its slot until it is closed. */

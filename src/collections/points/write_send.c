@@ -10,7 +10,7 @@
 enum { WAVE_CALLS = 32 };
 
 /* The parts of one call. */
-struct parcel {
+struct packet {
     uint64_t peer_id;
     uint32_t count;
     struct shard_write *write[WRITE_PARTS_MAX];
@@ -47,8 +47,8 @@ static void note_failure(struct shard_write *w, uint64_t peer_id, enum write_out
 }
 
 /* Takes the peer's next pending parts, looking from part `from` on. False: there are none. */
-static bool fill_parcel(struct write_round *round, uint32_t from, uint64_t peer_id,
-                        struct parcel *out)
+static bool fill_packet(struct write_round *round, uint32_t from, uint64_t peer_id,
+                        struct packet *out)
 {
     const struct dr_peer *peer = dr_catalog_peer(round->r->cat, peer_id);
     bool takes_many = peer != NULL && peer->format >= DR_CATALOG_FORMAT_FOLDERS &&
@@ -75,7 +75,7 @@ static void raise_to(uint64_t *highest, const json_t *number)
 }
 
 /* `result` is NULL when the call failed for the reason in `err`. */
-static void take_result(struct write_round *round, const struct parcel *p, const json_t *result,
+static void take_result(struct write_round *round, const struct packet *p, const json_t *result,
                         const struct dr_err *err)
 {
     const json_t *outcomes = json_object_get(result, "parts");
@@ -101,11 +101,11 @@ static void take_result(struct write_round *round, const struct parcel *p, const
 
 static void write_own_parts(struct write_round *round)
 {
-    struct parcel p;
+    struct packet p;
     struct write_batch b = {.collection = round->r->info->name,
                             .uuid = round->r->info->uuid,
                             .index = dr_catalog_index(round->r->cat)};
-    for (uint32_t from = 0; fill_parcel(round, from, round->c->id, &p);
+    for (uint32_t from = 0; fill_packet(round, from, round->c->id, &p);
          from = (uint32_t)(p.write[0] - round->write)) {
         struct dr_err err = {0};
         DR_AUTO(json) json_t *result = NULL;
@@ -136,7 +136,7 @@ json_t *dr_points_write_body(const struct dr_collection_info *info, uint64_t ind
 }
 
 /* Leaves call->body NULL if a text is not UTF-8. */
-static void make_call(const struct point_route *r, const struct parcel *p, struct peer_call *call)
+static void make_call(const struct point_route *r, const struct packet *p, struct peer_call *call)
 {
     uint64_t index = dr_catalog_index(r->cat);
     const struct write_part *part = &p->write[0]->part;
@@ -159,7 +159,7 @@ static void make_call(const struct point_route *r, const struct parcel *p, struc
 
 struct wave {
     uint32_t count;
-    struct parcel parcel[WAVE_CALLS];
+    struct packet packet[WAVE_CALLS];
     struct peer_call call[WAVE_CALLS];
 };
 
@@ -172,14 +172,14 @@ static bool fill_wave(struct write_round *round, struct wave *wave)
         for (uint32_t k = 0; k < w->shard->replica_count && wave->count < WAVE_CALLS; k++) {
             if (w->outcome[k] == WRITE_PENDING) {
                 wave->count +=
-                    fill_parcel(round, i, w->shard->replica[k].peer_id, &wave->parcel[wave->count]);
+                    fill_packet(round, i, w->shard->replica[k].peer_id, &wave->packet[wave->count]);
             }
         }
     }
     return wave->count > 0;
 }
 
-static void judge_call(struct write_round *round, const struct parcel *p,
+static void judge_call(struct write_round *round, const struct packet *p,
                        const struct peer_call *call)
 {
     struct dr_err err = {0};
@@ -195,14 +195,14 @@ static bool send_wave(struct write_round *round, struct wave *wave, uint64_t tim
 {
     bool is_complete = true;
     for (uint32_t i = 0; i < wave->count; i++) {
-        make_call(round->r, &wave->parcel[i], &wave->call[i]);
+        make_call(round->r, &wave->packet[i], &wave->call[i]);
         is_complete = is_complete && wave->call[i].body != NULL;
     }
     if (is_complete) {
         dr_peers_ask(round->c, wave->call, wave->count, timeout_ms);
     }
     for (uint32_t i = 0; i < wave->count; i++) {
-        judge_call(round, &wave->parcel[i], &wave->call[i]);
+        judge_call(round, &wave->packet[i], &wave->call[i]);
         json_decref(wave->call[i].body);
     }
     dr_peers_call_fini(wave->call, wave->count);

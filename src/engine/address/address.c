@@ -103,7 +103,7 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
     join_words(is_trusted ? found.database : "", planned->database, op->created_at, words_out);
     DR_TRY(rc);
     if (is_trusted ||
-        (dr_url_is_same_place(op->store_url, url) &&
+        (dr_url_is_same_location(op->store_url, url) &&
          !dr_identity_is_other(planned->database, op->created_at, found.database)) ||
         dr_identity_is_same(planned->database, op->created_at, found.database)) {
         return DR_OK;
@@ -149,7 +149,7 @@ enum dr_code dr_address_check_name(const char *url, const struct dr_store_identi
     DR_AUTO(free) char *today = NULL;
     struct dr_store_identity found = {0};
     DR_TRY(dr_named_record(url, &today, err));
-    const bool has_moved = today != NULL && !dr_url_is_same_place(url, today);
+    const bool has_moved = today != NULL && !dr_url_is_same_location(url, today);
     if (has_moved && dr_url_is_same_engine(url, today)) {
         DR_TRY(dr_address_identify(today, NULL, &found, err));
     }

@@ -8,9 +8,9 @@
 #include "archive/keys/keys.h"
 #include "base/fault.h"
 #include "base/json_build.h"
-#include "engine/custody/certificate.h"
-#include "engine/custody/custody.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/certificate.h"
+#include "engine/archive_registry/generation.h"
+#include "engine/archive_registry/registry.h"
 #include "engine/expiry/expiry_private.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
@@ -46,7 +46,7 @@ static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, vo
 
 struct evidence {
     struct dr_queue *queue;
-    struct erasure_marks *marks;
+    struct tombstones *tombstones;
 };
 
 /* An archive that cannot be opened may have one. */
@@ -54,9 +54,9 @@ static bool has_erased_table(const struct evidence *v, const struct dr_op *op)
 {
     struct dr_err ignored = {0};
     struct dr_rows *rows = NULL;
-    bool has = dr_look_open_whole(v->queue, op, &rows, &ignored) != DR_OK;
+    bool has = dr_archive_view_open_whole(v->queue, op, &rows, &ignored) != DR_OK;
     for (uint32_t i = 0; !has && i < dr_rows_table_count(rows); i++) {
-        DR_EACH_PLACE (place, v->marks->nearby) {
+        DR_EACH_PLACE (place, v->tombstones->nearby) {
             has |= erasure_place_has_table(place, dr_rows_table_at(rows, i));
         }
     }
@@ -70,7 +70,7 @@ static enum dr_code guard_older(void *arg, const struct dr_op *op, struct dr_err
     struct dr_err why = {0};
     bool is_concerned = false;
     if (erasure_may_have_items(op)) {
-        DR_TRY(erasure_marks_aim_at(v->marks, v->queue, op, &is_concerned, err));
+        DR_TRY(tombstones_aim_at(v->tombstones, v->queue, op, &is_concerned, err));
     }
     const enum dr_code rc = is_concerned ? dr_legal_hold_guard_archive(v->queue, op, &why) : DR_OK;
     return rc == DR_OK || !has_erased_table(v, op)
@@ -83,7 +83,7 @@ static enum dr_code guard_older(void *arg, const struct dr_op *op, struct dr_err
 static enum dr_code guard_evidence(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *marks = NULL;
+    DR_AUTO(tombstones) struct tombstones *tombstones = NULL;
     uint64_t held = 0;
     if (e->state == DR_ERASURE_DONE && !e->is_closing) {
         DR_TRY(dr_queue_held(q, e->op_id, &held, err));
@@ -91,8 +91,8 @@ static enum dr_code guard_evidence(struct dr_queue *q, const struct dr_erasure *
     if (held == 0) {
         return DR_OK;
     }
-    DR_TRY(erasure_marks_add(q, e, false, &marks, err));
-    return dr_each_op(q, guard_older, &(struct evidence){q, marks}, err);
+    DR_TRY(tombstones_add(q, e, false, &tombstones, err));
+    return dr_each_op(q, guard_older, &(struct evidence){q, tombstones}, err);
 }
 
 enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure *e,
@@ -127,9 +127,9 @@ static enum dr_code guard_expiry(struct dr_queue *q, const struct dr_op *op, voi
 static enum dr_code destroy_key(struct dr_queue *q, const struct dr_op *op, void *arg,
                                 struct dr_err *err)
 {
-    const struct dr_archive_location place = dr_custody_place(q, op);
-    const enum dr_code rc = dr_data_key_destroy(&place, err);
-    dr_fault_mark("erasure.key_destroyed");
+    const struct dr_archive_location location = dr_registry_location(q, op);
+    const enum dr_code rc = dr_data_key_destroy(&location, err);
+    dr_fault_point("erasure.key_destroyed");
     return rc;
 }
 
@@ -138,7 +138,7 @@ static enum dr_code remove_archive(struct dr_queue *q, const struct dr_op *op, v
 {
     struct removal *r = arg;
     uint64_t bytes = 0;
-    const enum dr_code rc = dr_custody_expire(q, op, r->by, &bytes, err);
+    const enum dr_code rc = dr_registry_expire(q, op, r->by, &bytes, err);
     r->bytes += bytes;
     return rc;
 }
@@ -164,15 +164,15 @@ static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *
     if (!e->is_closing) {
         DR_TRY(erasure_trace_now(q, err)); /* needs the erasure's own archives */
         const enum dr_code rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
-        dr_custody_leave_mark(q);
+        dr_registry_write_generation(q);
         DR_TRY(rc);
     }
-    dr_fault_mark("erasure.closing");
+    dr_fault_point("erasure.closing");
     enum dr_code rc = each_of_family(q, e->op_id, destroy_key, NULL, err);
     if (rc == DR_OK) {
         rc = each_of_family(q, e->op_id, remove_archive, r, err);
     }
-    dr_fault_mark("erasure.removed");
+    dr_fault_point("erasure.removed");
     return rc;
 }
 
@@ -198,12 +198,12 @@ enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *b
 
 struct succession {
     struct dr_queue *queue;
-    struct erasure_marks *marks; /* of the erasure that becomes final */
+    struct tombstones *tombstones; /* of the erasure that becomes final */
     const char *by;
 };
 
 /* An identity's name has no dot. */
-static bool has_all_identities(const struct erasure_marks *m, const struct erasure_marks *other)
+static bool has_all_identities(const struct tombstones *m, const struct tombstones *other)
 {
     size_t count = 0;
     DR_EACH_SET (set, &other->sets) {
@@ -227,14 +227,14 @@ static bool is_half_removed(struct dr_queue *q, int64_t op_id)
 static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     const struct succession *s = arg;
-    DR_AUTO(marks) struct erasure_marks *other = NULL;
+    DR_AUTO(tombstones) struct tombstones *other = NULL;
     struct dr_err why = {0};
     uint64_t bytes = 0;
-    if (e->id >= s->marks->stored.record.id || erasure_is_done(e) || e->is_closed) {
+    if (e->id >= s->tombstones->stored.record.id || erasure_is_done(e) || e->is_closed) {
         return DR_OK;
     }
-    DR_TRY(erasure_marks_add(s->queue, e, false, &other, err));
-    if (has_all_identities(s->marks, other) && erasure_marks_cover(s->marks, other) &&
+    DR_TRY(tombstones_add(s->queue, e, false, &other, err));
+    if (has_all_identities(s->tombstones, other) && tombstones_cover(s->tombstones, other) &&
         dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why) != DR_OK &&
         (why.code != DR_REFUSED || is_half_removed(s->queue, e->op_id))) {
         return dr_fail(err, why.code, "%s", why.msg);
@@ -245,14 +245,14 @@ static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struc
 static enum dr_code destroy_all(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
                                 struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *marks = NULL;
+    DR_AUTO(tombstones) struct tombstones *tombstones = NULL;
     DR_TRY(dr_erasure_check_final(q, e, err));
     DR_TRY(destroy_family(q, e, r, err));
     if (erasure_is_done(e)) {
-        DR_TRY(erasure_marks_add(q, e, false, &marks, err));
-        struct succession s = {.queue = q, .by = r->by, .marks = marks};
+        DR_TRY(tombstones_add(q, e, false, &tombstones, err));
+        struct succession s = {.queue = q, .by = r->by, .tombstones = tombstones};
         DR_TRY(dr_queue_each_erasure(q, INT64_MAX, give_up_attempt, &s, err));
-        DR_TRY(erasure_expire_emptied(q, marks, r->by, err));
+        DR_TRY(erasure_expire_emptied(q, tombstones, r->by, err));
     }
     return date_certificate(q, e->op_id, err);
 }
@@ -305,7 +305,7 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
     struct dr_op op;
     const bool is_due = e->state != DR_ERASURE_OPEN && e->final_at <= x->now &&
                         e->op_id != x->spared_op &&
-                        !(x->is_automatic && x->now - e->final_at > DR_CUSTODY_OVERDUE_MS_MAX);
+                        !(x->is_automatic && x->now - e->final_at > DR_REGISTRY_OVERDUE_MS_MAX);
     if (e->is_closed || !(is_due || e->is_closing)) {
         return DR_OK;
     }

@@ -7,7 +7,7 @@
 
 struct search {
     struct dr_queue *queue;
-    struct erasure_marks *marks;
+    struct tombstones *tombstones;
     const char *by;
 };
 
@@ -23,7 +23,7 @@ static enum dr_code check_step(void *arg, const struct dr_step *step, bool *more
 
 /* The row is at a place that deletes, and at none of those with a value that is not the person's.
  * An id that may have been given out again is not enough. */
-static enum dr_code judge_row(const struct erasure_marks *m, struct erasure_item item,
+static enum dr_code judge_row(const struct tombstones *m, struct erasure_item item,
                               bool *is_theirs_out, struct dr_err *err)
 {
     bool is_theirs = false, is_shared = false;
@@ -49,12 +49,12 @@ static bool has_only_theirs(const struct search *s, const struct dr_op *op)
     struct dr_rows *rows = NULL;
     uint64_t count = 0;
     bool is_theirs = true;
-    enum dr_code rc = dr_look_open_whole(s->queue, op, &rows, &ignored);
+    enum dr_code rc = dr_archive_view_open_whole(s->queue, op, &rows, &ignored);
     while (rc == DR_OK && is_theirs && (rc = dr_rows_next(rows, &row, &ignored)) == DR_OK &&
            row != NULL) {
         const struct erasure_item item = {
             .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
-        rc = judge_row(s->marks, item, &is_theirs, &ignored);
+        rc = judge_row(s->tombstones, item, &is_theirs, &ignored);
         count += row->position.part <= 1;
     }
     const struct dr_rows_gaps gaps = rc == DR_OK ? dr_rows_gaps(rows) : (struct dr_rows_gaps){0};
@@ -73,20 +73,20 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
         (op->status != DR_O_DONE && op->status != DR_O_ROLLED_BACK)) {
         return DR_OK;
     }
-    DR_TRY(erasure_marks_aim_at(s->marks, s->queue, op, &is_candidate, err));
+    DR_TRY(tombstones_aim_at(s->tombstones, s->queue, op, &is_candidate, err));
     is_candidate = is_candidate && has_only_theirs(s, op);
     if (is_candidate) {
         DR_TRY(dr_each_step(s->queue, op->id, DR_S_COUNT, check_step, &is_candidate, err));
     }
     /* After a failure, such as a legal hold, it expires when its time has come. */
-    if (is_candidate && dr_custody_expire(s->queue, op, s->by, &bytes, &ignored) == DR_OK) {
+    if (is_candidate && dr_registry_expire(s->queue, op, s->by, &bytes, &ignored) == DR_OK) {
         DR_TRY(dr_queue_audit(s->queue, op->id, s->by, "its archive held only erased people", err));
     }
     return DR_OK;
 }
 
-enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks, const char *by,
-                                    struct dr_err *err)
+enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstones *tombstones,
+                                    const char *by, struct dr_err *err)
 {
-    return dr_each_op(q, look_at_op, &(struct search){q, marks, by}, err);
+    return dr_each_op(q, look_at_op, &(struct search){q, tombstones, by}, err);
 }

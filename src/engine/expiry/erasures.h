@@ -51,7 +51,7 @@ DR_MUST enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op
  * any other. */
 DR_MUST enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *by,
                                         uint64_t *bytes_out, struct dr_err *err);
-/* A part of dr_custody_expire_due: finalizes the erasures whose undo period has ended. */
+/* A part of dr_registry_expire_due: finalizes the erasures whose undo period has ended. */
 DR_MUST enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_expiry *expiry,
                                           struct dr_err *err);
 /* Makes the erasure of this operation final now, or destroys what is left of one that was rolled

@@ -4,8 +4,8 @@
 
 #include "archive/keys/keys.h"
 #include "base/fault.h"
-#include "engine/custody/inventory.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
+#include "engine/archive_registry/inventory.h"
 #include "engine/expiry/erasures.h"
 #include "engine/expiry/keys.h"
 #include "engine/legal/legal_hold.h"
@@ -17,18 +17,18 @@
 static const int64_t jump_ms_min = 60LL * 60 * 1000;
 static const dr_mono_ms distrust_ms = DR_DAY_MS;
 
-bool dr_custody_has_ended(const struct dr_op *op)
+bool dr_registry_has_ended(const struct dr_op *op)
 {
     return dr_op_status_is_final(op->status) || dr_op_is_incomplete(op);
 }
 
-bool dr_custody_is_due(const struct dr_op *op, dr_wall_ms now)
+bool dr_registry_is_due(const struct dr_op *op, dr_wall_ms now)
 {
-    return op->archive_until > 0 && op->archive_until <= now && dr_custody_has_ended(op) &&
+    return op->archive_until > 0 && op->archive_until <= now && dr_registry_has_ended(op) &&
            op->needed_by == 0;
 }
 
-bool dr_custody_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before)
+bool dr_registry_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before)
 {
     return op->origin.archive_url[0] != '\0' &&
            (op->is_archive_expired ||
@@ -39,11 +39,12 @@ bool dr_custody_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_befor
 static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *bytes_out,
                                      struct dr_err *err)
 {
-    struct dr_archive_location place = v->place;
+    struct dr_archive_location location = v->location;
     for (size_t i = 0; i < v->expected.count; i++) {
-        place.step_id = v->expected.at[i].id;
-        const struct dr_archive_object *found = dr_archive_objects_find(&v->found, place.step_id);
-        enum dr_code rc = dr_archive_discard(&place, err);
+        location.step_id = v->expected.at[i].id;
+        const struct dr_archive_object *found =
+            dr_archive_objects_find(&v->found, location.step_id);
+        enum dr_code rc = dr_archive_discard(&location, err);
         if (rc != DR_OK && rc != DR_CONFLICT) {
             return rc;
         }
@@ -62,22 +63,22 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
     if (!op->is_archive_expired) {
         DR_TRY(dr_erasure_trace(q, err));
         DR_TRY(dr_queue_archive_expire(q, op->id, by, err));
-        dr_custody_leave_mark(q);
+        dr_registry_write_generation(q);
     }
-    dr_fault_mark("archive.expired");
-    DR_TRY(dr_data_key_destroy(&v->place, err));
-    dr_fault_mark("key.destroyed");
+    dr_fault_point("archive.expired");
+    DR_TRY(dr_data_key_destroy(&v->location, err));
+    dr_fault_point("key.destroyed");
     dr_logins_wipe_unneeded(q);
-    custody_lock();
-    enum dr_code rc = op->uid[0] == '\0' && v->strangers > 0
+    registry_lock();
+    enum dr_code rc = op->uid[0] == '\0' && v->unknown_segments > 0
                           ? remove_own_steps(v, bytes_out, err)
-                          : dr_archive_remove(&v->place, bytes_out, err);
-    custody_unlock();
-    return rc == DR_OK ? custody_leave_bucket(q, op, err) : rc;
+                          : dr_archive_remove(&v->location, bytes_out, err);
+    registry_unlock();
+    return rc == DR_OK ? registry_leave_bucket(q, op, err) : rc;
 }
 
-enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
-                               uint64_t *bytes_out, struct dr_err *err)
+enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
+                                uint64_t *bytes_out, struct dr_err *err)
 {
     DR_AUTO(inventory) struct dr_inventory v = {0};
     int64_t erasure = 0;
@@ -113,9 +114,9 @@ static bool is_chosen(const struct sweep *s, const struct dr_op *op)
                dr_archive_objects_find(&s->folders, op->id) != NULL;
     }
     /* A change that was stopped half way still needs its rollback. */
-    const bool needs_person = x->now - op->archive_until > DR_CUSTODY_OVERDUE_MS_MAX ||
+    const bool needs_person = x->now - op->archive_until > DR_REGISTRY_OVERDUE_MS_MAX ||
                               (op->is_atomic && op->status == DR_O_STOPPED);
-    return dr_custody_is_due(op, x->now) && op->id != x->spared_op &&
+    return dr_registry_is_due(op, x->now) && op->id != x->spared_op &&
            !(x->is_automatic && (needs_person || dr_queue_is_neighbours(s->queue, op->id, NULL)));
 }
 
@@ -139,11 +140,11 @@ static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
 static enum dr_code remove_key_and_folder(struct dr_queue *q, const struct dr_op *op,
                                           struct dr_err *err)
 {
-    const struct dr_archive_location place = dr_custody_place(q, op);
-    DR_TRY(dr_custody_check_removal(q, op, err));
-    DR_TRY(dr_data_key_destroy(&place, err));
-    DR_TRY(dr_archive_remove(&place, NULL, err));
-    return custody_leave_bucket(q, op, err);
+    const struct dr_archive_location location = dr_registry_location(q, op);
+    DR_TRY(dr_registry_check_removal(q, op, err));
+    DR_TRY(dr_data_key_destroy(&location, err));
+    DR_TRY(dr_archive_remove(&location, NULL, err));
+    return registry_leave_bucket(q, op, err);
 }
 
 static enum dr_code remove_spent_key(struct sweep *s, const struct dr_op *op, struct dr_err *err)
@@ -177,7 +178,7 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
     }
     enum dr_code rc = dr_inventory_take(s->queue, &op, &v, &failure);
     const bool is_kept = rc == DR_OK && !op.is_archive_expired && is_put_off(s, &v);
-    const bool is_news = !op.is_archive_expired || v.found.count > v.strangers;
+    const bool is_news = !op.is_archive_expired || v.found.count > v.unknown_segments;
     if (rc == DR_OK && !is_kept && !x->is_dry_run) {
         rc = expire(s->queue, &op, &v, x->by, &bytes, &failure);
         s->has_freed_children |= op.has_children;
@@ -195,10 +196,10 @@ static enum dr_code sweep_child(void *arg, const struct dr_op *listed, struct dr
                                                                  : DR_OK;
 }
 
-enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
-                                   struct dr_err *err)
+enum dr_code dr_registry_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
+                                    struct dr_err *err)
 {
-    const struct dr_repository repository = dr_custody_repository(q);
+    const struct dr_repository repository = dr_registry_repository(q);
     struct sweep s = {.queue = q, .expiry = expiry};
     DR_TRY(dr_erasure_close_due(q, expiry, err));
     const enum dr_code rc = dr_archive_list_folders(&repository, &s.folders, err);
@@ -212,10 +213,10 @@ enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *e
         return DR_OK;
     }
     DR_TRY(dr_erasure_redact(q, err));
-    return !s.is_bucket_away ? dr_custody_remove_old_keys(q, expiry, err) : DR_OK;
+    return !s.is_bucket_away ? dr_registry_remove_old_keys(q, expiry, err) : DR_OK;
 }
 
-bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono)
+bool dr_registry_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono)
 {
     const int64_t offset = wall - mono;
     if (!watch->is_set || offset - watch->offset < jump_ms_min ||
@@ -242,11 +243,12 @@ static enum dr_code log_expiry(void *arg, const struct dr_op *op, uint64_t bytes
 /* A rollback reads the archives of later operations, and the next rollback may follow it. */
 static enum dr_code refuse_beside_rollback(void *q, const struct dr_op *op, struct dr_err *err)
 {
-    return op->wish == DR_WISH_ROLLBACK && dr_queue_is_neighbours(q, op->id, NULL) ? DR_BUSY
-                                                                                   : DR_OK;
+    return op->desired_state == DR_DESIRED_ROLLBACK && dr_queue_is_neighbours(q, op->id, NULL)
+               ? DR_BUSY
+               : DR_OK;
 }
 
-void dr_custody_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log)
+void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log)
 {
     struct dr_err err = {0};
     const struct dr_expiry expiry = {.now = dr_wall_now(),
@@ -260,13 +262,13 @@ void dr_custody_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_
         dr_each_unsettled_op(q, refuse_beside_rollback, q, &err) == DR_BUSY) {
         return;
     }
-    if (takes_turns && dr_queue_begin_duty(q, DR_DUTY_EXPIRE, false) == 0) {
+    if (takes_turns && dr_queue_begin_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE, false) == 0) {
         return;
     }
-    if (dr_custody_expire_due(q, &expiry, &err) != DR_OK) {
+    if (dr_registry_expire_due(q, &expiry, &err) != DR_OK) {
         dr_log_err(log, DR_LOG_WARN, "expired archives could not be removed", &err);
     }
     if (takes_turns) {
-        dr_queue_end_duty(q, DR_DUTY_EXPIRE);
+        dr_queue_end_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE);
     }
 }

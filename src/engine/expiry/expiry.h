@@ -3,19 +3,19 @@
  * they are pure. */
 #pragma once
 
-#include "engine/custody/custody.h"
+#include "engine/archive_registry/registry.h"
 
 /* Whether its archive may be removed at all, and whether it is time to. Pure. */
-bool dr_custody_has_ended(const struct dr_op *op);
-bool dr_custody_is_due(const struct dr_op *op, dr_wall_ms now);
+bool dr_registry_has_ended(const struct dr_op *op);
+bool dr_registry_is_due(const struct dr_op *op, dr_wall_ms now);
 /* Whether its bucket still has objects or versions that should be gone: of an expired archive, or
  * of an operation without an archive that was done before that time. Pure. */
-bool dr_custody_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before);
+bool dr_registry_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before);
 /* Ends the possibility of a rollback now, and removes the archive. */
-DR_MUST enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
-                                       uint64_t *bytes_out, struct dr_err *err);
+DR_MUST enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
+                                        uint64_t *bytes_out, struct dr_err *err);
 
-#define DR_CUSTODY_OVERDUE_MS_MAX (366LL * DR_DAY_MS)
+#define DR_REGISTRY_OVERDUE_MS_MAX (366LL * DR_DAY_MS)
 struct dr_expiry {
     dr_wall_ms now;
     const char *by;
@@ -30,10 +30,10 @@ struct dr_expiry {
     void *arg;
 };
 /* Expires every archive that is due, and finishes removals that were interrupted. */
-DR_MUST enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
-                                           struct dr_err *err);
+DR_MUST enum dr_code dr_registry_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
+                                            struct dr_err *err);
 /* Does that automatically, and logs the results. */
-void dr_custody_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log);
+void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log);
 
 struct dr_clock_watch { /* zeroed at first */
     bool is_set;
@@ -42,4 +42,4 @@ struct dr_clock_watch { /* zeroed at first */
 };
 /* False after the wall clock has jumped ahead by an hour or more, until it is set back or has kept
  * the new time for a day. Pure. */
-bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono);
+bool dr_registry_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono);

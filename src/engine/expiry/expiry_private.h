@@ -8,5 +8,5 @@
 
 /* ---- emptied.c ---- */
 
-DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks,
+DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstones *tombstones,
                                             const char *by, struct dr_err *err);

@@ -5,11 +5,11 @@
 #include "archive/remote/remote.h"
 #include "base/fault.h"
 #include "base/json_build.h"
-#include "engine/custody/custody.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
+#include "engine/archive_registry/registry.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/documents.h"
-#include "engine/queue/marks.h"
+#include "engine/queue/generation.h"
 #include "engine/queue/policies.h"
 
 enum { RETRY_MS = 60 * 60 * 1000 };
@@ -28,9 +28,9 @@ static bool may_have_key(const struct dr_op *op)
 static enum dr_code count_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct visit *v = arg;
-    const struct dr_archive_location place = dr_custody_place(v->queue, op);
+    const struct dr_archive_location location = dr_registry_location(v->queue, op);
     DR_AUTO(json) json_t *ids = NULL;
-    const enum dr_code rc = may_have_key(op) ? dr_data_key_recipients(&place, &ids, err) : DR_OK;
+    const enum dr_code rc = may_have_key(op) ? dr_data_key_recipients(&location, &ids, err) : DR_OK;
     for (size_t i = 0; i < json_array_size(ids); i++) {
         const char *id = json_string_value(json_array_get(ids, i));
         dr_json_put(&v->counts, id, json_integer(dr_json_get_integer(v->counts, id) + 1));
@@ -42,7 +42,7 @@ static enum dr_code count_op(void *arg, const struct dr_op *op, struct dr_err *e
     return rc;
 }
 
-enum dr_code dr_custody_count_keys(struct dr_queue *q, json_t **out, struct dr_err *err)
+enum dr_code dr_registry_count_keys(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
     struct visit v = {.queue = q, .counts = json_object()};
     const enum dr_code rc = dr_each_op(q, count_op, &v, err);
@@ -79,14 +79,14 @@ static enum dr_code remove_old_key(struct dr_queue *q, int64_t op_id, struct dr_
     struct dr_cipher_key key;
     struct dr_op op;
     enum dr_code rc = dr_queue_op(q, op_id, &op, err);
-    if (rc != DR_OK || !has_key_in_bucket(&op) || dr_custody_is_left_in_bucket(&op, INT64_MAX)) {
+    if (rc != DR_OK || !has_key_in_bucket(&op) || dr_registry_is_left_in_bucket(&op, INT64_MAX)) {
         return rc == DR_NOT_FOUND ? DR_OK : rc; /* expiry removes all versions */
     }
-    const struct dr_archive_location place = dr_custody_place(q, &op);
-    rc = dr_data_key_load(&place, &key, err);
+    const struct dr_archive_location location = dr_registry_location(q, &op);
+    rc = dr_data_key_load(&location, &key, err);
     dr_cipher_key_wipe(&key);
     return rc == DR_OK || rc == DR_REFUSED
-               ? dr_remote_remove_older(&place.repository, dr_data_key_name(op_id, name), err)
+               ? dr_remote_remove_older(&location.repository, dr_data_key_name(op_id, name), err)
                : rc;
 }
 
@@ -105,8 +105,8 @@ static void remove_old_keys(struct dr_queue *q, json_t *ids, struct dr_err *fail
     }
 }
 
-enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, const struct dr_expiry *expiry,
-                                        struct dr_err *err)
+enum dr_code dr_registry_remove_old_keys(struct dr_queue *q, const struct dr_expiry *expiry,
+                                         struct dr_err *err)
 {
     DR_AUTO(json) json_t *note = NULL;
     DR_AUTO(json) json_t *newest = NULL;
@@ -138,13 +138,13 @@ static enum dr_code list_op(void *ids, const struct dr_op *op, struct dr_err *er
 }
 
 /* The archive may have expired meanwhile, and its key must not come back. */
-static enum dr_code confirm_change(const struct visit *v, const struct dr_archive_location *place,
-                                   struct dr_err *err)
+static enum dr_code confirm_change(const struct visit *v,
+                                   const struct dr_archive_location *location, struct dr_err *err)
 {
     struct dr_op now;
-    const enum dr_code rc = dr_queue_op(v->queue, place->op_id, &now, err);
+    const enum dr_code rc = dr_queue_op(v->queue, location->op_id, &now, err);
     if (rc == DR_NOT_FOUND || (rc == DR_OK && now.is_archive_expired)) {
-        return dr_data_key_destroy(place, err);
+        return dr_data_key_destroy(location, err);
     }
     return rc == DR_OK ? dr_queue_audit(v->queue, now.id, v->resealing->by,
                                         "changed the keys that open its archive", err)
@@ -155,16 +155,16 @@ static enum dr_code reseal_op(void *arg, const struct dr_op *op, struct dr_err *
 {
     const struct visit *v = arg;
     struct dr_resealing *r = v->resealing;
-    const struct dr_archive_location place = dr_custody_place(v->queue, op);
+    const struct dr_archive_location location = dr_registry_location(v->queue, op);
     struct dr_err failure = {0};
     bool is_changed = false;
     if (!may_have_key(op)) {
         return DR_OK;
     }
     enum dr_code rc =
-        json_array_size(r->removed) > 0 ? dr_custody_check_owner(v->queue, op, &failure) : DR_OK;
+        json_array_size(r->removed) > 0 ? dr_registry_check_owner(v->queue, op, &failure) : DR_OK;
     if (rc == DR_OK) {
-        rc = dr_data_key_reseal(&place, &r->added, r->removed, &is_changed, &failure);
+        rc = dr_data_key_reseal(&location, &r->added, r->removed, &is_changed, &failure);
     }
     if (rc == DR_CORRUPT && op->archive_until == 0) { /* it had no archive, and its key is spent */
         return DR_OK;
@@ -174,8 +174,8 @@ static enum dr_code reseal_op(void *arg, const struct dr_op *op, struct dr_err *
         return DR_OK;
     }
     *(is_changed ? &r->changed : &r->unchanged) += 1;
-    dr_fault_mark("key.resealed");
-    return is_changed ? confirm_change(v, &place, err) : DR_OK;
+    dr_fault_point("key.resealed");
+    return is_changed ? confirm_change(v, &location, err) : DR_OK;
 }
 
 /* Remembers for the health check why a key that was taken away still opens archives. */
@@ -197,12 +197,12 @@ static enum dr_code note_outcome(struct dr_queue *q, struct dr_resealing *r, str
 
 /* The operations are noted first, so that a crash leaves no old version unreported, and listed
  * again for those that have begun meanwhile. */
-enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r, struct dr_err *err)
+enum dr_code dr_registry_reseal(struct dr_queue *q, struct dr_resealing *r, struct dr_err *err)
 {
     struct visit v = {.queue = q, .resealing = r};
     struct dr_err failure = {0};
     DR_AUTO(json) json_t *ids = json_array();
-    dr_custody_leave_mark(q);
+    dr_registry_write_generation(q);
     DR_TRY(dr_each_op(q, list_op, ids, err));
     DR_TRY(save_old_keys(q, ids, err));
     DR_TRY(dr_each_op(q, reseal_op, &v, err));

@@ -5,10 +5,10 @@
 #include "base/date.h"
 #include "base/json_build.h"
 #include "base/version.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/expiry/expiry_private.h"
 #include "engine/operation/show.h"
-#include "engine/queue/marks.h"
+#include "engine/queue/generation.h"
 
 enum { DIGITS = DR_KEYED_HASH_BYTES - 1 };
 

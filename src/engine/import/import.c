@@ -17,8 +17,8 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
-#include "engine/custody/certificate.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/certificate.h"
+#include "engine/archive_registry/generation.h"
 #include "engine/import/past_private.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
@@ -42,18 +42,18 @@ struct candidate {
     const struct dr_archive_location *source;
     char path[DR_REPOSITORY_PATH_BYTES];
     char copy_path[DR_REPOSITORY_PATH_BYTES];
-    struct custody_past past;
+    struct import_past past;
     int64_t op_id; /* here; 0 while it is not known */
     enum result result;
 };
 
 /* Reads the archive at another place than its source: the copy, or its twin in the data folder. */
-static enum dr_code survey_at(struct candidate *c, const struct dr_archive_location *place,
+static enum dr_code survey_at(struct candidate *c, const struct dr_archive_location *location,
                               struct dr_err *err)
 {
-    custody_past_fini(&c->past);
-    DR_TRY(custody_past_init(&c->past, place, c->path, err));
-    return custody_past_survey(&c->past, err);
+    import_past_fini(&c->past);
+    DR_TRY(import_past_init(&c->past, location, c->path, err));
+    return import_past_survey(&c->past, err);
 }
 
 static bool is_remote(const struct candidate *c)
@@ -66,14 +66,14 @@ static enum dr_code copy_in(const struct import *x, struct candidate *c, struct 
 {
     if (is_remote(c)) {
         c->past.op.put.archive_url = c->source->repository.location;
-        return custody_past_survey(&c->past, err);
+        return import_past_survey(&c->past, err);
     }
     if (x->request->is_dry_run) {
         return survey_at(c, c->source, err);
     }
-    DR_TRY(dr_archive_copy(c->source, &x->repository, DR_CUSTODY_FREE_BYTES_MIN, err));
+    DR_TRY(dr_archive_copy(c->source, &x->repository, DR_REGISTRY_FREE_BYTES_MIN, err));
     const struct dr_archive_location copy =
-        dr_archive_copy_place(c->source, &x->repository, c->copy_path);
+        dr_archive_copy_location(c->source, &x->repository, c->copy_path);
     return survey_at(c, &copy, err);
 }
 
@@ -87,8 +87,8 @@ static const char *full_path(const struct candidate *c, char path[PATH_MAX])
 static bool look_at_folder(const struct import *x, int64_t op_id, struct stat *out)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
-    const struct dr_archive_location place = {.repository = x->repository, .op_id = op_id};
-    return lstat(dr_archive_folder_path(&place, path, sizeof path), out) == 0;
+    const struct dr_archive_location location = {.repository = x->repository, .op_id = op_id};
+    return lstat(dr_archive_folder_path(&location, path, sizeof path), out) == 0;
 }
 
 static bool is_own_folder(const struct import *x, const struct candidate *c, int64_t op_id)
@@ -148,7 +148,7 @@ static enum dr_code follow_bucket(const struct import *x, struct candidate *c,
     char what[DR_REASON_BYTES];
     struct dr_manifest manifest = {0};
     const char *url = c->source->repository.location;
-    const struct dr_archive_location here = dr_custody_place(x->queue, op);
+    const struct dr_archive_location here = dr_registry_location(x->queue, op);
     enum dr_code rc =
         strcmp(op->origin.archive_url, url) == 0 ? DR_OK : dr_manifest_load(&here, &manifest, err);
     dr_manifest_fini(&manifest);
@@ -230,9 +230,9 @@ static enum dr_code try_twin(const struct import *x, struct candidate *c,
     return DR_OK;
 }
 
-static bool may_be_twin(const struct candidate *c, const struct dr_archive_location *place)
+static bool may_be_twin(const struct candidate *c, const struct dr_archive_location *location)
 {
-    return !is_remote(c) && place->written_op_id == c->source->written_op_id;
+    return !is_remote(c) && location->written_op_id == c->source->written_op_id;
 }
 
 /* ---- a new operation ---- */
@@ -292,7 +292,7 @@ static enum dr_code store(const struct import *x, struct candidate *c, bool is_i
     char reason[DR_REASON_BYTES];
     char path[PATH_MAX];
     DR_TRY(dr_queue_reserve_number(x->queue, is_in_place, &c->op_id, err));
-    if (is_in_place && c->op_id != c->past.place.op_id) {
+    if (is_in_place && c->op_id != c->past.location.op_id) {
         return dr_fail(err, DR_BUSY, "%s: its number was taken meanwhile; import it again",
                        c->path);
     }
@@ -300,7 +300,7 @@ static enum dr_code store(const struct import *x, struct candidate *c, bool is_i
         DR_TRY(is_in_place ? drop_conflicts(x, c->op_id, err)
                            : dr_archive_copy_keep(&x->repository, c->op_id, err));
     }
-    dr_fault_mark("import.placed");
+    dr_fault_point("import.placed");
     DR_TRY(is_own_folder(x, c, c->op_id) ? DR_OK : bring_certificate(x, c, err));
     (void)snprintf(reason, sizeof reason, "imported from %.400s", full_path(c, path));
     struct dr_past_op op = c->past.op;
@@ -341,7 +341,7 @@ static enum dr_code share(const struct import *x, const struct candidate *c, str
         return DR_OK;
     }
     DR_TRY(dr_queue_op(x->queue, c->op_id, &op, err));
-    return dr_custody_upload(x->queue, &op, x->request->archive_url, err);
+    return dr_registry_upload(x->queue, &op, x->request->archive_url, err);
 }
 
 /* ---- the answer ---- */
@@ -398,7 +398,7 @@ static json_t *result_json(const struct import *x, const struct candidate *c,
 
 static enum dr_code take_candidate(struct import *x, struct candidate *c, struct dr_err *err)
 {
-    DR_TRY(custody_past_init(&c->past, c->source, c->path, err));
+    DR_TRY(import_past_init(&c->past, c->source, c->path, err));
     if (x->queue != NULL) {
         DR_TRY(meet_known(x, c, err));
     }
@@ -421,7 +421,7 @@ static enum dr_code import_one(struct import *x, const struct dr_archive_locatio
     x->damaged += c.result == IMPORTED && c.past.is_damaged;
     const bool has_failed =
         c.result != WAITING && json_array_set_new(list, i, result_json(x, &c, &failure)) != 0;
-    custody_past_fini(&c.past);
+    import_past_fini(&c.past);
     return rc == DR_NOMEM ? dr_fail_nomem(err) : has_failed ? dr_fail_text(err) : DR_OK;
 }
 
@@ -468,7 +468,7 @@ static enum dr_code take_lock(const struct dr_queue *q, int *fd_out, struct dr_e
 static enum dr_code find_own(struct import *x, struct dr_err *err)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
-    x->repository = dr_custody_repository(x->queue);
+    x->repository = dr_registry_repository(x->queue);
     enum dr_code rc = dr_bare_archives_find(
         x->repository.ops->locate(&x->repository, "", path, sizeof path), &x->own, err);
     if (rc == DR_NOT_FOUND && x->request->path != NULL) {
@@ -516,8 +516,8 @@ static enum dr_code find_and_import(struct import *x, struct dr_bare_archives *g
     return import_all(x, given, out, err);
 }
 
-enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *request, json_t **out,
-                               struct dr_err *err)
+enum dr_code dr_registry_import(struct dr_queue *q, const struct dr_import *request, json_t **out,
+                                struct dr_err *err)
 {
     struct import x = {.queue = q, .request = request};
     struct dr_bare_archives given = {0};
@@ -525,7 +525,7 @@ enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *reque
     *out = NULL;
     if (!request->is_dry_run) {
         DR_TRY(take_lock(q, &lock_fd, err));
-        dr_custody_compare_mark(q, true); /* before it gives out numbers */
+        dr_registry_compare_generation(q, true); /* before it gives out numbers */
     }
     const enum dr_code rc = find_and_import(&x, &given, out, err);
     if (lock_fd >= 0) {

@@ -10,7 +10,7 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/set.h"
-#include "engine/custody/custody.h"
+#include "engine/archive_registry/registry.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
@@ -103,11 +103,11 @@ static enum dr_code take_stock(void *arg, const struct dr_op *op, struct dr_err 
 static enum dr_code upload(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     const struct dr_migration *m = ((const struct stock *)arg)->migration;
-    enum dr_code rc = dr_custody_upload(m->from, op, m->archive_url, err);
+    enum dr_code rc = dr_registry_upload(m->from, op, m->archive_url, err);
     if (rc != DR_OK) {
         dr_wrap(err, "the archive of operation %lld", (long long)op->id);
     }
-    dr_fault_mark("migrate.uploaded");
+    dr_fault_point("migrate.uploaded");
     return rc;
 }
 
@@ -120,7 +120,7 @@ static enum dr_code upload_archives(struct stock *s, struct dr_err *err)
     }
     dr_queue_legal_watch(from)->archive_url = s->migration->archive_url;
     DR_TRY(dr_legal_hold_compare(from, err));
-    DR_TRY(dr_custody_record(from, err));
+    DR_TRY(dr_registry_record(from, err));
     return dr_each_op(from, upload, s, err);
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns a manifest, which may come from anywhere, into what the queue keeps about an operation.
  * Any thread. */
+#include "engine/encryption/encryption.h"
 #include "engine/import/past_private.h"
-#include "engine/secrecy/secrecy.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -20,13 +20,13 @@ enum { ARENA_BLOCK_BYTES = 16 * 1024, WHEN_BYTES = 40, GRACE_DAYS = 7 };
 static const json_int_t count_max = 1000LL * 1000 * 1000 * 1000 * 10;
 static const char stars[] = "***";
 
-uint64_t custody_count(const json_t *object, const char *key)
+uint64_t registry_count(const json_t *object, const char *key)
 {
     const json_int_t count = dr_json_get_integer(object, key);
     return count < 0 ? 0 : (uint64_t)(count < count_max ? count : count_max);
 }
 
-void custody_past_warn(struct custody_past *p, const char *code, const char *fmt, ...)
+void import_past_warn(struct import_past *p, const char *code, const char *fmt, ...)
 {
     char text[DR_ERR_BYTES];
     va_list args;
@@ -37,19 +37,18 @@ void custody_past_warn(struct custody_past *p, const char *code, const char *fmt
                  json_pack("{s:s, s:o}", "code", code, "message", dr_show_text_json(text)));
 }
 
-enum dr_code custody_past_refuse(const struct custody_past *p, const char *member,
-                                 struct dr_err *err)
+enum dr_code import_past_refuse(const struct import_past *p, const char *member, struct dr_err *err)
 {
     return dr_fail(err, DR_CORRUPT, "%s/manifest.json: \"%s\" is not valid", p->shown, member);
 }
 
-void custody_past_fini(struct custody_past *p)
+void import_past_fini(struct import_past *p)
 {
     dr_manifest_fini(&p->manifest);
     dr_arena_destroy(p->arena);
     json_decref(p->warnings);
     dr_free(p->step);
-    *p = (struct custody_past){0};
+    *p = (struct import_past){0};
 }
 
 /* ---- the job ---- */
@@ -79,7 +78,7 @@ static json_t *strip_passwords(const char *url)
     return json_string(dr_str_text(&out));
 }
 
-static bool take_url(struct custody_past *p, json_t *job, const char *key, const char *option)
+static bool take_url(struct import_past *p, json_t *job, const char *key, const char *option)
 {
     const char *url = dr_json_get_string(job, key);
     char name[DR_NAMED_NAME_BYTES];
@@ -87,7 +86,7 @@ static bool take_url(struct custody_past *p, json_t *job, const char *key, const
         dr_named_name_of(url, name) != NULL) {
         return true;
     }
-    custody_past_warn(
+    import_past_warn(
         p, "no_password",
         "archives do not hold passwords; give the rollback the whole URL of %s with %s", url,
         option);
@@ -105,19 +104,19 @@ static bool replace_hidden(json_t *object, const char *key)
 }
 
 /* Returns a copy in the arena, or NULL if a text is not UTF-8. */
-static const char *keep_text(struct custody_past *p, const json_t *j)
+static const char *keep_text(struct import_past *p, const json_t *j)
 {
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     return text == NULL ? NULL : dr_arena_strdup(p->arena, text);
 }
 
-static enum dr_code take_request(struct custody_past *p, struct dr_request *r, struct dr_err *err)
+static enum dr_code take_request(struct import_past *p, struct dr_request *r, struct dr_err *err)
 {
     const json_t *plan = json_object_get(p->manifest.facts, "plan");
     struct dr_put *put = &p->op.put;
     if (r->kind->fixed_store != NULL || r->irreversible || r->archive_days == 0 ||
         strlen(r->store_url) >= DR_URL_BYTES) {
-        return custody_past_refuse(p, "job", err);
+        return import_past_refuse(p, "job", err);
     }
     /* Without the stages, only the order of the steps brings parents back before children. */
     if (!json_is_array(json_object_get(p->manifest.facts, "ranges")) &&
@@ -134,19 +133,19 @@ static enum dr_code take_request(struct custody_past *p, struct dr_request *r, s
     return put->tuning_json == NULL || put->summary_json == NULL ? dr_fail_text(err) : DR_OK;
 }
 
-static enum dr_code parse_job(struct custody_past *p, json_t *job, json_t **whole_out,
+static enum dr_code parse_job(struct import_past *p, json_t *job, json_t **whole_out,
                               struct dr_request **out, struct dr_err *err)
 {
-    DR_TRY(custody_open_job(&p->place, job, whole_out, err));
+    DR_TRY(encryption_open_job(&p->location, job, whole_out, err));
     return dr_request_parse(*whole_out, "job", out, err);
 }
 
-static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
+static enum dr_code take_job(struct import_past *p, struct dr_err *err)
 {
     json_t *job = json_object_get(p->manifest.facts, "job");
     struct dr_request *request = NULL;
     if (!json_is_object(job)) {
-        return custody_past_refuse(p, "job", err);
+        return import_past_refuse(p, "job", err);
     }
     /* A daemon would connect by itself to write status records. */
     (void)json_object_del(job, "status_database");
@@ -185,7 +184,7 @@ static dr_wall_ms read_time(const json_t *facts, const char *key)
     return date.seconds * 1000 + (has_ms ? strtol(fraction + 1, NULL, 10) : 0);
 }
 
-static void take_status(struct custody_past *p)
+static void take_status(struct import_past *p)
 {
     static const enum dr_op_status kept[] = {DR_O_DONE, DR_O_STOPPED, DR_O_ROLLED_BACK};
     const char *status = dr_json_get_string(p->manifest.facts, "status");
@@ -196,13 +195,13 @@ static void take_status(struct custody_past *p)
         }
     }
     p->op.status = DR_O_STOPPED;
-    custody_past_warn(p, "unfinished",
-                      "it was \"%.20s\" when its manifest was written; it is stopped now, and can "
-                      "only be rolled back",
-                      status);
+    import_past_warn(p, "unfinished",
+                     "it was \"%.20s\" when its manifest was written; it is stopped now, and can "
+                     "only be rolled back",
+                     status);
 }
 
-static void take_times(struct custody_past *p, dr_wall_ms now)
+static void take_times(struct import_past *p, dr_wall_ms now)
 {
     char when[WHEN_BYTES];
     const json_t *facts = p->manifest.facts;
@@ -220,35 +219,35 @@ static void take_times(struct custody_past *p, dr_wall_ms now)
                         : expiry > earliest            ? expiry
                                                        : earliest;
     if (expiry != 0 && expiry <= now) {
-        custody_past_warn(p, "was_expired", "it was to expire at %s, and is kept a little longer",
-                          dr_show_when(expiry, when, sizeof when));
+        import_past_warn(p, "was_expired", "it was to expire at %s, and is kept a little longer",
+                         dr_show_when(expiry, when, sizeof when));
     }
 }
 
 /* ---- the whole ---- */
 
-static enum dr_code load_manifest(struct custody_past *p, struct dr_err *err)
+static enum dr_code load_manifest(struct import_past *p, struct dr_err *err)
 {
-    enum dr_code rc = dr_manifest_load(&p->place, &p->manifest, err);
+    enum dr_code rc = dr_manifest_load(&p->location, &p->manifest, err);
     if (rc == DR_NOT_FOUND || rc == DR_CORRUPT) {
         return dr_fail(err, DR_CORRUPT,
                        "%s: %s, so it cannot be imported; drover archive export can still read its "
                        "rows from this folder",
                        p->shown, rc == DR_CORRUPT ? "has a damaged manifest" : "has no manifest");
     }
-    if (rc == DR_CONFLICT || (rc == DR_OK && p->place.written_op_id == 0)) {
-        return custody_past_refuse(p, "uid", err);
+    if (rc == DR_CONFLICT || (rc == DR_OK && p->location.written_op_id == 0)) {
+        return import_past_refuse(p, "uid", err);
     }
     return rc;
 }
 
-enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_location *place,
-                               const char *shown, struct dr_err *err)
+enum dr_code import_past_init(struct import_past *p, const struct dr_archive_location *location,
+                              const char *shown, struct dr_err *err)
 {
-    *p = (struct custody_past){.place = *place,
-                               .shown = shown,
-                               .arena = dr_arena_create(ARENA_BLOCK_BYTES),
-                               .warnings = json_array()};
+    *p = (struct import_past){.location = *location,
+                              .shown = shown,
+                              .arena = dr_arena_create(ARENA_BLOCK_BYTES),
+                              .warnings = json_array()};
     DR_TRY(load_manifest(p, err));
     const json_t *facts = p->manifest.facts;
     dr_copy_text(p->store.database, sizeof p->store.database,
@@ -256,15 +255,15 @@ enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_l
     dr_copy_text(p->store.hosts, sizeof p->store.hosts, dr_json_get_string(facts, "hosts"));
     p->op = (struct dr_past_op){
         .put = {.target = dr_json_get_string(facts, "target"), .store = &p->store},
-        .uid = p->place.op_uid,
-        .installation = p->place.installation,
-        .written_op_id = place->written_op_id,
+        .uid = p->location.op_uid,
+        .installation = p->location.installation,
+        .written_op_id = location->written_op_id,
         .created_at = read_time(facts, "created_at")};
-    DR_TRY(p->op.created_at == 0 ? custody_past_refuse(p, "created_at", err) : take_job(p, err));
+    DR_TRY(p->op.created_at == 0 ? import_past_refuse(p, "created_at", err) : take_job(p, err));
     take_times(p, dr_wall_now());
     take_status(p);
     if (p->op.status == DR_O_ROLLED_BACK) {
-        p->op.items_conflict = custody_count(facts, "items_conflict");
+        p->op.items_conflict = registry_count(facts, "items_conflict");
     }
     return DR_OK;
 }

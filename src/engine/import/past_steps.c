@@ -9,9 +9,9 @@
 
 #include "archive/remote/remote.h"
 #include "base/array.h"
-#include "engine/custody/inventory.h"
+#include "engine/archive_registry/inventory.h"
+#include "engine/encryption/encryption.h"
 #include "engine/plan/walk.h"
-#include "engine/secrecy/secrecy.h"
 
 enum {
     STAGE_MAX = 1000,
@@ -23,7 +23,7 @@ enum {
 static const char undo_restore[] = "{\"do\":\"restore\"}";
 static const char undo_lost[] = "{\"do\":\"lost\"}";
 
-static void add_step(struct custody_past *p, const struct dr_past_step *s)
+static void add_step(struct import_past *p, const struct dr_past_step *s)
 {
     DR_ARRAY_GROW(p->step, p->op.step_count, p->step_room);
     p->step[p->op.step_count++] = *s;
@@ -36,7 +36,7 @@ static int compare_steps(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static enum dr_code sort_steps(struct custody_past *p, struct dr_err *err)
+static enum dr_code sort_steps(struct import_past *p, struct dr_err *err)
 {
     const size_t count = p->op.step_count;
     if (count > 0) {
@@ -46,7 +46,7 @@ static enum dr_code sort_steps(struct custody_past *p, struct dr_err *err)
         const int64_t number = p->step[i].plan.number;
         if (number <= (i == 0 ? 0 : p->step[i - 1].plan.number) ||
             number - p->step[0].plan.number >= STEP_SPAN_MAX) {
-            return custody_past_refuse(p, "step", err);
+            return import_past_refuse(p, "step", err);
         }
     }
     return DR_OK;
@@ -56,7 +56,7 @@ static enum dr_code sort_steps(struct custody_past *p, struct dr_err *err)
 
 /* Unless the operation is done, nothing says which commands have run. Their undo is harmless if
  * they have not. */
-static enum dr_code take_listed(struct custody_past *p, const char *member, struct dr_err *err)
+static enum dr_code take_listed(struct import_past *p, const char *member, struct dr_err *err)
 {
     const json_t *list = json_object_get(p->manifest.facts, member);
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -68,18 +68,18 @@ static enum dr_code take_listed(struct custody_past *p, const char *member, stru
                                           .query = dr_json_get_string(j, "command"),
                                           .rollback_query = dr_json_get_string(j, "rollback"),
                                           .title = dr_json_get_string(j, "title"),
-                                          .stage = (uint32_t)custody_count(j, "stage"),
-                                          .estimated = custody_count(j, "estimated")},
-                                 .done = custody_count(j, "done"),
-                                 .undone = custody_count(j, "undone"),
-                                 .frames = custody_count(j, "frames")};
+                                          .stage = (uint32_t)registry_count(j, "stage"),
+                                          .estimated = registry_count(j, "estimated")},
+                                 .done = registry_count(j, "done"),
+                                 .undone = registry_count(j, "undone"),
+                                 .frames = registry_count(j, "frames")};
         if ((kind[0] != '\0' && !dr_step_kind_parse(kind, &s.plan.kind)) ||
-            custody_count(j, "stage") > STAGE_MAX || s.plan.rollback_query[0] == '\0' ||
+            registry_count(j, "stage") > STAGE_MAX || s.plan.rollback_query[0] == '\0' ||
             s.plan.node[0] == '\0' || strlen(s.plan.node) >= DR_NAME_BYTES) {
-            return custody_past_refuse(p, member, err);
+            return import_past_refuse(p, member, err);
         }
         if (kind[0] == '\0' && strstr(s.plan.rollback_query, "***") != NULL) {
-            custody_past_warn(
+            import_past_warn(
                 p, "hidden_command",
                 "the manifest hides a part of the command that undoes \"%.200s\" as if "
                 "it were a password; do that by hand before the rollback",
@@ -96,7 +96,7 @@ static enum dr_code take_listed(struct custody_past *p, const char *member, stru
 /* ---- from a segment's header ---- */
 
 /* Takes the reference to `j`. NULL if a text is not UTF-8. */
-static const char *keep_json(struct custody_past *p, json_t *j)
+static const char *keep_json(struct import_past *p, json_t *j)
 {
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text_in_order(j);
     const char *kept = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
@@ -105,7 +105,7 @@ static const char *keep_json(struct custody_past *p, json_t *j)
 }
 
 /* Format 1 and very long commands leave the command out. A rollback needs little of it. */
-static json_t *guess_command(const struct custody_past *p, const json_t *context)
+static json_t *guess_command(const struct import_past *p, const json_t *context)
 {
     const json_t *job = json_object_get(p->manifest.facts, "job");
     const bool has_spec = json_object_get(job, "where") != NULL ||
@@ -117,7 +117,7 @@ static json_t *guess_command(const struct custody_past *p, const json_t *context
 }
 
 /* The forms of a context are in docs/reference/archive-format.md. False if a text is not UTF-8. */
-static bool describe_step(struct custody_past *p, json_t *context, struct dr_plan_step *s)
+static bool describe_step(struct import_past *p, json_t *context, struct dr_plan_step *s)
 {
     const char *collection = dr_json_get_string(context, "collection");
     const char *command = dr_json_get_string(context, "command");
@@ -138,7 +138,7 @@ static bool describe_step(struct custody_past *p, json_t *context, struct dr_pla
     return s->node != NULL && s->query != NULL && s->rollback_query != NULL && s->title != NULL;
 }
 
-static enum dr_code read_step(struct custody_past *p, const char *context_text,
+static enum dr_code read_step(struct import_past *p, const char *context_text,
                               struct dr_plan_step *s, struct dr_err *err)
 {
     DR_AUTO(json) json_t *context = dr_json_parse_stored(context_text, strlen(context_text));
@@ -192,7 +192,7 @@ static enum dr_code count_items(struct dr_archive_reader *r, uint64_t known_fram
 /* ---- segments ---- */
 
 struct survey {
-    struct custody_past *past;
+    struct import_past *past;
     struct dr_inventory inventory; /* only its place and `found` */
     struct dr_cipher_key key;
     size_t listed_count; /* of steps; they are sorted */
@@ -200,7 +200,7 @@ struct survey {
     int64_t first_damaged; /* the number of an erase step, or 0 */
 };
 
-static struct dr_past_step *find_step(const struct custody_past *p, size_t count, int64_t number)
+static struct dr_past_step *find_step(const struct import_past *p, size_t count, int64_t number)
 {
     const struct dr_past_step key = {.plan.number = number};
     return count == 0 ? NULL : bsearch(&key, p->step, count, sizeof key, compare_steps);
@@ -210,10 +210,10 @@ static enum dr_code read_segment(struct survey *v, const struct dr_archive_objec
                                  bool is_listed, struct dr_past_step *s, struct dr_err *err)
 {
     struct dr_archive_reader *r = NULL;
-    struct dr_archive_location place = v->past->place;
-    place.step_id = known->id;
+    struct dr_archive_location location = v->past->location;
+    location.step_id = known->id;
     enum dr_code rc = dr_archive_read_open(
-        &place, &(struct dr_archive_known){.frames = known->frames, .bytes = known->bytes}, &r,
+        &location, &(struct dr_archive_known){.frames = known->frames, .bytes = known->bytes}, &r,
         err);
     if (r == NULL) {
         return rc;
@@ -232,11 +232,11 @@ static enum dr_code read_segment(struct survey *v, const struct dr_archive_objec
 
 static void note_damage(struct survey *v, const struct dr_past_step *s, const struct dr_err *why)
 {
-    struct custody_past *p = v->past;
+    struct import_past *p = v->past;
     const char *name = strstr(why->msg, "/step-");
     if (!p->is_damaged) { /* the message may name the copy */
-        custody_past_warn(p, "damaged", "%s%s", name != NULL ? p->shown : "",
-                          name != NULL ? name : why->msg);
+        import_past_warn(p, "damaged", "%s%s", name != NULL ? p->shown : "",
+                         name != NULL ? name : why->msg);
     }
     p->is_damaged = true;
     if (v->first_damaged == 0 && s->plan.kind == DR_STEP_ERASE) {
@@ -247,10 +247,10 @@ static void note_damage(struct survey *v, const struct dr_past_step *s, const st
 static enum dr_code take_segment(struct survey *v, const struct dr_archive_object *known,
                                  struct dr_err *err)
 {
-    struct custody_past *p = v->past;
+    struct import_past *p = v->past;
     /* A bucket has checked its objects, and reading them all could take hours. */
     struct dr_archive_portion all = {
-        .bytes = dr_remote_is_repository(&p->place.repository) ? 0 : UINT64_MAX};
+        .bytes = dr_remote_is_repository(&p->location.repository) ? 0 : UINT64_MAX};
     struct dr_archive_summary found;
     struct dr_err why = {0};
     struct dr_past_step other = {.plan = {.number = known->id,
@@ -283,7 +283,7 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
     s->plan.estimated = listed != NULL ? s->plan.estimated : s->done;
     DR_TRY(rc);
     if (listed == NULL) { /* the manifest's commands are sealed already */
-        DR_TRY(dr_secrecy_seal_step(&v->key, p->arena, &s->plan, err));
+        DR_TRY(dr_encryption_seal_step(&v->key, p->arena, &s->plan, err));
         add_step(p, s);
     }
     return DR_OK;
@@ -298,7 +298,7 @@ static enum dr_code take_segments(struct survey *v, struct dr_err *err)
         const struct dr_archive_object *file = dr_archive_objects_find(found, o->id);
         if (o->id <= (i == 0 ? 0 : o[-1].id) || o->bytes > INT64_MAX / 2 ||
             o->frames > LOST_FRAMES_MAX + (file == NULL ? 0 : file->bytes / FRAME_BYTES_MIN)) {
-            return custody_past_refuse(v->past, "objects", err);
+            return import_past_refuse(v->past, "objects", err);
         }
     }
     for (size_t i = 0; i < listed->count; i++) {
@@ -315,10 +315,10 @@ static enum dr_code take_segments(struct survey *v, struct dr_err *err)
 /* Where the manifest has only totals: what no frame accounts for was in a damaged segment. */
 static void settle_counts(const struct survey *v)
 {
-    struct custody_past *p = v->past;
-    const uint64_t done = custody_count(p->manifest.facts, "items_done");
+    struct import_past *p = v->past;
+    const uint64_t done = registry_count(p->manifest.facts, "items_done");
     const bool is_rolled_back = p->op.status == DR_O_ROLLED_BACK;
-    uint64_t undone = custody_count(p->manifest.facts, "items_undone");
+    uint64_t undone = registry_count(p->manifest.facts, "items_undone");
     struct dr_past_step *damaged = find_step(p, p->op.step_count, v->first_damaged);
     for (size_t i = 0; i < p->op.step_count; i++) {
         p->items += p->step[i].done;
@@ -338,13 +338,13 @@ static void settle_counts(const struct survey *v)
 
 static enum dr_code take_steps(struct survey *v, struct dr_err *err)
 {
-    struct custody_past *p = v->past;
-    DR_TRY(dr_data_key_load(&p->place, &v->key, err));
+    struct import_past *p = v->past;
+    DR_TRY(dr_data_key_load(&p->location, &v->key, err));
     DR_TRY(take_listed(p, "commands", err));
     DR_TRY(take_listed(p, "ranges", err));
     DR_TRY(sort_steps(p, err));
     v->listed_count = p->op.step_count;
-    DR_TRY(dr_archive_list_segments(&p->place, &v->inventory.found, err));
+    DR_TRY(dr_archive_list_segments(&p->location, &v->inventory.found, err));
     DR_TRY(take_segments(v, err));
     DR_TRY(sort_steps(p, err));
     if (p->op.step_count == 0) { /* nothing was deleted, and no step is listed */
@@ -360,10 +360,10 @@ static enum dr_code take_steps(struct survey *v, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err)
+enum dr_code import_past_survey(struct import_past *p, struct dr_err *err)
 {
     struct survey v = {.past = p,
-                       .inventory.place = p->place,
+                       .inventory.location = p->location,
                        .has_ranges = json_is_array(json_object_get(p->manifest.facts, "ranges"))};
     const enum dr_code rc = take_steps(&v, err);
     p->op.step = p->step;

@@ -9,13 +9,13 @@
 #include "base/fault.h"
 #include "base/json_scan.h"
 #include "engine/address/address.h"
-#include "engine/custody/custody.h"
+#include "engine/archive_registry/registry.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/logins.h"
 #include "engine/plan/builder.h"
-#include "engine/privacy/marks/record.h"
+#include "engine/privacy/tombstones/record.h"
 #include "engine/queue/children.h"
 #include "engine/queue/step_env.h"
-#include "engine/secrecy/secrecy.h"
 #include "sql/db/sqldb_catalog.h"
 
 #define JOB_KEY "child"
@@ -55,7 +55,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
                             struct dr_prepared *out, struct dr_err *err)
 {
     struct dr_job_rules rules = {0};
-    enum dr_error_source place = DR_AT_NOTHING;
+    enum dr_error_source error_source = DR_AT_NOTHING;
     *out = (struct dr_prepared){0};
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue) &&
         dr_logins_have_password(job)) {
@@ -76,7 +76,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     out->request->is_preview = purpose == TO_PREVIEW;
     out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
     dr_sqldb_catalog_begin();
-    const enum dr_code rc = dr_job_plan(&rules, context, out, &place, err);
+    const enum dr_code rc = dr_job_plan(&rules, context, out, &error_source, err);
     dr_sqldb_catalog_end();
     return rc;
 }
@@ -114,14 +114,14 @@ struct call {
 static enum dr_code add_up(struct call *c, struct dr_err *err)
 {
     struct dr_lease *l = c->lease;
-    struct dr_progress_mark sum = l->mark;
+    struct dr_checkpoint sum = l->checkpoint;
     struct dr_op child = {0};
     sum.done = sum.undone = sum.conflicts = sum.misfits = sum.damaged = 0;
     for (;;) {
         enum dr_code rc =
             dr_queue_next_child(c->queue, l->op_id, l->step_id, child.id, &child, err);
         if (rc != DR_OK || child.id == 0) {
-            l->mark = rc == DR_OK ? sum : l->mark;
+            l->checkpoint = rc == DR_OK ? sum : l->checkpoint;
             return rc;
         }
         const bool is_asked = sum.undo_position != 0 && (uint64_t)child.id >= sum.undo_position;
@@ -152,7 +152,7 @@ static enum dr_code wait_for(const struct call *c, const struct dr_op *child, st
     DR_TRY(dr_queue_steps(c->queue, child->id, c->lease->is_undo ? DR_S_UNDO_FAILED : DR_S_FAILED,
                           0, &failed, 1, &count, err));
     if (c->lease->key.is_set) { /* which seals it again */
-        dr_secrecy_reveal(c->queue, child->id, failed.last_error);
+        dr_encryption_reveal(c->queue, child->id, failed.last_error);
     }
     /* The child has used up its own tries. */
     enum dr_code rc =
@@ -160,7 +160,7 @@ static enum dr_code wait_for(const struct call *c, const struct dr_op *child, st
             ? failed.last_error_code
             : DR_CONFLICT;
     return dr_fail(err, rc, "operation %" PRId64 " is blocked: %s", child->id,
-                   dr_secrecy_conceal(failed.last_error));
+                   dr_encryption_conceal(failed.last_error));
 }
 
 /* ---- forward ---- */
@@ -170,16 +170,16 @@ static enum dr_code store_child(const struct call *c, const struct dr_prepared *
 {
     char by[DR_NAME_BYTES];
     struct dr_op child = {.status = DR_O_QUEUED};
-    enum dr_error_source place = DR_AT_NOTHING;
-    const struct dr_job_put put = {.wish = DR_WISH_RUN,
+    enum dr_error_source error_source = DR_AT_NOTHING;
+    const struct dr_job_put put = {.desired_state = DR_DESIRED_RUN,
                                    .by = by,
                                    .parent_id = c->lease->op_id,
                                    .parent_step = c->lease->step_id};
     (void)snprintf(by, sizeof by, "operation %" PRId64, c->lease->op_id);
-    dr_fault_mark("child.planned");
-    DR_TRY(dr_job_store(c->queue, p, &put, &child.id, NULL, &place, err));
-    dr_fault_mark("child.stored");
-    c->lease->mark.pass++;
+    dr_fault_point("child.planned");
+    DR_TRY(dr_job_store(c->queue, p, &put, &child.id, NULL, &error_source, err));
+    dr_fault_point("child.stored");
+    c->lease->checkpoint.pass++;
     return wait_for(c, &child, err);
 }
 
@@ -211,8 +211,8 @@ static enum dr_code plan_child(const struct call *c, const json_t *job, enum pur
     if (dr_job_is_nothing_due(p)) {
         return summary_out == NULL ? DR_OK : dr_plan_to_json(p->plan, false, summary_out, err);
     }
-    if (c->lease->mark.pass >= DR_CHILD_ROUNDS_MAX) {
-        c->lease->mark.pass = 0;
+    if (c->lease->checkpoint.pass >= DR_CHILD_ROUNDS_MAX) {
+        c->lease->checkpoint.pass = 0;
         return dr_fail(
             err, DR_CONFLICT,
             "new items were found in each of %d rounds; stop what writes them, then retry",
@@ -231,12 +231,13 @@ static enum dr_code start_child(const struct call *c, const json_t *job, enum pu
     return rc;
 }
 
-/* Children stop and resume with their parent, so the wish has changed since the step was leased. */
+/* Children stop and resume with their parent, so the desired state has changed since the step was
+ * leased. */
 static enum dr_code explain_stop(const struct call *c, struct dr_err *err)
 {
     struct dr_op op;
     DR_TRY(dr_queue_op(c->queue, c->lease->op_id, &op, err));
-    return dr_fail(err, op.wish == DR_WISH_RUN ? DR_BRAKED : DR_STOPPED,
+    return dr_fail(err, op.desired_state == DR_DESIRED_RUN ? DR_BRAKED : DR_STOPPED,
                    "operation %" PRId64 " is stopped", c->newest.id);
 }
 
@@ -267,10 +268,10 @@ static enum dr_code run_back(struct call *c, struct dr_err *err)
     if (c->unasked.id == 0) {
         return DR_OK;
     }
-    DR_TRY(dr_custody_catch_up(c->queue, &c->unasked, err));
+    DR_TRY(dr_registry_catch_up(c->queue, &c->unasked, err));
     DR_TRY(dr_queue_roll_back_child(c->queue, c->unasked.id, err));
-    dr_fault_mark("child.turned_back");
-    c->lease->mark.undo_position = (uint64_t)c->unasked.id;
+    dr_fault_point("child.turned_back");
+    c->lease->checkpoint.undo_position = (uint64_t)c->unasked.id;
     return dr_fail(err, DR_BRAKED, "operation %" PRId64 " is rolling back", c->unasked.id);
 }
 

@@ -13,7 +13,8 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
+#include "engine/encryption/encryption.h"
 #include "engine/job/promise.h"
 #include "engine/kind.h"
 #include "engine/legal/legal_hold.h"
@@ -29,7 +30,6 @@
 #include "engine/queue/earlier.h"
 #include "engine/request/paths.h"
 #include "engine/request/protect.h"
-#include "engine/secrecy/secrecy.h"
 #include "obs/log.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_spare.h"
@@ -151,11 +151,11 @@ static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, ch
 static enum dr_code find_earlier(struct dr_queue *q, struct dr_prepared *p, struct dr_err *err)
 {
     struct dr_request *r = p->request;
-    char hash[HASH_BYTES], keyed[DR_SECRECY_HASH_BYTES];
+    char hash[HASH_BYTES], keyed[DR_ENCRYPTION_HASH_BYTES];
     struct dr_op op;
     int64_t op_id = 0;
     DR_TRY(hash_asked(q, p->job, hash, sizeof hash, err));
-    DR_TRY(dr_secrecy_hash(q, hash, keyed, err));
+    DR_TRY(dr_encryption_hash(q, hash, keyed, err));
     DR_TRY(dr_queue_find_earlier(q, r->kind->name, hash, keyed[0] != '\0' ? keyed : hash, &op_id,
                                  err));
     if (op_id == 0) {
@@ -164,7 +164,7 @@ static enum dr_code find_earlier(struct dr_queue *q, struct dr_prepared *p, stru
     DR_TRY(dr_queue_op(q, op_id, &op, err));
     /* A run that a person has stopped may have been a mistake. */
     if ((op.status == DR_O_DONE || op.pause_cause == DR_CAUSE_RUN_TIME) &&
-        dr_url_is_same_place(op.store_url, r->store_url)) {
+        dr_url_is_same_location(op.store_url, r->store_url)) {
         r->earlier_items = op.items_done;
     }
     return DR_OK;
@@ -289,10 +289,10 @@ static enum dr_code locate(const struct dr_job_rules *rules, const struct dr_con
 
 static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
                                     const struct dr_context *context, struct dr_prepared *p,
-                                    enum dr_error_source *place_out, struct dr_err *err)
+                                    enum dr_error_source *error_source_out, struct dr_err *err)
 {
     char shown[URL_BYTES];
-    *place_out = DR_AT_STORE;
+    *error_source_out = DR_AT_STORE;
     DR_TRY(locate(rules, context, p, err));
     const struct dr_kind *kind = p->request->kind;
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue)) {
@@ -314,7 +314,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     if (p->session.store != NULL) {
         DR_TRY(dr_store_identify(p->session.store, NULL, &p->identity, err));
     }
-    *place_out = DR_AT_NOTHING;
+    *error_source_out = DR_AT_NOTHING;
     DR_TRY(dr_request_resolve(p->request, p->survey, err));
     DR_TRY(dr_request_guard(p->request, &rules->protect, err)); /* the survey may bring names */
     DR_TRY(check_live(context, p, false, err));
@@ -330,7 +330,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         DR_TRY(
             dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err));
     }
-    DR_TRY(dr_secrecy_plan(context == NULL ? NULL : context->queue, p->plan, err));
+    DR_TRY(dr_encryption_plan(context == NULL ? NULL : context->queue, p->plan, err));
     DR_TRY(run_phase(check_promise, p, err));
     const bool may_ask =
         !p->request->is_preview &&
@@ -340,9 +340,10 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
 }
 
 enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
-                         struct dr_prepared *p, enum dr_error_source *place_out, struct dr_err *err)
+                         struct dr_prepared *p, enum dr_error_source *error_source_out,
+                         struct dr_err *err)
 {
-    enum dr_code rc = survey_and_plan(rules, context, p, place_out, err);
+    enum dr_code rc = survey_and_plan(rules, context, p, error_source_out, err);
     dr_sqldb_lend(false);
     struct dr_err why = {0};
     if (rc == DR_NOT_FOUND && p->session.store != NULL &&
@@ -357,11 +358,11 @@ enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_conte
 
 enum dr_code dr_job_prepare(const struct dr_job_rules *rules, const struct dr_context *context,
                             json_t *job, const char *name, struct dr_prepared *out,
-                            enum dr_error_source *place_out, struct dr_err *err)
+                            enum dr_error_source *error_source_out, struct dr_err *err)
 {
-    *place_out = DR_AT_NOTHING;
+    *error_source_out = DR_AT_NOTHING;
     DR_TRY(dr_job_parse(rules, job, name, out, err));
-    return dr_job_plan(rules, context, out, place_out, err);
+    return dr_job_plan(rules, context, out, error_source_out, err);
 }
 
 void dr_prepared_fini(struct dr_prepared *p)
@@ -391,7 +392,7 @@ static json_t *empty_op_json(const struct dr_prepared *p)
 {
     const dr_wall_ms now = dr_wall_now();
     const struct dr_op op = {.status = DR_O_DONE,
-                             .wish = DR_WISH_RUN,
+                             .desired_state = DR_DESIRED_RUN,
                              .priority = p->request->tuning.priority,
                              .is_atomic = dr_plan_is_atomic(p->plan),
                              .created_at = now,
@@ -492,10 +493,10 @@ static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_ou
 static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *key,
                                const char *asked, struct dr_err *err)
 {
-    char hashed[DR_SECRECY_HASH_BYTES] = "";
+    char hashed[DR_ENCRYPTION_HASH_BYTES] = "";
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_job_read_summary(q, op_id, &summary, err));
-    DR_TRY(dr_secrecy_hash(q, asked, hashed, err));
+    DR_TRY(dr_encryption_hash(q, asked, hashed, err));
     const char *before = dr_json_get_text(summary, DR_ASKED_KEY);
     if (before == NULL || (strcmp(before, asked) != 0 && strcmp(before, hashed) != 0)) {
         return dr_fail(
@@ -511,10 +512,10 @@ enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *aske
                          int64_t *op_id_out, struct dr_err *err)
 {
     char hash[HASH_BYTES];
-    char hashed_key[DR_SECRECY_HASH_BYTES] = "";
+    char hashed_key[DR_ENCRYPTION_HASH_BYTES] = "";
     DR_TRY(dr_queue_find_key(q, key, op_id_out, err));
     if (*op_id_out == 0) {
-        DR_TRY(dr_secrecy_hash(q, key, hashed_key, err));
+        DR_TRY(dr_encryption_hash(q, key, hashed_key, err));
     }
     if (hashed_key[0] != '\0') {
         DR_TRY(dr_queue_find_key(q, hashed_key, op_id_out, err));
@@ -526,7 +527,7 @@ enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *aske
     return check_same(q, *op_id_out, key, hash, err);
 }
 
-struct applicant {
+struct candidate {
     struct dr_queue *queue;
     const struct dr_prepared *job;
 };
@@ -534,11 +535,11 @@ struct applicant {
 /* The plan of a file of statements has "changes": {TABLE: true}. Its children need no check. */
 static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct dr_err *err)
 {
-    const struct applicant *a = arg;
+    const struct candidate *a = arg;
     const struct dr_request *r = a->job->request;
     DR_AUTO(json) json_t *summary = NULL;
     if (op->ended_at != 0 || op->status == DR_O_PLANNED || op->parent_id != 0 ||
-        !dr_url_is_same_place(op->store_url, r->store_url)) {
+        !dr_url_is_same_location(op->store_url, r->store_url)) {
         return DR_OK;
     }
     DR_TRY(dr_job_read_summary(a->queue, op->id, &summary, err));
@@ -564,27 +565,27 @@ static enum dr_code put_marked(struct dr_queue *q, const struct dr_plan *plan,
                                struct dr_err *err)
 {
     const bool is_child = put->parent_id != 0;
-    DR_TRY(is_child ? DR_OK : dr_custody_check_mark(q, put->archive_url, err));
-    DR_TRY(dr_secrecy_put(q, plan, put, next_step, feed, op_id_out, err));
+    DR_TRY(is_child ? DR_OK : dr_registry_check_generation(q, put->archive_url, err));
+    DR_TRY(dr_encryption_put(q, plan, put, next_step, feed, op_id_out, err));
     if (!is_child) {
-        dr_custody_leave_mark(q);
+        dr_registry_write_generation(q);
     }
     return DR_OK;
 }
 
 enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                           const struct dr_job_put *put, int64_t *op_id_out, bool *is_repeated_out,
-                          enum dr_error_source *place_out, struct dr_err *err)
+                          enum dr_error_source *error_source_out, struct dr_err *err)
 {
     const struct dr_request *r = p->request;
     DR_AUTO(texts) struct texts t = {0};
     struct feed feed = {0};
     char asked[HASH_BYTES];
     bool is_irreversible = dr_plan_is_irreversible(p->plan);
-    *place_out = DR_AT_NOTHING;
+    *error_source_out = DR_AT_NOTHING;
     DR_TRY(hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err));
     if (r->why_alone != NULL && put->parent_id == 0) {
-        DR_TRY(dr_each_unsettled_op(q, refuse_unfinished, &(struct applicant){q, p}, err));
+        DR_TRY(dr_each_unsettled_op(q, refuse_unfinished, &(struct candidate){q, p}, err));
     }
     DR_TRY(make_texts(p, asked, &t, err));
     if (dr_queue_is_shared(q) && dr_logins_have_password(r->json)) {
@@ -600,7 +601,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .summary_json = t.summary,
         .tuning_json = t.tuning,
         .priority = r->tuning.priority,
-        .wish = put->wish,
+        .desired_state = put->desired_state,
         .is_irreversible = is_irreversible,
         .plan_hash = dr_plan_hash(p->plan),
         .archive_days = is_irreversible ? 0 : r->archive_days,
@@ -615,7 +616,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .parent_id = put->parent_id,
         .parent_step = put->parent_step,
     };
-    *place_out = DR_AT_DATA;
+    *error_source_out = DR_AT_DATA;
     dr_plan_begin(p->plan, &feed.steps);
     const enum dr_code rc = put_marked(q, p->plan, &fields, &feed, op_id_out, err);
     dr_plan_end(feed.steps);

@@ -9,7 +9,7 @@
 
 #include "base/err.h"
 #include "base/json.h"
-#include "engine/operation/place.h"
+#include "engine/operation/error_source.h"
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
@@ -31,7 +31,7 @@ struct dr_prepared {
  * *place_out says where a failure happened. Release with dr_prepared_fini, also on failure. */
 DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
                                     const struct dr_context *context, json_t *job, const char *name,
-                                    struct dr_prepared *out, enum dr_error_source *place_out,
+                                    struct dr_prepared *out, enum dr_error_source *error_source_out,
                                     struct dr_err *err);
 /* The first half alone: parse and guard, no store is touched. */
 DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
@@ -39,7 +39,7 @@ DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job,
 /* The second half: opens the store (`context` may be NULL), surveys, guards again and plans. For an
  * atomic operation the store also checks every command and rollback command. */
 DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
-                                 struct dr_prepared *p, enum dr_error_source *place_out,
+                                 struct dr_prepared *p, enum dr_error_source *error_source_out,
                                  struct dr_err *err);
 void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
 /* The same where this process is about to run the job: its worker need not log in again. */
@@ -52,7 +52,7 @@ bool dr_job_is_nothing_due(const struct dr_prepared *p);
 json_t *dr_job_nothing_due_json(const struct dr_prepared *p);
 
 struct dr_job_put {
-    enum dr_wish wish;
+    enum dr_desired_state desired_state;
     const char *by;  /* user@host, or api:NAME */
     const char *key; /* idempotency key, or NULL */
     /* What the key stands for: a second put with it must ask for the same. NULL: the job. */
@@ -63,7 +63,7 @@ struct dr_job_put {
  * returns the first operation. DR_EXISTS if the key was used for a different request. */
 DR_MUST enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                                   const struct dr_job_put *put, int64_t *op_id_out,
-                                  bool *is_repeated_out, enum dr_error_source *place_out,
+                                  bool *is_repeated_out, enum dr_error_source *error_source_out,
                                   struct dr_err *err);
 /* The operation that `key` was used for: *op_id_out 0 when none was; DR_EXISTS when something else
  * was asked for. Called before the survey: a repeat must not be refused because the first one has

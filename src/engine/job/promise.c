@@ -7,9 +7,9 @@
 
 #include "archive/remote/remote.h"
 #include "data/warning.h"
+#include "engine/encryption/encryption.h"
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
-#include "engine/secrecy/secrecy.h"
 
 enum { REHEARSED_PARTS_MAX = 25 }; /* a tenant may have hundreds of tables */
 
@@ -88,7 +88,7 @@ enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char
     bool is_needed = false;
     DR_TRY(needs_archive(p, &is_needed, err));
     if (!is_needed) {
-        DR_TRY(dr_secrecy_decide(q, p, &is_needed, err));
+        DR_TRY(dr_encryption_decide(q, p, &is_needed, err));
     }
     if (!is_needed) {
         return DR_OK;

@@ -106,7 +106,7 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
     }
     for (bool is_refused = true; is_refused;) {
         struct dr_prepared next = {0};
-        enum dr_error_source place = DR_AT_NOTHING;
+        enum dr_error_source error_source = DR_AT_NOTHING;
         const bool is_lifted = give_consent(rules, job, why.consent, &next);
         const unsigned consent = is_lifted ? why.consent : DR_CONSENT_NONE;
         const char *kind = consent == DR_CONSENT_CHILDREN ? p->request->kind->with_children : NULL;
@@ -117,7 +117,7 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
             next.request->is_dry_run = true;
             next.request->is_policy = p->request->is_policy;
             dr_err_clear(&why);
-            is_refused = dr_job_plan(rules, context, &next, &place, &why) != DR_OK ||
+            is_refused = dr_job_plan(rules, context, &next, &error_source, &why) != DR_OK ||
                          needs_children(&next, &why);
         }
         dr_prepared_fini(&next);
@@ -151,7 +151,7 @@ void dr_refusals_append(const json_t *refusals, struct dr_err *err)
     dr_copy_text(err->msg, sizeof err->msg, dr_str_text(&text));
 }
 
-void dr_refusals_foresee(const struct dr_job_rules *rules, const struct dr_context *context,
+void dr_refusals_predict(const struct dr_job_rules *rules, const struct dr_context *context,
                          struct dr_prepared *p)
 {
     struct dr_err why = {0};

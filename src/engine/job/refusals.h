@@ -16,7 +16,7 @@ json_t *dr_refusals_list(const struct dr_warnings *warnings);
 bool dr_refusals_are_listed(const json_t *refusals);
 /* If all that the plan of `p` selects stays because of children, warns of what else the job with
  * children would need. Blocks like dr_refusals_collect. */
-void dr_refusals_foresee(const struct dr_job_rules *rules, const struct dr_context *context,
+void dr_refusals_predict(const struct dr_job_rules *rules, const struct dr_context *context,
                          struct dr_prepared *p);
 /* Appends the others to the message, as far as they fit. `refusals` may be NULL. */
 void dr_refusals_append(const json_t *refusals, struct dr_err *err);

@@ -9,7 +9,7 @@
 
 #include "base/json_build.h"
 #include "base/set.h"
-#include "engine/look/look.h"
+#include "engine/archive_view/view.h"
 #include "engine/request/slices.h"
 #include "store/parts.h"
 
@@ -47,15 +47,15 @@ static enum dr_code add_row(struct dr_sample *s, const struct dr_archived_row *r
 {
     if (s->rows == NULL) {
         json_t *group =
-            json_pack("{s:o, s:[]}", "table", dr_look_table_json(row->table, 0), "rows");
+            json_pack("{s:o, s:[]}", "table", dr_archive_view_table_json(row->table, 0), "rows");
         DR_TRY(dr_json_add(s->groups, group, err));
         s->rows = json_object_get(group, "rows");
     }
-    json_t *j = dr_look_row_json(row, s->wants_cells);
+    json_t *j = dr_archive_view_row_json(row, s->wants_cells);
     (void)json_object_del(j, "deleted_at");
     (void)json_object_del(j, "uncertain");
     s->taken++;
-    s->bytes += dr_look_row_bytes(row, s->wants_cells);
+    s->bytes += dr_archive_view_row_bytes(row, s->wants_cells);
     s->wanted = s->bytes < SAMPLE_BYTES_MAX ? s->wanted - 1 : 0;
     return dr_json_add(s->rows, j, err);
 }

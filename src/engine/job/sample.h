@@ -9,8 +9,9 @@ enum { DR_SAMPLE_ROWS_MAX = 1000, DR_SAMPLE_MS_MAX = 10 * 1000 };
 
 /* Reads the first `count` items, spread over the plan's tables:
  *   {"tables": [...], "rows": [...], "timed_out": BOOL}
- * with the entries and rows of engine/look/look.h. A search that finds too few ends after about
- * DR_SAMPLE_MS_MAX. DR_INPUT for a count of 0 or too many, or a kind that has no items to show. */
+ * with the entries and rows of engine/archive_view/view.h. A search that finds too few ends after
+ * about DR_SAMPLE_MS_MAX. DR_INPUT for a count of 0 or too many, or a kind that has no items to
+ * show. */
 DR_MUST enum dr_code dr_sample_take(const struct dr_prepared *p, uint64_t count, bool wants_cells,
                                     json_t **out, struct dr_err *err);
 

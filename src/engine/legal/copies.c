@@ -13,7 +13,7 @@
 #include "base/json_build.h"
 #include "base/version.h"
 #include "base/words.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
 #include "engine/legal/legal_private.h"
 #include "engine/queue/policies.h"
 
@@ -27,7 +27,7 @@ enum { ID_AT = DR_ARCHIVE_ID_BYTES, COPY_BYTES_MAX = 1 << 30 };
         "released_by", r released_by, "released_ms", r released_at, "release_reason",              \
         r release_reason
 
-struct shelf {
+struct copy_location {
     struct dr_repository repository;
     const char *installation; /* whose copies to read; "": those of all */
     bool is_own_folder;       /* so all are its own, also those of an earlier queue.db */
@@ -47,7 +47,7 @@ static struct dr_repository bucket_repository(const char *url)
 static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entry,
                                struct dr_err *err)
 {
-    struct shelf *s = arg;
+    struct copy_location *s = arg;
     const char *name = entry->name + strlen(FOLDER);
     if (strlen(name) > ID_AT && dr_starts_with(name, s->installation)) {
         *dr_set_put(&s->sizes, name, strlen(name)) = entry->bytes;
@@ -66,7 +66,7 @@ static void take_row(void *arg, const struct dr_legal_row *row)
     dr_json_put(arg, id, copy);
 }
 
-static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const char *name,
+static enum dr_code put_back(struct dr_queue *q, const struct copy_location *s, const char *name,
                              struct dr_err *err)
 {
     char path[DR_REPOSITORY_NAME_BYTES];
@@ -91,7 +91,7 @@ static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const ch
 }
 
 /* Another installation's release is not one for this state; it only cancels its own copy. */
-static bool is_lost(const struct dr_queue *q, const struct shelf *s, const char *name,
+static bool is_lost(const struct dr_queue *q, const struct copy_location *s, const char *name,
                     const char *ending)
 {
     char release[DR_REPOSITORY_NAME_BYTES];
@@ -107,7 +107,8 @@ static bool is_lost(const struct dr_queue *q, const struct shelf *s, const char 
 }
 
 /* Releases come first, because they free names. */
-static enum dr_code read_shelf(struct dr_queue *q, struct shelf *s, struct dr_err *err)
+static enum dr_code read_copy_location(struct dr_queue *q, struct copy_location *s,
+                                       struct dr_err *err)
 {
     static const char *const endings[] = {".released", ".added"};
     s->rows = json_object();
@@ -127,7 +128,8 @@ static enum dr_code read_shelf(struct dr_queue *q, struct shelf *s, struct dr_er
 }
 
 /* A copy that cannot be written loses nothing yet, so only an `add` hears of it. */
-static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, struct dr_err *err)
+static enum dr_code fill_copy_location(const struct dr_queue *q, const struct copy_location *s,
+                                       struct dr_err *err)
 {
     char path[DR_REPOSITORY_NAME_BYTES];
     const char *id;
@@ -152,15 +154,16 @@ static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, 
     return is_confirmed ? DR_OK : dr_fail(err, DR_BUSY, "it was released or lost meanwhile");
 }
 
-static enum dr_code use_shelf(struct dr_queue *q, struct shelf *s, bool is_home, struct dr_err *err)
+static enum dr_code use_copy_location(struct dr_queue *q, struct copy_location *s, bool is_home,
+                                      struct dr_err *err)
 {
-    enum dr_code rc = read_shelf(q, s, err);
+    enum dr_code rc = read_copy_location(q, s, err);
     if (rc == DR_OK && is_home && dr_remote_is_repository(&s->repository)) {
-        rc = dr_custody_check_bucket(q, s->repository.location, err);
+        rc = dr_registry_check_bucket(q, s->repository.location, err);
         s->is_listed = rc == DR_OK;
     }
     if (rc == DR_OK && is_home) {
-        rc = fill_shelf(q, s, err);
+        rc = fill_copy_location(q, s, err);
     }
     dr_set_fini(&s->sizes);
     json_decref(s->rows);
@@ -171,8 +174,8 @@ static enum dr_code use_shelf(struct dr_queue *q, struct shelf *s, bool is_home,
  * may be gone or closed by now. */
 static enum dr_code read_former_bucket(struct dr_queue *q, const char *url, struct dr_err *err)
 {
-    struct shelf s = {bucket_repository(url), .installation = dr_queue_installation(q)};
-    const enum dr_code rc = use_shelf(q, &s, false, err);
+    struct copy_location s = {bucket_repository(url), .installation = dr_queue_installation(q)};
+    const enum dr_code rc = use_copy_location(q, &s, false, err);
     if (!s.is_listed && rc != DR_UNREACHABLE) {
         dr_err_clear(err);
         return DR_OK;
@@ -182,13 +185,13 @@ static enum dr_code read_former_bucket(struct dr_queue *q, const char *url, stru
 
 /* A state without holds may do without its bucket, unless it could have lost one: it has worked
  * with a bucket, and has been copied or restarted since it was last compared. */
-static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_marks *marks,
+static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_versions *versions,
                                    const char *confirmed, struct dr_err *err)
 {
     char known[DR_ERR_BYTES];
     char before[DR_ERR_BYTES];
     char now[DR_ERR_BYTES];
-    struct dr_policy_marks state = {0};
+    struct dr_policy_versions state = {0};
     const char *url = dr_queue_legal_watch(q)->archive_url;
     if (url == NULL && !dr_queue_is_shared(q)) {
         return DR_OK;
@@ -198,12 +201,13 @@ static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_mar
     if (url[0] == '\0') {
         return DR_OK;
     }
-    DR_TRY(dr_queue_policy_marks(q, &state, err));
+    DR_TRY(dr_queue_policy_versions(q, &state, err));
     DR_TRY(dr_queue_policy_fact(q, "legal_compared", before, err));
-    (void)snprintf(now, sizeof now, "%s %" PRId64, state.copy, marks->history);
-    struct shelf s = {bucket_repository(url), dr_queue_installation(q), .confirmed = confirmed};
-    const enum dr_code rc = use_shelf(q, &s, true, err);
-    if (!s.is_listed && marks->version == 0 && (known[0] == '\0' || strcmp(before, now) == 0)) {
+    (void)snprintf(now, sizeof now, "%s %" PRId64, state.copy, versions->history);
+    struct copy_location s = {bucket_repository(url), dr_queue_installation(q),
+                              .confirmed = confirmed};
+    const enum dr_code rc = use_copy_location(q, &s, true, err);
+    if (!s.is_listed && versions->version == 0 && (known[0] == '\0' || strcmp(before, now) == 0)) {
         dr_err_clear(err);
         return DR_OK;
     }
@@ -222,19 +226,20 @@ enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confi
                            int64_t *version_out, struct dr_err *err)
 {
     struct dr_legal_watch *watch = dr_queue_legal_watch(q);
-    struct dr_legal_marks before = {0};
-    struct dr_legal_marks after = {0};
-    struct shelf s = {dr_repository_folder(dr_queue_data_dir(q)), "", true, .confirmed = confirmed};
-    enum dr_code rc = dr_queue_legal_marks(q, &before, err);
+    struct dr_legal_versions before = {0};
+    struct dr_legal_versions after = {0};
+    struct copy_location s = {dr_repository_folder(dr_queue_data_dir(q)), "", true,
+                              .confirmed = confirmed};
+    enum dr_code rc = dr_queue_legal_versions(q, &before, err);
     const int64_t stamp = 1 + before.version + before.history;
     *version_out = before.version;
     DR_TRY(rc);
     if (!is_forced && watch->compared == stamp) {
         return DR_OK;
     }
-    if ((!dr_queue_is_shared(q) && (rc = use_shelf(q, &s, true, err)) != DR_OK) ||
+    if ((!dr_queue_is_shared(q) && (rc = use_copy_location(q, &s, true, err)) != DR_OK) ||
         (rc = compare_bucket(q, &before, confirmed, err)) != DR_OK ||
-        (rc = dr_queue_legal_marks(q, &after, err)) != DR_OK) {
+        (rc = dr_queue_legal_versions(q, &after, err)) != DR_OK) {
         watch->compared = 0;
         return rc;
     }
@@ -246,30 +251,30 @@ enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confi
 }
 
 /* `path` is what the repository borrows. */
-static struct dr_repository repository_at(const char *place, char path[DR_REPOSITORY_PATH_BYTES])
+static struct dr_repository repository_at(const char *location, char path[DR_REPOSITORY_PATH_BYTES])
 {
-    if (dr_remote_parse_url(place, path, NULL) == DR_OK) {
+    if (dr_remote_parse_url(location, path, NULL) == DR_OK) {
         return bucket_repository(path);
     }
-    (void)snprintf(path, DR_REPOSITORY_PATH_BYTES, "%s/archive/legal-holds", place);
+    (void)snprintf(path, DR_REPOSITORY_PATH_BYTES, "%s/archive/legal-holds", location);
     if (access(path, F_OK) != 0 && errno != EACCES) {
-        (void)snprintf(path, DR_REPOSITORY_PATH_BYTES, "%s/legal-holds", place);
+        (void)snprintf(path, DR_REPOSITORY_PATH_BYTES, "%s/legal-holds", location);
     }
     return dr_repository_single(path);
 }
 
-enum dr_code dr_legal_hold_adopt(struct dr_queue *q, const char *place, const char *installation,
+enum dr_code dr_legal_hold_adopt(struct dr_queue *q, const char *location, const char *installation,
                                  struct dr_err *err)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
-    struct shelf s = {repository_at(place, path), .installation = installation};
-    return use_shelf(q, &s, false, err);
+    struct copy_location s = {repository_at(location, path), .installation = installation};
+    return use_copy_location(q, &s, false, err);
 }
 
-bool dr_legal_hold_has_copies(const char *place)
+bool dr_legal_hold_has_copies(const char *location)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
-    struct shelf s = {repository_at(place, path), .installation = ""};
+    struct copy_location s = {repository_at(location, path), .installation = ""};
     const bool has = s.repository.ops->list(&s.repository, FOLDER, take_entry, &s, NULL) == DR_OK &&
                      s.sizes.count > 0;
     dr_set_fini(&s.sizes);
@@ -287,5 +292,5 @@ enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct dr_op *
         DR_TRY(dr_legal_hold_adopt(q, from->archive_url, writer, err));
     }
     DR_TRY(dr_legal_hold_guard_archive(q, op, err));
-    return dr_custody_check_removal(q, op, err);
+    return dr_registry_check_removal(q, op, err);
 }

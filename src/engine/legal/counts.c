@@ -103,7 +103,7 @@ static enum dr_code judge(const struct check *c, uint64_t before, uint64_t items
                    " now",
                    c->name, before, items);
     const enum dr_code rc = note(c, DR_HOLD_SHRUNK, items, line, err);
-    dr_fault_mark("legal.shrunk");
+    dr_fault_point("legal.shrunk");
     return rc != DR_OK ? rc
                        : dr_fail(err, DR_REFUSED,
                                  "%s; if this operation removed them, run drover rollback %" PRId64
@@ -174,8 +174,8 @@ enum dr_code dr_legal_count_after(struct dr_queue *q, const struct dr_lease *l,
     DR_TRY(dr_queue_op(q, l->op_id, &op, err));
     const bool is_last =
         outcome == DR_OK && op.count[DR_S_LEASED] + op.count[DR_S_PROCESSED] == op.steps;
-    if (op.wish != DR_WISH_PAUSE && op.wish != DR_WISH_STOP &&
-        (op.wish != DR_WISH_RUN || !is_last)) {
+    if (op.desired_state != DR_DESIRED_PAUSE && op.desired_state != DR_DESIRED_STOP &&
+        (op.desired_state != DR_DESIRED_RUN || !is_last)) {
         return outcome;
     }
     c.event = op.count[DR_S_LEASED] == 1 ? DR_HOLD_AFTER : DR_HOLD_KEPT;

@@ -41,9 +41,9 @@ DR_MUST enum dr_code dr_legal_hold_version(struct dr_queue *q, int64_t *out, str
 DR_MUST enum dr_code dr_legal_hold_compare(struct dr_queue *q, struct dr_err *err);
 /* Takes over the active holds of an installation, or ("") of all, from the bucket's prefix or the
  * folder that has their archives. */
-DR_MUST enum dr_code dr_legal_hold_adopt(struct dr_queue *q, const char *place,
+DR_MUST enum dr_code dr_legal_hold_adopt(struct dr_queue *q, const char *location,
                                          const char *installation, struct dr_err *err);
-bool dr_legal_hold_has_copies(const char *place);
+bool dr_legal_hold_has_copies(const char *location);
 /* After dr_legal_hold_apply: DR_REFUSED if the session's runner or store cannot obey its holds. */
 DR_MUST enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, struct dr_err *err);
 /* Adds the store's holds to a new plan, and refuses commands that would destroy held items. `store`

@@ -50,7 +50,7 @@ enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *
         return LEGAL_PERHAPS;
     }
     if (dr_identity_shares_word(hold->identity, identity) || is_same_name(hold->store_url, url) ||
-        dr_url_is_same_place(hold->store_url, url) ||
+        dr_url_is_same_location(hold->store_url, url) ||
         (rules->is_same != NULL && rules->is_same(hold->identity, identity))) {
         return LEGAL_SAME;
     }

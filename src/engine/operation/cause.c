@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds why an operation is not moving, from its wish, its owner's last report and its steps. Any
- * thread. */
+/* Finds why an operation is not moving, from its desired state, its owner's last report and its
+ * steps. Any thread. */
 #include "engine/operation/cause.h"
 
 /* The error of the first step that has one of the two statuses; DR_OK if none is recorded. */
@@ -30,7 +30,7 @@ static enum dr_code find_wait(struct dr_queue *q, const struct dr_op *op, enum d
     if (*code_out == DR_BRAKED) { /* a command that asked to wait has not failed */
         *code_out = DR_OK;
         if (*cause_out == DR_CAUSE_NONE && !op->has_children) {
-            *cause_out = DR_CAUSE_HOLD;
+            *cause_out = DR_CAUSE_GRACE_PERIOD;
         }
     } else {
         *cause_out = DR_CAUSE_RETRY;

@@ -92,8 +92,8 @@ static enum dr_code tell_steps(struct telling *t, enum dr_step_status status, co
 static void tell_who(struct telling *t, const char *what)
 {
     const struct dr_op *op = t->op;
-    dr_str_addf(t->out, "%s by %s%s%s.\n", what, op->wish_by,
-                op->wish_reason[0] != '\0' ? ", because: " : "", op->wish_reason);
+    dr_str_addf(t->out, "%s by %s%s%s.\n", what, op->requested_by,
+                op->request_reason[0] != '\0' ? ", because: " : "", op->request_reason);
 }
 
 static void tell_state(struct telling *t)
@@ -110,26 +110,26 @@ static void tell_state(struct telling *t)
                     dr_show_items(op, op->items_estimated, total), dr_kinds_words(op->kind)->done);
     }
     dr_str_addf(t->out, "%s.\n", dr_show_undo_counts(op, counts));
-    switch (op->wish) {
-    case DR_WISH_HOLD:
+    switch (op->desired_state) {
+    case DR_DESIRED_UNAPPROVED:
         dr_str_addf(t->out, "It is only planned; approve it with: drover run %lld\n",
                     (long long)op->id);
         break;
-    case DR_WISH_RUN:
+    case DR_DESIRED_RUN:
         break;
-    case DR_WISH_PAUSE:
+    case DR_DESIRED_PAUSE:
         tell_who(t, "Pause requested");
         dr_str_addf(t->out,
                     "To go on: drover resume %lld, or drover run %lld if no worker is running.\n",
                     (long long)op->id, (long long)op->id);
         break;
-    case DR_WISH_STOP:
+    case DR_DESIRED_STOP:
         tell_who(t, "Stop requested");
         break;
-    case DR_WISH_ROLLBACK:
+    case DR_DESIRED_ROLLBACK:
         tell_who(t, "Rollback requested");
         break;
-    case DR_WISH_COUNT:
+    case DR_DESIRED_COUNT:
         break;
     }
 }
@@ -146,7 +146,8 @@ static void tell_daemon(struct telling *t, bool is_resting)
         dr_str_addf(t->out, "It has no owner yet; the state has %s.\n", name);
     } else {
         dr_str_addf(t->out, "No daemon is working on this state; start one, or: drover %s %lld\n",
-                    t->op->wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)t->op->id);
+                    t->op->desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run",
+                    (long long)t->op->id);
     }
 }
 
@@ -160,7 +161,8 @@ static void tell_worker(struct telling *t)
         dr_str_addf(t->out, "The data folder is in use by %s.\n", holder);
     } else if (!is_resting) {
         dr_str_addf(t->out, "No process is working on it; start: drover %s %lld\n",
-                    t->op->wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)t->op->id);
+                    t->op->desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run",
+                    (long long)t->op->id);
     }
 }
 
@@ -194,7 +196,7 @@ static void tell_limits(struct telling *t)
         dr_str_addf(t->out, "It is " DR_SHOW_YIELDING "\n", (long long)t->op->id,
                     t->op->waiting_brake);
     }
-    bool is_throttled = t->op->wish != DR_WISH_ROLLBACK || tuning->throttle_rollback;
+    bool is_throttled = t->op->desired_state != DR_DESIRED_ROLLBACK || tuning->throttle_rollback;
     if (is_throttled && tuning->rate_items_s > 0) {
         dr_str_addf(t->out,
                     "The rate is limited to %s items per second; drover tune %lld --rate N "
@@ -274,7 +276,7 @@ static void tell_undo(struct telling *t)
         dr_show_incomplete(op, t->out);
         dr_str_addc(t->out, '\n');
     }
-    if (op->wish == DR_WISH_ROLLBACK || op->source_op != 0 || op->parent_id != 0) {
+    if (op->desired_state == DR_DESIRED_ROLLBACK || op->source_op != 0 || op->parent_id != 0) {
         return;
     }
     if (op->is_past_no_return) {
@@ -306,7 +308,8 @@ static enum dr_code tell_trouble(struct telling *t, struct dr_err *err)
         dr_str_addf(t->out,
                     "After fixing the cause: drover quarantine retry %lld, then drover %s "
                     "%lld.\n",
-                    (long long)t->op->id, t->op->wish == DR_WISH_ROLLBACK ? "rollback" : "run",
+                    (long long)t->op->id,
+                    t->op->desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run",
                     (long long)t->op->id);
     }
     return DR_OK;
@@ -329,7 +332,7 @@ static enum dr_code tell_all(struct telling *t, struct dr_err *err)
         DR_TRY(dr_each_op(t->q, tell_if_goes_first, t, err));
     }
     DR_TRY(tell_trouble(t, err));
-    if (!is_over && t->op->wish != DR_WISH_ROLLBACK) {
+    if (!is_over && t->op->desired_state != DR_DESIRED_ROLLBACK) {
         DR_TRY(tell_steps(t, DR_S_CREATED, "Next:", NEXT_SHOWN, false, err));
     }
     tell_undo(t);
@@ -360,7 +363,8 @@ static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
                                 const struct dr_str *text)
 {
     char holder[HOLDER_BYTES];
-    const bool can_undo = op->wish != DR_WISH_ROLLBACK && dr_show_is_undo_possible(q, op);
+    const bool can_undo =
+        op->desired_state != DR_DESIRED_ROLLBACK && dr_show_is_undo_possible(q, op);
     return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b, s:b, s:s?}", "operation", (json_int_t)op->id,
                      "status", dr_op_status_name(op->status), "waiting",
                      dr_show_text_json(op->waiting), "explanation", lines_of(text), "has_worker",

@@ -32,15 +32,15 @@ enum dr_code dr_retired_check_undo(struct dr_retired *r, const char *collection,
 {
     const size_t bytes = strcspn(collection, ".");
     DR_AUTO(free) char *schema = dr_asprintf("%.*s", (int)bytes, collection);
-    const struct dr_fit_place place = {
+    const struct dr_fit_location location = {
         .fit = fit, .schema = schema, .table = collection + bytes + (collection[bytes] == '.')};
-    const char *renamed = dr_fit_table_name(&place);
+    const char *renamed = dr_fit_table_name(&location);
     const char *dot = renamed == NULL ? NULL : strchr(renamed, '.');
-    r->name = dot != NULL ? dot + 1 : renamed != NULL ? renamed : place.table;
+    r->name = dot != NULL ? dot + 1 : renamed != NULL ? renamed : location.table;
     r->is_implied = renamed == NULL;
     const enum dr_code rc = dr_retired_check(r, err);
     if (rc == DR_REFUSED && r->other[0] != '\0') {
-        dr_wrap(err, "this needs --rename-table %s=%s", place.table, r->live);
+        dr_wrap(err, "this needs --rename-table %s=%s", location.table, r->live);
     }
     return rc;
 }

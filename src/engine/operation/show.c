@@ -9,7 +9,7 @@
 #include "archive/keys/keys.h"
 #include "base/json_build.h"
 #include "base/named.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/operation/cause.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
@@ -136,7 +136,8 @@ const char *dr_show_status(struct dr_queue *q, const struct dr_op *op)
     if (!dr_show_is_interrupted(q, op)) {
         return dr_op_status_name(op->status);
     }
-    return op->wish == DR_WISH_ROLLBACK ? "rollback " DR_SHOW_INTERRUPTED : DR_SHOW_INTERRUPTED;
+    return op->desired_state == DR_DESIRED_ROLLBACK ? "rollback " DR_SHOW_INTERRUPTED
+                                                    : DR_SHOW_INTERRUPTED;
 }
 
 const char *dr_show_step_status(enum dr_step_status status)
@@ -164,7 +165,7 @@ uint64_t dr_show_took_ms(struct dr_queue *q, const struct dr_op *op)
 {
     struct dr_rollback_run run;
     uint32_t count = 0;
-    const bool is_undo = op->wish == DR_WISH_ROLLBACK &&
+    const bool is_undo = op->desired_state == DR_DESIRED_ROLLBACK &&
                          dr_queue_rollbacks(q, op->id, 0, &run, 1, &count, NULL) == DR_OK &&
                          count > 0;
     const dr_wall_ms from = is_undo ? run.started_at : op->started_at;
@@ -286,10 +287,10 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
                   (json_int_t)op->id, "group", dr_show_text_json(op->group), "kind", op->kind,
                   "target", dr_show_text_json(op->target), "store",
                   dr_show_text_json(dr_url_redact(op->store_url, url, sizeof url)), "status",
-                  dr_op_status_name(op->status), "wish", dr_wish_name(op->wish), "wish_by",
-                  dr_show_text_json(op->wish_by), "reason", dr_show_text_json(op->wish_reason),
-                  "priority", (int)op->priority, "irreversible", op->is_irreversible ? 1 : 0,
-                  "stage", (json_int_t)op->stage);
+                  dr_op_status_name(op->status), "wish", dr_desired_state_name(op->desired_state),
+                  "wish_by", dr_show_text_json(op->requested_by), "reason",
+                  dr_show_text_json(op->request_reason), "priority", (int)op->priority,
+                  "irreversible", op->is_irreversible ? 1 : 0, "stage", (json_int_t)op->stage);
     char name[DR_NAMED_NAME_BYTES];
     const bool is_named = dr_named_name_of(op->store_url, name) != NULL;
     struct dr_err ignored = {0};
@@ -448,8 +449,8 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
         dr_str_addf(out, ", " DR_SHOW_YIELDING, (long long)op->id, op->waiting_brake);
     }
     dr_str_addf(out, "\n%-10s %s%s%s\n",
-                op->wish == DR_WISH_HOLD ? "saved by:" : "asked by:", op->wish_by,
-                op->wish_reason[0] != '\0' ? ": " : "", op->wish_reason);
+                op->desired_state == DR_DESIRED_UNAPPROVED ? "saved by:" : "asked by:",
+                op->requested_by, op->request_reason[0] != '\0' ? ": " : "", op->request_reason);
     show_percent(op, percent, sizeof percent);
     if (dr_show_has_count(op)) {
         dr_str_addf(out, "items:     %s of about %s %s (%s)",

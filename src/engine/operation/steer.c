@@ -6,13 +6,14 @@
 
 #include "base/mem.h"
 #include "engine/address/address.h"
+#include "engine/encryption/encryption.h"
 #include "engine/queue/children.h"
 #include "engine/queue/history.h"
-#include "engine/secrecy/secrecy.h"
 
 bool dr_op_is_approved(const struct dr_op *op)
 {
-    return op->wish == DR_WISH_RUN || op->wish == DR_WISH_ROLLBACK || op->started_at != 0;
+    return op->desired_state == DR_DESIRED_RUN || op->desired_state == DR_DESIRED_ROLLBACK ||
+           op->started_at != 0;
 }
 
 enum dr_code dr_steer_read_tuning(struct dr_queue *q, int64_t op_id, struct dr_tuning *out,
@@ -41,7 +42,8 @@ static void adapt_to_rollback(const struct dr_op *op, const json_t *changes,
     if (!sets_limit || tuning->throttle_rollback) {
         return;
     }
-    tuning->throttle_rollback = op->wish == DR_WISH_ROLLBACK || op->count[DR_S_UNDOING] > 0;
+    tuning->throttle_rollback =
+        op->desired_state == DR_DESIRED_ROLLBACK || op->count[DR_S_UNDOING] > 0;
     if (tuning->throttle_rollback && op->rollback_to == 0 &&
         json_object_get(changes, "throttle_rollback") == NULL) {
         dr_tuning_lift_throttle(tuning);
@@ -164,7 +166,7 @@ enum dr_code dr_each_step(struct dr_queue *q, int64_t op_id, enum dr_step_status
     bool more = true;
     DR_AUTO(free) struct dr_step *page = dr_calloc(DR_PAGE, sizeof *page);
     do {
-        DR_TRY(dr_secrecy_steps(q, op_id, status, after, page, DR_PAGE, &count, err));
+        DR_TRY(dr_encryption_steps(q, op_id, status, after, page, DR_PAGE, &count, err));
         for (uint32_t i = 0; more && i < count; i++) {
             after = page[i].id;
             DR_TRY(each(arg, &page[i], &more, err));

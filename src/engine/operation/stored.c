@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "archive/rows/rows.h"
-#include "engine/custody/inventory.h"
+#include "engine/archive_registry/inventory.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/steer.h"
-#include "engine/secrecy/secrecy.h"
 
 static enum dr_code parse_stored(const char *name, const char *text, json_t **out,
                                  struct dr_err *err)
@@ -33,12 +33,12 @@ enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out
     DR_AUTO(free) char *text = NULL;
     *out = NULL;
     DR_TRY(dr_queue_texts(q, op_id, NULL, &text, NULL, err));
-    DR_TRY(dr_secrecy_complete(q, op_id, &text, NULL, err));
+    DR_TRY(dr_encryption_complete(q, op_id, &text, NULL, err));
     return parse_stored("stored summary", text, out, err);
 }
 
-enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
-                                struct dr_err *err)
+enum dr_code dr_archive_view_open_whole(struct dr_queue *q, const struct dr_op *op,
+                                        struct dr_rows **out, struct dr_err *err)
 {
     DR_AUTO(inventory) struct dr_inventory v = {0};
     *out = NULL;
@@ -52,7 +52,7 @@ enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, stru
     }
     DR_TRY(op->has_children ? dr_op_refuse_parts(q, op, err) : DR_OK);
     DR_TRY(dr_inventory_take(q, op, &v, err));
-    DR_TRY(dr_rows_open(&v.place, &v.expected, out, err));
+    DR_TRY(dr_rows_open(&v.location, &v.expected, out, err));
     dr_rows_name_store(*out, op->store_url);
     return DR_OK;
 }

@@ -17,5 +17,5 @@ DR_MUST enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json
 
 /* Opens an operation's archive with the rows of erased people, which must not be shown. DR_REFUSED
  * if it has expired, or the operation kept none. */
-DR_MUST enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op,
-                                        struct dr_rows **out, struct dr_err *err);
+DR_MUST enum dr_code dr_archive_view_open_whole(struct dr_queue *q, const struct dr_op *op,
+                                                struct dr_rows **out, struct dr_err *err);

@@ -197,7 +197,7 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
         dr_str_add(out, "undo: by commands, at any time\n");
         return;
     }
-    if (p->is_atomic || p->request->has_hold) {
+    if (p->is_atomic || p->request->has_grace_period) {
         dr_str_addf(out, "undo: by commands; the point of no return is step %" PRId64 "\n",
                     p->no_return);
         return;

@@ -30,7 +30,7 @@ static bool is_detail(const struct dr_plan *p, const json_t *line)
             return true;
         }
     }
-    return p->is_told_by_scope && strcmp(label, "rows") == 0; /* the table has them */
+    return p->is_described_by_scope && strcmp(label, "rows") == 0; /* the table has them */
 }
 
 static void add_scope(const struct dr_plan *p, struct dr_str *out)
@@ -149,10 +149,10 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
 bool dr_plan_has_brief(const struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
-    if (r->erasure != NULL || p->is_told_by_scope) { /* an erasure's details are its places */
+    if (r->erasure != NULL || p->is_described_by_scope) { /* an erasure's details are its places */
         return p->step_count > 0;
     }
-    return p->part_count > 0 && !p->is_atomic && !r->has_hold && p->print_details == NULL;
+    return p->part_count > 0 && !p->is_atomic && !r->has_grace_period && p->print_details == NULL;
 }
 
 static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
@@ -179,7 +179,7 @@ static void add_table(const struct dr_plan *p, struct dr_str *out)
     } else if (p->part_count > 1) {
         plan_print_parts(p, false, out);
     }
-    if (p->print_details != NULL || p->is_told_by_scope || p->part_count > 1) {
+    if (p->print_details != NULL || p->is_described_by_scope || p->part_count > 1) {
         dr_str_addc(out, '\n');
     }
 }
@@ -190,7 +190,8 @@ static void add_foot(const struct dr_plan *p, struct dr_str *out)
         dr_str_add(out, "nothing due, so nothing to do\n");
         return;
     }
-    if (!p->is_told_by_scope && !p->expects_yielding) { /* only parts tell what has to be read */
+    if (!p->is_described_by_scope &&
+        !p->expects_yielding) { /* only parts tell what has to be read */
         dr_str_add(out, "time: ");
         add_time(p, false, out);
         dr_str_addc(out, '\n');

@@ -78,7 +78,7 @@ static void add_period(struct dr_plan *p, const char *label, const char *verb, d
 static void add_hold(struct dr_plan *p, dr_wall_ms start)
 {
     const struct dr_request *r = p->request;
-    uint64_t ms = (uint64_t)r->hold_s * DR_SECOND_MS;
+    uint64_t ms = (uint64_t)r->grace_s * DR_SECOND_MS;
     if (ms == 0) {
         dr_plan_add_scope(p, "hold", "none; what goes out of use is dropped at once");
         return;
@@ -108,7 +108,7 @@ static void add_schedule(struct dr_plan *p)
                    (uint64_t)r->run_time_s * DR_SECOND_MS,
                    " if it starts now; the rest is left for the next run");
     }
-    if (r->has_hold) {
+    if (r->has_grace_period) {
         add_hold(p, start);
     } else if (r->irreversible) {
         dr_plan_add_scope(p, "archive", "none; what is %s cannot be put back", r->kind->say.done);

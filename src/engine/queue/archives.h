@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the queue knows about archives, for engine/custody. Any process, any thread. */
+/* What the queue knows about archives, for engine/archive_registry. Any process, any thread. */
 #pragma once
 
 #include "engine/queue/queue.h"

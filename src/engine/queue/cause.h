@@ -13,7 +13,7 @@
     X(DISK_FULL, "disk_full")                                                                      \
     X(BRAKE, "brake")                                                                              \
     X(CONFIRMATION, "confirmation")                                                                \
-    X(HOLD, "hold")                                                                                \
+    X(GRACE_PERIOD, "hold")                                                                        \
     X(RETRY, "retry")                                                                              \
     X(QUARANTINE, "quarantine")                                                                    \
     X(INCOMPLETE, "incomplete")                                                                    \

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Operations that a step of another has started. A child is steered through its parent: wishes,
- * tuning and retries pass down in the same transaction, and the child's own limits halt the parent.
- * Any thread. */
+/* Operations that a step of another has started. A child is steered through its parent: desired
+ * states, tuning and retries pass down in the same transaction, and the child's own limits halt the
+ * parent. Any thread. */
 #pragma once
 
 #include "engine/queue/queue.h"

@@ -54,12 +54,12 @@ void dr_queue_leave(struct dr_queue *q);
 struct dr_heartbeat_reply {
     uint32_t daemons;      /* alive */
     bool has_offer;        /* an operation without an owner waits for a daemon */
-    bool has_chore;        /* one that has ended waits for its clean-up or manifest */
+    bool has_cleanup_task; /* one that has ended waits for its clean-up or manifest */
     bool has_rival;        /* see DR_CLAIM_URGENT */
     bool is_rival_blocked; /* by a step of this daemon, so no other can run it */
-    bool is_tending_due;   /* see dr_queue_tend */
+    bool is_tending_due;   /* see dr_queue_maintain */
     bool is_adoption_due;  /* this daemon leads, and the state may have lost commits */
-    bool is_on_hold;       /* owners whose claims were lost with them may still be working */
+    bool is_suspended;     /* owners whose claims were lost with them may still be working */
     uint32_t op_count;
     int64_t op[DR_DAEMON_OPS_MAX]; /* owned by this daemon */
 };
@@ -68,14 +68,14 @@ struct dr_heartbeat_reply {
 DR_MUST enum dr_code dr_queue_beat(struct dr_queue *q, struct dr_heartbeat_reply *out,
                                    struct dr_err *err);
 /* Frees the operations of dead daemons, and elects the leader. */
-DR_MUST enum dr_code dr_queue_tend(struct dr_queue *q, struct dr_err *err);
+DR_MUST enum dr_code dr_queue_maintain(struct dr_queue *q, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_note_adopted(struct dr_queue *q, struct dr_err *err);
 
 enum dr_claim {
     DR_CLAIM_FAIR,   /* an operation that can run now, unless this daemon has its share of them */
     DR_CLAIM_ANY,    /* the same, whatever the share */
     DR_CLAIM_URGENT, /* one for which a running step of this daemon should make way */
-    DR_CLAIM_CHORE,
+    DR_CLAIM_CLEANUP_TASK,
 };
 /* Becomes the owner of the first such operation by priority and age. *op_id_out is 0 if there is
  * none. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Stores an operation that has run elsewhere, for engine/custody. Any process, any thread; the
- * caller sees to it that one import runs at a time. */
+/* Stores an operation that has run elsewhere, for engine/archive_registry. Any process, any thread;
+ * the caller sees to it that one import runs at a time. */
 #pragma once
 
 #include "engine/queue/queue.h"

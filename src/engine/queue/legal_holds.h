@@ -23,18 +23,19 @@ DR_MUST enum dr_code dr_queue_release_legal_hold(struct dr_queue *q, const struc
 DR_MUST enum dr_code dr_queue_legal_holds(struct dr_queue *q, bool with_released,
                                           void (*take)(void *arg, const struct dr_legal_row *row),
                                           void *arg, struct dr_err *err);
-/* Stores a hold or a release that the state lacks, from the copy at `place`. If another active hold
- * has the name, it becomes NAME~ADDED_AT. Durable; in the audit. Repeating it changes nothing. */
+/* Stores a hold or a release that the state lacks, from the copy at `location`. If another active
+ * hold has the name, it becomes NAME~ADDED_AT. Durable; in the audit. Repeating it changes nothing.
+ */
 DR_MUST enum dr_code dr_queue_restore_legal_hold(struct dr_queue *q, const struct dr_legal_row *row,
-                                                 const char *place, struct dr_err *err);
+                                                 const char *location, struct dr_err *err);
 
-struct dr_legal_marks {
+struct dr_legal_versions {
     int64_t
         version; /* differs for other holds, also after a restore. 0: there are none on record */
     int64_t history; /* differs after a restart, failover or restore of shared state */
 };
-DR_MUST enum dr_code dr_queue_legal_marks(struct dr_queue *q, struct dr_legal_marks *out,
-                                          struct dr_err *err);
+DR_MUST enum dr_code dr_queue_legal_versions(struct dr_queue *q, struct dr_legal_versions *out,
+                                             struct dr_err *err);
 /* The bucket that the holds were last compared with, or that of an unfinished operation, or "". */
 DR_MUST enum dr_code dr_queue_legal_bucket(struct dr_queue *q, char url_out[DR_ERR_BYTES],
                                            struct dr_err *err);

@@ -128,7 +128,7 @@ static const char *const op_status_names[] = {
 #undef X
 };
 
-static const char *const wish_names[] = {"hold", "run", "pause", "stop", "rollback"};
+static const char *const desired_state_names[] = {"hold", "run", "pause", "stop", "rollback"};
 
 const char *dr_step_status_name(enum dr_step_status s)
 {
@@ -142,10 +142,10 @@ const char *dr_op_status_name(enum dr_op_status s)
     return op_status_names[s];
 }
 
-const char *dr_wish_name(enum dr_wish w)
+const char *dr_desired_state_name(enum dr_desired_state w)
 {
-    assert((unsigned)w < DR_WISH_COUNT);
-    return wish_names[w];
+    assert((unsigned)w < DR_DESIRED_COUNT);
+    return desired_state_names[w];
 }
 
 bool dr_op_status_is_final(enum dr_op_status s)
@@ -198,28 +198,29 @@ static enum dr_op_status status_of_rollback(const uint64_t n[DR_S_COUNT])
     return moving == 0 && n[DR_S_UNDO_FAILED] > 0 ? DR_O_ROLLBACK_BLOCKED : DR_O_ROLLING_BACK;
 }
 
-enum dr_op_status dr_op_status_of(enum dr_wish wish, const uint64_t count[DR_S_COUNT])
+enum dr_op_status dr_op_status_of(enum dr_desired_state desired_state,
+                                  const uint64_t count[DR_S_COUNT])
 {
-    switch (wish) {
-    case DR_WISH_HOLD:
+    switch (desired_state) {
+    case DR_DESIRED_UNAPPROVED:
         return DR_O_PLANNED;
-    case DR_WISH_RUN:
+    case DR_DESIRED_RUN:
         return status_of_run(count);
-    case DR_WISH_PAUSE:
+    case DR_DESIRED_PAUSE:
         if (status_of_run(count) == DR_O_DONE && count[DR_S_UNDOING] == 0 &&
             count[DR_S_UNDO_FAILED] == 0) {
             return count[DR_S_UNDONE] > 0 ? DR_O_ROLLED_BACK : DR_O_DONE;
         }
         return count[DR_S_LEASED] > 0 ? DR_O_PAUSING : DR_O_PAUSED;
-    case DR_WISH_STOP:
+    case DR_DESIRED_STOP:
         if (count[DR_S_LEASED] > 0) {
             return DR_O_STOPPING;
         }
         return count[DR_S_CANCELLED] + count[DR_S_FAILED] + count[DR_S_UNDONE] == 0 ? DR_O_DONE
                                                                                     : DR_O_STOPPED;
-    case DR_WISH_ROLLBACK:
+    case DR_DESIRED_ROLLBACK:
         return status_of_rollback(count);
-    case DR_WISH_COUNT:
+    case DR_DESIRED_COUNT:
         break;
     }
     assert(false && "wish");
@@ -228,12 +229,12 @@ enum dr_op_status dr_op_status_of(enum dr_wish wish, const uint64_t count[DR_S_C
 
 bool dr_op_is_incomplete(const struct dr_op *op)
 {
-    const enum dr_op_status status = dr_op_status_of(op->wish, op->count);
+    const enum dr_op_status status = dr_op_status_of(op->desired_state, op->count);
     return op->items_misfit + op->items_damaged > 0 &&
            (status == DR_O_ROLLED_BACK || (status == DR_O_DONE && op->source_op != 0));
 }
 
 bool dr_op_is_paused_by_person(const struct dr_op *op)
 {
-    return op->status == DR_O_PAUSED && strcmp(op->wish_by, DR_BY_GUARD) != 0;
+    return op->status == DR_O_PAUSED && strcmp(op->requested_by, DR_BY_GUARD) != 0;
 }

@@ -24,13 +24,19 @@ bool dr_queue_is_neighbours(struct dr_queue *q, int64_t op_id, char holder[DR_NA
 DR_MUST enum dr_code dr_queue_take(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Ends the leases of dead neighbours, and takes the ended operations without an owner that wait
  * for a clean-up or a manifest. */
-DR_MUST enum dr_code dr_queue_take_chores(struct dr_queue *q, struct dr_err *err);
+DR_MUST enum dr_code dr_queue_take_cleanup_tasks(struct dr_queue *q, struct dr_err *err);
 /* Gives up each of its operations that has no leased step, unless `keeps` says otherwise. */
 DR_MUST enum dr_code dr_queue_give_up(struct dr_queue *q, bool (*keeps)(void *arg, int64_t op_id),
                                       void *arg, struct dr_err *err);
 
 /* Work that only one thread of one process may do at a time. */
-enum dr_duty { DR_DUTY_ADMIT, DR_DUTY_EXPIRE, DR_DUTY_NOTIFY, DR_DUTY_MIRROR };
+enum dr_exclusive_task {
+    DR_EXCLUSIVE_TASK_ADMIT,
+    DR_EXCLUSIVE_TASK_EXPIRE,
+    DR_EXCLUSIVE_TASK_NOTIFY,
+    DR_EXCLUSIVE_TASK_MIRROR
+};
 /* As dr_queue_begin_leading, but neighbours take turns too. `waits`: for up to a minute. */
-int64_t dr_queue_begin_duty(struct dr_queue *q, enum dr_duty duty, bool waits);
-void dr_queue_end_duty(struct dr_queue *q, enum dr_duty duty);
+int64_t dr_queue_begin_exclusive_task(struct dr_queue *q, enum dr_exclusive_task exclusive_task,
+                                      bool waits);
+void dr_queue_end_exclusive_task(struct dr_queue *q, enum dr_exclusive_task exclusive_task);

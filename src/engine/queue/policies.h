@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The records of retention policies and their runs. care/policy decides what they mean. Any thread.
- * Calls block. Texts are never NULL when read, and NULL is written as "". A time of 0 is none. */
+/* The records of retention policies and their runs. management/policy decides what they mean. Any
+ * thread. Calls block. Texts are never NULL when read, and NULL is written as "". A time of 0 is
+ * none. */
 #pragma once
 
 #include "base/mem.h"
@@ -142,10 +143,10 @@ DR_MUST enum dr_code dr_queue_set_policy_fact(struct dr_queue *q, const char *na
                                               const char *value, struct dr_err *err);
 
 /* What shows that the state was restored. */
-struct dr_policy_marks {
+struct dr_policy_versions {
     int64_t version;          /* the highest; it only grows */
     int64_t imported_op;      /* the newest operation that has run elsewhere, or 0 */
     char copy[DR_NAME_BYTES]; /* differs in a copy of the file or of the database */
 };
-DR_MUST enum dr_code dr_queue_policy_marks(struct dr_queue *q, struct dr_policy_marks *out,
-                                           struct dr_err *err);
+DR_MUST enum dr_code dr_queue_policy_versions(struct dr_queue *q, struct dr_policy_versions *out,
+                                              struct dr_err *err);

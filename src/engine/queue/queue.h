@@ -3,11 +3,11 @@
  *
  * It lives in DIR/queue.db (SQLite), or in PostgreSQL as shared state (shared.h). Several threads
  * and several processes may use one data folder; only the *owner* (who holds DIR/owner.lock) runs
- * steps, the others put operations and set wishes, which the owner obeys. All writes of a process
- * go through one committer thread that puts whatever is waiting into one transaction: one fsync
- * covers many leases, saves and completions. A call marked "durable" returns after that fsync; one
- * marked "posted" returns at once and a later failure shows at the lease's next call or in
- * dr_queue_flush.
+ * steps, the others put operations and set desired states, which the owner obeys. All writes of a
+ * process go through one committer thread that puts whatever is waiting into one transaction: one
+ * fsync covers many leases, saves and completions. A call marked "durable" returns after that
+ * fsync; one marked "posted" returns at once and a later failure shows at the lease's next call or
+ * in dr_queue_flush.
  *
  * Status of a step moves only through the table in engine/queue/moves.c (drawn there):
  *   created -> leased -> processed; leased -> created (released) | waiting (retry at) |
@@ -55,15 +55,15 @@ enum dr_step_status {
 const char *dr_step_status_name(enum dr_step_status s);
 
 /* The state that the operator has asked for. The status shows what has been reached. */
-enum dr_wish {
-    DR_WISH_HOLD, /* planned and stored, not approved */
-    DR_WISH_RUN,
-    DR_WISH_PAUSE,
-    DR_WISH_STOP,     /* finish the batch, keep what is done, cancel the rest */
-    DR_WISH_ROLLBACK, /* stop, then undo everything */
-    DR_WISH_COUNT
+enum dr_desired_state {
+    DR_DESIRED_UNAPPROVED, /* planned and stored, not approved */
+    DR_DESIRED_RUN,
+    DR_DESIRED_PAUSE,
+    DR_DESIRED_STOP,     /* finish the batch, keep what is done, cancel the rest */
+    DR_DESIRED_ROLLBACK, /* stop, then undo everything */
+    DR_DESIRED_COUNT
 };
-const char *dr_wish_name(enum dr_wish w);
+const char *dr_desired_state_name(enum dr_desired_state w);
 
 /* clang-format off */
 #define DR_OP_STATUS_MAP(X)                  \
@@ -106,9 +106,9 @@ struct dr_op {
     char kind[DR_NAME_BYTES];
     char target[DR_NAME_BYTES];
     char store_url[DR_URL_BYTES];
-    enum dr_wish wish;
-    char wish_by[DR_NAME_BYTES]; /* user@host of the last request */
-    char wish_reason[DR_REASON_BYTES];
+    enum dr_desired_state desired_state;
+    char requested_by[DR_NAME_BYTES]; /* user@host of the last request */
+    char request_reason[DR_REASON_BYTES];
     enum dr_cause pause_cause; /* of a pause, or DR_CAUSE_RUN_TIME for a stop; else none */
     enum dr_op_status status;  /* derived from the desired state and the counts */
     int32_t priority;
@@ -142,7 +142,7 @@ struct dr_op {
     uint64_t tuning_version;                 /* goes up with each change */
 };
 
-/* The wish_by of an operation that paused itself at a limit. */
+/* The requested_by of an operation that paused itself at a limit. */
 #define DR_BY_GUARD "drover"
 /* Whether a person paused it, and so can be expected to resume it. Pure. */
 bool dr_op_is_paused_by_person(const struct dr_op *op);
@@ -152,7 +152,8 @@ bool dr_op_is_paused_by_person(const struct dr_op *op);
 bool dr_op_is_incomplete(const struct dr_op *op);
 
 /* Derive the status. Pure. */
-enum dr_op_status dr_op_status_of(enum dr_wish wish, const uint64_t count[DR_S_COUNT]);
+enum dr_op_status dr_op_status_of(enum dr_desired_state desired_state,
+                                  const uint64_t count[DR_S_COUNT]);
 
 struct dr_step {
     int64_t id, op_id;
@@ -221,7 +222,7 @@ struct dr_put {
     const char *summary_json;              /* dr_plan_to_json without steps, or NULL */
     const char *tuning_json;               /* or NULL */
     int32_t priority;
-    enum dr_wish wish; /* HOLD or RUN */
+    enum dr_desired_state desired_state; /* HOLD or RUN */
     bool is_irreversible;
     uint64_t plan_hash;
     uint32_t archive_days;  /* 0: nothing is archived */
@@ -236,7 +237,7 @@ struct dr_put {
     const char *by;              /* user@host */
     const char *idempotency_key; /* or NULL: a second put with the same key gives the first's id */
     const struct dr_spool *slices; /* engine/request/slices.h; or NULL */
-    /* An encrypted operation has both before it is stored (engine/secrecy/secrecy.h). */
+    /* An encrypted operation has both before it is stored (engine/encryption/encryption.h). */
     int64_t op_id;           /* from dr_queue_reserve_number; 0: the next */
     const char *uid;         /* NULL: a random one */
     const char *archive_url; /* NULL: the data folder */
@@ -257,13 +258,13 @@ DR_MUST enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
 
 /* --- leasing (owner only) -------------------------------------------------------------------- */
 /* How far the scan of a step's node is, including the passes and the check still to come. */
-struct dr_scan_mark {
+struct dr_scan_progress {
     uint32_t pass;
     double share;     /* of the work that was left when this pass began; 0: nothing to store */
     uint64_t left_ms; /* 0: not known */
 };
 
-struct dr_progress_mark {    /* a step's saved progress */
+struct dr_checkpoint {       /* a step's saved progress */
     uint64_t done;           /* items erased so far (forward) */
     uint64_t undone;         /* items put back so far (undo) */
     uint64_t conflicts;      /* items not restored because their key is taken */
@@ -274,7 +275,7 @@ struct dr_progress_mark {    /* a step's saved progress */
     uint64_t undo_position;  /* undo: frames put back so far, counted from the last */
     uint64_t expected;       /* replaces the estimate of the step if `has_expected` */
     bool has_expected;
-    struct dr_scan_mark scan;
+    struct dr_scan_progress scan;
     uint32_t pass; /* erase: number of the pass over the range */
     void *cursor;  /* opaque; owned by the lease */
     size_t cursor_len;
@@ -292,10 +293,10 @@ struct dr_lease {
     uint32_t tries;           /* attempts before this one that failed in a row */
     uint32_t give_up_s;       /* of the operation; 0: never */
     dr_wall_ms failing_since; /* of the first of the consecutive failures; 0: none */
-    uint32_t deaths;          /* consecutive workers that died or hung without progress */
+    uint32_t crash_count;     /* consecutive workers that died or hung without progress */
     int32_t priority;         /* of the operation */
     uint64_t estimated;
-    struct dr_progress_mark mark; /* the lease owns its cursor */
+    struct dr_checkpoint checkpoint; /* the lease owns its cursor */
     char *node;
     char *query;
     char *rollback_query; /* NULL: none */
@@ -303,7 +304,7 @@ struct dr_lease {
     char *store_url;
     bool has_new_url;         /* the operator has replaced the plan's URL */
     dr_mono_ms until;         /* after this moment the lease must not be used any more */
-    struct dr_cipher_key key; /* not stored; set by dr_secrecy_open_lease */
+    struct dr_cipher_key key; /* not stored; set by dr_encryption_open_lease */
     bool is_for_child;        /* not stored; set by dr_child_batch */
     bool is_child_waiting;    /* the same */
 };
@@ -369,19 +370,20 @@ DR_MUST enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, str
 /* Sets the desired state. DR_REFUSED, with the reason, if that is impossible, such as resuming a
  * finished operation or rolling back without an archive. Running a stopped one requeues its
  * cancelled steps. DR_NOT_FOUND for an unknown id. Durable and audited. */
-DR_MUST enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
-                                   const char *by, const char *reason, struct dr_err *err);
+DR_MUST enum dr_code dr_queue_set_desired_state(struct dr_queue *q, int64_t op_id,
+                                                enum dr_desired_state desired_state, const char *by,
+                                                const char *reason, struct dr_err *err);
 /* drover itself pauses for DR_CAUSE_MAX_ITEMS or DR_CAUSE_DRIFT. For DR_CAUSE_RUN_TIME it stops,
  * unless the operation is no longer queued or running. Owner only. */
 DR_MUST enum dr_code dr_queue_pause_at_limit(struct dr_queue *q, int64_t op_id, enum dr_cause cause,
                                              const char *reason, struct dr_err *err);
-/* DR_WISH_ROLLBACK by the cleanup, for a failed operation. Sets is_cleanup in the history. */
+/* DR_DESIRED_ROLLBACK by the cleanup, for a failed operation. Sets is_cleanup in the history. */
 DR_MUST enum dr_code dr_queue_rollback_as_cleanup(struct dr_queue *q, int64_t op_id, const char *by,
                                                   const char *reason, struct dr_err *err);
 /* Whether another round of its rollback could bring anything back. */
 DR_MUST enum dr_code dr_queue_can_repeat(struct dr_queue *q, int64_t op_id, bool *can_out,
                                          struct dr_err *err);
-struct dr_rollback_wish {
+struct dr_rollback_order {
     /* 0: everything. Otherwise this step stays done, and those of higher ids and stages are undone.
      * The operation is "stopped" afterwards and may run on, or be rolled back further. */
     int64_t to_step;
@@ -392,10 +394,11 @@ struct dr_rollback_wish {
     const char *by, *reason;
 };
 /* Asks for a rollback, or for another round of one that has ended or is blocked. One that is under
- * way goes on with the new options and URL. DR_REFUSED as for DR_WISH_ROLLBACK, and when a step
+ * way goes on with the new options and URL. DR_REFUSED as for DR_DESIRED_ROLLBACK, and when a step
  * that stays would wait for one that goes. All or nothing. Durable; in the audit. */
 DR_MUST enum dr_code dr_queue_rollback(struct dr_queue *q, int64_t op_id,
-                                       const struct dr_rollback_wish *wish, struct dr_err *err);
+                                       const struct dr_rollback_order *desired_state,
+                                       struct dr_err *err);
 /* DR_REFUSED, with the reason, if the operation cannot be rolled back. Changes nothing. */
 DR_MUST enum dr_code dr_queue_check_rollback(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 struct dr_undo_facts {
@@ -508,7 +511,7 @@ struct dr_audit_event {
     } type;
     int64_t step_id;
     uint64_t items;
-    const char *mark; /* may be NULL */
+    const char *checkpoint; /* may be NULL */
 };
 /* As dr_queue_audit. The line and its event are one row. */
 DR_MUST enum dr_code dr_queue_audit_event(struct dr_queue *q, int64_t op_id, const char *by,

@@ -16,4 +16,4 @@ enum { DR_STATE_PATIENCE_MS = 3000 };
 DR_MUST enum dr_code dr_queue_open_shared(const char *url, const char *data_dir, bool must_exist,
                                           struct dr_queue **out, struct dr_err *err);
 /* For people: the data folder, or the state's host and database. Never a password. */
-const char *dr_queue_place(const struct dr_queue *q);
+const char *dr_queue_location(const struct dr_queue *q);

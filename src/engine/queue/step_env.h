@@ -15,7 +15,7 @@ struct dr_step_env {
     struct dr_batch *batch;    /* scratch */
     const char *data_dir;
     struct dr_queue *queue;             /* for documents; a runner may rely on it */
-    struct dr_archive_location archive; /* of the lease: dr_custody_step_place */
+    struct dr_archive_location archive; /* of the lease: dr_registry_step_location */
     struct dr_undo *undo;               /* for the undo of an erase step */
     uint64_t run_time_ms;               /* of the job; 0: no limit */
     /* The operation's request, for steps whose command refers to it; borrowed for the run's life.

@@ -39,8 +39,8 @@ struct dr_request {
     const struct dr_filter *filter; /* what the survey counts with */
     const char *mask;               /* for dr_range.mask: the items are masked, not erased */
     struct dr_age *age;             /* age.h; NULL: the job has no ages */
-    bool has_hold;                  /* replaced tables are kept for `hold_s`, then dropped */
-    uint32_t hold_s;
+    bool has_grace_period;          /* replaced tables are kept for `grace_s`, then dropped */
+    uint32_t grace_s;
     int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */
     /* Set by `resolve`: why an unfinished operation on the same target must end first, or NULL. */
     const char *why_alone;

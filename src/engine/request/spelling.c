@@ -9,7 +9,7 @@
 #include "engine/key.h"
 #include "engine/request/parse.h"
 
-static const char *oddity_of_text(const char *text, bool is_name)
+static const char *anomaly_of_text(const char *text, bool is_name)
 {
     char composed[DR_COMPOSED_BYTES];
     const size_t length = strlen(text);
@@ -26,17 +26,17 @@ static const char *oddity_of_text(const char *text, bool is_name)
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): at most DR_JSON_DEPTH_MAX deep */
-static const char *oddity_of(json_t *j, bool is_name)
+static const char *anomaly_of(json_t *j, bool is_name)
 {
-    const char *found = json_is_string(j) ? oddity_of_text(json_string_value(j), is_name) : NULL;
+    const char *found = json_is_string(j) ? anomaly_of_text(json_string_value(j), is_name) : NULL;
     for (size_t i = 0; found == NULL && i < json_array_size(j); i++) {
-        found = oddity_of(json_array_get(j, i), is_name);
+        found = anomaly_of(json_array_get(j, i), is_name);
     }
     for (void *at = json_object_iter(j); found == NULL && at != NULL;
          at = json_object_iter_next(j, at)) {
-        found = oddity_of_text(json_object_iter_key(at), true);
+        found = anomaly_of_text(json_object_iter_key(at), true);
         if (found == NULL) {
-            found = oddity_of(json_object_iter_value(at), is_name);
+            found = anomaly_of(json_object_iter_value(at), is_name);
         }
     }
     return found;
@@ -50,7 +50,7 @@ void dr_request_check_spelling(struct dr_request *r)
     json_object_foreach(shown, key, value)
     {
         const char *found =
-            oddity_of(value, (dr_kind_key_find(r->kind, key)->traits & DR_KEY_NAMES) != 0);
+            anomaly_of(value, (dr_kind_key_find(r->kind, key)->traits & DR_KEY_NAMES) != 0);
         if (found == NULL) {
             continue;
         }

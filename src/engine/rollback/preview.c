@@ -7,12 +7,12 @@
 #include "base/json_build.h"
 #include "base/set.h"
 #include "engine/address/address.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/steer.h"
 #include "engine/plan/reclaim.h"
 #include "engine/plan/walk.h"
 #include "engine/privacy/erasure/sieve.h"
 #include "engine/rollback/rollback.h"
-#include "engine/secrecy/secrecy.h"
 #include "engine/step/step.h"
 #include "engine/undo/conflicts.h"
 #include "engine/undo/later.h"
@@ -25,7 +25,7 @@ struct preview {
     struct dr_step_env env;
     struct dr_undo undo;
     struct dr_budget budget;
-    struct dr_progress_mark sum;
+    struct dr_checkpoint sum;
     char *request;
     uint64_t steps;
     dr_mono_ms healthy_until;
@@ -42,7 +42,7 @@ static enum dr_code give_request(void *arg, const char **text_out, struct dr_err
         return dr_fail_text(err);
     }
     enum dr_code rc =
-        p->request != NULL ? DR_OK : dr_secrecy_request(r->queue, r->op.id, &p->request, err);
+        p->request != NULL ? DR_OK : dr_encryption_request(r->queue, r->op.id, &p->request, err);
     *text_out = p->request;
     return rc;
 }
@@ -109,7 +109,7 @@ static bool is_compared(struct preview *p, const struct dr_lease *l)
     DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
     const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
     bool is_known = dr_set_has_text(&p->compared, name);
-    if (l->mark.archive_frames > 0) {
+    if (l->checkpoint.archive_frames > 0) {
         (void)dr_set_add_text(&p->compared, name);
     }
     return is_known;
@@ -148,7 +148,7 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
     if (p->env.session.store == NULL) {
         DR_TRY(open_store(p, l, err));
     }
-    p->env.archive = dr_custody_step_place(r->queue, l);
+    p->env.archive = dr_registry_step_location(r->queue, l);
     p->undo.step_id = l->step_id;
     p->undo.round = l->undo_round;
     p->healthy_until = 0;
@@ -159,11 +159,11 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
     if (p->undo.restore.mode == DR_RESTORE_COMPARE && r->choice == NULL && r->op.parent_id != 0) {
         DR_TRY(dr_erasure_warn(&p->env, l, err)); /* a purge's archive may be too big for that */
     }
-    p->sum.done += l->mark.done;
-    p->sum.undone += l->mark.undone;
-    p->sum.conflicts += l->mark.conflicts;
-    p->sum.misfits += l->mark.misfits;
-    p->sum.damaged += l->mark.damaged;
+    p->sum.done += l->checkpoint.done;
+    p->sum.undone += l->checkpoint.undone;
+    p->sum.conflicts += l->checkpoint.conflicts;
+    p->sum.misfits += l->checkpoint.misfits;
+    p->sum.damaged += l->checkpoint.damaged;
     return DR_OK;
 }
 
@@ -175,7 +175,7 @@ static enum dr_code try_steps(struct preview *p, struct dr_err *err)
     int64_t after = r->to_step;
     do {
         struct dr_lease lease;
-        rc = dr_secrecy_peek_undo(r->queue, &r->op, after, &lease, err);
+        rc = dr_encryption_peek_undo(r->queue, &r->op, after, &lease, err);
         after = lease.step_id;
         if (rc == DR_OK && after != 0 && lease.rollback_query != NULL &&
             (r->choice == NULL || dr_choice_has_step(r->choice, after)) &&
@@ -222,7 +222,7 @@ static void forget_missing_tables(json_t *differences, bool is_copy)
 
 static json_t *result_of(const struct preview *p)
 {
-    const struct dr_progress_mark *m = &p->sum;
+    const struct dr_checkpoint *m = &p->sum;
     const uint64_t missing = p->undo.written < m->undone ? p->undo.written : m->undone;
     if (p->undo.creates_tables) {
         forget_missing_tables(p->undo.restore.differences,
@@ -321,24 +321,25 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_source *place_out,
+static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_source *error_source_out,
                             struct dr_err *err)
 {
     const struct dr_rollback *r = p->rollback;
     *out = NULL;
-    *place_out = DR_AT_DATA;
+    *error_source_out = DR_AT_DATA;
     DR_TRY(prepare(p, err));
     if (r->choice == NULL && p->undo.restore.mode == DR_RESTORE_DRY_RUN) {
         DR_TRY(dr_lost_find(r->queue, &p->undo, err));
     }
-    *place_out = DR_AT_STORE;
+    *error_source_out = DR_AT_STORE;
     DR_TRY(r->op.has_children ? try_children(p, err) : try_steps(p, err));
     *out = result_of(p);
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
-                                 json_t **out, enum dr_error_source *place_out, struct dr_err *err)
+                                 json_t **out, enum dr_error_source *error_source_out,
+                                 struct dr_err *err)
 {
     struct preview p = {.rollback = r, .causes = json_object(), .lines = json_array()};
     p.undo = (struct dr_undo){.restore = {.mode = mode, .fit = r->fit, .differences = json_array()},
@@ -354,7 +355,7 @@ enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mo
                                  .queue = r->queue,
                                  .still_mine = always_mine,
                                  .arg = &p};
-    const enum dr_code rc = try_all(&p, out, place_out, err);
+    const enum dr_code rc = try_all(&p, out, error_source_out, err);
     fini(&p);
     return rc;
 }

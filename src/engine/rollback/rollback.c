@@ -9,15 +9,15 @@
 #include "base/str.h"
 #include "base/url.h"
 #include "engine/address/address.h"
-#include "engine/custody/custody.h"
-#include "engine/custody/mark.h"
+#include "engine/archive_registry/generation.h"
+#include "engine/archive_registry/registry.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/retired.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/sieve.h"
 #include "engine/request/paths.h"
-#include "engine/secrecy/secrecy.h"
 #include "engine/undo/later.h"
 #include "engine/undo/shard.h"
 #include "sql/dest/dest.h"
@@ -90,7 +90,7 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
 /* A name or a password that is missing here would otherwise only show as a blocked rollback. */
 static enum dr_code check_own_url(const struct dr_rollback *r,
                                   const struct dr_store_identity *planned,
-                                  enum dr_error_source *place_out, struct dr_err *err)
+                                  enum dr_error_source *error_source_out, struct dr_err *err)
 {
     if (r->op.is_archive_expired || r->op.is_irreversible) {
         return DR_OK;
@@ -100,7 +100,7 @@ static enum dr_code check_own_url(const struct dr_rollback *r,
         dr_wrap(err, "operation %" PRId64 " needs --url, or its store", r->op.id);
         return rc;
     }
-    *place_out = DR_AT_STORE;
+    *error_source_out = DR_AT_STORE;
     DR_TRY(dr_address_check_name(r->op.store_url, planned, err));
     return r->op.origin.op_id != 0 ? dr_address_check_login(&r->op, err) : DR_OK;
 }
@@ -115,11 +115,11 @@ static enum dr_code refuse_options(const struct dr_op *parent, struct dr_err *er
 
 static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_request *request,
                              const struct dr_store_identity *planned,
-                             enum dr_error_source *place_out, struct dr_err *err)
+                             enum dr_error_source *error_source_out, struct dr_err *err)
 {
     if (request->url == NULL) {
         return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
-                                         : check_own_url(r, planned, place_out, err);
+                                         : check_own_url(r, planned, error_source_out, err);
     }
     if (r->op.has_children) {
         return refuse_options(&r->op, err);
@@ -132,7 +132,7 @@ static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_req
     if (dr_url_is_relative(request->url)) {
         return dr_fail(err, DR_INPUT, "url: an SQLite file needs its full path");
     }
-    *place_out = DR_AT_STORE;
+    *error_source_out = DR_AT_STORE;
     DR_TRY(
         dr_address_check(&r->op, planned, request->url, request->is_same_database, r->words, err));
     dr_copy_text(r->op.store_url, sizeof r->op.store_url, request->url);
@@ -155,7 +155,7 @@ static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
 }
 
 static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_request *request,
-                              enum dr_error_source *place_out, struct dr_err *err)
+                              enum dr_error_source *error_source_out, struct dr_err *err)
 {
     const char *url = request->dest_url;
     DR_AUTO(free) char *text = NULL;
@@ -168,7 +168,7 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
                        request->keeps_dest ? "cannot be used with keep_dest"
                                            : "an SQLite file needs its full path");
     }
-    DR_TRY(dr_secrecy_request(r->queue, r->op.id, &text, err));
+    DR_TRY(dr_encryption_request(r->queue, r->op.id, &text, err));
     if (text != NULL) {
         DR_TRY(dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err));
     }
@@ -180,7 +180,7 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
         return DR_OK;
     }
     r->job = json_incref(job);
-    *place_out = DR_AT_STORE;
+    *error_source_out = DR_AT_STORE;
     return json_object_set_new(job, "dest", json_string(url)) == 0 ? check_dest(r, err)
                                                                    : dr_fail_text(err);
 }
@@ -209,11 +209,11 @@ static bool is_retired(const struct dr_rollback *r, struct dr_err *err)
 }
 
 static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollback_request *request,
-                                  enum dr_error_source *place_out, struct dr_err *err)
+                                  enum dr_error_source *error_source_out, struct dr_err *err)
 {
     struct dr_undo_facts facts;
     const struct dr_op *op = &r->op;
-    *place_out = DR_AT_DATA;
+    *error_source_out = DR_AT_DATA;
     if (op->source_op != 0) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64
@@ -224,21 +224,21 @@ static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollbac
     }
     DR_TRY(dr_queue_undo_facts(r->queue, op->id, &facts, err));
     r->fit = facts.fit;
-    *place_out = DR_AT_NOTHING;
+    *error_source_out = DR_AT_NOTHING;
     DR_TRY(merge_fit(r, request, err));
     if (op->archive_until != 0 && !op->is_archive_expired) {
-        DR_TRY(dr_secrecy_check(r->queue, op, err));
+        DR_TRY(dr_encryption_check(r->queue, op, err));
     }
     DR_TRY(ask_kind(r, err));
-    DR_TRY(take_dest(r, request, place_out, err));
-    DR_TRY(take_url(r, request, &facts.store, place_out, err));
+    DR_TRY(take_dest(r, request, error_source_out, err));
+    DR_TRY(take_url(r, request, &facts.store, error_source_out, err));
     return is_retired(r, err) ? DR_REFUSED : DR_OK;
 }
 
 enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               const struct dr_context *context, const struct dr_op *op,
                               const struct dr_rollback_request *request,
-                              enum dr_error_source *place_out, struct dr_err *err)
+                              enum dr_error_source *error_source_out, struct dr_err *err)
 {
     struct dr_rollback_request stored = *request;
     DR_AUTO(json) json_t *home = NULL;
@@ -247,23 +247,23 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               .op = *op,
                               .to_step = request->to_step,
                               .is_stop = request->is_stop};
-    *place_out = DR_AT_STORE;
+    *error_source_out = DR_AT_STORE;
     DR_TRY(dr_undo_follow_shard(q, op, request->url, request->fit, &home, err));
     if (home != NULL) {
         stored.url = dr_json_get_text(home, "url");
         stored.fit = json_object_get(home, "options");
-        stored.is_same_database |= !dr_url_is_same_place(stored.url, op->store_url);
+        stored.is_same_database |= !dr_url_is_same_location(stored.url, op->store_url);
     }
     DR_AUTO(json)
     json_t *urls = json_pack("{s:s*, s:s*}", "store", stored.url, "dest", request->dest_url);
-    *place_out = DR_AT_NOTHING;
+    *error_source_out = DR_AT_NOTHING;
     DR_TRY(urls == NULL ? dr_fail_text(err) : dr_logins_record_names(urls, err));
     if (dr_queue_is_shared(q)) {
         DR_TRY(dr_logins_hide(urls, true, err));
     }
     stored.url = dr_json_get_text(urls, "store");
     stored.dest_url = dr_json_get_text(urls, "dest");
-    return check_request(r, &stored, place_out, err);
+    return check_request(r, &stored, error_source_out, err);
 }
 
 void dr_rollback_fini(struct dr_rollback *r)
@@ -284,23 +284,24 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
         json_object_size(r->fit) > (json_object_get(r->fit, DR_LATER_OPTION) != NULL)) {
         return refuse_options(&r->op, err);
     }
-    dr_custody_compare_mark(r->queue, true);
+    dr_registry_compare_generation(r->queue, true);
     DR_TRY(r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err));
-    DR_TRY(dr_custody_catch_up(r->queue, &r->op, err));
+    DR_TRY(dr_registry_catch_up(r->queue, &r->op, err));
     /* The next round forgets these conflicts, which may mean that a key had a new owner. */
     DR_TRY(r->op.items_conflict > 0 ? dr_erasure_trace(r->queue, err) : DR_OK);
     DR_AUTO(free) char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
     if (r->has_new_fit && fit == NULL) {
         return dr_fail_text(err);
     }
-    const struct dr_rollback_wish wish = {.to_step = r->to_step,
-                                          .fit_json = fit,
-                                          .store_url = r->has_new_url ? r->op.store_url : NULL,
-                                          .identity = r->words,
-                                          .dest_url = dr_json_get_text(r->job, "dest"),
-                                          .by = by,
-                                          .reason = reason};
-    DR_TRY(dr_queue_rollback(r->queue, r->op.id, &wish, err));
-    dr_custody_leave_mark(r->queue);
+    const struct dr_rollback_order desired_state = {.to_step = r->to_step,
+                                                    .fit_json = fit,
+                                                    .store_url =
+                                                        r->has_new_url ? r->op.store_url : NULL,
+                                                    .identity = r->words,
+                                                    .dest_url = dr_json_get_text(r->job, "dest"),
+                                                    .by = by,
+                                                    .reason = reason};
+    DR_TRY(dr_queue_rollback(r->queue, r->op.id, &desired_state, err));
+    dr_registry_write_generation(r->queue);
     return DR_OK;
 }

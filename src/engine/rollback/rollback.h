@@ -3,7 +3,7 @@
  * to today's tables, and a new address. Any thread. Blocks. */
 #pragma once
 
-#include "engine/operation/place.h"
+#include "engine/operation/error_source.h"
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
 #include "engine/undo/choice.h"
@@ -17,7 +17,7 @@ struct dr_rollback_request {
     bool keeps_dest;       /* leave the history table as it is; kept like `fit` */
     bool undoes_later;     /* ignore the operations that have run until now (later.h) */
     bool is_stop;          /* "stop now": it does not repeat a rollback that has ended */
-    int64_t to_step;       /* see struct dr_rollback_wish; 0: everything */
+    int64_t to_step;       /* see struct dr_rollback_order; 0: everything */
 };
 
 struct dr_rollback {
@@ -37,7 +37,7 @@ struct dr_rollback {
 DR_MUST enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                                       const struct dr_context *context, const struct dr_op *op,
                                       const struct dr_rollback_request *request,
-                                      enum dr_error_source *place_out, struct dr_err *err);
+                                      enum dr_error_source *error_source_out, struct dr_err *err);
 void dr_rollback_fini(struct dr_rollback *r);
 
 static inline void dr_auto_rollback(struct dr_rollback *p)
@@ -55,7 +55,7 @@ DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by
  *    "differences": [...], "causes": {CAUSE: ITEMS}, "not_restored": [the first lines of the list]}
  * With DR_RESTORE_COMPARE it is quick, and only "differences" is filled. */
 DR_MUST enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
-                                         json_t **out, enum dr_error_source *place_out,
+                                         json_t **out, enum dr_error_source *error_source_out,
                                          struct dr_err *err);
 /* One line for each of "differences", with the option that settles it. */
 void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out);

@@ -87,7 +87,8 @@ bool dr_step_is_orphans_cleanup(const struct dr_cleanup *c)
 /* Items come back before their owners, so they look like orphans for a moment. */
 static bool is_coming_back(const struct dr_op *op)
 {
-    return op->wish == DR_WISH_ROLLBACK || (op->needed_by != 0 && op->needed_by != op->parent_id);
+    return op->desired_state == DR_DESIRED_ROLLBACK ||
+           (op->needed_by != 0 && op->needed_by != op->parent_id);
 }
 
 /* A rollback or restore can begin meanwhile, and may have seen the items in place. */
@@ -115,14 +116,14 @@ enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op
                                       struct dr_store *store, const struct dr_cleanup *c,
                                       struct dr_err *err)
 {
-    struct dr_archive_location place = dr_custody_place(q, op);
+    struct dr_archive_location location = dr_registry_location(q, op);
     struct dr_archive_reader *reader = NULL;
     DR_AUTO(batch) struct dr_batch *frame = NULL;
-    place.step_id = c->step_id;
+    location.step_id = c->step_id;
     enum dr_code rc = is_coming_back(op) ? dr_fail(err, DR_BUSY, "%s", awaits_undo)
                                          : dr_legal_hold_apply(q, c->store_url, store, err);
     if (rc == DR_OK && (rc = dr_batch_create(&frame, err)) == DR_OK) {
-        rc = dr_archive_read_open(&place, &(struct dr_archive_known){0}, &reader, err);
+        rc = dr_archive_read_open(&location, &(struct dr_archive_known){0}, &reader, err);
     }
     for (uint64_t n = rc == DR_OK ? dr_archive_frame_count(reader) : 0; rc == DR_OK && n > 0; n--) {
         rc = dr_step_load_frame(reader, n - 1, frame, err);
@@ -265,12 +266,13 @@ static enum dr_code erase(struct group *g, struct dr_step_report *report, struct
         finish_orphans(g, rc);
     }
     if (rc != DR_OK) { /* frames are probed when the step begins again */
-        run->lease->mark.done += run->spec.with_archive || rc == DR_UNKNOWN ? 0 : owners.erased;
+        run->lease->checkpoint.done +=
+            run->spec.with_archive || rc == DR_UNKNOWN ? 0 : owners.erased;
         return rc;
     }
-    dr_fault_mark("erase.after");
+    dr_fault_point("erase.after");
     report->items = owners.erased + attached.erased;
-    run->lease->mark.done += report->items;
+    run->lease->checkpoint.done += report->items;
     if (run->spec.with_archive) {
         note_outcomes(g, owners.erased, attached.erased);
     }

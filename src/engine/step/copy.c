@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Steps that a kind's runner does batch by batch, such as copying a shard. The engine keeps the
- * cursor in the lease's mark; a batch may be repeated from an older cursor. */
+ * cursor in the lease's checkpoint; a batch may be repeated from an older cursor. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 
 static enum dr_code begin_copy(struct dr_step_run *run, struct dr_err *err)
 {
-    const struct dr_progress_mark *m = &run->lease->mark;
+    const struct dr_checkpoint *m = &run->lease->checkpoint;
     if (run->env->session.runner == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "step %" PRId64 " has no runner in this drover",
                        run->lease->step_id);
@@ -37,7 +37,7 @@ static enum dr_code batch_copy(struct dr_step_run *run, const struct dr_budget *
         *report = (struct dr_step_report){0}; /* a batch that failed does not count */
         return rc;
     }
-    *(l->is_undo ? &l->mark.undone : &l->mark.done) += report->items;
+    *(l->is_undo ? &l->checkpoint.undone : &l->checkpoint.done) += report->items;
     dr_step_note_cursor(run, report->is_done);
     return DR_OK;
 }

@@ -27,9 +27,9 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
         run->ops = dr_step_ops_partition();
         return run->ops->begin(run, err);
     }
-    if (l->mark.cursor_len > DR_CURSOR_BYTES_MAX) {
+    if (l->checkpoint.cursor_len > DR_CURSOR_BYTES_MAX) {
         return dr_fail(err, DR_CORRUPT, "step %" PRId64 ": a stored cursor of %zu bytes",
-                       l->step_id, l->mark.cursor_len);
+                       l->step_id, l->checkpoint.cursor_len);
     }
     DR_TRY(
         dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err));
@@ -45,11 +45,12 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
         run->ops = dr_step_ops_update();
         return run->writer != NULL ? DR_OK : dr_fail(err, DR_REFUSED, "an update needs an archive");
     }
-    run->cursor.len = (uint32_t)l->mark.cursor_len;
-    if (l->mark.cursor_len > 0) {
-        memcpy(run->cursor.data, l->mark.cursor, l->mark.cursor_len);
+    run->cursor.len = (uint32_t)l->checkpoint.cursor_len;
+    if (l->checkpoint.cursor_len > 0) {
+        memcpy(run->cursor.data, l->checkpoint.cursor, l->checkpoint.cursor_len);
     }
-    dr_passes_init(&run->passes, &l->mark, run->spec.range.is_live && dr_step_is_key_store(run));
+    dr_passes_init(&run->passes, &l->checkpoint,
+                   run->spec.range.is_live && dr_step_is_key_store(run));
     run->passes.is_fixed = run->slices.count > 0;
     return dr_step_resume_slice(run, err);
 }
@@ -100,8 +101,8 @@ static enum dr_code secure_batch(void *arg, struct dr_err *err)
 static void note_erased(struct dr_step_run *run, const struct dr_tally *tally,
                         struct dr_step_report *report)
 {
-    dr_fault_mark("erase.after");
-    run->lease->mark.done += tally->erased;
+    dr_fault_point("erase.after");
+    run->lease->checkpoint.done += tally->erased;
     if (run->spec.with_archive) {
         dr_step_note_outcomes(run, tally->erased);
     }
@@ -114,11 +115,11 @@ static enum dr_code allow_partial(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
     const struct dr_batch *b = run->env->batch;
-    uint64_t stayers = 0;
+    uint64_t undeleted = 0;
     for (uint64_t i = 0; i < b->count; i++) {
-        stayers += b->item[i].has_stayed;
+        undeleted += b->item[i].has_stayed;
     }
-    if (stayers == 0 || stayers == b->count) {
+    if (undeleted == 0 || undeleted == b->count) {
         return DR_OK;
     }
     run->is_commit_put_off = is_remote(run);
@@ -198,7 +199,7 @@ static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *
     enum dr_code rc = dr_relay_take(run, &take, err);
     run->take = NULL;
     if (rc == DR_UNKNOWN && !run->spec.with_archive && count_absent(run) == b->count) {
-        run->lease->mark.done += take.count;
+        run->lease->checkpoint.done += take.count;
     }
     *is_taken_out = rc == DR_OK && take.count > 0;
     if (*is_taken_out) {
@@ -227,7 +228,7 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
     }
     const bool is_idle = run->passes.erased == 0 && run->passes.is_whole;
     enum dr_code rc =
-        dr_passes_advance(&run->passes, range, b->is_end, &run->lease->mark, report, err);
+        dr_passes_advance(&run->passes, range, b->is_end, &run->lease->checkpoint, report, err);
     if (run->move != NULL && (b->is_end || report->is_done)) {
         rc = dr_move_judge_pass(run, rc, is_idle || report->is_done, err);
         report->is_done = report->is_done && rc == DR_OK;
@@ -306,7 +307,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     if (rc == DR_UNKNOWN && !run->spec.with_archive && run->move == NULL &&
         run->spec.range.access != DR_BY_KEYS) {
         await_outcome(run);
-        run->lease->mark.done += count_absent(run);
+        run->lease->checkpoint.done += count_absent(run);
     }
     DR_TRY(rc);
     return advance(run, report, err);

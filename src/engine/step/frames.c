@@ -46,7 +46,7 @@ static char *make_context(const struct dr_step_run *run)
 
 static struct dr_archive_known known_of(const struct dr_step_run *run, const char *context)
 {
-    const struct dr_progress_mark *m = &run->lease->mark;
+    const struct dr_checkpoint *m = &run->lease->checkpoint;
     return (struct dr_archive_known){
         .frames = m->archive_frames, .bytes = m->archive_bytes, .context = context};
 }
@@ -89,7 +89,7 @@ enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
     return dr_step_load_items(reader, n, NULL, batch, err);
 }
 
-/* Fills run->items. An item's outcome is what its mark says. */
+/* Fills run->items. An item's outcome is what has_stayed says. */
 static void list_items(struct dr_step_run *run, const struct dr_batch *b)
 {
     if (b->count > run->items_room) {
@@ -173,7 +173,7 @@ enum dr_code dr_step_note_partial(struct dr_step_run *run, enum dr_remote_wait w
 enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_reader *reader,
                                    uint64_t n, struct dr_err *err)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     struct dr_batch *batch = run->env->batch;
     struct dr_tally tally = {0};
     const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
@@ -202,7 +202,7 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
 
 enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err *err)
 {
-    const struct dr_progress_mark *m = &run->lease->mark;
+    const struct dr_checkpoint *m = &run->lease->checkpoint;
     struct dr_archive_reader *reader = NULL;
     enum dr_code rc =
         m->archive_frames < dr_archive_frames(run->writer) || dr_archive_ended_in_doubt(run->writer)
@@ -235,11 +235,12 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
     /* Even a first holder may find frames, if the queue has come back from a backup. */
     enum dr_code rc =
         run->is_update ? dr_step_resume_update(run, err) : dr_step_resolve_open_frames(run, err);
-    if (run->lease->mark.archive_frames > known.frames) { /* the worker saves that mark next */
+    if (run->lease->checkpoint.archive_frames >
+        known.frames) { /* the worker saves that mark next */
         dr_step_keep_notes(run, DR_REMOTE_PATIENTLY);
     }
     if (run->lease->token > 1) {
-        dr_fault_mark("worker.probed");
+        dr_fault_point("worker.probed");
     }
     return rc;
 }
@@ -263,13 +264,13 @@ void dr_step_keep_notes(struct dr_step_run *run, enum dr_remote_wait wait)
     dr_remote_set_wait(run->writer, DR_REMOTE_PATIENTLY);
 }
 
-void dr_step_close_frames(struct dr_step_run *run, bool has_stayers)
+void dr_step_close_frames(struct dr_step_run *run, bool has_undeleted)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     m->archive_frames = run->frame.number + 1;
     m->archive_bytes = run->frame.upto;
     run->has_open_frame = false;
-    if (has_stayers) {
+    if (has_undeleted) {
         dr_step_keep_notes(run, DR_REMOTE_PATIENTLY);
     }
 }
@@ -294,6 +295,6 @@ void dr_step_seal(struct dr_step_run *run)
     const uint64_t bytes =
         dr_archive_length(run->writer); /* it counts frames that were sent ahead */
     if (dr_archive_frames(run->writer) > 0 && dr_remote_await(run->writer, bytes, NULL) == DR_OK) {
-        run->lease->mark.archive_bytes = bytes;
+        run->lease->checkpoint.archive_bytes = bytes;
     }
 }

@@ -15,8 +15,8 @@
 
 #include "archive/writer/writer.h"
 #include "base/bell.h"
-#include "base/discreet.h"
 #include "base/fault.h"
+#include "base/redact.h"
 #include "engine/step/step_private.h"
 #include "engine/undo/undo.h"
 #include "sql/dest/dest.h"
@@ -66,7 +66,7 @@ static void begin_part(struct move *m, const struct dr_batch *whole)
                                 .item = m->part.item,
                                 .schema = whole->schema,
                                 .bytes = whole->bytes,
-                                .read_mark = whole->read_mark};
+                                .read_token = whole->read_token};
 }
 
 /* --- a batch --- */
@@ -99,7 +99,7 @@ static bool is_copied(void *arg)
         is_whole = env->batch->item[i].reject == NULL;
     }
     if (is_whole) {
-        dr_fault_mark("erase.before");
+        dr_fault_point("erase.before");
     }
     return is_whole && env->still_mine(env->arg, &ignored) == DR_OK;
 }
@@ -130,7 +130,7 @@ static enum dr_code copy_and_try(struct copying *c, struct dr_tally *tally, stru
 }
 
 /* Marks the items of the batch that were refused, or that the store has marked in the part. */
-static uint64_t mark_stayers(const struct dr_step_run *run)
+static uint64_t mark_undeleted(const struct dr_step_run *run)
 {
     const struct dr_batch *b = run->env->batch;
     const struct dr_item *sent = run->move->part.item;
@@ -144,23 +144,23 @@ static uint64_t mark_stayers(const struct dr_step_run *run)
 
 /* After a crash, this note tells a row that changed under its batch from a new row that has taken
  * the key of a deleted one. */
-static enum dr_code note_stayers(void *arg, struct dr_err *err)
+static enum dr_code note_undeleted(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
-    const uint64_t stayers = mark_stayers(run);
-    if (stayers > 0 || run->move->is_noted) {
+    const uint64_t undeleted = mark_undeleted(run);
+    if (undeleted > 0 || run->move->is_noted) {
         run->move->is_noted = true;
         dr_step_note_frame(run, run->env->batch, dr_archive_frames(run->writer) - 1,
-                           DR_ARCHIVE_PROBABLE, run->env->batch->count - stayers);
+                           DR_ARCHIVE_PROBABLE, run->env->batch->count - undeleted);
         dr_step_keep_notes(run, DR_REMOTE_BRIEFLY);
     }
-    return stayers > 0 ? dr_step_note_partial(run, DR_REMOTE_BRIEFLY, err) : DR_OK;
+    return undeleted > 0 ? dr_step_note_partial(run, DR_REMOTE_BRIEFLY, err) : DR_OK;
 }
 
 static void count_refused(struct move *m, const struct dr_reject *reject)
 {
     if (m->refused++ == 0) {
-        (void)snprintf(m->example, sizeof m->example, "%.200s: %s", dr_discreet(reject->key),
+        (void)snprintf(m->example, sizeof m->example, "%.200s: %s", dr_redact(reject->key),
                        reject->reason);
     }
 }
@@ -184,18 +184,18 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
         }
     }
     m->is_noted = false;
-    DR_TRY(note_stayers(run, err));
-    range.hooks = &(struct dr_commit_hooks){.before_partial_commit = note_stayers, .arg = run};
+    DR_TRY(note_undeleted(run, err));
+    range.hooks = &(struct dr_commit_hooks){.before_partial_commit = note_undeleted, .arg = run};
     const enum dr_code rc = dr_store_erase(run->env->session.store, &range, &m->part, tally, err);
     tally->changed += b->count - m->part.count; /* so that they are pending */
     DR_TRY(rc);
-    if (mark_stayers(run) + tally->erased != b->count) {
+    if (mark_undeleted(run) + tally->erased != b->count) {
         return dr_fail(err, DR_UNKNOWN, "the store has not said which items it has deleted");
     }
     return DR_OK;
 }
 
-static enum dr_code take_stayers(struct dr_step_run *run, uint64_t erased, struct dr_err *err)
+static enum dr_code take_undeleted(struct dr_step_run *run, uint64_t erased, struct dr_err *err)
 {
     const uint64_t n = dr_archive_frames(run->writer) - 1;
     uint64_t missing = 0;
@@ -224,7 +224,7 @@ enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, stru
         rc = erase_copied(run, tally, err);
     }
     if (rc == DR_OK) {
-        return take_stayers(run, tally->erased, err);
+        return take_undeleted(run, tally->erased, err);
     }
     dr_step_note_undone(run, tally);
     if (dr_code_retry(rc) == DR_RETRY_NEVER && rc != DR_LOST && rc != DR_STOPPED) {
@@ -364,7 +364,7 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
             m->frame->item[i].has_stayed =
                 reject == NULL ||
                 (item[i].outcome == DR_ARCHIVE_UNKNOWN && item[i].guess == DR_ARCHIVE_STAYED &&
-                 dr_reject_fate(reject->cause) == DR_FATE_CONFLICT);
+                 dr_reject_disposition(reject->cause) == DR_DISPOSITION_CONFLICT);
         }
     }
     DR_TRY(dr_dest_take_out(m->dest, n, m->frame, &missing, err));

@@ -25,7 +25,7 @@ static enum dr_code consider(void *arg, const struct dr_op *op, struct dr_err *e
     bool is_parent = false;
     if (op->id <= l->op_id || op->items_done <= op->items_undone || op->source_op != 0 ||
         op->is_irreversible || op->is_archive_expired ||
-        !dr_url_is_same_place(op->store_url, l->store_url)) {
+        !dr_url_is_same_location(op->store_url, l->store_url)) {
         return DR_OK;
     }
     for (uint32_t i = 0; i < s->child->foreign_key_count; i++) {

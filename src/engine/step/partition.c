@@ -35,7 +35,7 @@ struct frame_sums {
 static void seal(struct dr_step_run *run)
 {
     dr_step_seal(run);
-    run->lease->mark.archive_frames = dr_archive_frames(run->writer);
+    run->lease->checkpoint.archive_frames = dr_archive_frames(run->writer);
 }
 
 static enum dr_code sum_frames(struct dr_step_run *run, struct frame_sums *out, struct dr_err *err)
@@ -95,7 +95,7 @@ static void *read_ahead(void *arg)
 static enum dr_code put_frame(struct dr_step_run *run, const struct dr_budget *budget,
                               const struct dr_batch *b, struct dr_err *err)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     DR_TRY(run->spare == NULL ? dr_batch_create(&run->spare, err) : DR_OK);
     struct read_ahead next = {run, budget, &b->after,
                               b == run->spare ? run->env->batch : run->spare};
@@ -221,11 +221,11 @@ static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
     enum dr_code rc = DR_OK;
     if (run->partition_state == DR_PARTITION_DETACHED) {
         rc = insist(run, run->partition_ops->detach, err); /* it may be half done */
-        dr_fault_mark("partition.detached");
+        dr_fault_point("partition.detached");
         if (rc == DR_OK) {
             rc = with_archive ? secure_detached(run, err) : count_rows(run, err);
         }
-        dr_fault_mark("partition.secured");
+        dr_fault_point("partition.secured");
     }
     DR_TRY(rc);
     if (with_archive) {
@@ -241,7 +241,7 @@ static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
     DR_TRY(insist(run, run->partition_ops->drop, err));
     DR_TRY(dr_fault_pass("partition.dropped", err));
     const bool is_gone = run->partition_state != DR_PARTITION_ATTACHED;
-    run->lease->mark.done = with_archive ? sums.deleted : is_gone ? counted_rows(run) : 0;
+    run->lease->checkpoint.done = with_archive ? sums.deleted : is_gone ? counted_rows(run) : 0;
     return DR_OK;
 }
 
@@ -254,7 +254,7 @@ static enum dr_code find(struct dr_step_run *run, struct dr_err *err)
 
 static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
 {
-    const struct dr_progress_mark *m = &run->lease->mark;
+    const struct dr_checkpoint *m = &run->lease->checkpoint;
     if (m->cursor_len > 0 && m->cursor_len <= DR_CURSOR_BYTES_MAX) {
         memcpy(run->cursor.data, m->cursor, m->cursor_len);
         run->cursor.len = (uint32_t)m->cursor_len;
@@ -267,7 +267,7 @@ static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
 /* Frames that the saved cursor does not cover are read again, unless their rows are gone. */
 static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
 {
-    const uint64_t saved_frames = run->cursor.len == 0 ? 0 : run->lease->mark.archive_frames;
+    const uint64_t saved_frames = run->cursor.len == 0 ? 0 : run->lease->checkpoint.archive_frames;
     struct frame_sums sums = {0};
     DR_TRY(dr_step_open_writer(run, err));
     DR_TRY(sum_frames(run, &sums, err));
@@ -379,7 +379,7 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
         return DR_OK;
     }
     rc = finish(run, err);
-    report->items = run->lease->mark.done;
+    report->items = run->lease->checkpoint.done;
     report->is_done = rc == DR_OK;
     return rc;
 }
@@ -418,7 +418,7 @@ static bool needs_partition(const struct dr_choice *choice, int64_t step_id)
 enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_undo *undo = run->env->undo;
-    const struct dr_progress_mark *m = &run->lease->mark;
+    const struct dr_checkpoint *m = &run->lease->checkpoint;
     const bool is_writing = undo->restore.mode == DR_RESTORE_WRITE;
     struct dr_err difference = {0};
     if (undo->restore.mode == DR_RESTORE_COMPARE ||
@@ -436,7 +436,7 @@ enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *er
     }
     if (is_writing && run->partition_state == DR_PARTITION_GONE) {
         const enum dr_code rc = run->partition_ops->remake(run->partition, &difference, err);
-        dr_fault_mark("partition.remade");
+        dr_fault_point("partition.remade");
         DR_TRY(rc);
     }
     if (difference.code != DR_OK && run->env->queue != NULL) { /* no later try will see it */

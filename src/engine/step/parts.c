@@ -25,8 +25,8 @@ static enum dr_code put_part(void *arg, const void *data, size_t bytes, uint64_t
     DR_TRY(run->env->still_mine(run->env->arg, err));
     *number_out = dr_archive_frames(run->writer);
     DR_TRY(dr_archive_put(run->writer, part_schema, &item, 1, err));
-    run->lease->mark.archive_frames = dr_archive_frames(run->writer);
-    run->lease->mark.archive_bytes = dr_archive_length(run->writer);
+    run->lease->checkpoint.archive_frames = dr_archive_frames(run->writer);
+    run->lease->checkpoint.archive_bytes = dr_archive_length(run->writer);
     dr_archive_note_all(run->writer, *number_out, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
     return dr_fault_pass("erase.part", err);
 }

@@ -57,15 +57,16 @@ static void add_key(struct key_set *set, uint64_t hash)
     set->hash[set->count++] = hash;
 }
 
-void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark, bool is_live_key_store)
+void dr_passes_init(struct passes *p, const struct dr_checkpoint *checkpoint,
+                    bool is_live_key_store)
 {
-    bool is_resumed = mark->cursor_len > 0;
+    bool is_resumed = checkpoint->cursor_len > 0;
     *p = (struct passes){.is_live_key_store = is_live_key_store,
-                         .number = mark->pass & PASS_NUMBER_MASK,
+                         .number = checkpoint->pass & PASS_NUMBER_MASK,
                          .has_found = is_resumed,
                          .is_whole = !is_resumed};
-    p->pending.is_everything = (mark->pass & PASS_IS_CLEARED) == 0;
-    p->left.is_everything = is_resumed && (mark->pass & PASS_IS_CLEAN) == 0;
+    p->pending.is_everything = (checkpoint->pass & PASS_IS_CLEARED) == 0;
+    p->left.is_everything = is_resumed && (checkpoint->pass & PASS_IS_CLEAN) == 0;
 }
 
 void dr_passes_fini(struct passes *p)
@@ -148,7 +149,7 @@ static enum dr_code end_pass(struct passes *p, const struct dr_range *range,
 }
 
 enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, bool is_end,
-                               struct dr_progress_mark *mark, struct dr_step_report *report,
+                               struct dr_checkpoint *checkpoint, struct dr_step_report *report,
                                struct dr_err *err)
 {
     report->pass = p->number;
@@ -156,10 +157,10 @@ enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, b
         !is_empty(&p->left) || (p->has_found && p->number + 1 < passes_wanted(p, range));
     enum dr_code rc = is_end ? end_pass(p, range, report, err) : DR_OK;
     /* A sweep does not chase a fast writer, which would also trip the drift guard. */
-    if (range->is_live && p->swept > SWEEP_ITEMS_MIN + mark->done / SWEEP_DIVISOR) {
+    if (range->is_live && p->swept > SWEEP_ITEMS_MIN + checkpoint->done / SWEEP_DIVISOR) {
         report->is_done = true;
     }
-    mark->pass = p->number | (is_empty(&p->left) ? PASS_IS_CLEAN : 0U) |
-                 (dr_passes_is_cleared(p) ? PASS_IS_CLEARED : 0U);
+    checkpoint->pass = p->number | (is_empty(&p->left) ? PASS_IS_CLEAN : 0U) |
+                       (dr_passes_is_cleared(p) ? PASS_IS_CLEARED : 0U);
     return rc;
 }

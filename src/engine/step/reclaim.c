@@ -54,7 +54,7 @@ static enum dr_code refuse_beside_others(void *arg, const struct dr_op *op, stru
 {
     const struct dr_step_run *run = arg;
     if (op->id == run->lease->op_id || op->ended_at != 0 ||
-        !dr_url_is_same_place(op->store_url, run->lease->store_url)) {
+        !dr_url_is_same_location(op->store_url, run->lease->store_url)) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,

@@ -153,7 +153,7 @@ static void finish(struct leg *l, enum dr_code verdict)
 bool dr_relay_is_last(const struct dr_step_run *run, const struct dr_budget *budget,
                       uint64_t pending)
 {
-    const uint64_t done = run->lease->mark.done + pending;
+    const uint64_t done = run->lease->checkpoint.done + pending;
     return done <= run->lease->estimated && run->lease->estimated - done <= budget->items_max;
 }
 
@@ -248,7 +248,8 @@ void dr_relay_pass_on(struct dr_step_run *run)
     if (run->relay != NULL) {
         run->relay->takes_slices_whole = take->from->len == 0 && b->is_end;
         begin_next(run, take->budget, b->is_end ? NULL : &b->after, take->count);
-    } else if (run->lease->estimated >= run->lease->mark.done + take->count + ITEMS_LEFT_MIN) {
+    } else if (run->lease->estimated >=
+               run->lease->checkpoint.done + take->count + ITEMS_LEFT_MIN) {
         create_relay(run);
     }
 }

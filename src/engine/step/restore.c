@@ -42,7 +42,7 @@ static enum dr_code put_back(struct dr_step_run *run, struct dr_tally *tally, st
  * counted before it is put back. A frame that cannot be probed any more counts as erased. */
 static enum dr_code resolve_last_frames(struct dr_step_run *run, struct dr_err *err)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     uint64_t frames = dr_archive_frame_count(run->reader);
     if (run->is_update && dr_archive_summary(run->reader).damaged_frames == 0) {
         dr_step_count_updated(run, run->reader);
@@ -86,7 +86,7 @@ static enum dr_code show_restored_frames(struct dr_step_run *run, struct dr_err 
     struct dr_range range = run->spec.range;
     struct dr_tally ignored;
     range.restore = &comparing;
-    for (uint64_t n = 0; n < run->lease->mark.undo_position && n < frames; n++) {
+    for (uint64_t n = 0; n < run->lease->checkpoint.undo_position && n < frames; n++) {
         const enum dr_code rc =
             dr_step_load_frame(run->reader, frames - 1 - n, run->env->batch, err);
         if (rc == DR_CORRUPT) { /* counted when it had its turn */
@@ -156,8 +156,8 @@ static enum dr_code find_left_out(struct dr_step_run *run, struct dr_err *err)
         }
     }
     /* An item that was archived twice cannot make them more than were erased. */
-    if (!dr_step_is_partial(run) && run->left_out_count > run->lease->mark.done) {
-        run->left_out_count = run->lease->mark.done;
+    if (!dr_step_is_partial(run) && run->left_out_count > run->lease->checkpoint.done) {
+        run->left_out_count = run->lease->checkpoint.done;
     }
     return dr_erasure_count_left_out(run->env, run->lease, run->left_out_count, err);
 }
@@ -173,7 +173,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     DR_TRY(dr_later_look(run->env, l, err));
     /* A later operation that has taken all its rows may have dropped the partition too. */
     if (run->spec.range.partition != NULL &&
-        (l->mark.done == 0 || dr_later_count(run->env->undo) < l->mark.done)) {
+        (l->checkpoint.done == 0 || dr_later_count(run->env->undo) < l->checkpoint.done)) {
         DR_TRY(dr_step_remake_partition(run, err));
     }
     DR_TRY(dr_step_open_reader(run, &run->reader, err));
@@ -195,7 +195,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         }
         DR_TRY(find_left_out(run, err));
     }
-    DR_TRY(dr_undo_resume(run->env->undo, l->mark.undo_position, err));
+    DR_TRY(dr_undo_resume(run->env->undo, l->checkpoint.undo_position, err));
     dr_step_offer_parts(run);
     if (l->op_uid[0] == '\0' && dr_url_is_file(l->store_url)) {
         DR_TRY(show_restored_frames(run, err));
@@ -211,7 +211,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
 /* What became of the items of one frame. */
 struct counts {
     uint64_t back, written;
-    uint64_t fate[DR_FATE_DAMAGED + 1];
+    uint64_t disposition[DR_DISPOSITION_DAMAGED + 1];
 };
 
 /* Whether a rejected item of a frame in doubt needs no count of its own. One that a probe has found
@@ -221,7 +221,7 @@ struct counts {
 static bool is_settled(const struct dr_step_run *run, const struct dr_item *item,
                        enum dr_archive_outcome guess)
 {
-    const bool is_conflict = dr_reject_fate(item->reject->cause) == DR_FATE_CONFLICT;
+    const bool is_conflict = dr_reject_disposition(item->reject->cause) == DR_DISPOSITION_CONFLICT;
     return (is_conflict && guess == DR_ARCHIVE_STAYED) ||
            ((is_conflict || guess != DR_ARCHIVE_DELETED) && dr_seen_has(&run->seen, item));
 }
@@ -232,7 +232,7 @@ static void list_reject(const struct dr_step_run *run, const char *table,
 {
     DR_AUTO(json)
     json_t *more = run->spec.range.mask != NULL ? json_pack("{s:b}", "masked", true) : NULL;
-    dr_undo_list_with(run->env->undo, run->lease->mark.undo_position, table, reject, more);
+    dr_undo_list_with(run->env->undo, run->lease->checkpoint.undo_position, table, reject, more);
 }
 
 static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct counts *c,
@@ -262,7 +262,7 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
             c->written += awaits_table;
             continue;
         }
-        c->fate[dr_reject_fate(reject->cause)]++;
+        c->disposition[dr_reject_disposition(reject->cause)]++;
         struct dr_reject traced = *reject;
         if (reject->cause == DR_REJECT_PARENT_MISFIT) {
             traced.reason =
@@ -273,17 +273,17 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
     return DR_OK;
 }
 
-static uint64_t count_left(const struct dr_progress_mark *m)
+static uint64_t count_left(const struct dr_checkpoint *m)
 {
     return m->conflicts + m->misfits + m->damaged;
 }
 
 /* A frame may hold items that were never erased, so no more are restored than were erased. */
-static void add_counts(struct dr_progress_mark *m, const struct counts *c)
+static void add_counts(struct dr_checkpoint *m, const struct counts *c)
 {
-    m->conflicts += c->fate[DR_FATE_CONFLICT];
-    m->misfits += c->fate[DR_FATE_MISFIT];
-    m->damaged += c->fate[DR_FATE_DAMAGED];
+    m->conflicts += c->disposition[DR_DISPOSITION_CONFLICT];
+    m->misfits += c->disposition[DR_DISPOSITION_MISFIT];
+    m->damaged += c->disposition[DR_DISPOSITION_DAMAGED];
     const uint64_t room = m->done > count_left(m) ? m->done - count_left(m) : 0;
     m->undone = m->undone + c->back < room ? m->undone + c->back : room;
     m->undo_position++;
@@ -291,12 +291,12 @@ static void add_counts(struct dr_progress_mark *m, const struct counts *c)
 
 /* Erased items that no frame has accounted for are lost. A round that version 0.2 began has not
  * counted the items that were there already. */
-static void count_lost(const struct dr_step_run *run, struct dr_progress_mark *m)
+static void count_lost(const struct dr_step_run *run, struct dr_checkpoint *m)
 {
     const struct dr_lease *l = run->lease;
     const uint64_t counted = m->undone + count_left(m) + run->left_out_count;
     if (counted < m->done && (m->damaged > 0 || l->op_uid[0] != '\0' || l->undo_round > 0)) {
-        dr_undo_list_damage(run->env->undo, l->mark.undo_position, run->spec.range.collection,
+        dr_undo_list_damage(run->env->undo, l->checkpoint.undo_position, run->spec.range.collection,
                             m->done - counted, "no readable frame of the archive holds them");
         m->damaged += m->done - counted;
     }
@@ -320,7 +320,7 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
     }
     DR_TRY(put_back(run, &tally, err));
     if (is_writing) {
-        dr_fault_mark("restore.after");
+        dr_fault_point("restore.after");
         DR_TRY(run->move == NULL ? DR_OK : dr_move_take_restored(run, n, report, err));
     }
     if (tally.expired > 0) {
@@ -344,7 +344,7 @@ static enum dr_code load_chosen(struct dr_step_run *run, uint64_t n, struct dr_e
     }
     const struct dr_chosen_frame *chosen = dr_choice_frame(undo->choice, run->lease->step_id, n);
     dr_batch_reset(run->env->batch);
-    return chosen == NULL && !undo->choice->minds_damage
+    return chosen == NULL && !undo->choice->reports_damage
                ? DR_OK
                : dr_step_load_items(run->reader, n, chosen != NULL ? chosen : &none,
                                     run->env->batch, err);
@@ -409,7 +409,7 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
 {
     struct dr_undo *undo = run->env->undo;
     const struct dr_restore trying = {.mode = DR_RESTORE_DRY_RUN, .fit = undo->restore.fit};
-    const uint64_t position = run->lease->mark.undo_position;
+    const uint64_t position = run->lease->checkpoint.undo_position;
     struct dr_range range = dr_step_frame_range(run);
     struct dr_batch b = *run->env->batch;
     struct dr_tally tally = {0};
@@ -420,15 +420,15 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     uint64_t missing = w->count - tally.same;
     for (uint64_t i = 0; i < w->count; i++) {
         const struct dr_reject *reject = w->item[i].reject;
-        if (reject != NULL && dr_reject_fate(reject->cause) == DR_FATE_CONFLICT) {
+        if (reject != NULL && dr_reject_disposition(reject->cause) == DR_DISPOSITION_CONFLICT) {
             list_reject(run, range.collection, reject);
-            c->fate[DR_FATE_CONFLICT]++;
+            c->disposition[DR_DISPOSITION_CONFLICT]++;
             missing--;
         }
     }
     if (missing > 0) {
         dr_undo_list_many(undo, position, range.collection, missing, w->reject);
-        c->fate[dr_reject_fate(w->reject->cause)] += missing;
+        c->disposition[dr_reject_disposition(w->reject->cause)] += missing;
     }
     c->back += tally.same;
     return DR_OK;
@@ -440,8 +440,8 @@ static const struct dr_reject part_misfit = {DR_REJECT_PARENT_MISFIT, .reason = 
 
 /* Takes the items of spoiled groups out of the batch, but for those that the store rejects itself.
  */
-static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld *group,
-                                     struct dr_err *err)
+static enum dr_code withhold_unrestorable(struct dr_step_run *run, struct withheld *group,
+                                          struct dr_err *err)
 {
     struct dr_batch *b = run->env->batch;
     const bool is_attached = dr_document_is_attached(b->schema);
@@ -451,12 +451,13 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld *g
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *own = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
-        const json_t *fate = json_object_getn(run->spoiled, dr_str_text(&key), key.len);
-        if (fate == NULL || (own != NULL && own->cause != DR_REJECT_PARENT_CONFLICT)) {
+        const json_t *disposition = json_object_getn(run->unrestorable, dr_str_text(&key), key.len);
+        if (disposition == NULL || (own != NULL && own->cause != DR_REJECT_PARENT_CONFLICT)) {
             b->item[kept++] = b->item[i];
         } else {
             withhold(group, b, i,
-                     json_integer_value(fate) == DR_FATE_CONFLICT ? &part_conflict : &part_misfit);
+                     json_integer_value(disposition) == DR_DISPOSITION_CONFLICT ? &part_conflict
+                                                                                : &part_misfit);
         }
     }
     b->count = kept;
@@ -475,25 +476,26 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
                                   struct dr_step_report *report, struct dr_err *err)
 {
     if (run->spec.range.partition != NULL && dr_archive_frame_at(run->reader, n).deleted == 0 &&
-        run->lease->mark.done == 0) {
+        run->lease->checkpoint.done == 0) {
         return DR_OK; /* its rows never left the table */
     }
     struct withheld withheld[DR_WITHHELD_REASONS + 2] = {0}; /* and two for spoiled groups */
-    DR_TRY(dr_step_find_spoiled(run, n, err));
+    DR_TRY(dr_step_find_unrestorable(run, n, err));
     const enum dr_code rc = load_items(run, n, withheld, err);
     if (rc == DR_CORRUPT) {
         const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
-        c->fate[DR_FATE_DAMAGED] = frame.count > 0 ? frame.count - frame.stayed : 1;
-        if (c->fate[DR_FATE_DAMAGED] > 0) {
-            dr_undo_list_damage(run->env->undo, run->lease->mark.undo_position,
-                                run->spec.range.collection, c->fate[DR_FATE_DAMAGED], err->msg);
+        c->disposition[DR_DISPOSITION_DAMAGED] = frame.count > 0 ? frame.count - frame.stayed : 1;
+        if (c->disposition[DR_DISPOSITION_DAMAGED] > 0) {
+            dr_undo_list_damage(run->env->undo, run->lease->checkpoint.undo_position,
+                                run->spec.range.collection, c->disposition[DR_DISPOSITION_DAMAGED],
+                                err->msg);
         }
         dr_err_clear(err);
         return DR_OK;
     }
     DR_TRY(rc);
-    if (json_object_size(run->spoiled) > 0) {
-        DR_TRY(withhold_spoiled(run, withheld, err));
+    if (json_object_size(run->unrestorable) > 0) {
+        DR_TRY(withhold_unrestorable(run, withheld, err));
     }
     if (run->env->batch->count > 0) {
         DR_TRY(restore_batch(run, n, c, report, err));
@@ -510,9 +512,9 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
     uint64_t taken = 0;
     DR_TRY(dr_step_take_back(run, n, &taken, err));
     if (taken > 0) {
-        dr_undo_list_many(run->env->undo, run->lease->mark.undo_position,
+        dr_undo_list_many(run->env->undo, run->lease->checkpoint.undo_position,
                           run->spec.range.collection, taken, &part_conflict);
-        c->fate[DR_FATE_CONFLICT] += taken;
+        c->disposition[DR_DISPOSITION_CONFLICT] += taken;
     }
     return DR_OK;
 }
@@ -534,12 +536,12 @@ static enum dr_code compare_ends(struct dr_step_run *run, uint64_t frames, struc
 static enum dr_code restore_next(struct dr_step_run *run, uint64_t frames,
                                  struct dr_step_report *report, struct dr_err *err)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     struct dr_undo *undo = run->env->undo;
     struct counts c = {0};
     DR_TRY(dr_later_look(run->env, run->lease, err));
     DR_TRY(restore_frame(run, frames - 1 - m->undo_position, &c, report, err));
-    struct dr_progress_mark next = *m;
+    struct dr_checkpoint next = *m;
     if (dr_step_is_partial(run)) {
         next.done = UINT64_MAX; /* what the step has erased says nothing about the chosen items */
     }
@@ -558,7 +560,7 @@ static enum dr_code restore_next(struct dr_step_run *run, uint64_t frames,
 static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budget *budget,
                                   struct dr_step_report *report, struct dr_err *err)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     struct dr_undo *undo = run->env->undo;
     const uint64_t frames = dr_archive_frame_count(run->reader);
     if (m->undo_position >= frames || undo->restore.mode == DR_RESTORE_COMPARE) {

@@ -16,7 +16,7 @@ static const char note_acknowledged[] =
 
 static enum dr_code begin_verify(struct dr_step_run *run, struct dr_err *err)
 {
-    const struct dr_progress_mark *m = &run->lease->mark;
+    const struct dr_checkpoint *m = &run->lease->checkpoint;
     if (m->cursor_len > 0 && m->cursor_len <= DR_CURSOR_BYTES_MAX) {
         memcpy(run->cursor.data, m->cursor, m->cursor_len);
         run->cursor.len = (uint32_t)m->cursor_len;
@@ -119,7 +119,7 @@ static void list_difference(void *arg, const char *table, const struct dr_reject
 {
     struct dr_step_run *run = arg;
     dr_undo_list(run->env->undo, 0, table, reject);
-    run->lease->mark.misfits++;
+    run->lease->checkpoint.misfits++;
 }
 
 /* What cannot be made as it was counts as a misfit, and does not hold back the items. */
@@ -132,14 +132,14 @@ static enum dr_code undo_command(struct dr_step_run *run, struct dr_err *err)
     }
     const struct dr_recreate how = {
         .fit = undo->restore.fit, .differ = list_difference, .arg = run};
-    l->mark.misfits = 0;
+    l->checkpoint.misfits = 0;
     enum dr_code rc = dr_undo_resume(undo, 0, err);
     if (rc == DR_OK) {
         rc = dr_store_recreate(run->env->session.store, l->node, l->rollback_query, &how, err);
     }
     if (rc != DR_OK) {
         dr_undo_discard(undo);
-        l->mark.misfits = 0;
+        l->checkpoint.misfits = 0;
         return rc;
     }
     return dr_undo_save(undo, err);

@@ -18,7 +18,7 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
                                struct dr_step_report *report, struct dr_err *err)
 {
     if (run->lease->kind == DR_STEP_COPY || run->lease->kind == DR_STEP_VERIFY) {
-        run->lease->mark.cursor_len = 0; /* if it runs again, it starts from the beginning */
+        run->lease->checkpoint.cursor_len = 0; /* if it runs again, it starts from the beginning */
     }
     report->is_done = true;
     return DR_OK;
@@ -30,7 +30,7 @@ static const struct step_ops ops_nothing = {.name = "nothing", .batch = do_nothi
 static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget *budget,
                                 struct dr_step_report *report, struct dr_err *err)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     const uint64_t items = m->done > 0 ? m->done : 1;
     DR_TRY(dr_undo_resume(run->env->undo, 0, err));
     dr_undo_list_damage(run->env->undo, 0, NULL, items,
@@ -167,7 +167,8 @@ static enum dr_code check_live(struct dr_step_run *run, struct dr_err *err)
     const struct dr_lease *l = run->lease;
     struct dr_retired r = {run->env->queue, l->store_url, .op_id = l->op_id, .is_implied = true};
     const char *name = run->erased != NULL ? run->erased : run->spec.range.collection;
-    if (l->kind != DR_STEP_ERASE || l->store_url == NULL || (l->is_undo && l->mark.done == 0)) {
+    if (l->kind != DR_STEP_ERASE || l->store_url == NULL ||
+        (l->is_undo && l->checkpoint.done == 0)) {
         return DR_OK;
     }
     if (name == NULL) {
@@ -222,7 +223,7 @@ void dr_step_end(struct dr_step_run *run)
     dr_arena_destroy(run->arena);
     dr_passes_fini(&run->passes);
     dr_choice_fini(&run->left_out);
-    json_decref(run->spoiled);
+    json_decref(run->unrestorable);
     dr_set_fini(&run->present);
     json_decref(run->copies);
     dr_set_fini(&run->seen.hashes);
@@ -240,7 +241,7 @@ bool dr_step_is_key_store(const struct dr_step_run *run)
 /* `is_end`: done again after an undo, it begins at the start. */
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     const unsigned lead = run->slices.count > 0 ? SLICE_NUMBER_BYTES : 0;
     if (is_end || (run->cursor.len == 0 && run->slices.at == 0)) {
         m->cursor_len = 0;

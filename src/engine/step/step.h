@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How one step is done, batch by batch: erase, verify, command, and the undo of each.
  *
- * A run works on a lease and moves its mark; the caller saves the mark. Every batch
+ * A run works on a lease and moves its checkpoint; the caller saves the checkpoint. Every batch
  * is safe to repeat. One thread per run. */
 #pragma once
 
@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "engine/custody/custody.h"
+#include "engine/archive_registry/registry.h"
 #include "engine/queue/queue.h"
 #include "engine/queue/step_env.h"
 #include "engine/runner.h"

@@ -27,7 +27,8 @@ struct passes {
     uint64_t erased, skipped; /* in this pass */
     uint64_t swept;           /* erased since the range was cleared */
 };
-void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark, bool is_live_key_store);
+void dr_passes_init(struct passes *p, const struct dr_checkpoint *checkpoint,
+                    bool is_live_key_store);
 void dr_passes_fini(struct passes *p);
 /* True when everything that was selected at the plan's moment is gone. */
 bool dr_passes_is_cleared(const struct passes *p);
@@ -38,8 +39,8 @@ void dr_passes_note_layers(struct passes *p);
 /* Call after every batch, with `is_end` for the last of a pass. Updates the checkpoint's pass.
  * DR_CONFLICT when pending items cannot be erased. */
 DR_MUST enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, bool is_end,
-                                       struct dr_progress_mark *mark, struct dr_step_report *report,
-                                       struct dr_err *err);
+                                       struct dr_checkpoint *checkpoint,
+                                       struct dr_step_report *report, struct dr_err *err);
 
 /* The keys of a segment's newest frames, as hashes (seen.c). Zeroed it is empty. */
 struct seen_keys {
@@ -98,8 +99,8 @@ struct dr_step_run {
     const char *server; /* the run of the server that has all earlier batches, or NULL */
     uint64_t items_max; /* after a batch has met an obstacle; 0: no limit */
     /* restore */
-    json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
-    uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
+    json_t *unrestorable; /* by an owner's key: why its group cannot come back */
+    uint64_t unrestorable_from, unrestorable_upto; /* the frames that this was found out for */
     struct dr_set
         present; /* the owners of which a part was in the store before this run wrote it */
     const char *parents_advice; /* of dr_step_trace_parents */
@@ -274,8 +275,8 @@ DR_MUST enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct
  * flags say which, and are trusted only if they match that count. */
 void dr_step_note_frame(struct dr_step_run *run, const struct dr_batch *b, uint64_t n,
                         enum dr_archive_certainty certainty, uint64_t gone);
-/* Moves the checkpoint past run->frame. `has_stayers` keeps the notes. */
-void dr_step_close_frames(struct dr_step_run *run, bool has_stayers);
+/* Moves the checkpoint past run->frame. `has_undeleted` keeps the notes. */
+void dr_step_close_frames(struct dr_step_run *run, bool has_undeleted);
 /* Records how many items the store has erased, closes the frame, and moves the checkpoint. */
 void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased);
 /* After a failed erase. Without this, what others delete or change would count as the batch's. */
@@ -303,7 +304,7 @@ DR_MUST enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64
 /* Whether only chosen items are restored. */
 bool dr_step_is_partial(const struct dr_step_run *run);
 
-/* --- spoiled.c --- */
+/* --- unrestorable.c --- */
 
 /* Begins the schema of a frame whose attached items are in the frames after it. */
 #define DR_STEP_OWNERS "{\"owners\":true,"
@@ -313,7 +314,8 @@ void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_
 /* Sets each item's reject as a write would. */
 DR_MUST enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err);
 /* Finds the unrestorable groups in the frames erased together with frame `n`. Uses the batch. */
-DR_MUST enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err);
+DR_MUST enum dr_code dr_step_find_unrestorable(struct dr_step_run *run, uint64_t n,
+                                               struct dr_err *err);
 /* Call after restoring frame `n`. If another client has attached items to an owner's key since the
  * trial, marks that group unrestorable, and erases what this run wrote of it. Uses the batch. */
 DR_MUST enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,

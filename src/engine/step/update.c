@@ -25,7 +25,7 @@ enum { SHRINK_DIVISOR = 4 };
 
 void dr_step_count_updated(struct dr_step_run *run, const struct dr_archive_reader *reader)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_checkpoint *m = &run->lease->checkpoint;
     m->archive_frames = dr_archive_frame_count(reader);
     m->done = 0;
     for (uint64_t n = 0; n < m->archive_frames; n++) {
@@ -218,8 +218,8 @@ static enum dr_code take_batch(struct dr_step_run *run, struct dr_budget *budget
     run->take = NULL;
     DR_TRY(rc);
     if (take.count > 0) {
-        dr_fault_mark("erase.after");
-        run->lease->mark.done += take.count;
+        dr_fault_point("erase.after");
+        run->lease->checkpoint.done += take.count;
         dr_step_note_outcomes(run, take.count);
         run->item_bytes = b->bytes / take.count;
     }

@@ -29,7 +29,7 @@ static bool can_judge(const struct dr_step_doubt *d)
     const bool is_peeked = is_restore || (undo != NULL && undo->restore.mode != DR_RESTORE_WRITE);
     return !undoes_later(undo) && l->origin.op_id == 0 &&
            dr_archive_summary(d->reader).damaged_bytes == 0 && (is_restore || !l->has_new_url) &&
-           l->mark.undo_position == 0 && l->undo_round <= (is_peeked ? 1U : 0U);
+           l->checkpoint.undo_position == 0 && l->undo_round <= (is_peeked ? 1U : 0U);
 }
 
 /* A commit may land between the statements of a probe, so a second probe must agree. */
@@ -53,8 +53,8 @@ static enum dr_code find_verdict(const struct dr_step_doubt *d, uint64_t n,
 static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
                                  enum dr_archive_verdict verdict, struct dr_err *err)
 {
-    const struct dr_archive_known known = {.frames = d->lease->mark.archive_frames,
-                                           .bytes = d->lease->mark.archive_bytes};
+    const struct dr_archive_known known = {.frames = d->lease->checkpoint.archive_frames,
+                                           .bytes = d->lease->checkpoint.archive_bytes};
     struct dr_archive_writer *own = NULL;
     if (d->writer == NULL &&
         (d->env->undo == NULL || d->env->undo->restore.mode != DR_RESTORE_WRITE)) {
@@ -88,7 +88,7 @@ enum dr_code dr_step_judge_frames(const struct dr_step_doubt *d, struct dr_err *
         return DR_OK;
     }
     for (uint64_t n = dr_archive_frame_count(d->reader);
-         n-- > 0 && (is_last_try || n >= d->lease->mark.archive_frames);) {
+         n-- > 0 && (is_last_try || n >= d->lease->checkpoint.archive_frames);) {
         const struct dr_archive_frame f = dr_archive_frame_at(d->reader, n);
         enum dr_archive_verdict verdict = f.verdict;
         if (verdict == DR_ARCHIVE_UNJUDGED && f.deleted + f.stayed == 0) {

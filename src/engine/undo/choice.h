@@ -22,8 +22,8 @@ struct dr_aim {
 struct dr_choice { /* zeroed it is empty */
     int64_t *step; /* the erase steps that take part, ascending */
     size_t step_count, step_room;
-    bool is_partial;   /* only the items of `frame` and their children, instead of all */
-    bool minds_damage; /* with is_partial: a damaged frame may have held such items */
+    bool is_partial;     /* only the items of `frame` and their children, instead of all */
+    bool reports_damage; /* with is_partial: a damaged frame may have held such items */
     struct dr_chosen_frame *frame;
     size_t frame_count, frame_room;
     struct dr_aim aim;

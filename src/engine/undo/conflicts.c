@@ -14,11 +14,11 @@
 #include "base/file.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
-#include "engine/secrecy/secrecy.h"
 
 enum { HEAD_BYTES = 256 * 1024, KEY_WIDTH_MAX = 60 };
 
@@ -102,7 +102,7 @@ void dr_conflicts_take(json_t *list, const char *text, size_t count_max)
 static json_t *describe_head(struct dr_queue *q, int64_t op_id, const char *path, const char *head)
 {
     struct dr_cipher_key key;
-    const enum dr_code rc = dr_secrecy_key(q, op_id, &key, NULL);
+    const enum dr_code rc = dr_encryption_key(q, op_id, &key, NULL);
     const bool is_encrypted = key.is_set || rc == DR_REFUSED || rc == DR_CORRUPT;
     json_t *lines = rc == DR_NOMEM ? NULL : json_array();
     take_lines(&key, lines, head, DR_CONFLICTS_SHOWN_MAX);
@@ -248,7 +248,7 @@ static enum dr_code walk_own(const struct list_walk *f, int64_t op_id, struct dr
     if (head == NULL) { /* without a list, the key may be gone */
         return rc;
     }
-    rc = dr_secrecy_key(q, op_id, &key, err);
+    rc = dr_encryption_key(q, op_id, &key, err);
     if (rc == DR_OK) {
         v.key = &key;
         rc = dr_conflicts_walk(dr_queue_is_shared(q) ? q : NULL, dr_queue_data_dir(q), op_id, &v,

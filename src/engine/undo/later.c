@@ -20,11 +20,11 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "engine/address/address.h"
-#include "engine/custody/inventory.h"
+#include "engine/archive_registry/inventory.h"
+#include "engine/encryption/encryption.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/later.h"
 #include "engine/queue/step_env.h"
-#include "engine/secrecy/secrecy.h"
 #include "engine/undo/identity.h"
 #include "engine/undo/references.h"
 #include "sql/text/traits.h"
@@ -126,7 +126,8 @@ static enum dr_code may_be_same_store(struct look *k, bool *may_out, struct dr_e
     struct dr_undo_facts other = {0};
     (void)snprintf(id, sizeof id, "%" PRId64, k->other.id);
     const json_t *known = json_object_get(k->later->is_same_store, id);
-    *may_out = json_is_true(known) || dr_url_is_same_place(k->lease->store_url, k->other.store_url);
+    *may_out =
+        json_is_true(known) || dr_url_is_same_location(k->lease->store_url, k->other.store_url);
     if (*may_out || known != NULL ||
         !dr_url_is_same_engine(k->lease->store_url, k->other.store_url)) {
         return DR_OK;
@@ -143,18 +144,18 @@ static enum dr_code may_be_same_store(struct look *k, bool *may_out, struct dr_e
 
 /* ---- the same table ---- */
 
-static struct dr_fit_place place_of(const struct look *k, const struct dr_archived_table *own)
+static struct dr_fit_location place_of(const struct look *k, const struct dr_archived_table *own)
 {
-    return (struct dr_fit_place){k->env->undo->restore.fit, own->shape.schema, own->shape.table,
-                                 NULL};
+    return (struct dr_fit_location){k->env->undo->restore.fit, own->shape.schema, own->shape.table,
+                                    NULL};
 }
 
 static enum dr_code find_kin(struct look *k, const struct dr_archived_table *own,
                              struct dr_err *err)
 {
     char schema[DR_NAME_BYTES];
-    const struct dr_fit_place place = place_of(k, own);
-    const char *renamed = dr_fit_table_name(&place);
+    const struct dr_fit_location location = place_of(k, own);
+    const char *renamed = dr_fit_table_name(&location);
     const char *table = renamed != NULL ? renamed : own->shape.table;
     const char *dot = renamed != NULL ? strchr(renamed, '.') : NULL;
     const struct dr_sql_traits *sql = dr_sql_traits_of(k->lease->store_url);
@@ -176,9 +177,9 @@ static enum dr_code find_kin(struct look *k, const struct dr_archived_table *own
 static bool is_name_of(struct look *k, const struct dr_archived_table *own, const char *schema,
                        const char *text)
 {
-    const struct dr_fit_place place = place_of(k, own);
-    const char *const names[] = {own->shape.table, dr_fit_table_name(&place)};
-    const bool is_home = schema != NULL && (is_sharded(k) || own->kind == DR_ARCHIVED_POINT ||
+    const struct dr_fit_location location = place_of(k, own);
+    const char *const names[] = {own->shape.table, dr_fit_table_name(&location)};
+    const bool is_home = schema != NULL && (is_sharded(k) || own->kind == DR_ARCHIVED_JSON ||
                                             strcasecmp(schema, own->shape.schema) == 0);
     const char *dot = strchr(text, '.');
     dr_str_clear(&k->text);
@@ -235,7 +236,7 @@ static json_t *read_job_member(const struct look *k, int64_t op_id, const char *
 {
     DR_AUTO(free) char *text = NULL;
     struct dr_err ignored = {0};
-    if (dr_secrecy_request(k->env->queue, op_id, &text, &ignored) != DR_OK) {
+    if (dr_encryption_request(k->env->queue, op_id, &text, &ignored) != DR_OK) {
         return NULL;
     }
     DR_AUTO(json) json_t *job = json_loads(text, 0, NULL);
@@ -268,8 +269,8 @@ static uint32_t column_at(const struct dr_archived_table *t, uint32_t n)
 static bool is_column(const struct look *k, const struct dr_archived_table *own, uint32_t i,
                       const char *name)
 {
-    const struct dr_fit_place place = place_of(k, own);
-    const char *renamed = dr_fit_column_name(&place, own->shape.column[i].name);
+    const struct dr_fit_location location = place_of(k, own);
+    const char *renamed = dr_fit_column_name(&location, own->shape.column[i].name);
     return strcasecmp(name, own->shape.column[i].name) == 0 ||
            (renamed != NULL && strcasecmp(name, renamed) == 0);
 }
@@ -425,7 +426,7 @@ static enum dr_code read_references(struct reference_search *s, struct dr_err *e
     DR_AUTO(inventory) struct dr_inventory v = {0};
     DR_TRY(dr_inventory_take(s->look->env->queue, &s->look->other, &v, err));
     for (size_t i = 0; i < v.expected.count; i++) {
-        DR_TRY(dr_references_each(&v.place, &v.expected.at[i],
+        DR_TRY(dr_references_each(&v.location, &v.expected.at[i],
                                   (struct dr_references_visitor){read_section, s}, err));
     }
     return DR_OK;
@@ -436,7 +437,7 @@ static enum dr_code read_archive(struct look *k, const struct dr_archived_table 
                                  struct taken *t, bool *is_whole_out, struct dr_err *err)
 {
     struct dr_rows *rows = NULL;
-    enum dr_code rc = dr_look_open_whole(k->env->queue, &k->other, &rows, err);
+    enum dr_code rc = dr_archive_view_open_whole(k->env->queue, &k->other, &rows, err);
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
         rc = read_table(k, own, rows, dr_rows_table_at(rows, i), t, err);
     }
@@ -465,7 +466,7 @@ static enum dr_code read_op(struct look *k, const struct dr_archived_table *own,
                         : dr_url_is_same_engine(k->lease->store_url, k->other.store_url))) {
         return DR_OK;
     }
-    k->is_same_collection = own->kind == DR_ARCHIVED_POINT && is_same_collection(k);
+    k->is_same_collection = own->kind == DR_ARCHIVED_JSON && is_same_collection(k);
     DR_TRY(find_kin(k, own, err));
     if (k->other.count[DR_S_LEASED] == 0) {
         DR_TRY(read_archive(k, own, t, &is_whole, err));
@@ -633,8 +634,9 @@ static enum dr_code compare_segment(struct look *k, const struct dr_archive_obje
 static enum dr_code compare_step(struct look *k, struct dr_err *err)
 {
     const struct dr_lease *l = k->lease;
-    const struct dr_archive_object segment = {
-        .id = l->step_id, .bytes = l->mark.archive_bytes, .frames = l->mark.archive_frames};
+    const struct dr_archive_object segment = {.id = l->step_id,
+                                              .bytes = l->checkpoint.archive_bytes,
+                                              .frames = l->checkpoint.archive_frames};
     struct dr_rows *rows = NULL;
     DR_TRY(dr_rows_open_for_undo(&k->env->archive, &segment, &rows, err));
     const enum dr_code rc = compare_segment(k, &segment, rows, err);
@@ -705,16 +707,16 @@ enum dr_code dr_later_look(const struct dr_step_env *env, const struct dr_lease 
     if (!is_at(k.later, l)) {
         /* Nobody can have deleted an item that is on its way back for the first time. */
         k.later->is_first_return = k.found.returns == 1 && l->undo_round == 0 && !l->needs_probe &&
-                                   l->tries + l->deaths == 0;
+                                   l->tries + l->crash_count == 0;
         k.later->step_id = l->step_id;
         k.later->token = l->token;
         forget_items(k.later);
     }
     /* After a crash, the undo finds frames that the step's mark did not have. */
-    if (!k.later->is_first_return &&
-        (!json_equal(k.later->ops, k.found.ops) || k.later->frames != l->mark.archive_frames)) {
+    if (!k.later->is_first_return && (!json_equal(k.later->ops, k.found.ops) ||
+                                      k.later->frames != l->checkpoint.archive_frames)) {
         forget_items(k.later);
-        k.later->frames = l->mark.archive_frames;
+        k.later->frames = l->checkpoint.archive_frames;
         if (json_array_size(k.found.ops) > 0) {
             DR_TRY(compare_step(&k, err));
         }

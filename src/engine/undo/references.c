@@ -61,11 +61,11 @@ static enum dr_code visit_frame(struct dr_archive_reader *reader, struct dr_arch
     return DR_OK;
 }
 
-enum dr_code dr_references_each(const struct dr_archive_location *place,
+enum dr_code dr_references_each(const struct dr_archive_location *location,
                                 const struct dr_archive_object *segment,
                                 struct dr_references_visitor visitor, struct dr_err *err)
 {
-    struct dr_archive_location own = *place;
+    struct dr_archive_location own = *location;
     const struct dr_archive_known known = {segment->frames, segment->bytes, NULL};
     struct dr_archive_reader *reader = NULL;
     struct dr_archived_position at = {.step_id = segment->id};

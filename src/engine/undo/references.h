@@ -12,6 +12,6 @@ struct dr_references_visitor {
     void *arg;
 };
 /* Visits each section of such rows in a segment. Skips damaged frames. */
-DR_MUST enum dr_code dr_references_each(const struct dr_archive_location *place,
+DR_MUST enum dr_code dr_references_each(const struct dr_archive_location *location,
                                         const struct dr_archive_object *segment,
                                         struct dr_references_visitor visitor, struct dr_err *err);

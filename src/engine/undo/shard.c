@@ -25,7 +25,7 @@ static bool is_in_place(const json_t *map, const char *name, const char *url)
         const json_t *urls = json_object_get(shard, "urls");
         if (strcmp(dr_json_get_text(shard, "table"), name) == 0) {
             return json_array_size(urls) == 1 &&
-                   dr_url_is_same_place(json_string_value(json_array_get(urls, 0)), url);
+                   dr_url_is_same_location(json_string_value(json_array_get(urls, 0)), url);
         }
     }
     return false;
@@ -92,9 +92,9 @@ static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const 
                                                            : DR_SHARDED_URL;
     }
     dr_copy_text(url_out, DR_URL_BYTES,
-                 url == NULL                                ? ""
-                 : dr_url_is_same_place(url, op->store_url) ? op->store_url
-                                                            : url);
+                 url == NULL                                   ? ""
+                 : dr_url_is_same_location(url, op->store_url) ? op->store_url
+                                                               : url);
     return rc;
 }
 
@@ -114,7 +114,7 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
     if (table != NULL) {
         DR_TRY(find_home(q, op, dot + 1, table, home, err));
     }
-    if (home[0] == '\0' || (url != NULL && !dr_url_is_same_place(url, home))) {
+    if (home[0] == '\0' || (url != NULL && !dr_url_is_same_location(url, home))) {
         return DR_OK;
     }
     DR_AUTO(json) json_t *options = fit == NULL ? json_object() : json_deep_copy(fit);

@@ -23,12 +23,13 @@
 
 void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l)
 {
-    *u = (struct dr_undo){.round = l->undo_round,
-                          .is_repeat_possible = l->needs_probe || l->tries > 0 || l->deaths > 0,
-                          .data_dir = data_dir,
-                          .op_id = l->op_id,
-                          .step_id = l->step_id,
-                          .key = l->key};
+    *u =
+        (struct dr_undo){.round = l->undo_round,
+                         .is_repeat_possible = l->needs_probe || l->tries > 0 || l->crash_count > 0,
+                         .data_dir = data_dir,
+                         .op_id = l->op_id,
+                         .step_id = l->step_id,
+                         .key = l->key};
 }
 
 void dr_undo_fini(struct dr_undo *u)
@@ -42,23 +43,26 @@ void dr_undo_fini(struct dr_undo *u)
     json_decref(u->restore.lost);
     json_decref(u->lost);
     u->restore.mentions = u->restore.lost = u->lost = NULL;
-    dr_choice_fini(&u->orphans[DR_FATE_CONFLICT]);
-    dr_choice_fini(&u->orphans[DR_FATE_MISFIT]);
+    dr_choice_fini(&u->orphans[DR_DISPOSITION_CONFLICT]);
+    dr_choice_fini(&u->orphans[DR_DISPOSITION_MISFIT]);
 }
 
 static const struct dr_reject orphaned[] = {
-    [DR_FATE_CONFLICT] = {DR_REJECT_PARENT_CONFLICT,
-                          .reason = "it belongs to an item that is in conflict with a newer one"},
-    [DR_FATE_MISFIT] = {DR_REJECT_PARENT_MISFIT,
-                        .reason =
-                            "it belongs to an item that does not fit, and comes back with it"}};
+    [DR_DISPOSITION_CONFLICT] = {DR_REJECT_PARENT_CONFLICT,
+                                 .reason =
+                                     "it belongs to an item that is in conflict with a newer one"},
+    [DR_DISPOSITION_MISFIT] = {
+        DR_REJECT_PARENT_MISFIT,
+        .reason = "it belongs to an item that does not fit, and comes back with it"}};
 
 const struct dr_reject *dr_undo_withheld(const struct dr_undo *u, uint64_t frame, uint64_t item)
 {
     const struct dr_reject *reject = dr_later_reject(u, frame, item);
-    for (int fate = DR_FATE_CONFLICT; reject == NULL && fate <= DR_FATE_MISFIT; fate++) {
-        const struct dr_chosen_frame *f = dr_choice_frame(&u->orphans[fate], u->step_id, frame);
-        reject = dr_choice_has_item(f, item) ? &orphaned[fate] : NULL;
+    for (int disposition = DR_DISPOSITION_CONFLICT;
+         reject == NULL && disposition <= DR_DISPOSITION_MISFIT; disposition++) {
+        const struct dr_chosen_frame *f =
+            dr_choice_frame(&u->orphans[disposition], u->step_id, frame);
+        reject = dr_choice_has_item(f, item) ? &orphaned[disposition] : NULL;
     }
     return reject;
 }
@@ -66,16 +70,16 @@ const struct dr_reject *dr_undo_withheld(const struct dr_undo *u, uint64_t frame
 bool dr_undo_withholds(const struct dr_undo *u, uint64_t frame)
 {
     return dr_later_has_frame(u, frame) ||
-           dr_choice_frame(&u->orphans[DR_FATE_CONFLICT], u->step_id, frame) != NULL ||
-           dr_choice_frame(&u->orphans[DR_FATE_MISFIT], u->step_id, frame) != NULL;
+           dr_choice_frame(&u->orphans[DR_DISPOSITION_CONFLICT], u->step_id, frame) != NULL ||
+           dr_choice_frame(&u->orphans[DR_DISPOSITION_MISFIT], u->step_id, frame) != NULL;
 }
 
 /* The causes of orphans are also those of other rejects. */
 bool dr_undo_is_withheld(const struct dr_reject *reject)
 {
     return reject->cause == DR_REJECT_LATER || reject->cause == DR_REJECT_LATER_UNKNOWN ||
-           reject->reason == orphaned[DR_FATE_CONFLICT].reason ||
-           reject->reason == orphaned[DR_FATE_MISFIT].reason;
+           reject->reason == orphaned[DR_DISPOSITION_CONFLICT].reason ||
+           reject->reason == orphaned[DR_DISPOSITION_MISFIT].reason;
 }
 
 void dr_undo_discard(struct dr_undo *u)
@@ -92,9 +96,9 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
     json_t *line = json_pack(
         "{s:o, s:o, s:o, s:s, s:s, s:I, s:I, s:I, s:I}", "table", dr_show_text_json(table), "key",
         key, "reason", dr_show_text_json(reject->reason), "fate",
-        dr_fate_name(dr_reject_fate(reject->cause)), "cause", dr_reject_cause_name(reject->cause),
-        "items", (json_int_t)items, "round", (json_int_t)u->round, "step", (json_int_t)u->step_id,
-        "batch", (json_int_t)position);
+        dr_disposition_name(dr_reject_disposition(reject->cause)), "cause",
+        dr_reject_cause_name(reject->cause), "items", (json_int_t)items, "round",
+        (json_int_t)u->round, "step", (json_int_t)u->step_id, "batch", (json_int_t)position);
     if (reject->differs != NULL) {
         dr_json_put(&line, "differs", json_loads(reject->differs, 0, NULL));
     }

@@ -45,7 +45,7 @@ struct dr_undo {
      * lost.h. */
     json_t *lost;
     /* The items that might go to a stranger because of those, by the fate that they share. */
-    struct dr_choice orphans[DR_FATE_MISFIT + 1];
+    struct dr_choice orphans[DR_DISPOSITION_MISFIT + 1];
 };
 /* For writing, without options. Borrows `data_dir`. */
 void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l);

@@ -5,10 +5,10 @@
 
 #include "base/named.h"
 #include "base/url.h"
+#include "engine/encryption/encryption.h"
 #include "engine/kind.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/stored.h"
-#include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 #include "store/sharded.h"
 
@@ -52,14 +52,14 @@ static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json
         return dr_fail(err, DR_REFUSED, "it needs the catalog, which this process has not opened");
     }
     DR_TRY(dr_named_check(op->store_url, err));
-    if (op->wish == DR_WISH_RUN) { /* a rollback may not need the other URLs */
+    if (op->desired_state == DR_DESIRED_RUN) { /* a rollback may not need the other URLs */
         DR_TRY(dr_logins_check(job, err));
     }
     if (op->ended_at != 0) {
         return DR_OK;
     }
     /* A bucket that does not answer, or a damaged key, is for the steps to report. */
-    return dr_secrecy_check(q, op, err) == DR_REFUSED ? DR_REFUSED : DR_OK;
+    return dr_encryption_check(q, op, err) == DR_REFUSED ? DR_REFUSED : DR_OK;
 }
 
 enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err)

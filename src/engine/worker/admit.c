@@ -109,21 +109,21 @@ static bool overlaps(const json_t *a, const json_t *b)
     return (strcasecmp(a_name, b_name) == 0 ||
             dr_sql_reads_table(dr_json_get_string(a, "where"), without_schema(b_name)) ||
             dr_sql_reads_table(dr_json_get_string(b, "where"), without_schema(a_name))) &&
-           (strcmp(a_url, b_url) == 0 || dr_url_is_same_place(a_url, b_url) ||
+           (strcmp(a_url, b_url) == 0 || dr_url_is_same_location(a_url, b_url) ||
             dr_identity_shares_word(dr_json_get_string(a, "database"),
                                     dr_json_get_string(b, "database")));
 }
 
 /* ---- admitting ---- */
 
-struct applicant {
+struct candidate {
     struct dr_queue *queue;
     const json_t *tables;
 };
 
 static enum dr_code refuse_overlap(void *arg, const struct dr_op *op, struct dr_err *err)
 {
-    const struct applicant *a = arg;
+    const struct candidate *a = arg;
     char holder[DR_NAME_BYTES];
     if (op->ended_at != 0 || !dr_queue_is_neighbours(a->queue, op->id, holder)) {
         return DR_OK;
@@ -144,7 +144,7 @@ static enum dr_code refuse_overlap(void *arg, const struct dr_op *op, struct dr_
     return DR_OK;
 }
 
-static enum dr_code check_and_take(struct applicant *a, const struct dr_admit_plan *plan,
+static enum dr_code check_and_take(struct candidate *a, const struct dr_admit_plan *plan,
                                    int64_t *op_id, struct dr_err *err)
 {
     DR_TRY(dr_each_unsettled_op(a->queue, refuse_overlap, a, err));
@@ -155,12 +155,12 @@ static enum dr_code check_and_take(struct applicant *a, const struct dr_admit_pl
 static enum dr_code admit(struct dr_queue *q, const json_t *tables,
                           const struct dr_admit_plan *plan, int64_t *op_id, struct dr_err *err)
 {
-    if (dr_queue_begin_duty(q, DR_DUTY_ADMIT, true) == 0) {
+    if (dr_queue_begin_exclusive_task(q, DR_EXCLUSIVE_TASK_ADMIT, true) == 0) {
         return dr_fail(err, DR_BUSY, "another drover is still storing its plan in %s",
                        dr_queue_data_dir(q));
     }
-    const enum dr_code rc = check_and_take(&(struct applicant){q, tables}, plan, op_id, err);
-    dr_queue_end_duty(q, DR_DUTY_ADMIT);
+    const enum dr_code rc = check_and_take(&(struct candidate){q, tables}, plan, op_id, err);
+    dr_queue_end_exclusive_task(q, DR_EXCLUSIVE_TASK_ADMIT);
     return rc;
 }
 

@@ -3,7 +3,7 @@
 #include "base/str.h"
 #include "engine/worker/worker_private.h"
 
-enum { HOLD_MS = 2500 };
+enum { LINGER_MS = 2500 };
 
 static enum dr_code still_mine(void *arg, struct dr_err *err)
 {
@@ -20,7 +20,7 @@ static void tell_wait(void *arg, const char *reason)
         return;
     }
     dr_copy_text(health.reason, sizeof health.reason, reason);
-    dr_control_lane_unhealthy(b->control, b->lease, HOLD_MS, &health);
+    dr_control_lane_unhealthy(b->control, b->lease, LINGER_MS, &health);
 }
 
 void dr_worker_watch_bucket(struct worker_bucket *b)

@@ -13,7 +13,7 @@ enum {
     STALLED_MS = 10000, /* then another daemon may try to reach the store and the bucket */
     TURN_EVERY_MS = 1000,
     DOUBTS_MAX = 64,
-    CHORES_MAX = 16,
+    CLEANUP_TASKS_MAX = 16,
 };
 
 static bool is_held(struct pool *p, int64_t op_id)
@@ -22,7 +22,7 @@ static bool is_held(struct pool *p, int64_t op_id)
     for (uint32_t i = 0; i < p->threads; i++) {
         struct worker *w = &p->worker[i];
         (void)pthread_mutex_lock(&w->mutex);
-        is_found |= w->holds && w->held.op_id == op_id;
+        is_found |= w->has_lease && w->active_lease.op_id == op_id;
         (void)pthread_mutex_unlock(&w->mutex);
     }
     return is_found;
@@ -74,7 +74,7 @@ static enum dr_code load_guards(struct pool *p, int64_t op_id, uint32_t term, st
         return rc;
     }
     dr_control_set_claim(p->control, op_id, term, o.drift_limit);
-    dr_bell_ring(o.has_ended ? &p->chores : &p->more_work);
+    dr_bell_ring(o.has_ended ? &p->cleanup_tasks : &p->more_work);
     return DR_OK;
 }
 
@@ -97,7 +97,7 @@ static void admit(struct pool *p, int64_t op_id, uint32_t term)
     const enum dr_code rc = get_ready(p, op_id, term, &why);
     if (rc == DR_OK) {
         dr_log(log, DR_LOG_INFO, "operation claimed", "op=%lld", (long long)op_id);
-        dr_fault_mark("daemon.claimed");
+        dr_fault_point("daemon.claimed");
     } else if (rc != DR_LOST && dr_code_retry(rc) == DR_RETRY_NEVER) {
         log_inability(p, op_id, why.msg);
         dr_pool_note(p, dr_queue_release(p->config->queue, op_id, why.msg, &err), &err);
@@ -222,7 +222,7 @@ static void release_unused(struct pool *p, uint32_t term, bool has_others)
             dr_control_decline(p->control, op[i].op_id, "");
         }
         if (c->term == term && op[i].has_ended) {
-            dr_bell_ring(&p->chores);
+            dr_bell_ring(&p->cleanup_tasks);
         } else if (c->term != term || c->is_resting || c->is_declined ||
                    dr_mono_now() - c->busy_at >= UNUSED_MS) {
             release(p, op[i].op_id);
@@ -232,10 +232,10 @@ static void release_unused(struct pool *p, uint32_t term, bool has_others)
 
 /* ---- the keeper ---- */
 
-void dr_claims_take_chores(struct pool *p)
+void dr_claims_take_cleanup_tasks(struct pool *p)
 {
     (void)pthread_mutex_lock(&p->member.claiming);
-    for (unsigned i = 0; i < CHORES_MAX && claim(p, DR_CLAIM_CHORE); i++) {
+    for (unsigned i = 0; i < CLEANUP_TASKS_MAX && claim(p, DR_CLAIM_CLEANUP_TASK); i++) {
     }
     (void)pthread_mutex_unlock(&p->member.claiming);
 }
@@ -266,15 +266,15 @@ static void follow_reply(struct pool *p, const struct dr_heartbeat_reply *reply,
         p->member.turn_at = dr_mono_now() + TURN_EVERY_MS;
         claim_turn(p, term);
     }
-    if (reply->has_chore) {
-        (void)claim(p, DR_CLAIM_CHORE);
+    if (reply->has_cleanup_task) {
+        (void)claim(p, DR_CLAIM_CLEANUP_TASK);
     }
     if (reply->has_rival && (reply->is_rival_blocked || is_offer_old(p))) {
         (void)claim(p, DR_CLAIM_URGENT);
     }
 }
 
-void dr_claims_tend(struct pool *p)
+void dr_claims_maintain(struct pool *p)
 {
     struct pool_member *m = &p->member;
     struct dr_err err = {0};
@@ -285,7 +285,7 @@ void dr_claims_tend(struct pool *p)
     m->is_reply_new = false;
     (void)pthread_mutex_unlock(&p->mutex);
     if (is_new && reply.is_tending_due) {
-        dr_pool_note(p, dr_queue_tend(p->config->queue, &err), &err);
+        dr_pool_note(p, dr_queue_maintain(p->config->queue, &err), &err);
         atomic_store(&m->has_offer, true); /* a takeover need not wait for the next heartbeat */
         dr_bell_ring(&p->more_work);
     }

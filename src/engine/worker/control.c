@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The current wishes, tuning, rates, guards and braked nodes.
+/* The current desired states, tuning, rates, guards and braked nodes.
  *
  * The keeper refreshes it five times a second from the queue; workers ask it before every batch.
  * One mutex, held only for arithmetic. */
@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "engine/encryption/encryption.h"
 #include "engine/queue/children.h"
 #include "engine/queue/neighbours.h"
-#include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 
 enum { DRIFT_SLACK = 1000, LANE_FORGET_MS = 300000, LOOK_BACK_OPS = 32, YIELD_SHOWN_MS = 5000 };
@@ -103,7 +103,7 @@ static enum dr_code load_texts(struct dr_control *c, struct op_control *o, struc
     DR_TRY(dr_queue_texts(c->queue, o->op_id, o->is_loaded ? NULL : &request, NULL, &tuning, err));
     DR_TRY(parse_tuning(tuning, &o->stored_tuning, err));
     bool is_whole = false; /* if not, the steps will say that the key is missing */
-    DR_TRY(dr_secrecy_complete(c->queue, o->op_id, &request, &is_whole, err));
+    DR_TRY(dr_encryption_complete(c->queue, o->op_id, &request, &is_whole, err));
     if (!o->is_loaded) {
         DR_TRY(parse_guards(is_whole ? request : NULL, o, err));
     }
@@ -137,15 +137,15 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
         o = &c->op[c->op_count++];
         *o = *fresh;
         o->done = op->items_done;
-        o->wish = op->wish;
+        o->desired_state = op->desired_state;
         o->drift_limit = drift_limit_of(o);
     }
     if (o == NULL) {
         return; /* too many at once: workers load it again when they need it */
     }
     /* Whoever resumes it has seen the drift. */
-    bool is_resumed = o->wish != DR_WISH_RUN && op->wish == DR_WISH_RUN;
-    o->wish = op->wish;
+    bool is_resumed = o->desired_state != DR_DESIRED_RUN && op->desired_state == DR_DESIRED_RUN;
+    o->desired_state = op->desired_state;
     o->stored_tuning = fresh->stored_tuning;
     o->tuning = fresh->stored_tuning;
     o->tuning_version = op->tuning_version;
@@ -155,7 +155,7 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     o->has_ended = dr_op_status_is_final(op->status);
     store_claim(&o->claim, op);
     /* A limit on erasing must not hold up the rollback that it may have prompted. */
-    bool is_rollback = op->wish == DR_WISH_ROLLBACK;
+    bool is_rollback = op->desired_state == DR_DESIRED_ROLLBACK;
     if (is_rollback && !o->tuning.throttle_rollback) {
         dr_tuning_lift_throttle(&o->tuning);
     }
@@ -170,7 +170,7 @@ static enum dr_code keep_run_time(struct dr_control *c, const struct op_control 
                                   struct dr_op *op, struct dr_err *err)
 {
     if (o->run_time_ms == 0 || (op->status != DR_O_QUEUED && op->status != DR_O_RUNNING) ||
-        op->wish != DR_WISH_RUN ||
+        op->desired_state != DR_DESIRED_RUN ||
         dr_queue_now(c->queue) - op->wanted_since < (dr_wall_ms)o->run_time_ms) {
         return DR_OK;
     }
@@ -186,12 +186,13 @@ static enum dr_code keep_run_time(struct dr_control *c, const struct op_control 
 static enum dr_code keep_halted(struct dr_control *c, const struct op_control *before,
                                 struct dr_op *op, struct dr_err *err)
 {
-    if (!c->is_shared || !before->is_loaded || before->wish == DR_WISH_RUN ||
-        op->wish != DR_WISH_RUN || op->wanted_since > before->claim.wanted_since ||
+    if (!c->is_shared || !before->is_loaded || before->desired_state == DR_DESIRED_RUN ||
+        op->desired_state != DR_DESIRED_RUN || op->wanted_since > before->claim.wanted_since ||
         dr_op_status_is_final(op->status)) {
         return DR_OK;
     }
-    DR_TRY(dr_queue_wish(c->queue, op->id, DR_WISH_PAUSE, DR_BY_GUARD, LOST_WISH, err));
+    DR_TRY(dr_queue_set_desired_state(c->queue, op->id, DR_DESIRED_PAUSE, DR_BY_GUARD, LOST_REQUEST,
+                                      err));
     return dr_queue_op(c->queue, before->op_id, op, err);
 }
 
@@ -311,10 +312,10 @@ static void set_waiting(enum dr_cause cause, const char *reason, struct dr_waiti
     dr_copy_text(out->reason, sizeof out->reason, reason);
 }
 
-/* The last answer stands until the next one, which is due at held_until. */
-static bool is_held_by_query(const struct op_control *o)
+/* The last answer stands until the next one, which is due at deferred_until. */
+static bool is_throttled_by_query(const struct op_control *o)
 {
-    return o->held_cause == DR_CAUSE_BRAKE && o->tuning.throttle_query[0] != '\0' &&
+    return o->deferred_cause == DR_CAUSE_BRAKE && o->tuning.throttle_query[0] != '\0' &&
            !o->claim.is_resting;
 }
 
@@ -337,23 +338,23 @@ static void find_waiting(struct dr_control *c, const struct op_control *o, struc
                                l->waiting.reason);
             }
         }
-        if (out->cause == DR_CAUSE_NONE && (o->held_until > now || is_held_by_query(o))) {
-            set_waiting(o->held_cause, o->held_reason, out);
+        if (out->cause == DR_CAUSE_NONE && (o->deferred_until > now || is_throttled_by_query(o))) {
+            set_waiting(o->deferred_cause, o->deferred_reason, out);
             out->brake = DR_BRAKE_THROTTLE_QUERY; /* read only with DR_CAUSE_BRAKE */
         }
     }
 }
 
-void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_cause cause,
-                     const char *reason)
+void dr_control_defer(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_cause cause,
+                      const char *reason)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
     if (o != NULL) {
-        o->held_cause = cause;
+        o->deferred_cause = cause;
         /* A moment longer, so that it does not flicker while the command is asked again. */
-        o->held_until = dr_mono_now() + (dr_mono_ms)ms + CONTROL_REFRESH_MS;
-        dr_copy_text(o->held_reason, sizeof o->held_reason, reason);
+        o->deferred_until = dr_mono_now() + (dr_mono_ms)ms + CONTROL_REFRESH_MS;
+        dr_copy_text(o->deferred_reason, sizeof o->deferred_reason, reason);
     }
     (void)pthread_mutex_unlock(&c->mutex);
 }
@@ -459,7 +460,7 @@ bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const
     bool may = is_admitted && c->global_reason[0] == '\0' &&
                (l == NULL || l->until <= dr_mono_now()) &&
                (o == NULL || (o->guard_cause == DR_CAUSE_NONE && !is_quiet(o, NULL, 0) &&
-                              !(is_held_by_query(o) && o->held_until > dr_mono_now())));
+                              !(is_throttled_by_query(o) && o->deferred_until > dr_mono_now())));
     (void)pthread_mutex_unlock(&c->mutex);
     return may;
 }
@@ -632,8 +633,8 @@ static struct lane_control *make_lane(struct dr_control *c, const struct dr_leas
     return lane;
 }
 
-static void hold_lane(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
-                      const struct dr_waiting *waiting)
+static void throttle_lane(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
+                          const struct dr_waiting *waiting)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct lane_control *lane = make_lane(c, l);
@@ -651,7 +652,7 @@ void dr_control_lane_brake(struct dr_control *c, const struct dr_lease *l, uint6
 {
     struct dr_waiting waiting;
     set_waiting(is_failure ? DR_CAUSE_RETRY : DR_CAUSE_CONFIRMATION, reason, &waiting);
-    hold_lane(c, l, ms, &waiting);
+    throttle_lane(c, l, ms, &waiting);
 }
 
 void dr_control_lane_unhealthy(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
@@ -660,7 +661,7 @@ void dr_control_lane_unhealthy(struct dr_control *c, const struct dr_lease *l, u
     struct dr_waiting waiting;
     set_waiting(DR_CAUSE_BRAKE, health->reason, &waiting);
     waiting.brake = health->brake;
-    hold_lane(c, l, ms, &waiting);
+    throttle_lane(c, l, ms, &waiting);
 }
 
 uint32_t dr_control_lane_failures(struct dr_control *c, const struct dr_lease *l)

@@ -66,7 +66,7 @@ static uint64_t beat(struct pool *p, bool *is_joined)
     const bool is_first = atomic_exchange(&p->member.until, begin + DR_DAEMON_WORK_MS) == 0;
     publish(p, &reply);
     if (is_first) {
-        dr_bell_ring(&p->chores); /* it may lead now */
+        dr_bell_ring(&p->cleanup_tasks); /* it may lead now */
     }
     const uint64_t ms = (uint64_t)reply.daemons * BEAT_MS_EACH;
     return ms < BEAT_MS_MIN ? BEAT_MS_MIN : ms > BEAT_MS_MAX ? BEAT_MS_MAX : ms;

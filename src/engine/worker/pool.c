@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Starts and stops the pool's threads, and runs the keeper, which renews leases and reads wishes.
+/* Starts and stops the pool's threads, and runs the keeper, which renews leases and reads desired
+ * states.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,7 +9,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
-#include "engine/custody/custody.h"
+#include "engine/archive_registry/registry.h"
 #include "engine/expiry/expiry.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
@@ -93,22 +94,23 @@ static void prolong(struct pool *p, struct worker *w)
 {
     struct dr_err err;
     (void)pthread_mutex_lock(&w->mutex);
-    struct dr_lease held = w->held;
-    bool holds = w->holds && !w->is_lost;
+    struct dr_lease active_lease = w->active_lease;
+    bool has_lease = w->has_lease && !w->is_lost;
     (void)pthread_mutex_unlock(&w->mutex);
     dr_mono_ms left = (dr_mono_ms)atomic_load(&w->until) - dr_mono_now();
-    if (!holds || left > (dr_mono_ms)p->lease_ms * 2 / 3) {
+    if (!has_lease || left > (dr_mono_ms)p->lease_ms * 2 / 3) {
         return;
     }
-    enum dr_code rc = dr_queue_renew(p->config->queue, &held, p->lease_ms, &err);
+    enum dr_code rc = dr_queue_renew(p->config->queue, &active_lease, p->lease_ms, &err);
     if (rc != DR_OK && rc != DR_LOST) {
         dr_pool_note(p, rc, &err);
         return;
     }
     (void)pthread_mutex_lock(&w->mutex);
-    if (w->holds && w->held.step_id == held.step_id && w->held.token == held.token) {
+    if (w->has_lease && w->active_lease.step_id == active_lease.step_id &&
+        w->active_lease.token == active_lease.token) {
         if (rc == DR_OK) {
-            atomic_store(&w->until, held.until);
+            atomic_store(&w->until, active_lease.until);
         } else {
             w->is_lost = true;
         }
@@ -143,7 +145,7 @@ static void look_at_disk(struct pool *p)
     char reason[DR_REASON_BYTES] = "";
     char have[32];
     const char *dir = dr_queue_data_dir(p->config->queue);
-    if (dr_disk_free(dir, &bytes, &err) == DR_OK && bytes < DR_CUSTODY_FREE_BYTES_MIN) {
+    if (dr_disk_free(dir, &bytes, &err) == DR_OK && bytes < DR_REGISTRY_FREE_BYTES_MIN) {
         (void)snprintf(reason, sizeof reason, "no space for the archive: %s free under %.300s",
                        dr_human_bytes(bytes, have, sizeof have), dir);
     }
@@ -185,7 +187,7 @@ static void keep_shared(struct pool *p, dr_mono_ms *busy_at, dr_mono_ms *refresh
         sweep_and_refresh(p);
         dr_bell_ring(&p->more_work);
     }
-    dr_claims_tend(p);
+    dr_claims_maintain(p);
 }
 
 static void *keeper_main(void *arg)
@@ -221,7 +223,7 @@ static void *keeper_main(void *arg)
 static bool record_manifests(struct pool *p)
 {
     struct dr_err err = {0};
-    enum dr_code rc = dr_custody_record(p->config->queue, &err);
+    enum dr_code rc = dr_registry_record(p->config->queue, &err);
     if (rc != DR_OK) {
         dr_log_err(p->config->log, DR_LOG_WARN, "an archive's manifest could not be written", &err);
     }
@@ -235,8 +237,8 @@ static void expire_archives(struct pool *p, struct dr_clock_watch *watch)
     if (!c->expires_archives) {
         return;
     }
-    if (dr_custody_trusts_clock(watch, dr_queue_now(c->queue), dr_mono_now())) {
-        dr_custody_expire_on_time(c->queue, c->until_op, c->log);
+    if (dr_registry_trusts_clock(watch, dr_queue_now(c->queue), dr_mono_now())) {
+        dr_registry_expire_on_time(c->queue, c->until_op, c->log);
     } else if (was_trusted) {
         dr_log_event(c->log, DR_LOG_WARN,
                      "the clock has jumped ahead; no archive expires for a day");
@@ -264,15 +266,16 @@ static bool is_wanted(void *arg, int64_t op_id)
 
 /* Beside other commands, a pool owns an ended operation only while it finishes up after it. A queue
  * that fails is noticed by the sweep. */
-static void take_chores(struct pool *p)
+static void take_cleanup_tasks(struct pool *p)
 {
     if (dr_queue_shares_folder(p->config->queue)) {
-        const enum dr_code ignored = dr_queue_take_chores(p->config->queue, &(struct dr_err){0});
+        const enum dr_code ignored =
+            dr_queue_take_cleanup_tasks(p->config->queue, &(struct dr_err){0});
         (void)ignored;
     }
 }
 
-static void give_up_chores(struct pool *p)
+static void give_up_cleanup_tasks(struct pool *p)
 {
     if (dr_queue_shares_folder(p->config->queue)) {
         const enum dr_code ignored =
@@ -292,7 +295,7 @@ static void *cleaner_main(void *arg)
         expire_archives(p, &watch);
         expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
     }
-    while (dr_bell_wait(&p->chores, CLEANUP_EVERY_MS)) {
+    while (dr_bell_wait(&p->cleanup_tasks, CLEANUP_EVERY_MS)) {
         if (dr_mono_now() >= expiry_at && dr_queue_begin_leading(p->config->queue) != 0) {
             expire_archives(p, &watch);
             dr_logins_wipe_unneeded(p->config->queue);
@@ -304,10 +307,10 @@ static void *cleaner_main(void *arg)
             finish_shared(p);
             dr_member_recover(p);
         } else {
-            take_chores(p);
+            take_cleanup_tasks(p);
             can_record = can_record && record_manifests(p);
             (void)run_cleanups(p);
-            give_up_chores(p);
+            give_up_cleanup_tasks(p);
         }
     }
     return NULL;
@@ -427,7 +430,7 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
     stop_all(p);
     dr_sqldb_spare_close(true);
     dr_bell_close(&p->workers_gone);
-    dr_bell_close(&p->chores);
+    dr_bell_close(&p->cleanup_tasks);
     if (has_cleaner) {
         (void)pthread_join(cleaner, NULL);
     }
@@ -460,11 +463,11 @@ static enum dr_code flush(struct pool *p, enum dr_code rc, struct dr_err *err)
 static enum dr_code run_alone(struct pool *p, struct dr_err *err)
 {
     const enum dr_code rc = flush(p, run_threads(p, err), err);
-    take_chores(p);
+    take_cleanup_tasks(p);
     (void)record_manifests(p);
     while (rc == DR_OK && run_cleanups(p)) {
     }
-    give_up_chores(p);
+    give_up_cleanup_tasks(p);
     return rc;
 }
 
@@ -479,7 +482,7 @@ static enum dr_code run_among_daemons(struct pool *p, struct dr_err *err)
         dr_control_refresh(p->control);
         dr_claims_release(p, op, dr_control_list(p->control, op), false);
         if (!p->config->is_forever) {
-            dr_claims_take_chores(p);
+            dr_claims_take_cleanup_tasks(p);
         }
         finish_shared(p);
     }
@@ -505,7 +508,7 @@ static void init_pool(struct pool *p, const struct dr_pool_config *c)
     dr_bell_init(&p->more_work);
     dr_bell_init(&p->no_work);
     dr_bell_init(&p->workers_gone);
-    dr_bell_init(&p->chores);
+    dr_bell_init(&p->cleanup_tasks);
 }
 
 static void destroy_pool(struct pool *p)
@@ -518,7 +521,7 @@ static void destroy_pool(struct pool *p)
     dr_bell_fini(&p->more_work);
     dr_bell_fini(&p->no_work);
     dr_bell_fini(&p->workers_gone);
-    dr_bell_fini(&p->chores);
+    dr_bell_fini(&p->cleanup_tasks);
     dr_free(p);
 }
 

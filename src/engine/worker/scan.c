@@ -46,7 +46,7 @@ static double work_after(const struct dr_scan_sample *s, const struct dr_scan_ba
 }
 
 static void predict(const struct dr_scan_notes *n, const struct dr_scan_batch *last,
-                    struct dr_progress_mark *mark)
+                    struct dr_checkpoint *checkpoint)
 {
     const struct dr_scan_sample *s = &n->sample;
     const double rest = last->batch->is_end ? 0 : 1 - n->share;
@@ -54,18 +54,20 @@ static void predict(const struct dr_scan_notes *n, const struct dr_scan_batch *l
     if (s->share <= 0 && rest > 0) {
         return;
     }
-    mark->scan = (struct dr_scan_mark){.pass = n->pass, .share = (1 - rest) / (1 + after)};
+    checkpoint->scan =
+        (struct dr_scan_progress){.pass = n->pass, .share = (1 - rest) / (1 + after)};
     if (s->share > 0) {
-        mark->scan.left_ms = (uint64_t)((rest + after) * s->all_us / s->share / 1000);
+        checkpoint->scan.left_ms = (uint64_t)((rest + after) * s->all_us / s->share / 1000);
     }
     if (!last->is_check && (n->share >= sample_share || s->erased >= SAMPLE_ITEMS)) {
-        mark->expected = mark->done + (rest > 0 ? 1 + (uint64_t)(s->erased / s->share * rest) : 0);
-        mark->has_expected = true;
+        checkpoint->expected =
+            checkpoint->done + (rest > 0 ? 1 + (uint64_t)(s->erased / s->share * rest) : 0);
+        checkpoint->has_expected = true;
     }
 }
 
 void dr_scan_note(struct dr_scan_notes *n, const struct dr_scan_batch *last,
-                  struct dr_progress_mark *mark)
+                  struct dr_checkpoint *checkpoint)
 {
     const struct dr_batch *b = last->batch;
     if (b->unclear > 0 && !n->is_repeated && !last->is_check) {
@@ -77,15 +79,15 @@ void dr_scan_note(struct dr_scan_notes *n, const struct dr_scan_batch *last,
         return;
     }
     if (n->share > 0 && b->scanned >= n->share && last->report->pass == n->pass) {
-        add_sample(n, last, mark->done);
+        add_sample(n, last, checkpoint->done);
     } else { /* a new lease, or the walk began again */
         n->sample = (struct dr_scan_sample){0};
     }
     n->pass = last->report->pass;
     n->share = b->scanned;
-    n->done = mark->done;
+    n->done = checkpoint->done;
     n->at_us = last->end_us;
-    predict(n, last, mark);
+    predict(n, last, checkpoint);
 }
 
 enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n, const struct dr_scan_batch *last,

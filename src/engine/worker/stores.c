@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "engine/secrecy/secrecy.h"
+#include "engine/encryption/encryption.h"
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_spare.h"
 

@@ -8,11 +8,11 @@
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/address/address.h"
+#include "engine/encryption/encryption.h"
 #include "engine/job/children.h"
 #include "engine/legal/counts.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/policies.h"
-#include "engine/secrecy/secrecy.h"
 #include "engine/undo/history.h"
 #include "engine/undo/later.h"
 #include "engine/undo/lost.h"
@@ -22,8 +22,8 @@
 
 enum {
     IDLE_WAIT_MS = 50,
-    DROWSY_ROUNDS = 40, /* without work; then a thread looks less often */
-    DROWSY_WAIT_MS = 400,
+    IDLE_POLLS_BEFORE_BACKOFF = 40, /* without work; then a thread looks less often */
+    IDLE_BACKOFF_MS = 400,
     SHARED_IDLE_WAIT_MS = 10000, /* the keeper and the heartbeat ring when there is work */
     HEALTH_RETRY_MS = 1000,
     WAIT_SLICE_MS = 200,
@@ -37,20 +37,21 @@ enum {
 
 /* ---- holding ---- */
 
-static void hold(struct worker *w, const struct dr_lease *l)
+static void track_lease(struct worker *w, const struct dr_lease *l)
 {
     (void)pthread_mutex_lock(&w->mutex);
-    w->holds = true;
+    w->has_lease = true;
     w->is_lost = false;
-    w->held = (struct dr_lease){.step_id = l->step_id, .op_id = l->op_id, .token = l->token};
+    w->active_lease =
+        (struct dr_lease){.step_id = l->step_id, .op_id = l->op_id, .token = l->token};
     atomic_store(&w->until, l->until);
     (void)pthread_mutex_unlock(&w->mutex);
 }
 
-static void let_go(struct worker *w)
+static void release_lease(struct worker *w)
 {
     (void)pthread_mutex_lock(&w->mutex);
-    w->holds = false;
+    w->has_lease = false;
     (void)pthread_mutex_unlock(&w->mutex);
 }
 
@@ -60,9 +61,10 @@ struct ask {
     bool has_waited;
 };
 
-static bool is_wished(const struct op_control *o, const struct dr_lease *l)
+static bool matches_desired_state(const struct op_control *o, const struct dr_lease *l)
 {
-    return l->is_undo ? o->wish == DR_WISH_ROLLBACK : o->wish == DR_WISH_RUN;
+    return l->is_undo ? o->desired_state == DR_DESIRED_ROLLBACK
+                      : o->desired_state == DR_DESIRED_RUN;
 }
 
 /* By this machine's clock alone, so that a worker that was frozen or cut off finds out at once. */
@@ -71,7 +73,7 @@ static enum dr_code check_lease(void *arg, struct dr_err *err)
     struct worker *w = arg;
     (void)pthread_mutex_lock(&w->mutex);
     const bool is_lost = w->is_lost;
-    const int64_t step_id = w->held.step_id;
+    const int64_t step_id = w->active_lease.step_id;
     (void)pthread_mutex_unlock(&w->mutex);
     return is_lost || dr_mono_now() >= (dr_mono_ms)atomic_load(&w->until) ||
                    !dr_member_may_work(w->pool, w->term)
@@ -88,7 +90,7 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
     struct op_control o;
     DR_TRY(check_lease(w, err));
     if (!a->lease->is_undo && dr_control_get(w->pool->control, a->lease->op_id, &o) &&
-        o.wish == DR_WISH_ROLLBACK) {
+        o.desired_state == DR_DESIRED_ROLLBACK) {
         return dr_fail(err, DR_STOPPED, "the operation is being rolled back");
     }
     return DR_OK;
@@ -97,7 +99,7 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
 static enum dr_code slice_of(void *arg, uint64_t n, char **text_out, struct dr_err *err)
 {
     const struct ask *a = arg;
-    return dr_secrecy_slice(a->worker->pool->config->queue, a->lease, n, text_out, err);
+    return dr_encryption_slice(a->worker->pool->config->queue, a->lease, n, text_out, err);
 }
 
 static bool may_erase(void *arg, uint64_t items)
@@ -117,7 +119,7 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
     if (w->request == NULL || w->request_op != a->lease->op_id) {
         dr_free(w->request);
         w->request = NULL;
-        DR_TRY(dr_secrecy_request(w->pool->config->queue, a->lease->op_id, &w->request, err));
+        DR_TRY(dr_encryption_request(w->pool->config->queue, a->lease->op_id, &w->request, err));
         w->request_op = a->lease->op_id;
     }
     *text_out = w->request;
@@ -127,14 +129,14 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
 /* ---- brakes ---- */
 
 /* Something has changed that a waiting worker must look at. */
-static bool is_disturbed(void *arg)
+static bool is_interrupted(void *arg)
 {
     const struct ask *f = arg;
     struct op_control o;
     return dr_pool_is_over(f->worker->pool) ||
            !dr_member_may_work(f->worker->pool, f->worker->term) ||
            !dr_control_get(f->worker->pool->control, f->lease->op_id, &o) ||
-           !is_wished(&o, f->lease);
+           !matches_desired_state(&o, f->lease);
 }
 
 /* Erasing and verifying can stop after any batch, so they make way for a more urgent operation,
@@ -173,7 +175,7 @@ static bool pass_rate(struct worker *w, const struct dr_lease *l)
         }
         /* In slices, because tuning may change the rate while this waits. */
         uint64_t ms = (uint64_t)us / 1000 + 1;
-        if (dr_wait_ms(ms < WAIT_SLICE_MS ? ms : WAIT_SLICE_MS, is_disturbed, &f)) {
+        if (dr_wait_ms(ms < WAIT_SLICE_MS ? ms : WAIT_SLICE_MS, is_interrupted, &f)) {
             return false;
         }
     }
@@ -197,7 +199,7 @@ static bool wait_in_batch(void *arg, const char *reason)
     a->has_waited = true;
     dr_control_lane_brake(a->worker->pool->control, a->lease, ANSWER_MS_MAX, reason, false);
     log_waiting(a->worker, a->lease, reason);
-    return !dr_wait_ms(HEALTH_RETRY_MS, is_disturbed, a) && still_mine(a, &ignored) == DR_OK &&
+    return !dr_wait_ms(HEALTH_RETRY_MS, is_interrupted, a) && still_mine(a, &ignored) == DR_OK &&
            !is_outranked(a->worker, a->lease);
 }
 
@@ -226,14 +228,14 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     return DR_OK;
 }
 
-/* Holds only this operation. An answer counts for all of its steps until held_until. */
+/* Holds only this operation. An answer counts for all of its steps until deferred_until. */
 static enum dr_code ask_query(struct worker *w, struct dr_store *store, const struct dr_lease *l,
                               const struct op_control *o, struct dr_err *err)
 {
     struct dr_op op;
     double value = 0;
     if (o->tuning.throttle_query[0] == '\0' || dr_child_is_step(l) ||
-        (o->held_cause == DR_CAUSE_NONE && dr_mono_now() < o->held_until)) {
+        (o->deferred_cause == DR_CAUSE_NONE && dr_mono_now() < o->deferred_until)) {
         return DR_OK;
     }
     DR_TRY(dr_queue_op(w->pool->config->queue, l->op_id, &op, err));
@@ -245,8 +247,8 @@ static enum dr_code ask_query(struct worker *w, struct dr_store *store, const st
                      rc == DR_OK ? answer : why, (long long)(op.parent_id ? op.parent_id : op.id));
         log_waiting(w, l, err->msg);
     }
-    dr_control_held(w->pool->control, l->op_id, HEALTH_RETRY_MS - CONTROL_REFRESH_MS,
-                    rc == DR_OK ? DR_CAUSE_NONE : DR_CAUSE_BRAKE, err->msg);
+    dr_control_defer(w->pool->control, l->op_id, HEALTH_RETRY_MS - CONTROL_REFRESH_MS,
+                     rc == DR_OK ? DR_CAUSE_NONE : DR_CAUSE_BRAKE, err->msg);
     return rc;
 }
 
@@ -264,7 +266,7 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
             return dr_fail(err, DR_BUSY, "too many operations at once");
         }
     }
-    if (!is_wished(o, l) ||
+    if (!matches_desired_state(o, l) ||
         !dr_control_may_start(w->pool->control, l->op_id, l->store_url, l->node) ||
         !pass_rate(w, l)) {
         return dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
@@ -299,7 +301,7 @@ static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
         return DR_OK;
     }
     const enum dr_code rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);
-    dr_scan_note(&w->scan, &last, &l->mark);
+    dr_scan_note(&w->scan, &last, &l->checkpoint);
     return rc;
 }
 
@@ -325,12 +327,12 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         }
     }
     int64_t begin = dr_mono_us();
-    uint64_t done_before = l->mark.done;
-    uint64_t before = l->is_undo ? l->mark.undone : done_before;
+    uint64_t done_before = l->checkpoint.done;
+    uint64_t before = l->is_undo ? l->checkpoint.undone : done_before;
     w->bucket.watcher.waited_us = 0;
     enum dr_code rc = dr_step_batch(run, &budget, &report, err);
     double ms = (double)(dr_mono_us() - begin) / 1000.0;
-    uint64_t after = l->is_undo ? l->mark.undone : l->mark.done;
+    uint64_t after = l->is_undo ? l->checkpoint.undone : l->checkpoint.done;
     uint64_t items = after > before ? after - before : 0; /* a failover can take some back */
     dr_pool_count_batch(&w->pool->metrics, l, report.is_restore, items, ms);
     dr_timeline_add(w->pool->config->timeline, dr_mono_now(),
@@ -339,11 +341,11 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         dr_control_unseen(c, l, budget.items_max);
     }
     if (is_counted) {
-        dr_control_settle(c, l->op_id, budget.items_max, l->mark.done - done_before);
+        dr_control_settle(c, l->op_id, budget.items_max, l->checkpoint.done - done_before);
     }
     if (rc == DR_BRAKED && is_counted && budget.items_max == 0) {
         dr_control_spent(c, l->op_id);
-        (void)dr_wait_ms(IDLE_WAIT_MS, is_disturbed, &ask); /* others may give theirs back */
+        (void)dr_wait_ms(IDLE_WAIT_MS, is_interrupted, &ask); /* others may give theirs back */
         return dr_fail(err, DR_STOPPED, "max_items is used up or reserved by other steps");
     }
     if (rc == DR_OK) {
@@ -368,9 +370,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     if (!*is_done) {
         /* The next owner can keep to max_items only if no more than one batch is unsaved. */
         const bool is_durable = c->is_shared && is_counted && o.max_items > 0;
-        rc = dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, is_durable, err);
-        dr_fault_mark("worker.saved");
-        dr_governor_rest(w, next, is_disturbed, &ask);
+        rc = dr_encryption_save(w->pool->config->queue, l, w->pool->lease_ms, is_durable, err);
+        dr_fault_point("worker.saved");
+        dr_governor_rest(w, next, is_interrupted, &ask);
     }
     return rc;
 }
@@ -391,15 +393,15 @@ static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct
                                 const struct dr_step_env *env, struct dr_step_run **run_out,
                                 struct dr_err *err)
 {
-    const uint64_t done_before = l->mark.done;
-    const uint64_t frames_before = l->mark.archive_frames;
+    const uint64_t done_before = l->checkpoint.done;
+    const uint64_t frames_before = l->checkpoint.archive_frames;
     const enum dr_code rc = dr_step_begin(env, l, run_out, err);
     /* What an interrupted try turns out to have erased counts against the limits as well. */
-    dr_control_settle(w->pool->control, l->op_id, 0, l->mark.done - done_before);
+    dr_control_settle(w->pool->control, l->op_id, 0, l->checkpoint.done - done_before);
     DR_TRY(rc);
     /* A second probe would count wrongly, once the frame's items are erased again or put back. */
-    if (l->mark.archive_frames > frames_before) {
-        DR_TRY(dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, true, err));
+    if (l->checkpoint.archive_frames > frames_before) {
+        DR_TRY(dr_encryption_save(w->pool->config->queue, l, w->pool->lease_ms, true, err));
     }
     dr_control_seen(w->pool->control, l);
     for (bool is_done = false; !is_done;) {
@@ -416,13 +418,13 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
     struct op_control o = {0};
     DR_TRY(ask_brakes(w, s, l, &o, err));
     DR_TRY(dr_history_begin(w->pool->config->queue, s->session.store, l, err));
-    DR_TRY(dr_custody_begin(w->pool->config->queue, l, err));
+    DR_TRY(dr_registry_begin(w->pool->config->queue, l, err));
     struct dr_step_env env = {.session = s->session,
                               .layout = s->layout,
                               .batch = w->batch,
                               .data_dir = dr_queue_data_dir(w->pool->config->queue),
                               .queue = w->pool->config->queue,
-                              .archive = dr_custody_step_place(w->pool->config->queue, l),
+                              .archive = dr_registry_step_location(w->pool->config->queue, l),
                               .undo = undo,
                               .run_time_ms = o.run_time_ms,
                               .request = request_of,
@@ -535,12 +537,12 @@ static void log_end(struct worker *w, const struct dr_lease *l, const struct dr_
     struct dr_log *log = w->pool->config->log;
     long long op = (long long)l->op_id;
     long long step = (long long)l->step_id;
-    const char *why = dr_secrecy_public_error(l->op_uid, code, f->error);
+    const char *why = dr_encryption_public_error(l->op_uid, code, f->error);
     switch (f->outcome) {
     case DR_OUT_DONE:
         dr_log(log, DR_LOG_INFO, "step done", "op=%lld step=%lld node=%s to=%s items=%llu ms=%llu",
                op, step, l->node, l->is_undo ? "undone" : "processed",
-               (unsigned long long)(l->is_undo ? l->mark.undone : l->mark.done),
+               (unsigned long long)(l->is_undo ? l->checkpoint.undone : l->checkpoint.done),
                (unsigned long long)f->duration_ms);
         return;
     case DR_OUT_RELEASE:
@@ -593,8 +595,8 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
         l->tries = 0;
         f.is_braked = true;
         if (l->is_child_waiting) {
-            dr_control_held(w->pool->control, l->op_id, UINT64_C(2) * CHILD_POLL_MS, DR_CAUSE_CHILD,
-                            err->msg);
+            dr_control_defer(w->pool->control, l->op_id, UINT64_C(2) * CHILD_POLL_MS,
+                             DR_CAUSE_CHILD, err->msg);
         }
     } else if (code == DR_BRAKED && l->kind == DR_STEP_COMMAND) {
         /* A command can itself ask to wait, even for days. That does not count as a failure, and
@@ -602,7 +604,8 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
         plan.delay_ms = w->pool->retry.max_ms < BRAKED_MS ? w->pool->retry.max_ms : BRAKED_MS;
         l->tries = 0;
         f.is_braked = true;
-        dr_control_held(w->pool->control, l->op_id, plan.delay_ms, DR_CAUSE_HOLD, err->msg);
+        dr_control_defer(w->pool->control, l->op_id, plan.delay_ms, DR_CAUSE_GRACE_PERIOD,
+                         err->msg);
     } else if (code == DR_BRAKED) { /* the brake itself says when to look again */
         return (struct dr_finish){.outcome = DR_OUT_RELEASE, .error_code = code};
     }
@@ -614,7 +617,7 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
     f.next_attempt_at = dr_queue_now(w->pool->config->queue) + (dr_wall_ms)plan.delay_ms;
     if (plan.is_lane_wide) {
         dr_control_lane_brake(w->pool->control, l, plan.delay_ms,
-                              dr_secrecy_public_error(l->op_uid, code, err->msg), true);
+                              dr_encryption_public_error(l->op_uid, code, err->msg), true);
     }
     return f;
 }
@@ -641,31 +644,31 @@ static void finish_step(struct worker *w, struct dr_lease *l, enum dr_code code,
     /* A completion is posted: dying before it is durable only means finding the range empty again.
      * What a person or the next try must know is durable. */
     bool is_durable = f.outcome != DR_OUT_DONE;
-    enum dr_code rc = dr_secrecy_finish(w->pool->config->queue, l, &f, is_durable, &err);
+    enum dr_code rc = dr_encryption_finish(w->pool->config->queue, l, &f, is_durable, &err);
     if (rc == DR_LOST) { /* somebody else has it by now; what was done is found by probing */
         dr_log_err(w->pool->config->log, DR_LOG_DEBUG, "a finish came too late", &err);
         return;
     }
     dr_pool_note(w->pool, rc, &err);
-    dr_fault_mark("worker.finished");
+    dr_fault_point("worker.finished");
 }
 
 static enum dr_code open_lease(struct worker *w, struct dr_lease *l, struct dr_err *err)
 {
-    DR_TRY(dr_worker_check_mark(w, l, err));
-    return dr_secrecy_open_lease(w->pool->config->queue, l, err);
+    DR_TRY(dr_worker_check_generation(w, l, err));
+    return dr_encryption_open_lease(w->pool->config->queue, l, err);
 }
 
 static enum dr_code run_lease(struct worker *w, struct dr_lease *l, struct dr_err *err)
 {
     struct ask ask = {.worker = w, .lease = l};
     DR_TRY(dr_control_load(w->pool->control, l->op_id, err));
-    if (l->deaths >= w->pool->retry.tries_max) {
+    if (l->crash_count >= w->pool->retry.tries_max) {
         /* The step itself may be what crashes its workers. */
         return dr_fail(err, DR_CONFLICT,
                        "%" PRIu32 " workers in a row died or stopped responding during this step; "
                        "find the cause, then retry it",
-                       l->deaths);
+                       l->crash_count);
     }
     w->bucket = (struct worker_bucket){
         .control = w->pool->control, .lease = l, .still_mine = still_mine, .arg = &ask};
@@ -683,13 +686,13 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
 {
     struct dr_err err = {0};
     dr_mono_ms begin = dr_mono_now();
-    hold(w, l);
+    track_lease(w, l);
     dr_governor_exchange(w, l->op_id, false);
     w->turn_until = 0;
     w->scan = (struct dr_scan_notes){0};
     dr_batch_reset(w->batch); /* a runner may never fill it */
     w->rank_until = begin + RANK_EVERY_MS;
-    dr_fault_mark("worker.leased");
+    dr_fault_point("worker.leased");
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "step leased", "op=%lld step=%lld node=%s",
            (long long)l->op_id, (long long)l->step_id, l->node);
     enum dr_code rc = run_lease(w, l, &err);
@@ -700,7 +703,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
         dr_governor_exchange(w, l->op_id, true);
     }
     finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - begin));
-    let_go(w);
+    release_lease(w);
     dr_lease_fini(l);
 }
 
@@ -728,7 +731,8 @@ static uint64_t idle_ms(const struct pool *p, uint64_t idle_rounds)
     if (p->control->is_shared) {
         return SHARED_IDLE_WAIT_MS;
     }
-    return idle_rounds > DROWSY_ROUNDS && p->control->only_op == 0 ? DROWSY_WAIT_MS : IDLE_WAIT_MS;
+    return idle_rounds > IDLE_POLLS_BEFORE_BACKOFF && p->control->only_op == 0 ? IDLE_BACKOFF_MS
+                                                                               : IDLE_WAIT_MS;
 }
 
 void *dr_worker_main(void *arg)

@@ -2,8 +2,8 @@
 /* The worker pool: leases steps, asks the brakes, does one batch, saves, repeats.
  *
  * The pool belongs to the owner of a data folder. Threads: `threads` workers, one keeper (sweeps,
- * heartbeats, reads wishes and tuning, runs due cleanups). A pause or stop takes effect within one
- * batch or one second, whichever is longer. */
+ * heartbeats, reads desired states and tuning, runs due cleanups). A pause or stop takes effect
+ * within one batch or one second, whichever is longer. */
 #pragma once
 
 #include <stdatomic.h>

@@ -23,7 +23,7 @@ enum {
     POOL_PACES_MAX = 64,
 };
 
-#define LOST_WISH                                                                                  \
+#define LOST_REQUEST                                                                               \
     "the state's database has lost a request to pause, stop or roll back this operation; ask "     \
     "again, or resume it"
 
@@ -69,10 +69,11 @@ struct dr_scan_batch {
     bool is_check;
     int64_t begin_us, end_us;
 };
-/* Call after each batch of an erase or verify step. Corrects estimate and progress in `mark`. Pure.
+/* Call after each batch of an erase or verify step. Corrects estimate and progress in `checkpoint`.
+ * Pure.
  */
 void dr_scan_note(struct dr_scan_notes *n, const struct dr_scan_batch *last,
-                  struct dr_progress_mark *mark);
+                  struct dr_checkpoint *checkpoint);
 /* Call before dr_scan_note. Stores what the batch adds to the report, before a cursor passes it. */
 DR_MUST enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n,
                                         const struct dr_scan_batch *last, struct dr_queue *q,
@@ -98,12 +99,12 @@ struct dr_retry_plan {
 struct dr_retry_plan dr_retry_decide(enum dr_code code, uint32_t tries,
                                      const struct dr_retry_rules *rules, uint64_t random);
 
-/* --- control: what is wished and allowed, shared by all threads
+/* --- control: what is requested and allowed, shared by all threads
  * ----------------------------------- */
 
 struct op_control {
     int64_t op_id;
-    enum dr_wish wish;
+    enum dr_desired_state desired_state;
     uint64_t tuning_version;
     struct dr_tuning stored_tuning;
     struct dr_tuning tuning; /* in force: a rollback lifts the throttle */
@@ -119,11 +120,11 @@ struct op_control {
     int64_t next_at_us;   /* rate limit: no batch before this moment (dr_mono_us) */
     bool is_loaded;
     bool has_ended;
-    char guard_reason[DR_REASON_BYTES]; /* drover itself paused it: why */
-    enum dr_cause guard_cause;          /* DR_CAUSE_NONE: no guard has paused it */
-    char held_reason[DR_REASON_BYTES];  /* a command said "not now": why, until held_until */
-    enum dr_cause held_cause;
-    dr_mono_ms held_until;
+    char guard_reason[DR_REASON_BYTES];    /* drover itself paused it: why */
+    enum dr_cause guard_cause;             /* DR_CAUSE_NONE: no guard has paused it */
+    char deferred_reason[DR_REASON_BYTES]; /* a command said "not now": why, until deferred_until */
+    enum dr_cause deferred_cause;
+    dr_mono_ms deferred_until;
     dr_mono_ms yield_until;          /* it is shown as yielding until then; or 0 */
     double advised_ms;               /* the --max-delay to suggest */
     char inability[DR_REASON_BYTES]; /* with claim.is_declined */
@@ -172,7 +173,8 @@ struct dr_control {
 void dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
                        struct dr_control **out);
 void dr_control_destroy(struct dr_control *c);
-/* Reads an operation's wish and tuning. On shared state only dr_control_add makes it known. */
+/* Reads an operation's desired state and tuning. On shared state only dr_control_add makes it
+ * known. */
 DR_MUST enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err *err);
 DR_MUST enum dr_code dr_control_add(struct dr_control *c, int64_t op_id, struct dr_err *err);
 /* Sets claim.term, and the limit of drift unless that is 0. */
@@ -209,8 +211,8 @@ void dr_control_settle(struct dr_control *c, int64_t op_id, uint64_t reserved, u
 int64_t dr_control_rate_wait_us(struct dr_control *c, int64_t op_id, int64_t now_us);
 void dr_control_rate_charge(struct dr_control *c, int64_t op_id, uint64_t items, int64_t now_us);
 /* A command of this operation said "not now" and is asked again after `ms`. */
-void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_cause cause,
-                     const char *reason);
+void dr_control_defer(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_cause cause,
+                      const char *reason);
 /* After each batch that yields to the application. It is shown for a few seconds. */
 void dr_control_yield(struct dr_control *c, int64_t op_id, double allowed_ms);
 /* Gives the lease's node no work for `ms`: it has failed, or else has yet to confirm a batch. */
@@ -249,9 +251,9 @@ struct worker {
     bool is_started;
     char name[DR_NAME_BYTES];
     pthread_mutex_t mutex; /* the next three */
-    bool holds;
+    bool has_lease;
     bool is_lost;
-    struct dr_lease held; /* ids and token only */
+    struct dr_lease active_lease; /* ids and token only */
     atomic_int_fast64_t until;
     /* the thread's own */
     uint32_t term; /* of the control when the step was leased */
@@ -263,7 +265,7 @@ struct worker {
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
     dr_mono_ms turn_until;   /* then a policy makes way for another; 0 before the first batch */
     struct dr_later *later;  /* kept from one step of a rollback to the next */
-    int64_t marked_op;       /* for which the mark was last checked */
+    int64_t marked_op;       /* for which the generation was last checked */
     int64_t request_op;      /* whose request is kept */
     char *request;
     unsigned store_count;
@@ -319,7 +321,7 @@ struct pool_member {
     struct dr_heartbeat_reply reply; /* the last one; under the pool's mutex */
     bool is_reply_new;
     dr_mono_ms turn_at;    /* the keeper's: when it next looks for a policy that waits */
-    uint32_t checked_term; /* the cleaner's: when it last looked for lost wishes */
+    uint32_t checked_term; /* the cleaner's: when it last looked for lost requests */
     dr_mono_ms recover_at; /* and when it may try again */
 };
 
@@ -336,7 +338,7 @@ struct pool {
     struct dr_bell more_work;          /* a step was leased, so others may be runnable */
     struct dr_bell no_work;            /* the last busy worker found nothing to lease */
     struct dr_bell workers_gone;       /* leases are renewed until this is closed */
-    struct dr_bell chores;             /* an operation has ended; closed with workers_gone */
+    struct dr_bell cleanup_tasks;      /* an operation has ended; closed with workers_gone */
     atomic_int_fast64_t failing_since; /* the queue fails since then (mono ms); 0: it works */
     pthread_mutex_t mutex;
     struct dr_err fatal; /* the first failure that ends the pool */
@@ -372,17 +374,17 @@ bool dr_member_may_work(struct pool *p, uint32_t term);
 /* For the cleaner. After a failover, the leader brings back what the state has lost. */
 void dr_member_recover(struct pool *p);
 /* Before a worker's first step of an operation. DR_STOPPED if that has paused the operation. */
-DR_MUST enum dr_code dr_worker_check_mark(struct worker *w, const struct dr_lease *l,
-                                          struct dr_err *err);
+DR_MUST enum dr_code dr_worker_check_generation(struct worker *w, const struct dr_lease *l,
+                                                struct dr_err *err);
 
 /* As dr_queue_lease for one step. Claims an operation if none of the daemon's own has one. */
 DR_MUST enum dr_code dr_claims_lease(struct pool *p, const struct dr_lease_rules *rules,
                                      bool was_busy, struct dr_lease *lease, uint32_t *count_out,
                                      struct dr_err *err);
 /* For the keeper: acts on the last heartbeat, and releases what is not being worked on. */
-void dr_claims_tend(struct pool *p);
+void dr_claims_maintain(struct pool *p);
 /* Claims operations that have ended and wait for their clean-up or manifest. */
-void dr_claims_take_chores(struct pool *p);
+void dr_claims_take_cleanup_tasks(struct pool *p);
 /* Whether one of the daemon's operations may have to make way for another. */
 bool dr_claims_have_rivals(struct pool *p);
 /* Releases those of the listed operations that have ended, or those that have not. */

@@ -77,7 +77,7 @@ static void add_findings(struct dr_plan *p)
         p->add_details = add_preview;
     }
     p->about = dr_plan_take_text(p, &about);
-    p->is_told_by_scope = true;
+    p->is_described_by_scope = true;
 }
 
 static void add_target(struct dr_plan *p, const json_t *tables)

@@ -102,7 +102,8 @@ static enum dr_code check_source(struct dr_queue *q, const struct dr_op *op, str
     if (dr_show_is_interrupted(q, op)) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " is interrupted; finish it first: drover %s %" PRId64,
-                       op->id, op->wish == DR_WISH_ROLLBACK ? "rollback" : "run", op->id);
+                       op->id, op->desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run",
+                       op->id);
     }
     if (!dr_op_status_is_resting(op->status)) {
         return dr_fail(err, DR_REFUSED,

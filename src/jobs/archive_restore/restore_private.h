@@ -81,10 +81,10 @@ DR_MUST enum dr_code restore_aim(const struct dr_request *r, struct dr_store *st
                                  struct dr_err *err);
 /* Sets *name_out to where a table's items go, and *command_out to the command that creates that
  * table, or to NULL if none is needed. Both are in the selection's arena. */
-DR_MUST enum dr_code restore_place(const struct dr_request *r, struct restore_selection *s,
-                                   struct restore_target *t, const struct dr_archived_table *table,
-                                   const char **name_out, const char **command_out,
-                                   struct dr_err *err);
+DR_MUST enum dr_code restore_location(const struct dr_request *r, struct restore_selection *s,
+                                      struct restore_target *t,
+                                      const struct dr_archived_table *table, const char **name_out,
+                                      const char **command_out, struct dr_err *err);
 /* Appends {"table", "node", "command"} for each table that the source has dropped, and that the
  * differences of a preview report as missing. */
 DR_MUST enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selection *s,

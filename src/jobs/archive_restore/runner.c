@@ -9,10 +9,10 @@
 
 #include "base/fault.h"
 #include "base/hash.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
+#include "engine/encryption/encryption.h"
 #include "engine/expiry/erasures.h"
 #include "engine/privacy/erasure/erasure.h"
-#include "engine/secrecy/secrecy.h"
 #include "engine/step/step.h"
 
 enum { RESTARTS_MAX = 8, SKIPPING_MS_MAX = 200, WHEN_BYTES = 40 };
@@ -108,7 +108,7 @@ static enum dr_code load_selection(struct restorer *x, struct dr_err *err)
     DR_TRY(dr_request_parse(job, "job", &x->request, err));
     DR_TRY(restore_open(q, x->request, &x->selection, err));
     DR_TRY(restore_select(q, x->request, &x->selection, err));
-    DR_TRY(dr_secrecy_request(q, x->request->source_op, &x->source_request, err));
+    DR_TRY(dr_encryption_request(q, x->request->source_op, &x->source_request, err));
     json_decref(x->selection.choice.counts);
     x->selection.choice.counts = NULL;
     x->op_id = x->lease->op_id;
@@ -141,7 +141,7 @@ static enum dr_code amend_erasure(struct restorer *x, json_t *entry, bool is_don
         return DR_OK;
     }
     DR_TRY(dr_certificate_amend(q, erasure, entry, is_copy, err));
-    return is_done && !is_copy && x->lease->mark.done > 0
+    return is_done && !is_copy && x->lease->checkpoint.done > 0
                ? restore_release_people(q, x->op_id, x->request, &x->selection, err)
                : DR_OK;
 }
@@ -158,14 +158,14 @@ static enum dr_code amend(struct restorer *x, bool is_done, struct dr_err *err)
         "{s:I, s:s, s:s, s:s, s:o}", "operation", (json_int_t)x->op_id, "at",
         dr_wall_text(dr_wall_now(), when, sizeof when), "to", is_copy ? "a copy" : "their tables",
         "selected", dr_json_get_text(x->command, "rows"), "restored",
-        is_done ? json_integer((json_int_t)x->lease->mark.done) : json_null());
+        is_done ? json_integer((json_int_t)x->lease->checkpoint.done) : json_null());
     DR_TRY(entry == NULL ? dr_fail_text(err)
                          : dr_certificate_amend(x->env->queue, source, entry, is_copy, err));
     DR_TRY(amend_erasure(x, entry, is_done, err));
-    DR_TRY(dr_custody_record_certificate(x->context->queue, &x->selection.source, err));
+    DR_TRY(dr_registry_record_certificate(x->context->queue, &x->selection.source, err));
     (void)snprintf(note, sizeof note, "operation %" PRId64 " %s from this archive: %.400s",
                    x->op_id, is_copy ? "copies" : "restores", dr_json_get_text(x->command, "rows"));
-    dr_fault_mark("restore.amended");
+    dr_fault_point("restore.amended");
     return !is_done ? dr_queue_note(x->context->queue, source, DR_NOTE_PLAIN, note, err) : DR_OK;
 }
 
@@ -173,8 +173,9 @@ static enum dr_code amend(struct restorer *x, bool is_done, struct dr_err *err)
 static enum dr_code check_epoch(struct restorer *x, struct dr_err *err)
 {
     const struct dr_op *source = &x->selection.source;
-    const uint64_t rolled_back = 2 * source->items_undone + (source->wish == DR_WISH_ROLLBACK);
-    struct dr_progress_mark *m = &x->lease->mark;
+    const uint64_t rolled_back =
+        2 * source->items_undone + (source->desired_state == DR_DESIRED_ROLLBACK);
+    struct dr_checkpoint *m = &x->lease->checkpoint;
     struct dr_store_identity now;
     DR_TRY(dr_store_identify(x->env->session.store, x->lease->node, &now, err));
     const uint64_t epoch = dr_fnv1a(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)),
@@ -237,18 +238,18 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
 static enum dr_code copy_lease(struct restorer *x, int64_t step_id, struct dr_err *err)
 {
     struct dr_lease *l = &x->source_lease;
-    DR_TRY(dr_secrecy_peek_undo(x->context->queue, &x->selection.source, step_id - 1, l, err));
+    DR_TRY(dr_encryption_peek_undo(x->context->queue, &x->selection.source, step_id - 1, l, err));
     if (l->step_id != step_id) {
         return dr_fail(err, DR_CONFLICT, "step %" PRId64 " is no longer in the queue", step_id);
     }
     dr_free(l->store_url);
     l->store_url = dr_strdup(x->lease->store_url);
     l->has_new_url = true;
-    l->mark.undo_position = x->at.frames_done;
-    l->mark.undone = x->at.counts.restored;
-    l->mark.conflicts = x->at.counts.conflicts;
-    l->mark.misfits = x->at.counts.misfits;
-    l->mark.damaged = x->at.counts.damaged;
+    l->checkpoint.undo_position = x->at.frames_done;
+    l->checkpoint.undone = x->at.counts.restored;
+    l->checkpoint.conflicts = x->at.counts.conflicts;
+    l->checkpoint.misfits = x->at.counts.misfits;
+    l->checkpoint.damaged = x->at.counts.damaged;
     return DR_OK;
 }
 
@@ -257,17 +258,17 @@ static enum dr_code begin_source_step(struct restorer *x, int64_t step_id, struc
     struct dr_step_env *env = &x->source_env;
     struct dr_session *s = &env->session;
     DR_TRY(copy_lease(x, step_id, err));
-    *env =
-        (struct dr_step_env){.session.store = x->env->session.store,
-                             .layout = x->env->layout,
-                             .batch = x->env->batch,
-                             .data_dir = x->env->data_dir,
-                             .queue = x->env->queue,
-                             .archive = dr_custody_place(x->context->queue, &x->selection.source),
-                             .undo = x->env->undo,
-                             .request = give_request,
-                             .still_mine = still_mine,
-                             .arg = x};
+    *env = (struct dr_step_env){.session.store = x->env->session.store,
+                                .layout = x->env->layout,
+                                .batch = x->env->batch,
+                                .data_dir = x->env->data_dir,
+                                .queue = x->env->queue,
+                                .archive =
+                                    dr_registry_location(x->context->queue, &x->selection.source),
+                                .undo = x->env->undo,
+                                .request = give_request,
+                                .still_mine = still_mine,
+                                .arg = x};
     env->archive.step_id = env->undo->step_id = step_id;
     s->runner = dr_runner_find(x->lease->store_url, x->source_lease.query);
     if (s->runner != NULL) {
@@ -296,10 +297,10 @@ static uint64_t sum_of(const struct counts *c)
 
 static void note_progress(struct restorer *x, struct dr_step_report *report)
 {
-    const struct dr_progress_mark *from = &x->source_lease.mark;
+    const struct dr_checkpoint *from = &x->source_lease.checkpoint;
     const struct counts before = x->at.counts;
     const struct counts now = {from->undone, from->conflicts, from->misfits, from->damaged};
-    struct dr_progress_mark *m = &x->lease->mark;
+    struct dr_checkpoint *m = &x->lease->checkpoint;
     m->done = m->done + now.restored - before.restored;
     m->conflicts += now.conflicts - before.conflicts;
     m->misfits += now.misfits - before.misfits;
@@ -313,7 +314,7 @@ static void note_progress(struct restorer *x, struct dr_step_report *report)
 static enum dr_code note_present(const struct restorer *x, struct dr_err *err)
 {
     char note[DR_REASON_BYTES];
-    const uint64_t done = x->lease->mark.done, written = x->env->undo->written;
+    const uint64_t done = x->lease->checkpoint.done, written = x->env->undo->written;
     if (x->env->undo->is_repeat_possible || written >= done) {
         return DR_OK;
     }
@@ -358,7 +359,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               struct dr_step_report *report, struct dr_err *err)
 {
     struct restorer *x = impl;
-    const struct dr_progress_mark saved = lease->mark;
+    const struct dr_checkpoint saved = lease->checkpoint;
     enum dr_code rc = DR_OK;
     if (x->lease == NULL) {
         x->env = env;
@@ -370,7 +371,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
         rc = advance(x, budget, report, err);
     }
     if (rc != DR_OK) {
-        lease->mark = saved;
+        lease->checkpoint = saved;
         return rc;
     }
     report->is_restore = true;

@@ -9,12 +9,12 @@
 #include "base/array.h"
 #include "base/set.h"
 #include "data/document.h"
-#include "engine/custody/inventory.h"
+#include "engine/archive_registry/inventory.h"
+#include "engine/encryption/encryption.h"
 #include "engine/job/sample.h"
 #include "engine/operation/steer.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/sieve.h"
-#include "engine/secrecy/secrecy.h"
 #include "sql/rows/update.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
@@ -57,7 +57,7 @@ static enum dr_code open_rows(struct dr_queue *q, const struct dr_op *source, st
                        "import its archive into another data folder and restore from there",
                        source->id);
     }
-    return dr_rows_open(&v.place, &v.expected, out, err);
+    return dr_rows_open(&v.location, &v.expected, out, err);
 }
 
 enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
@@ -120,7 +120,7 @@ static enum dr_code add_step(struct restore_selection *s, const struct dr_lease 
     const struct restore_step step = {.node = dr_arena_strdup(s->arena, l->node),
                                       .collection =
                                           dr_arena_strdup(s->arena, name == NULL ? "" : name),
-                                      .items = l->mark.done};
+                                      .items = l->checkpoint.done};
     const size_t at = s->choice.step_count;
     DR_ARRAY_GROW_IN(s->arena, s->step, at, s->step_room);
     dr_choice_add_step(&s->choice, l->step_id);
@@ -135,7 +135,7 @@ static enum dr_code list_steps(struct dr_queue *q, struct restore_selection *s, 
     int64_t after = 0;
     do {
         struct dr_lease lease;
-        rc = dr_secrecy_peek_undo(q, &s->source, after, &lease, err);
+        rc = dr_encryption_peek_undo(q, &s->source, after, &lease, err);
         after = lease.step_id;
         if (rc == DR_OK && after != 0 && lease.rollback_query != NULL) {
             rc = add_step(s, &lease, err);
@@ -151,7 +151,7 @@ static bool is_step_wanted(const struct restore_selection *s, const struct resto
     if (s->has_children) {
         return true;
     }
-    if (c->is_partial && (step->items > 0 || !c->minds_damage)) {
+    if (c->is_partial && (step->items > 0 || !c->reports_damage)) {
         return step->items > 0;
     }
     const bool is_lost = step->collection[0] == '\0'; /* with all that described it */
@@ -241,7 +241,7 @@ static enum dr_code check_matches(const struct dr_request *r, struct restore_sel
     const enum dr_code code = has_damage ? DR_CORRUPT : DR_NOT_FOUND;
     const char *where = has_damage ? "the undamaged part of the archive" : "the archive";
     const char *missing = job->key_count > 0 ? dr_rows_missing_key(s->rows) : NULL;
-    s->choice.minds_damage = has_damage && job->key_count == 0;
+    s->choice.reports_damage = has_damage && job->key_count == 0;
     if (missing != NULL) {
         return dr_fail(err, code, "the key %.200s is not in %s of operation %" PRId64, missing,
                        where, s->source.id);
@@ -267,7 +267,7 @@ static enum dr_code choose(const struct dr_request *r, struct restore_selection 
     DR_TRY(dr_rows_select(s->rows, &(struct dr_rows_query){.table = s->attached}, err));
     DR_TRY(choose_items(s, owners, err));
     const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
-    s->choice.minds_damage |= gaps.damaged_frames + gaps.damaged_items > 0;
+    s->choice.reports_damage |= gaps.damaged_frames + gaps.damaged_items > 0;
     return DR_OK;
 }
 

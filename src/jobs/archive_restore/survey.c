@@ -42,10 +42,10 @@ static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struc
                                    .op = v->selection.source,
                                    .fit = json_object_get(r->json, "options"),
                                    .choice = &v->selection.choice};
-    enum dr_error_source place = DR_AT_STORE;
+    enum dr_error_source error_source = DR_AT_STORE;
     DR_AUTO(json) json_t *result = NULL;
     dr_copy_text(rollback.op.store_url, sizeof rollback.op.store_url, r->store_url);
-    DR_TRY(dr_rollback_preview(&rollback, mode, &result, &place, err));
+    DR_TRY(dr_rollback_preview(&rollback, mode, &result, &error_source, err));
     (void)json_object_del(result, "steps"); /* these count the whole source */
     (void)json_object_del(json_object_get(result, "items"), "done");
     DR_AUTO(free) char *text = dr_json_text_in_order(result);
@@ -79,7 +79,7 @@ static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table
 {
     const char *to = NULL;
     const char *create = NULL;
-    DR_TRY(restore_place(v->request, &v->selection, &v->target, t, &to, &create, err));
+    DR_TRY(restore_location(v->request, &v->selection, &v->target, t, &to, &create, err));
     for (size_t i = 0; i < json_array_size(v->tables); i++) {
         const json_t *other = json_array_get(v->tables, i);
         if (strcmp(dr_json_get_text(other, "to"), to) == 0) {
@@ -147,7 +147,7 @@ static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
                          v->items, limit);
 }
 
-static enum dr_code foresee(struct surveyor *v, struct dr_err *err)
+static enum dr_code predict(struct surveyor *v, struct dr_err *err)
 {
     struct dr_choice *c = &v->selection.choice;
     json_decref(c->counts);
@@ -177,7 +177,8 @@ static void add_warnings(const struct surveyor *v)
 {
     const struct restore_selection *s = &v->selection;
     const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
-    const bool may_go_on = s->source.status != DR_O_DONE && s->source.wish != DR_WISH_ROLLBACK &&
+    const bool may_go_on = s->source.status != DR_O_DONE &&
+                           s->source.desired_state != DR_DESIRED_ROLLBACK &&
                            s->source.origin.op_id == 0;
     struct dr_warnings *list = v->target.warnings;
     if (s->lacks_attached) {
@@ -190,7 +191,7 @@ static void add_warnings(const struct surveyor *v)
             list, DR_WARN_INCOMPLETE_RESTORE,
             "the chunks come without their files; name the table that ends in .files to get both");
     }
-    if (gaps.damaged_frames > 0 && (s->choice.minds_damage || s->has_children)) {
+    if (gaps.damaged_frames > 0 && (s->choice.reports_damage || s->has_children)) {
         dr_warn(list, DR_WARN_INCOMPLETE_RESTORE,
                 "a part of the archive is damaged, and may have held more of these items");
     }
@@ -231,7 +232,7 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
                             struct dr_survey **out, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct surveyor *, struct dr_err *) = {
-        select_items, compare, list_tables, find_dropped, check_limit, foresee};
+        select_items, compare, list_tables, find_dropped, check_limit, predict};
     struct surveyor v = {.request = r,
                          .job = r->details,
                          .target = {.store = store, .warnings = r->warnings},

@@ -22,8 +22,9 @@
 /* ---- the database ---- */
 
 /* Where the id changes with every start, the address may have to do. */
-static enum dr_code judge_stranger(const struct restore_selection *s, const char *planned,
-                                   bool is_other, struct restore_target *t, struct dr_err *err)
+static enum dr_code judge_other_database(const struct restore_selection *s, const char *planned,
+                                         bool is_other, struct restore_target *t,
+                                         struct dr_err *err)
 {
     const struct dr_identity_rules *rules = &t->description->identity;
     if (rules->ends_at_restart != NULL && rules->ends_at_restart(planned) && !is_other) {
@@ -53,12 +54,12 @@ static enum dr_code compare_databases(const struct dr_request *r, const struct r
         dr_identity_is_same(planned, s->source.created_at, found.database)) {
         return DR_OK;
     }
-    t->is_other = job->has_url && !dr_url_is_same_place(s->source.store_url, r->store_url);
+    t->is_other = job->has_url && !dr_url_is_same_location(s->source.store_url, r->store_url);
     return t->is_other || planned[0] == '\0' || found.database[0] == '\0'
                ? DR_OK
-               : judge_stranger(s, planned,
-                                dr_identity_is_other(planned, s->source.created_at, found.database),
-                                t, err);
+               : judge_other_database(
+                     s, planned,
+                     dr_identity_is_other(planned, s->source.created_at, found.database), t, err);
 }
 
 static enum dr_code check_engines(const struct dr_request *r, const struct restore_selection *s,
@@ -333,9 +334,9 @@ static const char *short_name(const struct restore_selection *s, const struct dr
     return t->shape.table;
 }
 
-enum dr_code restore_place(const struct dr_request *r, struct restore_selection *s,
-                           struct restore_target *t, const struct dr_archived_table *table,
-                           const char **name_out, const char **command_out, struct dr_err *err)
+enum dr_code restore_location(const struct dr_request *r, struct restore_selection *s,
+                              struct restore_target *t, const struct dr_archived_table *table,
+                              const char **name_out, const char **command_out, struct dr_err *err)
 {
     const struct dr_aim *aim = &s->choice.aim;
     struct dr_store_command command = {
@@ -347,8 +348,8 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
     if (command.table == NULL) {
         return dr_fail_nomem(err);
     }
-    const struct dr_fit_place place = {json_object_get(r->json, "options"), command.schema,
-                                       command.table, NULL};
+    const struct dr_fit_location location = {json_object_get(r->json, "options"), command.schema,
+                                             command.table, NULL};
     DR_AUTO(str) struct dr_str text = {0};
     *command_out = NULL;
     *name_out = table->shown;
@@ -356,7 +357,7 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
         return DR_OK;
     }
     *name_out = dr_arena_printf(s->arena, "%s.%s", command.schema, command.table);
-    if (dr_fit_table_name(&place) != NULL) {
+    if (dr_fit_table_name(&location) != NULL) {
         return DR_OK;
     }
     if (t->description->restore.prerequisite != NULL) {

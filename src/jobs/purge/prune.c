@@ -137,7 +137,7 @@ static bool is_below_end(const struct dr_value *v, const struct span *s)
 }
 
 /* Is a point of `set` within `area`? By binary search for the first point not below the start. */
-static bool holds_point(const struct span *area, const struct span *set)
+static bool contains_point(const struct span *area, const struct span *set)
 {
     uint32_t from = 0;
     uint32_t upto = set->point_count;
@@ -160,8 +160,8 @@ static bool overlaps(const struct span *a, const struct span *b)
            (b_starts_a_ends < 0 || (b_starts_a_ends == 0 && b->is_lo_in && a->is_hi_in));
 }
 
-static bool can_hold(const struct dr_collection *c, const struct dr_chunk *chunk,
-                     const struct span *set, uint32_t set_count)
+static bool can_contain(const struct dr_collection *c, const struct dr_chunk *chunk,
+                        const struct span *set, uint32_t set_count)
 {
     /* A store may keep a row with NULL in a later key field in the first chunk instead. */
     if (starts_at_min(chunk) && c->sharding == DR_SHARDED_RANGE && c->key_count > 1) {
@@ -171,7 +171,7 @@ static bool can_hold(const struct dr_collection *c, const struct dr_chunk *chunk
     span_of_chunk(chunk, &area);
     for (uint32_t i = 0; i < set_count; i++) {
         bool is_hit =
-            set[i].point_count > 0 ? holds_point(&area, &set[i]) : overlaps(&area, &set[i]);
+            set[i].point_count > 0 ? contains_point(&area, &set[i]) : overlaps(&area, &set[i]);
         if (!is_hit && !(set[i].is_null && starts_at_min(chunk))) {
             return false;
         }
@@ -200,7 +200,7 @@ bool dr_purge_prune(struct dr_plan *p, struct dr_walk *w)
     w->chosen = chosen;
     w->count = 0;
     for (uint64_t i = 0; i < c->chunk_count; i++) {
-        if (can_hold(c, &c->chunk[i], set, set_count)) {
+        if (can_contain(c, &c->chunk[i], set, set_count)) {
             chosen[w->count++] = i;
         }
     }

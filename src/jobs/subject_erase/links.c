@@ -352,12 +352,12 @@ void subject_links_follow(struct subject_search *s)
 struct check {
     const struct subject_search *search;
     const struct subject_link *link;
-    uint64_t strangers;
+    uint64_t third_parties;
 };
 
 /* A row is out of the way if a site of its table deletes it, or masks the reference. One that would
  * go together with its parent must go before it. */
-static void count_stranger(void *arg, json_t *row, const char *id, size_t bytes)
+static void count_third_party(void *arg, json_t *row, const char *id, size_t bytes)
 {
     struct check *c = arg;
     for (size_t i = 0; i < c->search->site_count; i++) {
@@ -368,7 +368,7 @@ static void count_stranger(void *arg, json_t *row, const char *id, size_t bytes)
             return;
         }
     }
-    c->strangers++;
+    c->third_parties++;
 }
 
 /* Whether the rows of a followed key cannot stay, because their parent is deleted. */
@@ -437,31 +437,31 @@ void subject_links_check(struct subject_search *s)
             json_t *tuples =
                 subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
             subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples,
-                              count_stranger, &c);
+                              count_third_party, &c);
         }
-        if (c.strangers > 0 && l->is_unclear) {
+        if (c.third_parties > 0 && l->is_unclear) {
             subject_fail(s, DR_REFUSED,
                          "%s: %" PRIu64
                          " rows of %s refer to the person's %s by %s, which may be NULL; under "
                          "\"children\", list that column in \"mentions\" if those rows stay, or in "
                          "\"owners\" if they are the person's",
-                         l->parent->root->place->where, c.strangers, l->table->name,
+                         l->parent->root->place->where, c.third_parties, l->table->name,
                          l->parent->name, column);
-        } else if (c.strangers > 0 && l->child != NULL) {
+        } else if (c.third_parties > 0 && l->child != NULL) {
             subject_fail(
                 s, DR_REFUSED,
                 "%s: %" PRIu64 " rows of %s also belong to somebody else, but their %s "
                 "refers to rows of %s, which are deleted; give %s \"shared: erase\"%s%s, or "
                 "mask %s instead",
-                l->child->place->where, c.strangers, l->table->name, column, l->parent->name,
+                l->child->place->where, c.third_parties, l->table->name, column, l->parent->name,
                 l->child->name, l->child->is_listed ? "" : " under \"children\"",
                 subject_key_is_nullable(l->table, k) ? ", list that column under \"mentions\"" : "",
                 l->parent->name);
-        } else if (c.strangers > 0) {
+        } else if (c.third_parties > 0) {
             subject_fail(s, DR_REFUSED,
                          "%s: rows of %s cannot be deleted, because %" PRIu64 " rows of %s would "
                          "still refer to them by %s; change those first, %sor mask %s instead",
-                         l->parent->place->where, l->parent->name, c.strangers, l->table->name,
+                         l->parent->place->where, l->parent->name, c.third_parties, l->table->name,
                          column, l->is_mention ? "list that column under \"owners\", " : "",
                          l->parent->name);
         }

@@ -612,7 +612,7 @@ static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
     const struct referrers *r = arg;
     const struct subject_link *l = r->link;
     if (!subject_is_own(r->search, l->table, id, bytes)) {
-        subject_note_stranger(r->search, l->table, row, id, bytes);
+        subject_note_third_party(r->search, l->table, row, id, bytes);
         subject_combine(r->search, r->used != NULL ? row : NULL, l->key->child_column,
                         l->key->columns.count, r->used);
     }
@@ -688,7 +688,7 @@ static void count_others(struct judge *j)
     }
     for (size_t i = 0; i < s->table_count; i++) {
         const struct dr_sql_table *t = s->table[i].table;
-        const struct subject_rowset *others = &s->table[i].strangers;
+        const struct subject_rowset *others = &s->table[i].third_parties;
         DR_AUTO(free) struct verdict *v = weigh(j, t, others->rows, j->depth[i] > 0 ? FAR : 0);
         for (size_t n = 0, bytes = 0; n < others->ids.count; n++) {
             const char *id = dr_set_key(&others->ids, n, &bytes);

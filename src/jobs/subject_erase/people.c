@@ -99,16 +99,16 @@ const char *subject_account_field(const struct subject_search *s, const struct s
 static bool seems_people(const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
-    bool holds_people =
-        dr_guess_holds_people(p->table) && (site->index == 0 || site->wanted.count > 0);
+    bool contains_people =
+        dr_guess_contains_people(p->table) && (site->index == 0 || site->wanted.count > 0);
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         if (p->lookup[i].source != NULL) {
             return false;
         }
-        holds_people = holds_people || (subject_identity_term(&p->lookup[i]) != NULL &&
-                                        subject_compares_key(site, &p->lookup[i]));
+        contains_people = contains_people || (subject_identity_term(&p->lookup[i]) != NULL &&
+                                              subject_compares_key(site, &p->lookup[i]));
     }
-    return holds_people;
+    return contains_people;
 }
 
 void subject_people_choose_sites(struct subject_search *s)

@@ -195,7 +195,8 @@ bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_
         const struct dr_sql_foreign_key *k = &t->foreign_key[i];
         const char *column = k->columns.count > 0 ? k->child_column[k->columns.count - 1] : NULL;
         if (column != NULL && !has_column(t, key, column) && !dr_guess_is_mention(column) &&
-            dr_guess_holds_people(k->parent_table) && !dr_guess_holds_staff(k->parent_table)) {
+            dr_guess_contains_people(k->parent_table) &&
+            !dr_guess_contains_staff(k->parent_table)) {
             return true;
         }
     }
@@ -207,14 +208,14 @@ bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_
 static bool is_plain_mention(const struct subject_search *s, const struct subject_reference *r)
 {
     const bool is_served = r->key->on_delete != DR_SQL_CASCADE &&
-                           dr_guess_holds_staff(r->parent->listed_name) &&
+                           dr_guess_contains_staff(r->parent->listed_name) &&
                            subject_has_other_people(r->table, r->key);
     if ((subject_key_resets(r->key) || is_served) && find_listed_child(s, r->table) == NULL) {
         return true;
     }
     return r->key->on_delete != DR_SQL_CASCADE && subject_key_is_nullable(r->table, r->key) &&
            (r->table == r->parent || (subject_role_rank(s, r) == SUBJECT_RANK_WEAK &&
-                                      dr_guess_holds_people(r->table->listed_name)));
+                                      dr_guess_contains_people(r->table->listed_name)));
 }
 
 static enum strength strength_of(const struct subject_search *s, const struct subject_reference *r)

@@ -7,7 +7,7 @@
 
 #include "base/fault.h"
 #include "engine/address/address.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/stored.h"
@@ -49,7 +49,7 @@ static bool finds_nothing(struct dr_queue *q, const struct dr_lease *lease)
     }
     DR_AUTO(json) json_t *job = dr_child_repeated_job(lease);
     if (job != NULL) {
-        dr_fault_mark("subject.looks_again");
+        dr_fault_point("subject.looks_again");
     }
     return subject_rows_are_gone(job);
 }
@@ -483,7 +483,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     enum dr_code rc = facts == NULL
                           ? dr_fail_text(c->err)
                           : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);
-    dr_fault_mark("subject.certified");
+    dr_fault_point("subject.certified");
     return rc != DR_OK || c->remaining == 0
                ? rc
                : dr_fail(c->err, DR_CONFLICT,

@@ -48,12 +48,12 @@ bool subject_check(struct subject_search *s, const struct subject_site *site, en
     if (rc != DR_OK && subject_ok(s)) {
         s->rc = s->err.code = rc == DR_NOT_FOUND ? DR_INPUT : rc;
         if (rc == DR_INPUT && site->place->traits->has_strict_types && has_two_types(site)) {
-            const struct dr_err said = s->err;
+            const struct dr_err message_text = s->err;
             (void)dr_fail(
                 &s->err, rc,
                 "%s (a number is also searched for as a string; if the field has only "
                 "one type, write {from: VALUE, as: string} or \"as: integer\" in the map)",
-                said.msg);
+                message_text.msg);
         }
         dr_wrap(&s->err, "%s", site->place->where);
     }
@@ -373,7 +373,7 @@ static void count_shared(const struct subject_search *s, struct subject_site *si
 static void run_passes(struct subject_search *s)
 {
     read_places(s);
-    while (subject_ok(s) && (subject_claim_strangers(s) || subject_owners_judge(s))) {
+    while (subject_ok(s) && (subject_claim_third_parties(s) || subject_owners_judge(s))) {
         forget_pass(s);
         read_places(s);
     }
@@ -453,7 +453,7 @@ void subject_search_fini(struct subject_search *s)
     }
     for (size_t i = 0; i < s->table_count; i++) {
         dr_sql_table_destroy(s->table[i].table);
-        subject_rowset_fini(&s->table[i].strangers);
+        subject_rowset_fini(&s->table[i].third_parties);
     }
     json_decref(s->left_parents);
     json_decref(s->unsearched);

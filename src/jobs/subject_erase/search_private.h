@@ -5,8 +5,8 @@
 
 #include "base/set.h"
 #include "engine/job/sample.h"
-#include "engine/privacy/marks/record.h"
 #include "engine/privacy/subject/subject.h"
+#include "engine/privacy/tombstones/record.h"
 #include "jobs/subject_erase/selection.h"
 #include "sql/table/table.h"
 
@@ -128,9 +128,9 @@ struct subject_link {
 struct subject_table {
     const char *url;
     struct dr_sqldb *db;
-    struct dr_sql_table *table;      /* NULL in the entry that owns `db` */
-    struct subject_rowset strangers; /* rows of others that the request touches */
-    bool is_followed;                /* the references to it are listed */
+    struct dr_sql_table *table;          /* NULL in the entry that owns `db` */
+    struct subject_rowset third_parties; /* rows of others that the request touches */
+    bool is_followed;                    /* the references to it are listed */
 };
 
 struct subject_search {
@@ -312,11 +312,11 @@ void subject_drop_taken(struct subject_search *s, const struct subject_site *sou
 bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
                     size_t bytes);
 /* Remembers a row that is not the people's, to count its owner. */
-void subject_note_stranger(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
-                           const char *id, size_t bytes);
+void subject_note_third_party(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
+                              const char *id, size_t bytes);
 /* A value may have seemed shared only because a later place had not found its row yet. Returns
  * whether there are such rows, which the next pass then knows. */
-bool subject_claim_strangers(struct subject_search *s);
+bool subject_claim_third_parties(struct subject_search *s);
 
 /* ---- owners.c: whether an item also belongs to somebody else ---- */
 

@@ -6,7 +6,7 @@
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 
-enum { STRANGERS_MAX = 10000 };
+enum { THIRD_PARTIES_MAX = 10000 };
 
 bool subject_is_placeholder(const char *text)
 {
@@ -30,23 +30,23 @@ bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t
     return false;
 }
 
-void subject_note_stranger(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
-                           const char *id, size_t bytes)
+void subject_note_third_party(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
+                              const char *id, size_t bytes)
 {
-    struct subject_rowset *rows = &s->table[subject_table_index(s, t)].strangers;
-    if (rows->ids.count < STRANGERS_MAX) {
+    struct subject_rowset *rows = &s->table[subject_table_index(s, t)].third_parties;
+    if (rows->ids.count < THIRD_PARTIES_MAX) {
         subject_rowset_add(rows, row, id, bytes);
     }
 }
 
-bool subject_claim_strangers(struct subject_search *s)
+bool subject_claim_third_parties(struct subject_search *s)
 {
     bool is_any = false;
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
         const struct dr_set *ids =
             site->table != NULL && !site->is_mention
-                ? &s->table[subject_table_index(s, site->table)].strangers.ids
+                ? &s->table[subject_table_index(s, site->table)].third_parties.ids
                 : NULL;
         for (size_t n = 0, bytes = 0; ids != NULL && n < ids->count; n++) {
             const char *id = dr_set_key(ids, n, &bytes);
@@ -55,7 +55,7 @@ bool subject_claim_strangers(struct subject_search *s)
         }
     }
     for (size_t i = 0; is_any && i < s->table_count; i++) {
-        subject_rowset_fini(&s->table[i].strangers);
+        subject_rowset_fini(&s->table[i].third_parties);
     }
     return is_any;
 }
@@ -79,7 +79,7 @@ static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
     }
     subject_combine(p->search, row, p->path, p->count, p->taken);
     if (t != NULL) {
-        subject_note_stranger(p->search, t, row, id, bytes);
+        subject_note_third_party(p->search, t, row, id, bytes);
     }
 }
 

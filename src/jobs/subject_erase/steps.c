@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/words.h"
 #include "data/warning.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/expiry/erasures.h"
 #include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
@@ -125,7 +125,7 @@ static bool gives_values(const struct subject_search *s, const struct subject_si
 }
 
 /* A row that the identity leads to goes last, so that a stopped erasure can be asked for again. */
-static bool holds_identity(const struct subject_search *s, const struct subject_site *site)
+static bool contains_identity(const struct subject_search *s, const struct subject_site *site)
 {
     return subject_site_starts_at_identity(site) && !site->is_releasing &&
            (site->index == 0 || subject_is_lead(s, site) || gives_values(s, site));
@@ -244,7 +244,7 @@ static size_t sort_sites(const struct subject_search *s, struct subject_site **o
             struct subject_site *site = s->site[i];
             if (site->has_own_job && (site->action == DR_SUBJECT_DELETE) == is_deleted) {
                 order[count++] = site;
-                is_last[i] = holds_identity(s, site);
+                is_last[i] = contains_identity(s, site);
             }
         }
     }

@@ -14,7 +14,7 @@
 #include "sql/table/outline.h"
 #include "store/mask.h"
 
-enum { STRANGERS_PER_ROUND = 1000, MENTIONS_MAX = 10000 };
+enum { THIRD_PARTIES_PER_ROUND = 1000, MENTIONS_MAX = 10000 };
 
 /* ---- choosing columns ---- */
 
@@ -235,7 +235,7 @@ static void drop_shared(struct subject_search *s, const struct subject_site *sit
                         const struct dr_sql_foreign_key *k, json_t *values)
 {
     struct sieve v = {s, site, k->child_column, k->columns.count, values, false};
-    uint64_t rows_max = STRANGERS_PER_ROUND;
+    uint64_t rows_max = THIRD_PARTIES_PER_ROUND;
     for (size_t i = 0; i < s->site_count; i++) {
         rows_max += s->site[i]->table == site->table ? s->site[i]->count : 0;
     }

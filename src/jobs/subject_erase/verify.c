@@ -240,11 +240,11 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
             dr_str_add(&v->text, "\\x");
             dr_json_write_hex(&v->text, cell->data, cell->len);
         }
-        if ((v->text.len > 0 && verify_holds(v, probe, v->text.data, v->text.len)) ||
+        if ((v->text.len > 0 && verify_contains(v, probe, v->text.data, v->text.len)) ||
             ((cell->type == DR_V_TEXT || cell->type == DR_V_BLOB) &&
-             (verify_holds(v, probe, cell->data, cell->len) ||
+             (verify_contains(v, probe, cell->data, cell->len) ||
               ((probe->kind->is_id ? probe->is_list : cell->type == DR_V_BLOB) &&
-               verify_holds_entry(v, probe, cell->data, cell->len))))) {
+               verify_contains_entry(v, probe, cell->data, cell->len))))) {
             count_item(v, probe, v->current->conditions, v->id.data, v->id.len);
         }
     }
@@ -299,7 +299,7 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
             for (size_t k = 0; !is_found && k < json_array_size(texts); k++) {
                 const json_t *text = json_array_get(texts, k);
                 is_found =
-                    verify_holds(v, probe, json_string_value(text), json_string_length(text));
+                    verify_contains(v, probe, json_string_value(text), json_string_length(text));
             }
             if (is_found) {
                 count_item(v, probe, document, row->item->key, row->item->key_len);
@@ -578,7 +578,7 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
                                              "partly_searched")};
     const char *name;
     json_t *member;
-    dr_fault_mark("subject.searching");
+    dr_fault_point("subject.searching");
     parse_command(&v, command);
     enum dr_code rc = v.command.is_sql ? dr_sqldb_open_any(v.command.store, &v.db, err) : DR_OK;
     json_object_foreach(v.command.databases, name, member)

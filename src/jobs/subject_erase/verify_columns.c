@@ -22,7 +22,7 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
     for (size_t i = 0; i < json_array_size(v->tables); i++) {
         const json_t *other = json_array_get(v->tables, i);
         const char *name = dr_json_get_string(other, "name");
-        if (!dr_guess_is_id_of(identity, name) || !dr_guess_holds_people(name) ||
+        if (!dr_guess_is_id_of(identity, name) || !dr_guess_contains_people(name) ||
             dr_guess_is_membership(other)) {
             continue;
         }
@@ -35,8 +35,8 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
     return best == table;
 }
 
-static bool may_hold(const struct verifier *v, const struct target *t, const json_t *column,
-                     const struct value_kind *kind)
+static bool may_contain(const struct verifier *v, const struct target *t, const json_t *column,
+                        const struct value_kind *kind)
 {
     const char *name = kind->name, *own = dr_json_get_string(column, "name");
     const json_t *compared = json_object_get(t->mapped.columns, own);
@@ -101,7 +101,7 @@ static void add_probe(struct verifier *v, struct target *t, const json_t *column
     if (v->is_excluding) {
         is_suggested = strcmp(t->mapped.key, own) == 0 && strcmp(t->mapped.ids, name) == 0;
     } else if (!kind->is_id || t->mapped.kept == 0 || json_is_object(t->mapped.kept_ids)) {
-        is_suggested = may_hold(v, t, column, kind);
+        is_suggested = may_contain(v, t, column, kind);
         when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
                                                 : guess_when(v, t, column, dr_or_empty(kind->of));
         id_bytes = is_suggested || when != NULL ? 0 : rare_bytes(t, column, kind);

@@ -87,8 +87,8 @@ static char read_reference(const char *data, size_t bytes, size_t *bytes_out)
 
 /* A URL writes @ as %40, and a URL inside a URL as %2540. A form also writes a blank as +, and HTML
  * an apostrophe as &#x27;. */
-static bool holds_encoded(struct verifier *v, const struct probe *probe, const char *data,
-                          size_t bytes, char plus)
+static bool contains_encoded(struct verifier *v, const struct probe *probe, const char *data,
+                             size_t bytes, char plus)
 {
     DR_AUTO(str) struct dr_str plain = {0};
     if (bytes == 0 || (memchr(data, '%', bytes) == NULL && memchr(data, '&', bytes) == NULL)) {
@@ -109,8 +109,8 @@ static bool holds_encoded(struct verifier *v, const struct probe *probe, const c
     return subject_ok(&v->memory) && holds(v, probe, plain.data, plain.len);
 }
 
-bool verify_holds_entry(struct verifier *v, const struct probe *probe, const char *data,
-                        size_t bytes)
+bool verify_contains_entry(struct verifier *v, const struct probe *probe, const char *data,
+                           size_t bytes)
 {
     const bool is_id = probe->kind->is_id;
     bool is_found = false;
@@ -125,10 +125,10 @@ bool verify_holds_entry(struct verifier *v, const struct probe *probe, const cha
 }
 
 /* JSON may write any character as an escape. */
-bool verify_holds(struct verifier *v, const struct probe *probe, const char *data, size_t bytes)
+bool verify_contains(struct verifier *v, const struct probe *probe, const char *data, size_t bytes)
 {
-    bool is_found = holds(v, probe, data, bytes) || holds_encoded(v, probe, data, bytes, '+') ||
-                    holds_encoded(v, probe, data, bytes, ' ');
+    bool is_found = holds(v, probe, data, bytes) || contains_encoded(v, probe, data, bytes, '+') ||
+                    contains_encoded(v, probe, data, bytes, ' ');
     const bool has_escapes = bytes > 0 && memchr(data, '\\', bytes) != NULL;
     for (size_t from = 0, upto = 0; has_escapes && !is_found && from < bytes; from = upto + 1) {
         for (upto = from + 1; data[from] == '"' && upto < bytes && data[upto] != '"'; upto++) {
@@ -140,7 +140,7 @@ bool verify_holds(struct verifier *v, const struct probe *probe, const char *dat
             DR_AUTO(json)
             json_t *s = json_loadb(data + from, upto + 1 - from, JSON_DECODE_ANY, NULL);
             is_found =
-                s != NULL && verify_holds(v, probe, json_string_value(s), json_string_length(s));
+                s != NULL && verify_contains(v, probe, json_string_value(s), json_string_length(s));
         }
     }
     return is_found;

@@ -69,10 +69,10 @@ struct verifier {
 /* Gives the kind its `set` and `rare`. */
 void verify_fold_values(struct verifier *v, struct value_kind *kind, const json_t *values);
 /* Whether the text holds a value of the probe's kind. */
-bool verify_holds(struct verifier *v, const struct probe *probe, const char *data, size_t bytes);
+bool verify_contains(struct verifier *v, const struct probe *probe, const char *data, size_t bytes);
 /* The same for a list of ids, or bytes with text in them: tries each run between the separators. */
-bool verify_holds_entry(struct verifier *v, const struct probe *probe, const char *data,
-                        size_t bytes);
+bool verify_contains_entry(struct verifier *v, const struct probe *probe, const char *data,
+                           size_t bytes);
 
 /* Appends to a list of the outline what only the map names, as copies of `blank`, which it takes.
  * So what is gone or hidden fails to be read, instead of being skipped. */

@@ -151,10 +151,11 @@ enum dr_code s3_judge(const struct s3_request *request, const struct s3_reply *r
     }
     char code[64];
     char message[400];
-    const char *said = s3_xml_text(reply->xml, "Message");
+    const char *message_text = s3_xml_text(reply->xml, "Message");
     const struct meaning m = find_meaning(reply->error_code, reply->http.status);
     s3_printable(reply->error_code, code, sizeof code);
-    s3_printable(shows_secret(said, credentials) ? "" : said, message, sizeof message);
+    s3_printable(shows_secret(message_text, credentials) ? "" : message_text, message,
+                 sizeof message);
     *remedy_out = m.remedy;
     if (message[0] == '\0') {
         return dr_fail(err, m.code, "HTTP %u%s%s%s", reply->http.status, code[0] == '\0' ? "" : " ",

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "base/words.h"
 #include "net/s3/s3_private.h"
 
@@ -87,7 +87,7 @@ static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struc
             "cannot remove %.300s/%s: the bucket has Object Lock; wait until the "
             "retention ends, or lift the legal hold",
             r->s3->url,
-            s3_printable(r->s3->hides_names ? dr_discreet(v->name) : v->name, name, sizeof name));
+            s3_printable(r->s3->hides_names ? dr_redact(v->name) : v->name, name, sizeof name));
     }
     if (strcmp(reply.headers[S3_DELETE_MARKER].value, "true") == 0) {
         r->s3->versioning = S3_VERSIONED;

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "net/s3/s3_private.h"
 
 enum {
@@ -45,7 +45,7 @@ void s3_reply_fini(struct s3_reply *reply)
                                            [S3_BUCKET_REGION] = {.name = "x-amz-bucket-region"},
                                            [S3_DELETE_MARKER] = {.name = "x-amz-delete-marker"},
                                            [S3_VERSION_ID] = {.name = "x-amz-version-id"},
-                                           [S3_UPLOAD_MARK] = {.name = S3_UPLOAD_MARK_HEADER}}};
+                                           [S3_UPLOAD_MARKER] = {.name = S3_UPLOAD_MARKER_HEADER}}};
 }
 
 enum dr_code s3_exchange(struct dr_http *http, const struct dr_http_request *request,
@@ -267,7 +267,7 @@ enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *r, struct s3_rep
         char name[200];
         s3_printable(r->name == NULL ? "" : r->name, name, sizeof name);
         dr_wrap(err, "cannot %s %.300s/%s", r->action, s3->url,
-                s3->hides_names ? dr_discreet(name) : name);
+                s3->hides_names ? dr_redact(name) : name);
     }
     explicit_bzero(&c.credentials, sizeof c.credentials);
     return rc;

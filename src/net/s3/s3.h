@@ -40,7 +40,7 @@ typedef enum dr_code (*dr_s3_visit)(void *arg, const struct dr_s3_object *object
 /* Checks the URL and the settings, and sends nothing. */
 DR_MUST enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *err);
 void dr_s3_destroy(struct dr_s3 *s3);
-/* Its objects are a user's, so errors treat their names like keys of rows (base/discreet.h). */
+/* Its objects are a user's, so errors treat their names like keys of rows (base/redact.h). */
 void dr_s3_hide_names(struct dr_s3 *s3);
 /* "s3://bucket/prefix", without a slash at the end. Lives as long as the client. */
 const char *dr_s3_url(const struct dr_s3 *s3);

@@ -112,10 +112,10 @@ enum s3_header {
     S3_BUCKET_REGION,
     S3_DELETE_MARKER,
     S3_VERSION_ID,
-    S3_UPLOAD_MARK,
+    S3_UPLOAD_MARKER,
     S3_HEADER_COUNT
 };
-#define S3_UPLOAD_MARK_HEADER "x-amz-meta-drover-upload"
+#define S3_UPLOAD_MARKER_HEADER "x-amz-meta-drover-upload"
 
 struct s3_request {
     const char *action; /* for messages: "write" */

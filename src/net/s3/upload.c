@@ -22,8 +22,8 @@ enum {
 struct dr_s3_upload {
     struct dr_s3 *s3;
     char *name;
-    char *id;      /* NULL unless the server holds an unfinished upload */
-    char mark[24]; /* stored with the object, to recognize it after a lost reply */
+    char *id;        /* NULL unless the server holds an unfinished upload */
+    char marker[24]; /* stored with the object, to recognize it after a lost reply */
     uint32_t parts;
     struct dr_str pending;   /* the next part */
     struct dr_str part_list; /* XML */
@@ -38,7 +38,7 @@ enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s
     *out = NULL;
     u->name = dr_strdup(name);
     u->s3 = s3;
-    (void)snprintf(u->mark, sizeof u->mark, "%016" PRIx64, dr_random());
+    (void)snprintf(u->marker, sizeof u->marker, "%016" PRIx64, dr_random());
     dr_str_add(&u->part_list, "<CompleteMultipartUpload>");
     *out = u;
     return DR_OK;
@@ -69,7 +69,7 @@ static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
 {
     char header[64];
     DR_AUTO(s3_reply) struct s3_reply reply = {0};
-    (void)snprintf(header, sizeof header, S3_UPLOAD_MARK_HEADER ": %s", u->mark);
+    (void)snprintf(header, sizeof header, S3_UPLOAD_MARKER_HEADER ": %s", u->marker);
     const struct s3_request request = {
         .method = "POST",
         .header = u->lines.arena == NULL ? header : NULL, /* a copy gets nothing of ours */
@@ -130,7 +130,7 @@ static bool is_stored(struct dr_s3_upload *u)
 {
     DR_AUTO(s3_reply) struct s3_reply reply = {0};
     return s3_read_range(u->s3, u->name, 0, 1, 0, &reply, NULL) == DR_OK &&
-           strcmp(reply.headers[S3_UPLOAD_MARK].value, u->mark) == 0;
+           strcmp(reply.headers[S3_UPLOAD_MARKER].value, u->marker) == 0;
 }
 
 static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)

@@ -135,12 +135,12 @@ static bool is_date(const struct writing *w)
 }
 
 /* SQLite's columns hold anything, but those for text turn numbers into text. */
-static bool may_hold_text(const struct writing *w)
+static bool may_contain_text(const struct writing *w)
 {
     return w->table->dialect == DR_SQL_SQLITE || w->column->logical == DR_LOGICAL_TEXT;
 }
 
-static bool may_hold_number(const struct writing *w)
+static bool may_contain_number(const struct writing *w)
 {
     const enum dr_logical_type t = w->column->logical;
     return w->table->dialect == DR_SQL_SQLITE
@@ -148,12 +148,12 @@ static bool may_hold_number(const struct writing *w)
                : t == DR_LOGICAL_INTEGER || t == DR_LOGICAL_DECIMAL || t == DR_LOGICAL_FLOAT;
 }
 
-static bool may_hold(const struct writing *w, enum dr_time_type type)
+static bool may_contain(const struct writing *w, enum dr_time_type type)
 {
-    return type == DR_TIME_UNKNOWN ? is_date(w) || may_hold_text(w) || may_hold_number(w)
+    return type == DR_TIME_UNKNOWN ? is_date(w) || may_contain_text(w) || may_contain_number(w)
            : type == DR_TIME_DATE  ? is_date(w)
-           : type == DR_TIME_TEXT  ? may_hold_text(w)
-                                   : type != DR_TIME_OBJECT_ID && may_hold_number(w);
+           : type == DR_TIME_TEXT  ? may_contain_text(w)
+                                   : type != DR_TIME_OBJECT_ID && may_contain_number(w);
 }
 
 struct probes {
@@ -209,10 +209,10 @@ static enum dr_code probe(struct dr_sqldb *db, struct writing *w, struct dr_sql_
     if (is_date(w) && x->drops_partitions) {
         add_probe(w, &p, PLACEHOLDER, "@c < '1970-01-02'");
     }
-    if (may_hold_number(w)) {
+    if (may_contain_number(w)) {
         add_number_probes(w, &p);
     }
-    if (may_hold_text(w)) {
+    if (may_contain_text(w)) {
         add_probe(w, &p, DR_TIME_UNKNOWN, "@c > '' AND @c <> '0' AND @c NOT LIKE '0000-00-00%'");
         add_probe(w, &p, DR_TIME_TEXT,
                   dr_arena_printf(x->arena, "@c > '1970' AND %s", w->dialect->is_text));
@@ -272,7 +272,7 @@ static enum dr_code probe_digits(struct dr_sqldb *db, const struct writing *w, s
     const char *c = w->column->quoted;
     const struct dr_sql_rows rows = dr_sql_query(
         &sql, "SELECT %s FROM %s WHERE %s > %s AND CAST(%s AS CHAR(4)) < '9999' LIMIT %d", c,
-        w->table->quoted, c, may_hold_number(w) ? "0" : "'1'", c, DIGITS_SAMPLE_ROWS);
+        w->table->quoted, c, may_contain_number(w) ? "0" : "'1'", c, DIGITS_SAMPLE_ROWS);
     size_t times = 0, last = 0;
     for (size_t i = 0; i < rows.count; i++) {
         if (read_digits(x, rows.at[i][0].text) != 0 &&
@@ -285,7 +285,7 @@ static enum dr_code probe_digits(struct dr_sqldb *db, const struct writing *w, s
         x->digits = times > 0 ? (unsigned)strlen(rows.at[last][0].text) : MOMENT_DIGITS;
         x->are_digits_text =
             times == 0 || (sql.dialect == DR_SQL_SQLITE ? rows.at[last][0].value.type == DR_V_TEXT
-                                                        : !may_hold_number(w));
+                                                        : !may_contain_number(w));
     }
     return sql.rc;
 }
@@ -299,7 +299,7 @@ static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct wr
         strstr(w->column->type, "binary(14)") != NULL) {
         DR_TRY(probe_digits(db, w, x, err));
     }
-    if (x->digits == 0 && !may_hold(w, x->age->type)) {
+    if (x->digits == 0 && !may_contain(w, x->age->type)) {
         return dr_fail(err, DR_INPUT, "%s.%s has the type %s, which cannot hold %s", x->table,
                        w->column->name, w->column->type,
                        x->age->type == DR_TIME_UNKNOWN ? "a time"
@@ -502,27 +502,27 @@ static const char *describe(const struct writing *w)
 
 static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, struct dr_err *err)
 {
-    const char *place = dr_arena_printf(x->arena, "%s.%s", x->table, w->column->name);
+    const char *location = dr_arena_printf(x->arena, "%s.%s", x->table, w->column->name);
     if (x->digits > 0) {
         x->type = DR_TIME_DATE;
         return DR_OK;
     }
-    if (!may_hold_number(w) && x->seen == 1) {
+    if (!may_contain_number(w) && x->seen == 1) {
         return dr_fail(err, DR_REFUSED,
                        "%s holds no time such as 2026-01-31 or 2026-01-31T10:00:00Z; select its "
                        "rows with \"where\"",
-                       place);
+                       location);
     }
-    enum dr_code rc = dr_age_choose_type(x->age, place, x->seen, &x->type, err);
+    enum dr_code rc = dr_age_choose_type(x->age, location, x->seen, &x->type, err);
     if (x->type == DR_TIME_UNKNOWN) {
-        x->type = may_hold_number(w) ? DR_TIME_SECONDS : DR_TIME_TEXT;
+        x->type = may_contain_number(w) ? DR_TIME_SECONDS : DR_TIME_TEXT;
     }
     const bool is_epoch = x->type >= DR_TIME_SECONDS;
     if ((x->seen & ~1U & ~(1U << x->type)) != 0 ||
         (is_epoch && dr_age_first_s(x->age, x->type) > 1 && x->has_placeholder) ||
         (is_epoch && x->seen == 1 && !x->has_placeholder)) {
         dr_warn(x->warnings, DR_WARN_ITEMS_STAY, "rows stay if %s does not hold plausible %s",
-                place, dr_time_type_words(x->type));
+                location, dr_time_type_words(x->type));
         return rc;
     }
     return rc;

@@ -51,7 +51,7 @@ enum dr_code dr_sql_fail(struct dr_sql_script *x, enum dr_code code, const char 
     return x->rc;
 }
 
-bool dr_sql_forgive(struct dr_sql_script *x, enum dr_code code)
+bool dr_sql_ignore_error(struct dr_sql_script *x, enum dr_code code)
 {
     if (dr_sql_ok(x) || x->rc != code) {
         return false;

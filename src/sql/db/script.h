@@ -63,7 +63,7 @@ static inline bool dr_sql_ok(const struct dr_sql_script *x)
 enum dr_code dr_sql_fail(struct dr_sql_script *x, enum dr_code code, const char *fmt, ...)
     DR_PRINTF(3, 4);
 /* Clears the failure if it has this code, and returns whether it did. */
-bool dr_sql_forgive(struct dr_sql_script *x, enum dr_code code);
+bool dr_sql_ignore_error(struct dr_sql_script *x, enum dr_code code);
 
 /* ---- texts, in the script's arena; never NULL ---- */
 

@@ -145,7 +145,7 @@ static enum dr_code pass_gate(struct dr_sqldb *db, struct dr_err *err)
 {
     const struct dr_sqldb_gate *gate = thread_guards.gate;
     if (gate == NULL || db->info.dialect == DR_SQL_SQLITE ||
-        !dr_url_is_same_place(gate->url, db->url)) {
+        !dr_url_is_same_location(gate->url, db->url)) {
         return DR_OK;
     }
     thread_guards.gate = NULL; /* the check itself may connect again */

@@ -14,8 +14,8 @@
 
 enum { TABLES_PER_STATEMENT = 200, COLUMNS_MAX = 32, OTHER_PARAMS_MAX = 2 };
 
-static const char each_mark[] = "/* each */";
-static const char name_mark[] = "?.?";
+static const char each_marker[] = "/* each */";
+static const char name_marker[] = "?.?";
 
 /* The member whose key is the encoded values. If there is none, `make` adds it unless it is NULL.
  */
@@ -58,10 +58,10 @@ static enum form form_of(const struct dr_sqldb *db, const char *sql)
     if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return LATERAL;
     }
-    if (strstr(sql, each_mark) != NULL) {
+    if (strstr(sql, each_marker) != NULL) {
         return LISTED;
     }
-    return strstr(sql, name_mark) != NULL && dr_starts_with(sql, "SELECT") ? UNITED : SINGLE;
+    return strstr(sql, name_marker) != NULL && dr_starts_with(sql, "SELECT") ? UNITED : SINGLE;
 }
 
 struct batch {
@@ -118,17 +118,18 @@ static size_t list_item_bytes(const char *sql)
 
 static void add_listed(const char *sql, struct batch *b, struct dr_str *out)
 {
-    for (size_t marks_before = 0, marks = 0; *sql != '\0'; marks_before = marks) {
-        const bool is_item = dr_starts_with(sql, each_mark);
-        sql += is_item ? strlen(each_mark) : 0;
+    for (size_t placeholders_before = 0, placeholders = 0; *sql != '\0';
+         placeholders_before = placeholders) {
+        const bool is_item = dr_starts_with(sql, each_marker);
+        sql += is_item ? strlen(each_marker) : 0;
         const size_t bytes = is_item ? list_item_bytes(sql) : 1;
         for (size_t n = 0; n < (is_item ? b->table_count : 1); n++) {
             dr_str_add(out, n > 0 ? "," : "");
             dr_str_addn(out, sql, bytes);
-            marks = marks_before;
+            placeholders = placeholders_before;
             for (size_t i = 0; i < bytes; i++) {
                 if (sql[i] == '?') {
-                    b->param[b->param_count++] = b->table[n][marks++ % 2];
+                    b->param[b->param_count++] = b->table[n][placeholders++ % 2];
                 }
             }
         }
@@ -138,13 +139,13 @@ static void add_listed(const char *sql, struct batch *b, struct dr_str *out)
 
 static void add_named(const char *sql, const struct dr_value *table, struct dr_str *out)
 {
-    const char *mark = strstr(sql, name_mark);
-    dr_str_addn(out, sql, (size_t)(mark - sql));
+    const char *marker = strstr(sql, name_marker);
+    dr_str_addn(out, sql, (size_t)(marker - sql));
     for (size_t i = 0; i < 2; i++) {
         DR_AUTO(str) struct dr_str name = {0};
         dr_str_addn(&name, table[i].data, table[i].len);
         dr_sql_quote_name(out, dr_str_text(&name));
-        dr_str_add(out, i == 0 ? "." : mark + strlen(name_mark));
+        dr_str_add(out, i == 0 ? "." : marker + strlen(name_marker));
     }
 }
 
@@ -177,18 +178,18 @@ static bool add_with_literals(const char *sql, const struct dr_value *param, uin
                               struct dr_str *out)
 {
     for (const struct dr_value *v = param; v < param + count; v++) {
-        const char *mark = strchr(sql, '?');
-        if (mark == NULL || v->type != DR_V_TEXT) {
+        const char *marker = strchr(sql, '?');
+        if (marker == NULL || v->type != DR_V_TEXT) {
             return false;
         }
-        dr_str_addf(out, "%.*s'", (int)(mark - sql), sql);
+        dr_str_addf(out, "%.*s'", (int)(marker - sql), sql);
         const size_t from = out->len;
         dr_str_addn(out, v->data, v->len);
         if (strcspn(out->data + from, "'\\?") != v->len) {
             return false;
         }
         dr_str_addc(out, '\'');
-        sql = mark + 1;
+        sql = marker + 1;
     }
     dr_str_add(out, sql);
     return count > 0 && strchr(sql, '?') == NULL;
@@ -199,7 +200,7 @@ enum dr_code dr_sqldb_catalog_ask(struct dr_sqldb *db, const char *sql,
                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
-    if (param_count != 2 || strstr(sql, name_mark) == NULL) {
+    if (param_count != 2 || strstr(sql, name_marker) == NULL) {
         return dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES &&
                        add_with_literals(sql, param, param_count, &text)
                    ? sqldb_query_prepared(db, text.data, row, arg, err)

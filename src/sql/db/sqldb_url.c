@@ -570,10 +570,10 @@ bool dr_sqldb_reads_default_files(void)
 
 char *dr_sqldb_url_join(const char *url, const struct dr_str *options)
 {
-    const char *mark = strchr(url, '?');
-    const bool is_open = mark != NULL && (mark[1] == '\0' || url[strlen(url) - 1] == '&');
+    const char *marker = strchr(url, '?');
+    const bool is_open = marker != NULL && (marker[1] == '\0' || url[strlen(url) - 1] == '&');
     if (options->len == 0) {
         return dr_strdup(url);
     }
-    return dr_asprintf("%s%s%s", url, is_open ? "" : mark == NULL ? "?" : "&", options->data + 1);
+    return dr_asprintf("%s%s%s", url, is_open ? "" : marker == NULL ? "?" : "&", options->data + 1);
 }

@@ -27,7 +27,7 @@ static enum dr_code check_name(const char *url, struct dr_err *err)
     char name[DR_NAMED_NAME_BYTES];
     DR_AUTO(free) char *today = NULL;
     enum dr_code rc = dr_named_record(url, &today, err);
-    if (today != NULL && !dr_url_is_same_place(url, today)) {
+    if (today != NULL && !dr_url_is_same_location(url, today)) {
         (void)dr_named_name_of(url, name);
         return dr_fail(
             err, DR_REFUSED,

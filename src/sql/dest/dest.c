@@ -154,9 +154,9 @@ static enum dr_code create_tables(struct dr_dest *d, const char *source_url, con
 
 static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err)
 {
-    struct dest_entry mark = entry_of(d, DEST_MARK_FRAME);
+    struct dest_entry marker = entry_of(d, DEST_MARKER_FRAME);
     DR_TRY(begin(d, err));
-    DR_TRY(dest_entry_lock(&mark, err));
+    DR_TRY(dest_entry_lock(&marker, err));
     return dr_sqldb_commit(d->db, err);
 }
 
@@ -207,11 +207,11 @@ static enum dr_code recognise(struct dr_dest *d, struct dr_err *err)
     if (d->is_recognised) {
         return DR_OK;
     }
-    const struct dest_entry mark = entry_of(d, DEST_MARK_FRAME);
+    const struct dest_entry marker = entry_of(d, DEST_MARKER_FRAME);
     DR_AUTO(sql_table) struct dr_sql_table *ledger = NULL;
     DR_TRY(dest_describe(d->db, d->to.schema, DEST_LEDGER, &ledger, err));
     if (ledger != NULL) {
-        DR_TRY(dest_entry_exists(&mark, &d->is_recognised, err));
+        DR_TRY(dest_entry_exists(&marker, &d->is_recognised, err));
     }
     return d->is_recognised
                ? DR_OK
@@ -294,9 +294,9 @@ static enum dr_code end_change(const struct dr_dest *d, struct change *c, enum d
 /* A table may have changed since the plan. */
 static enum dr_code check_table(const struct dr_dest *d, const struct change *c, struct dr_err *err)
 {
-    struct dr_sql_place place;
-    DR_TRY(dr_sql_loader_place(d->loader, &c->rows.shape, NULL, c->rows.arena, &place, err));
-    return place.table != NULL && !place.table->is_transactional
+    struct dr_sql_location location;
+    DR_TRY(dr_sql_loader_location(d->loader, &c->rows.shape, NULL, c->rows.arena, &location, err));
+    return location.table != NULL && !location.table->is_transactional
                ? dr_fail(err, DR_REFUSED, "it has no transactions")
                : DR_OK;
 }

@@ -158,7 +158,7 @@ static enum dr_code is_same_postgres(const struct survey *x, bool *out, struct d
 }
 
 /* Whether a schema and a name mean the same table on both connections. */
-static enum dr_code is_same_place(const struct survey *x, bool *out, struct dr_err *err)
+static enum dr_code is_same_location(const struct survey *x, bool *out, struct dr_err *err)
 {
     struct dr_store_identity identity[2];
     struct stat file[2];
@@ -199,7 +199,7 @@ static enum dr_code check_apart(struct survey *x, struct dr_err *err)
 
     bool is_near = false;
     bool is_itself = is_source(x, x->table->schema, x->table->name);
-    DR_TRY(is_same_place(x, &is_near, err));
+    DR_TRY(is_same_location(x, &is_near, err));
     if (is_near && x->dialect == DR_SQL_POSTGRES) {
         DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
         dr_sql_bind_text(&sql, x->from->quoted);

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "base/words.h"
 #include "sql/mariadb/mariadb_private.h"
 
@@ -276,12 +276,12 @@ enum dr_code mariadb_link_fail(struct mariadb_link_conn *c, unsigned number, con
     if (is_loss(number) || number == 1153 || number == 2020) {
         c->is_lost = true;
     }
-    const char *said = quotes_no_rows(number, state, code) ? text : dr_discreet(text);
-    if (said != text && c->refusal.kind == DR_REFUSAL_UNIQUE) {
+    const char *message_text = quotes_no_rows(number, state, code) ? text : dr_redact(text);
+    if (message_text != text && c->refusal.kind == DR_REFUSAL_UNIQUE) {
         return dr_fail(err, code, "%s: a duplicate in the key %s: %s (error %u)", c->shown,
-                       c->refusal.name, said, number);
+                       c->refusal.name, message_text, number);
     }
-    return dr_fail(err, code, "%s: %s (error %u)", c->shown, said, number);
+    return dr_fail(err, code, "%s: %s (error %u)", c->shown, message_text, number);
 }
 
 enum dr_code mariadb_link_fail_conn(struct mariadb_link_conn *c, struct dr_err *err)

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "sql/mariadb/mariadb_private.h"
 
 enum {
@@ -184,7 +184,7 @@ static enum dr_code check_warnings(struct mariadb_link_conn *c, uint64_t expecte
     }
     DR_TRY(mariadb_link_run_text(c, "SHOW WARNINGS", &affected, note_warning, &text, err));
     return dr_fail(err, DR_CONFLICT, "%s: rows would not be stored as they were read: %.300s",
-                   c->shown, dr_discreet(dr_str_text(&text)));
+                   c->shown, dr_redact(dr_str_text(&text)));
 }
 
 /* *is_refused_out: the server takes no LOCAL, and nothing was read for it. */

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "base/words.h"
 #include "sql/postgres/postgres_private.h"
 
@@ -179,12 +179,13 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
         code = DR_UNREACHABLE;
         c->is_lost = true;
     }
-    char said[DR_ERR_BYTES];
-    (void)snprintf(said, sizeof said, "%s%s%.200s", message, detail == NULL ? "" : "; ",
-                   detail == NULL ? "" : detail);
-    const size_t plain = quotes_no_rows(result, state) ? strnlen(said, strlen(message) + 2) : 0;
-    return dr_fail(err, code, "%s: %.*s%s (SQLSTATE %s)", c->shown, (int)plain, said,
-                   dr_discreet(said + plain), state);
+    char message_text[DR_ERR_BYTES];
+    (void)snprintf(message_text, sizeof message_text, "%s%s%.200s", message,
+                   detail == NULL ? "" : "; ", detail == NULL ? "" : detail);
+    const size_t plain =
+        quotes_no_rows(result, state) ? strnlen(message_text, strlen(message) + 2) : 0;
+    return dr_fail(err, code, "%s: %.*s%s (SQLSTATE %s)", c->shown, (int)plain, message_text,
+                   dr_redact(message_text + plain), state);
 }
 
 /* Finds the SQLSTATE in "FATAL: 28P01: ...", since libpq has no field for it after a failed

@@ -160,15 +160,15 @@ static enum dr_code end_stream(struct stream *s, const char *why, struct dr_sqld
     }
     for (uint32_t i = 0; i < s->begun_count; i++) {
         struct pg_conn *c = s->target[i];
-        bool is_told = rc == DR_OK && why == NULL;
+        bool is_reported = rc == DR_OK && why == NULL;
         if (c->is_lost) {
             continue;
         }
         enum dr_code got = PQputCopyEnd(c->pq, why) == 1
-                               ? postgres_flush_sent(c, is_told ? err : NULL)
-                               : postgres_fail_conn(c, is_told ? err : NULL);
-        got = got == DR_OK ? finish_copy(c, &out->rows, is_told ? err : NULL) : got;
-        rc = is_told ? got : rc;
+                               ? postgres_flush_sent(c, is_reported ? err : NULL)
+                               : postgres_fail_conn(c, is_reported ? err : NULL);
+        got = got == DR_OK ? finish_copy(c, &out->rows, is_reported ? err : NULL) : got;
+        rc = is_reported ? got : rc;
     }
     return rc;
 }

@@ -41,7 +41,8 @@ static struct size measure(struct dr_sql_script *x, const struct dr_reclaim *r)
         x, "SELECT FILE_SIZE FROM information_schema.INNODB_%sTABLESPACES WHERE NAME = %s",
         x->info->is_mysql ? "" : "SYS_",
         dr_sql_literal(x, dr_sql_format(x, "%s/%s", r->schema, r->table)));
-    (void)(dr_sql_forgive(x, DR_DENIED) || dr_sql_forgive(x, DR_NOT_FOUND)); /* it takes PROCESS */
+    (void)(dr_sql_ignore_error(x, DR_DENIED) ||
+           dr_sql_ignore_error(x, DR_NOT_FOUND)); /* it takes PROCESS */
     return (struct size){file_bytes > 0 ? file_bytes : (uint64_t)t.at[0][0].number,
                          (uint64_t)t.at[0][1].number, (uint64_t)t.at[0][2].number, t.at[0][3].text};
 }

@@ -149,12 +149,12 @@ static uint64_t repack(struct dr_sql_script *x, const struct dr_reclaim *r,
                                     "--table",       heap[NAME].text,        NULL};
     begin_without_autovacuum(x, heap);
     dr_sql_end(x);
-    const char *said = reclaim_run_pg_repack(x, r, argument);
+    const char *message_text = reclaim_run_pg_repack(x, r, argument);
     DR_AUTO(script) struct dr_sql_script after = dr_sql_script(x->db, NULL, NULL);
     drop_leftovers(&after, heap); /* if this fails, the step's clean-up is still on record */
     if (dr_sql_number(x, "SELECT pg_catalog.pg_relation_filenode(%s::oid)::bigint",
                       heap[OID].text) == heap[FILE_NODE].number) {
-        dr_sql_fail(x, DR_BUSY, "pg_repack gave up: %s", said);
+        dr_sql_fail(x, DR_BUSY, "pg_repack gave up: %s", message_text);
     }
     return dr_sql_count(x, "SELECT pg_catalog.pg_total_relation_size(%s::oid)", heap[OID].text);
 }

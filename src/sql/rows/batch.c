@@ -149,15 +149,16 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
  * whole tables were erased, or if the table refers to itself. */
 static enum dr_code expect_parents(struct dr_sql_batch *b, bool *out, struct dr_err *err)
 {
-    struct dr_sql_place place = {0};
+    struct dr_sql_location location = {0};
     *out = b->range->filter == NULL && b->range->spec == NULL;
     if (!*out && b->shape.column_count > 0) {
-        DR_TRY(dr_sql_loader_place(b->loader, &b->shape, b->range->restore, b->arena, &place, err));
+        DR_TRY(dr_sql_loader_location(b->loader, &b->shape, b->range->restore, b->arena, &location,
+                                      err));
     }
-    for (uint32_t i = 0; place.table != NULL && i < place.table->foreign_key_count; i++) {
-        const struct dr_sql_foreign_key *key = &place.table->foreign_key[i];
-        *out = *out || (strcmp(key->parent_schema, place.table->schema) == 0 &&
-                        strcmp(key->parent_table, place.table->name) == 0);
+    for (uint32_t i = 0; location.table != NULL && i < location.table->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *key = &location.table->foreign_key[i];
+        *out = *out || (strcmp(key->parent_schema, location.table->schema) == 0 &&
+                        strcmp(key->parent_table, location.table->name) == 0);
     }
     return DR_OK;
 }
@@ -203,7 +204,7 @@ static enum dr_code load_rows(struct dr_sql_batch *b, struct dr_tally *tally, st
         tally->restored += row->outcome == DR_ROW_RESTORED;
         tally->same += row->outcome == DR_ROW_SAME;
         if (row->outcome == DR_ROW_REJECTED) {
-            bool is_conflict = dr_reject_fate(row->reject.cause) == DR_FATE_CONFLICT;
+            bool is_conflict = dr_reject_disposition(row->reject.cause) == DR_DISPOSITION_CONFLICT;
             tally->conflicts += is_conflict;
             tally->misfits += !is_conflict;
             DR_TRY(pass_reject(b, i, err));

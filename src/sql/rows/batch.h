@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives the items of a batch to the loader of sql/rows/rows.h, and turns its outcomes into a
- * store's answers. Shared by adapters/sql_server and adapters/sqlite. Calls block on the loader's
- * connection.
+ * store's answers. Shared by adapters/postgres_mysql and adapters/sqlite. Calls block on the
+ * loader's connection.
  */
 #pragma once
 

@@ -55,10 +55,10 @@ static bool is_label_reused(struct sql_run *r, const struct sql_target *t, const
     const char *prefix = dr_sql_format(&r->x, "%s:", column);
     const char *option;
     json_t *value;
-    json_object_foreach(json_object_get(t->place.fit, "rename_column"), option, value)
+    json_object_foreach(json_object_get(t->location.fit, "rename_column"), option, value)
     {
         const char *old = strstr(option, prefix);
-        const char *new = old == NULL ? NULL : dr_fit_column_name(&t->place, old);
+        const char *new = old == NULL ? NULL : dr_fit_column_name(&t->location, old);
         if (new != NULL && strcmp(new, label) == 0) {
             return true;
         }
@@ -98,7 +98,7 @@ static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair
         }
         struct dr_value v = item->value[pair];
         const char *old = sql_rows_text(r, &v);
-        v.data = dr_fit_column_name(&t->place, dr_sql_format(&r->x, "%s:%s", column, old));
+        v.data = dr_fit_column_name(&t->location, dr_sql_format(&r->x, "%s:%s", column, old));
         if (v.data != NULL) {
             v.len = strlen(v.data);
             sql_rows_set_value(r, item, pair, v);
@@ -218,7 +218,7 @@ static bool try_items(struct conversion *c)
                               dr_is_listed(p->to->base_type, "enum set");
         dr_sql_command(&r->x, "DELETE FROM drover_archived");
         dr_sql_send(&r->x, NULL, NULL);
-        if (sql_rows_forgive(r)) {
+        if (sql_rows_ignore_error(r)) {
             return false;
         }
         dr_str_addf(&r->x.text, "INSERT INTO %s SELECT n, %s FROM drover_archived", converted,
@@ -231,7 +231,7 @@ static bool try_items(struct conversion *c)
     sql_rows_use_zone(r, is_cast);
     dr_sql_send(&r->x, NULL, NULL);
     sql_rows_use_zone(r, false);
-    if (sql_rows_forgive(r)) {
+    if (sql_rows_ignore_error(r)) {
         return false;
     }
     dr_str_addf(&r->x.text, "SELECT drover_n, %s, %s, 0 FROM drover_converted", p->to->read,
@@ -392,7 +392,7 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
         uint32_t pair = t->written.at[k];
         const struct sql_pair *p = &t->pair[pair];
         struct dr_sql_column old = *p->from;
-        if (p->reused != NULL || json_object_get(t->place.fit, "rename_column") != NULL) {
+        if (p->reused != NULL || json_object_get(t->location.fit, "rename_column") != NULL) {
             rename_labels(r, t, pair);
         }
         sql_rows_follow_attributes(r, t, pair);

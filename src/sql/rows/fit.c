@@ -12,7 +12,7 @@ struct fitting {
     struct sql_run *run;
     struct sql_target *target;
     const struct dr_sql_shape *shape;
-    struct dr_fit_place place;
+    struct dr_fit_location location;
 };
 
 static void differ(struct fitting *f, struct dr_difference d)
@@ -61,7 +61,7 @@ const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *sc
     schema = dot == NULL ? schema : dr_sql_format(&r->x, "%.*s", (int)(dot - table), table);
     const struct dr_sql_shape shape = {.schema = schema, .table = dot == NULL ? table : dot + 1};
     struct fitting f = {r, NULL, &shape, {r->load->restore->fit, shape.schema, shape.table, NULL}};
-    const char *name = dr_fit_table_name(&f.place);
+    const char *name = dr_fit_table_name(&f.location);
     const struct sql_known *k = name == NULL ? NULL : find_renamed(&f, name, false);
     k = k != NULL ? k : sql_rows_know(r, shape.schema, shape.table, false);
     return k == NULL ? NULL : k->table;
@@ -71,11 +71,11 @@ static enum dr_code take_ancestor(void *arg, const struct dr_value *v, uint32_t 
                                   struct dr_err *err)
 {
     struct fitting *f = arg;
-    struct dr_fit_place *p = sql_rows_alloc(f->run, 1, sizeof *p);
+    struct dr_fit_location *p = sql_rows_alloc(f->run, 1, sizeof *p);
     if (p != NULL) {
-        *p = (struct dr_fit_place){f->place.fit, sql_rows_text(f->run, &v[0]),
-                                   sql_rows_text(f->run, &v[1]), f->place.ancestor};
-        f->place.ancestor = p;
+        *p = (struct dr_fit_location){f->location.fit, sql_rows_text(f->run, &v[0]),
+                                      sql_rows_text(f->run, &v[1]), f->location.ancestor};
+        f->location.ancestor = p;
     }
     return f->run->x.rc;
 }
@@ -83,7 +83,7 @@ static enum dr_code take_ancestor(void *arg, const struct dr_value *v, uint32_t 
 static void find_table(struct fitting *f, bool must_lock)
 {
     struct sql_target *t = f->target;
-    const char *name = dr_fit_table_name(&f->place);
+    const char *name = dr_fit_table_name(&f->location);
     t->known = name == NULL ? NULL : find_renamed(f, name, must_lock);
     if (t->known != NULL) {
         differ(f, (struct dr_difference){
@@ -101,11 +101,11 @@ static void find_table(struct fitting *f, bool must_lock)
     }
     t->table = t->known->table;
     t->from = dr_sql_format(&f->run->x, "%s%s", dr_sql_table_only(t->table), t->table->quoted);
-    if (f->run->x.is_pg && json_object_size(f->place.fit) > 0) {
+    if (f->run->x.is_pg && json_object_size(f->location.fit) > 0) {
         sql_rows_bind(f->run, postgres_ancestors_sql, SQL_TEXTS(t->table->quoted));
         dr_sql_send(&f->run->x, take_ancestor, f);
     }
-    t->place = f->place;
+    t->location = f->location;
     const char *doubt = name == NULL && is_returning(f) && !f->shape->is_elsewhere
                             ? sql_rows_trace_table(f->run, t)
                             : NULL;
@@ -145,14 +145,14 @@ static void pair_columns(struct fitting *f)
         for (uint32_t i = 0; i < t->pair_count; i++) {
             struct sql_pair *p = &t->pair[i];
             const char *name = p->from->name;
-            const char *renamed = dr_fit_column_name(&f->place, name);
+            const char *renamed = dr_fit_column_name(&f->location, name);
             if (turn == KEPT) {
                 p->needs_option = !sql_rows_trace_column(f->run, t, p);
             }
             if (p->from->is_rowid) {
                 p->to = last->is_rowid ? last : NULL;
             } else if (p->to == NULL && (turn == RENAMED || !p->needs_option) &&
-                       (turn != KEPT || (renamed == NULL && !dr_fit_drops(&f->place, name)))) {
+                       (turn != KEPT || (renamed == NULL && !dr_fit_drops(&f->location, name)))) {
                 p->to = find_free(f, turn == RENAMED ? renamed : name);
             }
         }
@@ -183,14 +183,14 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
     p->is_foreign = is_typed && sql_rows_is_foreign(f->run->x.dialect, f->shape->engine);
     p->is_retyped = is_typed && (p->is_foreign || strcmp(from->type, to->type) != 0 ||
                                  !dr_is_same_text(from->charset, to->charset));
-    p->fill = to->is_nullable ? NULL : dr_fit_fill(&f->place, to->name);
+    p->fill = to->is_nullable ? NULL : dr_fit_fill(&f->location, to->name);
     p->is_loose = p->is_retyped || !is_typed || p->fill != NULL;
     p->ignores_zeros =
         p->is_loose && has_fraction(to->logical) && (!is_typed || has_fraction(from->logical));
     /* A type may have changed under its name, and MySQL's JSON holds more than its text shows. */
     bool may_change = p->is_loose || to->is_domain || to->logical == DR_LOGICAL_JSON ||
                       to->logical == DR_LOGICAL_OTHER;
-    p->converts = p->is_written && may_change && dr_fit_converts(&f->place, from->name);
+    p->converts = p->is_written && may_change && dr_fit_converts(&f->location, from->name);
     if (is_typed) {
         dr_sql_table_add_read(f->target->table, to, from->charset, &read);
     }
@@ -207,7 +207,7 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
 static void drop_column(struct fitting *f, const struct sql_pair *p)
 {
     const struct dr_sql_column *from = p->from;
-    bool is_settled = from->is_generated || dr_fit_drops(&f->place, from->name);
+    bool is_settled = from->is_generated || dr_fit_drops(&f->location, from->name);
     differ(f, (struct dr_difference){.kind = DR_COLUMN_DROPPED,
                                      .column = from->name,
                                      .from = from->type,
@@ -251,7 +251,8 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
                                          .is_settled = true});
     }
     p->is_written = !p->to->is_generated;
-    p->is_compared = p->is_written || (!from->is_generated && !dr_fit_drops(&f->place, from->name));
+    p->is_compared =
+        p->is_written || (!from->is_generated && !dr_fit_drops(&f->location, from->name));
     compare_types(f, p);
     if (p->is_written && is_returning(f)) {
         sql_rows_study_pair(f->run, f->target, p);
@@ -260,7 +261,7 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
 
 bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c)
 {
-    return dr_fit_fill(&t->place, c->name) == NULL && !dr_fit_drops(&t->place, c->name);
+    return dr_fit_fill(&t->location, c->name) == NULL && !dr_fit_drops(&t->location, c->name);
 }
 
 /* Also marks the pairs that feed the column. */
@@ -282,7 +283,7 @@ static bool has_filler(struct fitting *f, const struct dr_sql_column *c)
 static void fit_added(struct fitting *f, const struct dr_sql_column *c)
 {
     struct sql_target *t = f->target;
-    const char *fill = dr_fit_fill(&f->place, c->name);
+    const char *fill = dr_fit_fill(&f->location, c->name);
     const bool is_open = sql_rows_is_open(t, c);
     const bool is_filled = is_open && f->run->is_writing && !t->is_quiet && has_filler(f, c);
     const bool is_studied =
@@ -422,9 +423,9 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
     t->may_collide = may_collide(&f);
 }
 
-enum dr_code dr_sql_loader_place(struct dr_sql_loader *loader, const struct dr_sql_shape *shape,
-                                 const struct dr_restore *restore, struct dr_arena *a,
-                                 struct dr_sql_place *out, struct dr_err *err)
+enum dr_code dr_sql_loader_location(struct dr_sql_loader *loader, const struct dr_sql_shape *shape,
+                                    const struct dr_restore *restore, struct dr_arena *a,
+                                    struct dr_sql_location *out, struct dr_err *err)
 {
     /* The shape may be a few of the table's columns, so its differences mean nothing. */
     const struct dr_sql_load load = {.restore = restore};

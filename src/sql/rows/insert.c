@@ -259,10 +259,10 @@ static void insert_with_triggers(struct sql_run *r, struct sql_list items)
         const struct sql_list some =
             has_children && !r->has_rings ? sql_rows_first_keys(items) : items;
         int64_t changes = -1;
-        const bool is_watched = has_children && sql_rows_watch_offspring(r, some, &changes);
+        const bool is_watched = has_children && sql_rows_watch_side_effects(r, some, &changes);
         insert_in_zone(r, some);
         if (is_watched && sql_rows_ok(r)) {
-            sql_rows_delete_offspring(r, some, changes);
+            sql_rows_delete_side_effects(r, some, changes);
         }
         items = (struct sql_list){items.at + some.count, items.count - some.count};
     }

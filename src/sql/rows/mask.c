@@ -2,7 +2,7 @@
 /* Masks archived rows, finds out whether they are masked, and takes the masks off. */
 #include <string.h>
 
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "sql/rows/mask_private.h"
 
 /* ---- fitting the masks to today's table ---- */
@@ -20,12 +20,12 @@ static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
 {
     const struct sql_pair *p = &m->target.pair[pair];
     const char *name = p->from->name;
-    const struct dr_fit_place place = {m->options.fit, m->part.shape->schema, m->part.shape->table,
-                                       NULL};
+    const struct dr_fit_location location = {m->options.fit, m->part.shape->schema,
+                                             m->part.shape->table, NULL};
     struct dr_difference d = {.column = name, .from = p->from->type, .is_settled = true};
     if (p->to == NULL || (!is_key && !p->is_written)) {
         d.kind = DR_COLUMN_DROPPED;
-        d.is_settled = !is_key && (dr_fit_drops(&place, name) || !m->is_undo);
+        d.is_settled = !is_key && (dr_fit_drops(&location, name) || !m->is_undo);
         differ(m, d);
         if (!d.is_settled) {
             m->target.obstacle = dr_sql_format(
@@ -234,7 +234,7 @@ static struct dr_mask_source source_of(struct masking *m, const struct sql_item 
     }
     return (struct dr_mask_source){.key = dr_str_text(&m->key),
                                    .key_bytes = m->key.len,
-                                   .place = c->mask->name,
+                                   .position = c->mask->name,
                                    .value = dr_str_text(&m->text),
                                    .value_bytes = m->text.len};
 }
@@ -304,7 +304,7 @@ static void refuse(struct masking *m, const struct sql_item *item)
         dr_str_addf(&masks, "%s%s", i == 0 ? "" : ", ", m->column[i].mask->name);
     }
     r->x.rc = dr_fail(&r->err, DR_REFUSED, "%s: %s of the row %s cannot be masked: %s; %s",
-                      m->target.shown, dr_sql_keep(&r->x, &masks), dr_discreet(key), item->reason,
+                      m->target.shown, dr_sql_keep(&r->x, &masks), dr_redact(key), item->reason,
                       item->cause == DR_REJECT_UNIQUE_TAKEN
                           ? "only the mask random is always unique"
                           : "choose masks that the table accepts, such as random with a suffix");

@@ -11,7 +11,7 @@
 
 enum { TINYTEXT_BYTES = 255 };
 
-bool sql_mask_holds_text(const struct dr_sql_table *t, const struct dr_sql_column *c)
+bool sql_mask_contains_text(const struct dr_sql_table *t, const struct dr_sql_column *c)
 {
     if (t->dialect == DR_SQL_SQLITE) {
         return c->logical == DR_LOGICAL_TEXT || c->type[0] == '\0';

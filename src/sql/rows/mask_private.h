@@ -8,7 +8,7 @@
 
 /* ---- mask_column.c: pure ---- */
 
-bool sql_mask_holds_text(const struct dr_sql_table *t, const struct dr_sql_column *c);
+bool sql_mask_contains_text(const struct dr_sql_table *t, const struct dr_sql_column *c);
 /* The characters that a column of text takes; UINT32_MAX if it names no limit. */
 uint32_t sql_mask_room(const struct dr_sql_column *c);
 uint32_t sql_mask_count_characters(const char *text);

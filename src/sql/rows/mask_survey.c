@@ -131,7 +131,7 @@ static enum dr_code check_length(struct surveying *x, const struct dr_sql_column
     const uint32_t needed =
         sql_mask_count_characters(m->text) +
         (dr_mask_makes_token(m) ? DR_MASK_PREFIX_BYTES + sql_mask_digits(c, m) : 0);
-    if (dr_mask_makes_token(m) && !sql_mask_holds_text(x->table, c)) {
+    if (dr_mask_makes_token(m) && !sql_mask_contains_text(x->table, c)) {
         return refuse(x, c,
                       dr_arena_printf(x->arena,
                                       "its type %.200s does not take random or hashed text; use "
@@ -210,7 +210,7 @@ static bool is_of_declared_type(struct dr_sql_script *q, const struct dr_sql_col
 static bool lacks_parent(struct dr_sql_script *q, const struct dr_sql_foreign_key *k, uint32_t at,
                          const char *text)
 {
-    (void)dr_sql_forgive(q, q->rc);
+    (void)dr_sql_ignore_error(q, q->rc);
     for (uint32_t i = 0; i < k->columns.count; i++) {
         if (k->columns.at[i] == at) {
             dr_sql_bind_text(q, text);

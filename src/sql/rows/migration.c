@@ -234,7 +234,7 @@ const char *sql_rows_trace_table(struct sql_run *r, const struct sql_target *t)
 bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct sql_pair *p)
 {
     const struct dr_sql_table *table = t->table;
-    const struct dr_sql_column *namesake = dr_sql_table_column(table, p->from->name);
+    const struct dr_sql_column *same_name = dr_sql_table_column(table, p->from->name);
     if (!sql_rows_is_same_table(t) || p->from->number == 0) {
         return true;
     }
@@ -242,23 +242,23 @@ bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct
         p->successor =
             table->column[i].number == p->from->number ? table->column[i].name : p->successor;
     }
-    p->is_replaced = namesake != NULL && namesake->number != p->from->number;
-    if (!p->is_replaced || namesake->is_generated || p->from->is_generated) {
+    p->is_replaced = same_name != NULL && same_name->number != p->from->number;
+    if (!p->is_replaced || same_name->is_generated || p->from->is_generated) {
         return true;
     }
-    if (dr_fit_drops(&t->place, p->from->name)) {
+    if (dr_fit_drops(&t->location, p->from->name)) {
         return false;
     }
-    if (dr_fit_column_name(&t->place, p->from->name) != NULL) {
-        return strcmp(dr_fit_column_name(&t->place, p->from->name), p->from->name) == 0;
+    if (dr_fit_column_name(&t->location, p->from->name) != NULL) {
+        return strcmp(dr_fit_column_name(&t->location, p->from->name), p->from->name) == 0;
     }
     if (p->successor != NULL) {
         return sql_rows_fills(&sql_rows_read_triggers(r, t->known)->insert, table->name,
                               p->successor);
     }
-    const char *is_unset = p->from->type == NULL || strcmp(p->from->type, namesake->type) != 0
+    const char *is_unset = p->from->type == NULL || strcmp(p->from->type, same_name->type) != 0
                                ? NULL
-                               : match_value(r, t, namesake, find_first_value(r, t, namesake));
+                               : match_value(r, t, same_name, find_first_value(r, t, same_name));
     return is_unset == NULL || !is_unseen(r, t, dr_sql_format(&r->x, "(%s) IS NOT TRUE", is_unset));
 }
 
@@ -282,7 +282,7 @@ static enum dr_code take_label(void *arg, const struct dr_value *v, uint32_t cou
     *label = (struct sql_label){l->pair->reused, sql_rows_text(r, &v[0])};
     l->pair->reused = label;
     const char *option = dr_sql_format(&r->x, "%s:%s", column, label->name);
-    if (dr_fit_column_name(&l->target->place, option) == NULL) {
+    if (dr_fit_column_name(&l->target->location, option) == NULL) {
         warn(r, l->target, column,
              dr_sql_format(&r->x,
                            "has a new label %s, and the archived one is called %s now; its rows "
@@ -335,7 +335,8 @@ static const char *advise_zone(struct sql_run *r)
 void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p)
 {
     const char *name = p->from->name;
-    if (p->is_replaced && !p->from->is_generated && dr_fit_column_name(&t->place, name) == NULL) {
+    if (p->is_replaced && !p->from->is_generated &&
+        dr_fit_column_name(&t->location, name) == NULL) {
         warn(r, t, name,
              dr_sql_format(&r->x,
                            "was replaced by a new column of that name, which gets the archived "

@@ -115,14 +115,14 @@ struct search {
 static void enter(struct search *s, struct sql_item *item)
 {
     s->stack.at[s->stack.count++] = item;
-    item->place = s->stack.count;
-    s->path[s->depth++] = (struct visit){.item = item, .low = item->place};
+    item->position = s->stack.count;
+    s->path[s->depth++] = (struct visit){.item = item, .low = item->position};
 }
 
 static void leave(struct search *s)
 {
     const struct visit *v = &s->path[--s->depth];
-    size_t root = v->item->place;
+    size_t root = v->item->position;
     if (v->low < root) {
         struct visit *below = &s->path[s->depth - 1];
         below->low = v->low < below->low ? v->low : below->low;
@@ -130,7 +130,7 @@ static void leave(struct search *s)
     }
     for (bool is_first = true; s->stack.count >= root; is_first = false) {
         struct sql_item *item = s->stack.at[--s->stack.count];
-        item->place = SIZE_MAX;
+        item->position = SIZE_MAX;
         item->continues_ring = !is_first;
         s->run->has_rings = s->run->has_rings || !is_first;
         s->order.at[s->order.count++] = item;
@@ -150,10 +150,10 @@ static void visit_all(struct search *s, struct sql_item *start)
         if (parent == NULL || parent->state != SQL_TODO) {
             continue;
         }
-        if (parent->place == 0) {
+        if (parent->position == 0) {
             enter(s, parent);
-        } else if (parent->place < v->low) {
-            v->low = parent->place;
+        } else if (parent->position < v->low) {
+            v->low = parent->position;
         }
     }
 }
@@ -173,7 +173,7 @@ struct sql_list sql_rows_order(struct sql_run *r, bool is_transactional)
     for (const struct sql_target *t = r->target; sql_rows_ok(r) && t < end; t++) {
         for (size_t i = 0; i < t->item_count; i++) {
             struct sql_item *item = &t->item[i];
-            if (item->state == SQL_TODO && item->place == 0 &&
+            if (item->state == SQL_TODO && item->position == 0 &&
                 t->table->is_transactional == is_transactional) {
                 visit_all(&s, item);
             }
@@ -199,8 +199,9 @@ static bool follow_parent(const struct sql_run *r, struct sql_item *item,
         return false;
     }
     sql_rows_reject(item,
-                    dr_reject_fate(parent->cause) == DR_FATE_CONFLICT ? DR_REJECT_PARENT_CONFLICT
-                                                                      : DR_REJECT_PARENT_MISFIT,
+                    dr_reject_disposition(parent->cause) == DR_DISPOSITION_CONFLICT
+                        ? DR_REJECT_PARENT_CONFLICT
+                        : DR_REJECT_PARENT_MISFIT,
                     "its parent was not put back");
     item->is_provisional = parent->is_provisional;
     return true;

@@ -33,11 +33,11 @@ struct sql_watch {
 
 static const char *todays_name(const struct sql_run *r, const json_t *entry)
 {
-    const struct dr_fit_place place = {.fit = r->load->restore->fit,
-                                       .schema = dr_json_get_text(entry, "schema"),
-                                       .table = dr_json_get_text(entry, "table")};
-    const char *name = dr_fit_table_name(&place);
-    return name == NULL ? place.table : strchr(name, '.') == NULL ? name : strchr(name, '.') + 1;
+    const struct dr_fit_location location = {.fit = r->load->restore->fit,
+                                             .schema = dr_json_get_text(entry, "schema"),
+                                             .table = dr_json_get_text(entry, "table")};
+    const char *name = dr_fit_table_name(&location);
+    return name == NULL ? location.table : strchr(name, '.') == NULL ? name : strchr(name, '.') + 1;
 }
 
 /* Fits the archived table, without a report. False if it is gone. */

@@ -168,15 +168,15 @@ DR_MUST enum dr_code dr_sql_unload(struct dr_sql_loader *loader, const struct dr
                                    struct dr_err *err);
 
 /* Where the loader would put the rows of a shape. Valid until the loader's next call. */
-struct dr_sql_place {
+struct dr_sql_location {
     const struct dr_sql_table *table;    /* NULL: it is missing */
     const struct dr_sql_column **column; /* for each column of the shape; NULL: it has none */
 };
 /* `restore` may be NULL. The array is in the arena. */
-DR_MUST enum dr_code dr_sql_loader_place(struct dr_sql_loader *loader,
-                                         const struct dr_sql_shape *shape,
-                                         const struct dr_restore *restore, struct dr_arena *a,
-                                         struct dr_sql_place *out, struct dr_err *err);
+DR_MUST enum dr_code dr_sql_loader_location(struct dr_sql_loader *loader,
+                                            const struct dr_sql_shape *shape,
+                                            const struct dr_restore *restore, struct dr_arena *a,
+                                            struct dr_sql_location *out, struct dr_err *err);
 /* For the caller's own UPDATE, inside a transaction: keeps triggers from firing if the login may do
  * that, or lets them fire again. On PostgreSQL that includes the checks of foreign keys. */
 DR_MUST enum dr_code dr_sql_loader_mute(struct dr_sql_loader *loader, bool is_muted,

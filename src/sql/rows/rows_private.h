@@ -64,7 +64,7 @@ struct sql_known;
 struct sql_target {
     const struct dr_sql_part *part;
     const char *shown; /* as archived */
-    struct dr_fit_place place;
+    struct dr_fit_location location;
     bool is_quiet; /* it is only looked up, so its differences are not reported */
     struct sql_known *known;
     const struct dr_sql_table *table; /* NULL: it is missing */
@@ -118,7 +118,7 @@ struct sql_item {
     enum dr_reject_cause cause;
     const char *reason;
     struct sql_item **parent; /* for each foreign key of its table: in this load, or NULL */
-    size_t place;             /* on the stack of order.c; 0: not visited */
+    size_t position;          /* on the stack of order.c; 0: not visited */
     struct sql_item *first;   /* the first item of the last scan that has its identity */
     struct sql_item *next;    /* and the next one */
     int64_t found;            /* equal rows that the last scan saw */
@@ -216,7 +216,7 @@ void sql_rows_try(struct sql_run *r);
  * case, and also without `is_wanted`. Any other failure sticks. */
 bool sql_rows_end_try(struct sql_run *r, bool is_wanted);
 /* If a row caused the failure, clears it and returns true. */
-bool sql_rows_forgive(struct sql_run *r);
+bool sql_rows_ignore_error(struct sql_run *r);
 void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const char *reason);
 void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item);
 void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const struct sql_pair *p);
@@ -428,7 +428,7 @@ const char *sql_rows_zone_of(const struct sql_run *r,
 /* Writes the items, which are in order. A failure leaves some of them written. */
 void sql_rows_insert(struct sql_run *r, struct sql_list items);
 
-/* ---- offspring.c ---- */
+/* ---- side_effects.c ---- */
 
 bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_sql_table *parent);
 /* The condition for the children, or with `is_up` the parents, of `rows` ("TABLE WHERE ..."). If
@@ -436,8 +436,8 @@ bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_
 const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k, bool is_up,
                           const char *rows, struct sql_list items);
 /* Call these around the INSERT of one table's items; the second only if the first returns true. */
-bool sql_rows_watch_offspring(struct sql_run *r, struct sql_list items, int64_t *changes_out);
-void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes);
+bool sql_rows_watch_side_effects(struct sql_run *r, struct sql_list items, int64_t *changes_out);
+void sql_rows_delete_side_effects(struct sql_run *r, struct sql_list items, int64_t changes);
 
 /* ---- parents.c ---- */
 

@@ -136,7 +136,7 @@ void sql_rows_try(struct sql_run *r)
     run_if_useful(r, "SAVEPOINT drover_try");
 }
 
-bool sql_rows_forgive(struct sql_run *r)
+bool sql_rows_ignore_error(struct sql_run *r)
 {
     bool is_refused =
         !sql_rows_ok(r) && r->x.rc != DR_NOMEM && r->x.refusal.kind != DR_REFUSAL_NONE;
@@ -146,7 +146,7 @@ bool sql_rows_forgive(struct sql_run *r)
 
 bool sql_rows_end_try(struct sql_run *r, bool is_wanted)
 {
-    bool is_refused = sql_rows_forgive(r);
+    bool is_refused = sql_rows_ignore_error(r);
     if (is_refused || !is_wanted) {
         run_if_useful(r, "ROLLBACK TO SAVEPOINT drover_try");
     }
@@ -167,7 +167,7 @@ enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
     dr_sql_send(&r->x, row, arg);
     const enum dr_code rc = r->x.rc;
     if (was_ok && was_open == dr_sqldb_in_transaction(r->x.db) &&
-        (sql_rows_forgive(r) || rc == DR_NOT_FOUND || rc == DR_DENIED || rc == DR_INPUT ||
+        (sql_rows_ignore_error(r) || rc == DR_NOT_FOUND || rc == DR_DENIED || rc == DR_INPUT ||
          rc == DR_CONFLICT)) {
         r->x.rc = DR_OK;
     }

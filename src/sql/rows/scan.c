@@ -296,7 +296,7 @@ static bool try_query(struct scan *s)
     struct sql_run *r = s->run;
     if (r->x.dialect != DR_SQL_POSTGRES) {
         send_query(s);
-        return !sql_rows_forgive(r);
+        return !sql_rows_ignore_error(r);
     }
     sql_rows_try(r);
     send_query(s);

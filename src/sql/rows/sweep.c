@@ -74,7 +74,7 @@ static bool has_parent_in_conflict(const struct sql_item *item)
     for (uint32_t k = 0; item->parent != NULL && k < item->target->table->foreign_key_count; k++) {
         const struct sql_item *parent = item->parent[k];
         if (parent != NULL && parent->state == SQL_REJECTED &&
-            dr_reject_fate(parent->cause) == DR_FATE_CONFLICT) {
+            dr_reject_disposition(parent->cause) == DR_DISPOSITION_CONFLICT) {
             return true;
         }
     }

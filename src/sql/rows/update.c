@@ -6,8 +6,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/discreet.h"
 #include "base/json_build.h"
+#include "base/redact.h"
 #include "base/words.h"
 #include "sql/rows/mask_private.h"
 #include "sql/table/columns.h"
@@ -271,8 +271,7 @@ static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto
                    "%s: the row %s cannot be updated, and is unchanged: %.400s; correct the row or "
                    "the expression",
                    w->u->range->collection,
-                   dr_discreet(dr_sql_row_key(&w->shape, w->rows, w->x.arena)),
-                   dr_discreet(err->msg));
+                   dr_redact(dr_sql_row_key(&w->shape, w->rows, w->x.arena)), dr_redact(err->msg));
 }
 
 static enum dr_code update_all(struct updating *w, struct dr_err *err)

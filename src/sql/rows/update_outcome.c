@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/discreet.h"
+#include "base/redact.h"
 #include "sql/rows/mask_private.h"
 #include "sql/rows/update.h"
 
@@ -60,7 +60,7 @@ static enum dr_code report_doubt(const struct dr_sql_batch *b, const uint64_t *r
                    b->range->collection, count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD],
                    rows[SQL_HAS_NEITHER],
                    b->batch->is_suspect ? ", but the rows before them have been rewritten" : "",
-                   dr_discreet(dr_str_text(&keys) + 1));
+                   dr_redact(dr_str_text(&keys) + 1));
 }
 
 static enum dr_code judge_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)

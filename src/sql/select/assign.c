@@ -103,7 +103,7 @@ enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, struct dr
         struct selection_tokens t;
         DR_TRY(has_settings
                    ? dr_sql_translate(&reading, "set", text, s->arena, &text, err)
-                   : dr_sql_translate_somehow(s->dialect, "set", text, s->arena, &text, err));
+                   : dr_sql_translate_loosely(s->dialect, "set", text, s->arena, &text, err));
         selection_tokens_read(text, s->arena, &t);
         for (long i = 0; i < t.count; i = find(t.at, i, t.count, ",") + 1) {
             if (!add_assignment(s, t.at, i, find(t.at, i, t.count, ","))) {
@@ -124,7 +124,7 @@ static enum dr_code explain(const struct dr_sql_set *s, const char *text, struct
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, &why);
     x.is_verbatim = true;
     (void)dr_sql_number(&x, "EXPLAIN UPDATE %s SET %s", s->table->quoted, text);
-    (void)dr_sql_forgive(&x, DR_READONLY); /* the run waits for that */
+    (void)dr_sql_ignore_error(&x, DR_READONLY); /* the run waits for that */
     return x.rc == DR_OK ? DR_OK
                          : dr_fail(err, x.rc == DR_NOT_FOUND ? DR_INPUT : x.rc, "set: %s", why.msg);
 }

@@ -33,7 +33,7 @@ struct selection_list {
 /* Fills a list whose table and arena are set. The keys end up sorted and without repetitions. */
 enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,
                                  struct dr_err *err);
-/* Adds one key. `place` and `number` are shown in messages: "line", 17. */
+/* Adds one key. `location` and `number` are shown in messages: "line", 17. */
 enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,
-                                const char *place, size_t number, struct dr_err *err);
+                                const char *location, size_t number, struct dr_err *err);
 enum dr_code selection_csv_read(struct selection_list *l, const char *text, struct dr_err *err);

@@ -147,7 +147,7 @@ static const char *literal_of(struct selection_list *l, uint32_t part, const cha
 }
 
 enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,
-                                const char *place, size_t number, struct dr_err *err)
+                                const char *location, size_t number, struct dr_err *err)
 {
     if (l->literal_count == (size_t)DR_SQL_LISTED_KEYS_MAX * l->parts) {
         return dr_fail(err, DR_INPUT, "the list has more than %d keys; split it",
@@ -157,7 +157,7 @@ enum dr_code selection_list_add(struct selection_list *l, const char *const *cel
         assert(cell[k] != NULL);
         const char *doubt = dr_sql_key_doubt(l->table, l->column[k], cell[k]);
         if (doubt != NULL) {
-            return dr_fail(err, DR_INPUT, "list of keys, %s %zu: %s \"%.60s\" %s", place, number,
+            return dr_fail(err, DR_INPUT, "list of keys, %s %zu: %s \"%.60s\" %s", location, number,
                            l->column[k]->name, cell[k], doubt);
         }
         const char *literal = literal_of(l, k, cell[k]);

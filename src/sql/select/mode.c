@@ -40,7 +40,7 @@ static long skip_operand(const struct selection_tokens *t, long i)
 
 /* Marks each chain a || b || c: mark[i] is '(' before its first token, and ',' at each operator,
  * and closes[i] counts the chains that end before token i. False if an operator is left over. */
-static bool mark_chains(const struct selection_tokens *t, char *mark, char *closes)
+static bool mark_chains(const struct selection_tokens *t, char *marker, char *closes)
 {
     for (long i = 0; i < t->count; i++) {
         long at = is_border(t, i - 1) ? skip_operand(t, i) : i;
@@ -49,9 +49,9 @@ static bool mark_chains(const struct selection_tokens *t, char *mark, char *clos
              dr_sql_token_is(t->at[i - 1], "in exists any all some"))) {
             continue;
         }
-        mark[i] = '(';
+        marker[i] = '(';
         while (is_pipes(t, at) && skip_operand(t, at + 2) > at + 2) {
-            mark[at] = ',';
+            marker[at] = ',';
             at = skip_operand(t, at + 2);
         }
         if (!is_border(t, at)) {
@@ -60,7 +60,7 @@ static bool mark_chains(const struct selection_tokens *t, char *mark, char *clos
         closes[at]++;
     }
     for (long i = 0; i < t->count; i++) {
-        if (is_pipes(t, i) && mark[i] != ',') {
+        if (is_pipes(t, i) && marker[i] != ',') {
             return false;
         }
     }
@@ -102,22 +102,22 @@ enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const ch
     struct selection_tokens t;
     selection_tokens_read(text, a, &t);
     DR_AUTO(free)
-    char *mark = dr_calloc((size_t)t.count + 1, 2);
-    char *closes = mark + t.count + 1;
-    bool is_clear = !dr_sql_has_mode(reading, "PIPES_AS_CONCAT") || mark_chains(&t, mark, closes);
+    char *marker = dr_calloc((size_t)t.count + 1, 2);
+    char *closes = marker + t.count + 1;
+    bool is_clear = !dr_sql_has_mode(reading, "PIPES_AS_CONCAT") || mark_chains(&t, marker, closes);
     /* There || skips NULL, which CONCAT does not in drover's session. */
-    is_clear = is_clear &&
-               (!dr_sql_has_mode(reading, "ORACLE") || memchr(mark, ',', (size_t)t.count) == NULL);
+    is_clear = is_clear && (!dr_sql_has_mode(reading, "ORACLE") ||
+                            memchr(marker, ',', (size_t)t.count) == NULL);
     for (long i = 0; i <= t.count; i++) {
         const char *blanks = t.at[i - 1].at + t.at[i - 1].len;
         dr_str_add(out, closes[i] > 0 ? ")" : "");
-        if (mark[i] == ',') {
+        if (marker[i] == ',') {
             dr_str_addc(out, ',');
             i++;
             continue;
         }
         dr_str_addn(out, blanks, (size_t)(t.at[i].at - blanks));
-        dr_str_add(out, mark[i] != '('                  ? ""
+        dr_str_add(out, marker[i] != '('                ? ""
                         : blanks == t.at[i].at && i > 0 ? " CONCAT("
                                                         : "CONCAT(");
         add_token(reading, &t, i, out);

@@ -32,7 +32,7 @@ static enum dr_code accepts(void *arg, const char *expression, bool *out, struct
     dr_sql_send_number(&x);
     *out = dr_sql_ok(&x);
     if (is_rejected(x.rc)) {
-        dr_sql_forgive(&x, x.rc);
+        dr_sql_ignore_error(&x, x.rc);
     }
     return x.rc;
 }

@@ -117,7 +117,7 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
         out->where = out->written;
         return DR_OK;
     }
-    return dr_sql_translate_somehow(dialect, "where", written, a, &out->where, err);
+    return dr_sql_translate_loosely(dialect, "where", written, a, &out->where, err);
 }
 
 static enum dr_code read_zone(const json_t *object, const char *key, struct dr_arena *a,

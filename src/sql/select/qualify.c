@@ -67,7 +67,7 @@ static enum dr_code take_visible(void *arg, const struct dr_value *v, uint32_t c
 }
 
 /* A statement that the server rejects is an answer. */
-static enum dr_code forgive(enum dr_code rc)
+static enum dr_code ignore_error(enum dr_code rc)
 {
     return rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER ? DR_OK : rc;
 }
@@ -84,7 +84,7 @@ static enum dr_code try_instead(struct qualifying *x, long i, const char *text, 
     dr_str_clear(&x->tried);
     dr_str_addf(&x->tried, "%s%s%s", dr_str_text(&x->out), text,
                 x->tokens.at[i].at + x->tokens.at[i].len);
-    return forgive(clock->accepts(clock->arg, x->tried.data, out, err));
+    return ignore_error(clock->accepts(clock->arg, x->tried.data, out, err));
 }
 
 /* Whether the expression defines the name itself, as in WITH name AS (...). */
@@ -135,8 +135,8 @@ static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_s
                         "LATERAL (SELECT local - (at AT TIME ZONE 'UTC') AS shift) s WHERE '%s "
                         "+00'::timestamptz IS NOT NULL",
                         time, time, time);
-    return forgive(dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql,
-                                   dr_sql_take_text, text, err));
+    return ignore_error(dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql,
+                                        dr_sql_take_text, text, err));
 }
 
 /* PostgreSQL reads a literal with the session's zone and DateStyle. It ignores an offset where

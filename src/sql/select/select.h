@@ -27,7 +27,7 @@ DR_MUST enum dr_code dr_sql_translate(const struct dr_sql_reading *reading, cons
                                       const char *text, struct dr_arena *a, const char **out,
                                       struct dr_err *err);
 /* The same before the server's settings are known: by the first usual ones that make it valid. */
-DR_MUST enum dr_code dr_sql_translate_somehow(enum dr_dialect dialect, const char *name,
+DR_MUST enum dr_code dr_sql_translate_loosely(enum dr_dialect dialect, const char *name,
                                               const char *text, struct dr_arena *a,
                                               const char **out, struct dr_err *err);
 bool dr_sql_has_mode(const struct dr_sql_reading *reading, const char *mode);

@@ -316,7 +316,7 @@ enum dr_code dr_sql_translate(const struct dr_sql_reading *reading, const char *
     return rc;
 }
 
-enum dr_code dr_sql_translate_somehow(enum dr_dialect dialect, const char *name, const char *text,
+enum dr_code dr_sql_translate_loosely(enum dr_dialect dialect, const char *name, const char *text,
                                       struct dr_arena *a, const char **out, struct dr_err *err)
 {
     const struct dr_sql_reading usual = {.dialect = dialect};

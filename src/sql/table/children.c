@@ -159,7 +159,7 @@ static void read_referrers(struct sql_reading *r)
         dr_sqldb_info(r->x.db)->is_mysql ? mysql_referrers_sql : mariadb_referrers_sql;
     if (!t->may_miss_children) {
         sql_table_ask(r, sql, take_referrer);
-        t->may_miss_children = sql_table_forgive(r);
+        t->may_miss_children = sql_table_ignore_error(r);
     }
     if (t->may_miss_children) {
         r->room = 0;
@@ -190,7 +190,7 @@ static bool can_read(struct sql_reading *r, const struct dr_sql_foreign_key *k)
     dr_str_addf(&sql, " FROM %s LIMIT 0",
                 dr_sql_table_name(&r->x, k->child_schema, k->child_table));
     sql_table_ask_about(r, dr_sql_keep(&r->x, &sql), NULL, NULL, NULL);
-    return !sql_table_forgive(r);
+    return !sql_table_ignore_error(r);
 }
 
 /* `hidden` are the `count` keys of one child. Adds them as fully as this login may see them. */

@@ -107,9 +107,9 @@ void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take)
     sql_table_ask_about(r, sql, r->table->schema, r->table->name, take);
 }
 
-bool sql_table_forgive(struct sql_reading *r)
+bool sql_table_ignore_error(struct sql_reading *r)
 {
-    return dr_sql_forgive(&r->x, DR_NOT_FOUND) || dr_sql_forgive(&r->x, DR_DENIED);
+    return dr_sql_ignore_error(&r->x, DR_NOT_FOUND) || dr_sql_ignore_error(&r->x, DR_DENIED);
 }
 
 const char *sql_table_text(struct sql_reading *r, const struct dr_value *v)

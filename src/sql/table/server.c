@@ -94,7 +94,7 @@ static void look_for_hidden_cascade(struct sql_reading *r)
         }
     }
     r->x.rc = r->x.rc == DR_READONLY ? DR_DENIED : r->x.rc;
-    t->has_hidden_cascade = !sql_table_forgive(r) && surplus > 0;
+    t->has_hidden_cascade = !sql_table_ignore_error(r) && surplus > 0;
 }
 
 static void take_zoned_index(struct sql_reading *r, const struct dr_value *v)

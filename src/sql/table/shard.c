@@ -5,11 +5,11 @@
 #include "sql/table/table_private.h"
 #include "store/sharded.h"
 
-static void take_mark(struct sql_reading *r, const struct dr_value *v)
+static void take_marker(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_table *t = r->table;
-    const char *mark = sql_table_text(r, v);
-    if (mark == NULL || strstr(mark, DR_SHARD_STAMP) == NULL) {
+    const char *marker = sql_table_text(r, v);
+    if (marker == NULL || strstr(marker, DR_SHARD_STAMP) == NULL) {
         return;
     }
     const int whole = (int)dr_sharded_stem_bytes(t->name);
@@ -24,7 +24,7 @@ static void take_ledger(struct sql_reading *r, const struct dr_value *v)
 
 void sql_table_read_shard(struct sql_reading *r)
 {
-    static const char *const marks[] = {
+    static const char *const markers[] = {
         [DR_SQL_MARIADB] = "SELECT TABLE_COMMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA "
                            "= ? AND TABLE_NAME = ?",
         [DR_SQL_POSTGRES] =
@@ -42,6 +42,6 @@ void sql_table_read_shard(struct sql_reading *r)
                             NULL, NULL, take_ledger);
     }
     if (t->dialect != DR_SQL_SQLITE || r->has_shard_ledger) {
-        sql_table_ask(r, marks[t->dialect], take_mark);
+        sql_table_ask(r, markers[t->dialect], take_marker);
     }
 }

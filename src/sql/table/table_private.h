@@ -35,7 +35,7 @@ void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take);
 void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *schema,
                          const char *name, sql_take_fn take);
 /* Forgets the failure, and returns true, if it is about a missing table or privilege. */
-bool sql_table_forgive(struct sql_reading *r);
+bool sql_table_ignore_error(struct sql_reading *r);
 const char *sql_table_text(struct sql_reading *r, const struct dr_value *v); /* NULL for NULL */
 static inline bool sql_table_is_true(const struct dr_value *v)
 {

@@ -53,12 +53,12 @@ static int choose_column(const struct dr_sql_table *t, const char *where)
 /* MariaDB's own client reads double quotes as those of a text. */
 static const char *quote(const struct dr_sql_table *t, const char *name, struct dr_arena *a)
 {
-    const char mark = t->dialect == DR_SQL_MARIADB ? '`' : '"';
+    const char token = t->dialect == DR_SQL_MARIADB ? '`' : '"';
     DR_AUTO(str) struct dr_str text = {0};
     for (; *name != '\0'; name++) {
-        dr_str_addf(&text, "%.*s%c", *name == mark, name, *name);
+        dr_str_addf(&text, "%.*s%c", *name == token, name, *name);
     }
-    return dr_arena_printf(a, "%c%s%c", mark, dr_str_text(&text), mark);
+    return dr_arena_printf(a, "%c%s%c", token, dr_str_text(&text), token);
 }
 
 const char *dr_sql_advise_index(const struct dr_sql_table *t, const char *where, struct dr_arena *a)

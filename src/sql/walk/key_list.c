@@ -19,7 +19,7 @@ static uint64_t hash_text(const char *text, uint64_t seed)
     return text == NULL ? seed : XXH64(text, strlen(text), seed);
 }
 
-uint64_t dr_key_list_mark(const struct dr_range *range, const struct dr_cursor *from)
+uint64_t dr_key_list_token(const struct dr_range *range, const struct dr_cursor *from)
 {
     if (from == NULL || from->len == 0) {
         return 0;
@@ -113,7 +113,7 @@ enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_key_walk
     DR_AUTO(free) struct dr_value *value = dr_calloc(SLICE_VALUES_MAX, sizeof *value);
     enum dr_code rc = DR_OK;
     bool is_full = false;
-    if (list->mark == 0 || list->mark != dr_key_list_mark(range, from)) {
+    if (list->token == 0 || list->token != dr_key_list_token(range, from)) {
         dr_key_list_fini(list);
         rc = walk->fill(walk->arg, list, err);
     }
@@ -130,7 +130,7 @@ enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_key_walk
                   (batch->count > 0 && (uint64_t)(dr_mono_now() - started) >= budget->ms_max);
     }
     batch->is_end = list->at == list->entries.len && !list->is_cut;
-    list->mark = dr_key_list_mark(range, &batch->after);
+    list->token = dr_key_list_token(range, &batch->after);
     if (rc != DR_OK || list->at == list->entries.len) {
         dr_key_list_fini(list);
     }

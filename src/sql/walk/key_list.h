@@ -15,7 +15,7 @@ struct dr_key_list {
     struct dr_str entries; /* each is a length of four bytes and an encoded position */
     size_t at;
     uint64_t count;
-    uint64_t mark; /* of the scan that may go on with this list */
+    uint64_t token; /* of the scan that may go on with this list */
     bool is_cut;
 };
 
@@ -40,5 +40,5 @@ DR_MUST enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_
                                       const struct dr_cursor *from, struct dr_batch *batch,
                                       struct dr_err *err);
 /* Equal for scans of the same selection from the same cursor; 0 at the start of a pass. */
-uint64_t dr_key_list_mark(const struct dr_range *range, const struct dr_cursor *from);
+uint64_t dr_key_list_token(const struct dr_range *range, const struct dr_cursor *from);
 void dr_key_list_fini(struct dr_key_list *list);

@@ -21,7 +21,7 @@ enum dr_code dr_sql_limit_lock_waits(struct dr_sqldb *db, unsigned ms, struct dr
     return x.is_pg && ms > 0 ? dr_sql_exec(&x, "SET LOCAL lock_timeout = '%ums'", ms) : DR_OK;
 }
 
-void dr_sql_hold_engine(struct dr_sql_script *x, const char *schema, const char *name,
+void dr_sql_lock_engine(struct dr_sql_script *x, const char *schema, const char *name,
                         const char *quoted)
 {
     dr_sql_bind_text(x, schema);

@@ -9,7 +9,7 @@ typedef enum dr_code (*dr_sql_phase_fn)(void *arg, struct dr_err *err);
 
 struct dr_sql_transaction {
     struct dr_sqldb *db;
-    const char *table;             /* quoted; if NULL, `change` calls dr_sql_hold_engine for each */
+    const char *table;             /* quoted; if NULL, `change` calls dr_sql_lock_engine for each */
     unsigned lock_wait_ms;         /* see dr_sql_limit_lock_waits */
     bool is_rehearsal;             /* it gives way to other sessions, and is always rolled back */
     bool read_takes_locks;         /* and so holds the table's definition */
@@ -32,5 +32,5 @@ bool dr_sql_is_guarded(void);
 /* On PostgreSQL, for the rest of the transaction. 0 keeps the session's limit. */
 DR_MUST enum dr_code dr_sql_limit_lock_waits(struct dr_sqldb *db, unsigned ms, struct dr_err *err);
 /* Locks the table's definition on MariaDB and MySQL. DR_STALE if its engine cannot roll back. */
-void dr_sql_hold_engine(struct dr_sql_script *x, const char *schema, const char *name,
+void dr_sql_lock_engine(struct dr_sql_script *x, const char *schema, const char *name,
                         const char *quoted);

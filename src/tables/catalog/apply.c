@@ -27,8 +27,8 @@ bool table_apply_end_head(struct dr_apply *a, const struct table_apply_head *h)
     return true;
 }
 
-const struct dr_table *table_apply_find_namesake(const struct dr_apply *a,
-                                                 const struct table_apply_head *h)
+const struct dr_table *table_apply_find_same_name(const struct dr_apply *a,
+                                                  const struct table_apply_head *h)
 {
     const struct dr_table_info *info = dr_table_set_find(a->before, h->name);
     return info == NULL ? NULL : dr_table_of(info);
@@ -55,7 +55,7 @@ bool table_apply_is_owner(const struct dr_table_info *info, const struct table_a
  * is held by another operation. */
 const struct dr_table *table_apply_find_table(struct dr_apply *a, const struct table_apply_head *h)
 {
-    const struct dr_table *t = table_apply_find_namesake(a, h);
+    const struct dr_table *t = table_apply_find_same_name(a, h);
     if (t == NULL) {
         dr_apply_refuse(a, DR_NOT_FOUND, "there is no sharded table `%.64s`", h->name);
         return NULL;
@@ -142,8 +142,8 @@ static bool is_same_lists(const struct dr_table_info *x, const struct dr_table_d
 }
 
 /* The name is taken. That is fine only if this entry is a repeat. */
-static void judge_namesake(struct dr_apply *a, const struct table_apply_head *h,
-                           const struct dr_table *t, const struct dr_table_draft *d)
+static void judge_same_name(struct dr_apply *a, const struct table_apply_head *h,
+                            const struct dr_table *t, const struct dr_table_draft *d)
 {
     const struct dr_table_info *info = &t->info;
     bool is_ours = strcmp(info->uuid, h->uuid) == 0 && strcmp(t->creator, h->operation) == 0;
@@ -250,9 +250,9 @@ static enum dr_code apply_reserve(struct dr_apply *a)
             return DR_OK;
         }
     }
-    const struct dr_table *there = table_apply_find_namesake(a, &h);
+    const struct dr_table *there = table_apply_find_same_name(a, &h);
     if (there != NULL) {
-        judge_namesake(a, &h, there, &d);
+        judge_same_name(a, &h, there, &d);
         return DR_OK;
     }
     if (dr_table_set_count(a->before) >= DR_TABLES_MAX) {
@@ -273,7 +273,7 @@ static enum dr_code apply_reserve(struct dr_apply *a)
 /* Returns NULL without a refusal if the table is already gone or was replaced. */
 static const struct dr_table *find_to_remove(struct dr_apply *a, const struct table_apply_head *h)
 {
-    const struct dr_table *t = table_apply_find_namesake(a, h);
+    const struct dr_table *t = table_apply_find_same_name(a, h);
     return t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ? NULL : table_apply_find_table(a, h);
 }
 
@@ -448,7 +448,7 @@ bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *in
     return true;
 }
 
-static bool is_held_by(const struct dr_table_shard *s, const uint32_t *holder, size_t count)
+static bool is_stored_by(const struct dr_table_shard *s, const uint32_t *holder, size_t count)
 {
     return s->holder_count == count && memcmp(s->holder, holder, count * sizeof *holder) == 0;
 }
@@ -506,14 +506,14 @@ static enum dr_code apply_switch(struct dr_apply *a)
         return DR_OK;
     }
     const struct dr_table_shard *now = &t->info.shard[shard];
-    if (is_held_by(now, to_holder, json_array_size(to))) {
+    if (is_stored_by(now, to_holder, json_array_size(to))) {
         return DR_OK;
     }
     if (t->info.state != DR_TABLE_CHANGING) {
         refuse_state(a, &t->info, "switched: begin a change first");
         return DR_OK;
     }
-    if (!is_held_by(now, from_holder, json_array_size(from))) {
+    if (!is_stored_by(now, from_holder, json_array_size(from))) {
         refuse_holders(a, &t->info, (uint32_t)shard);
         return DR_OK;
     }
@@ -548,7 +548,7 @@ static bool is_holder(const struct dr_table_info *info, uint32_t node, uint32_t 
  * gone or another operation holds it. */
 static const struct dr_table *find_to_undo(struct dr_apply *a, const struct table_apply_head *h)
 {
-    const struct dr_table *t = table_apply_find_namesake(a, h);
+    const struct dr_table *t = table_apply_find_same_name(a, h);
     bool is_another = t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ||
                       (t->info.state != DR_TABLE_READY && !table_apply_is_owner(&t->info, h));
     return is_another ? NULL : t;
@@ -674,7 +674,7 @@ static const struct dr_apply_named operations[] = {
     {"table_down", table_apply_down},
     {"table_drop", apply_drop},
     {"table_end", apply_end},
-    {"table_hold", table_apply_hold},
+    {"table_hold", table_apply_grace_period},
     {"table_layout", table_apply_layout},
     {"table_ready", apply_ready},
     {"table_release", apply_release},

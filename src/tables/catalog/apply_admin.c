@@ -35,7 +35,7 @@ static void set_down(struct dr_apply *a, bool is_down)
         return;
     }
     const struct dr_table *t =
-        is_down ? table_apply_find_namesake(a, &h) : table_apply_find_table(a, &h);
+        is_down ? table_apply_find_same_name(a, &h) : table_apply_find_table(a, &h);
     uint32_t node = t == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
     if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
         t->info.node[node].is_down == is_down) {
@@ -71,7 +71,7 @@ enum dr_code table_apply_failover(struct dr_apply *a)
     (void)dr_jr_string(&a->fields, "node", true, &name);
     (void)dr_jr_string(&a->fields, "url", true, &url);
     const struct dr_table *t =
-        table_apply_end_head(a, &h) ? table_apply_find_namesake(a, &h) : NULL;
+        table_apply_end_head(a, &h) ? table_apply_find_same_name(a, &h) : NULL;
     uint32_t node = t == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
     if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
         strcmp(t->info.node[node].url, url) == 0) {
@@ -84,7 +84,7 @@ enum dr_code table_apply_failover(struct dr_apply *a)
     return DR_OK;
 }
 
-enum dr_code table_apply_hold(struct dr_apply *a)
+enum dr_code table_apply_grace_period(struct dr_apply *a)
 {
     struct table_apply_head h;
     struct dr_table_draft d;
@@ -98,7 +98,7 @@ enum dr_code table_apply_hold(struct dr_apply *a)
         return DR_OK;
     }
     DR_AUTO(json) json_t *options = json_loads(t->options[0] == '\0' ? "{}" : t->options, 0, NULL);
-    int64_t now = dr_record_hold(options, h.operation);
+    int64_t now = dr_record_grace_end(options, h.operation);
     dr_json_put(&options, "hold",
                 json_pack("{s:s,s:I}", "operation", h.operation, "until", (json_int_t)until));
     DR_AUTO(free) char *text = options == NULL ? NULL : dr_json_text(options);

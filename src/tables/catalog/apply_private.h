@@ -12,8 +12,8 @@ struct table_apply_head {
 /* apply.c */
 void table_apply_read_head(struct dr_apply *a, struct table_apply_head *h);
 bool table_apply_end_head(struct dr_apply *a, const struct table_apply_head *h);
-const struct dr_table *table_apply_find_namesake(const struct dr_apply *a,
-                                                 const struct table_apply_head *h);
+const struct dr_table *table_apply_find_same_name(const struct dr_apply *a,
+                                                  const struct table_apply_head *h);
 bool table_apply_is_owner(const struct dr_table_info *info, const struct table_apply_head *h);
 const struct dr_table *table_apply_find_table(struct dr_apply *a, const struct table_apply_head *h);
 void table_apply_finish(struct dr_apply *a, struct dr_table_draft *d);
@@ -28,5 +28,5 @@ enum dr_code table_apply_layout(struct dr_apply *a);
 /* apply_admin.c */
 enum dr_code table_apply_down(struct dr_apply *a);
 enum dr_code table_apply_up(struct dr_apply *a);
-enum dr_code table_apply_hold(struct dr_apply *a);
+enum dr_code table_apply_grace_period(struct dr_apply *a);
 enum dr_code table_apply_failover(struct dr_apply *a);

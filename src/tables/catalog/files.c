@@ -153,8 +153,8 @@ static bool read_name(const char *file, char *name, bool *is_leftover)
 }
 
 /* Removes the files of unknown tables. Other files stay. */
-static enum dr_code drop_strangers(const char *root, const struct dr_table_set *after,
-                                   uint64_t index, struct dr_err *err)
+static enum dr_code drop_unknown_files(const char *root, const struct dr_table_set *after,
+                                       uint64_t index, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     DIR *d = opendir(root);
@@ -207,7 +207,7 @@ enum dr_code dr_table_write_files(const char *dir, bool is_restore, const void *
     }
     DR_AUTO(free) char *root = dr_asprintf("%s/tables", dir);
     DR_TRY(dr_table_set_count(after) == 0 ? DR_OK : make_root(dir, root, err));
-    DR_TRY(is_restore ? drop_strangers(root, after, index, err)
+    DR_TRY(is_restore ? drop_unknown_files(root, after, index, err)
                       : drop_missing(root, before, after, index, err));
     for (uint32_t i = 0; i < dr_table_set_count(after); i++) {
         const struct dr_table_info *t = dr_table_set_at(after, i);

@@ -56,8 +56,8 @@ static uint32_t find_least(const uint32_t *load, uint32_t nodes, const uint32_t 
     return count;
 }
 
-enum dr_code dr_place_new(uint32_t nodes, uint32_t shards, uint32_t rf, struct dr_arena *a,
-                          struct dr_layout_plan *out, struct dr_err *err)
+enum dr_code dr_placement_new(uint32_t nodes, uint32_t shards, uint32_t rf, struct dr_arena *a,
+                              struct dr_layout_plan *out, struct dr_err *err)
 {
     memset(out, 0, sizeof *out);
     if (rf == 0 || shards == 0 || nodes == 0) {
@@ -554,15 +554,15 @@ static void write_plan(const struct change *c, struct dr_arena *a, struct dr_lay
     }
 }
 
-enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, const bool *may_hold,
-                             const bool *is_alive, uint32_t rf, struct dr_arena *a,
-                             struct dr_layout_plan *out, struct dr_err *err)
+enum dr_code dr_placement_change(const struct dr_layout_plan *now, uint32_t nodes,
+                                 const bool *may_contain, const bool *is_alive, uint32_t rf,
+                                 struct dr_arena *a, struct dr_layout_plan *out, struct dr_err *err)
 {
     struct change c = {.now = now, .nodes = nodes, .shards = now->shard_count, .rf = rf};
     memset(out, 0, sizeof *out);
     begin_change(&c, a);
     for (uint32_t n = 0; n < nodes; n++) {
-        c.is_open[n] = may_hold[n] && is_alive[n];
+        c.is_open[n] = may_contain[n] && is_alive[n];
         c.is_new[n] = c.is_open[n];
         c.open += c.is_open[n];
     }
@@ -586,7 +586,7 @@ enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, c
     return DR_OK;
 }
 
-uint64_t dr_place_moves(const struct dr_layout_plan *from, const struct dr_layout_plan *to)
+uint64_t dr_placement_moves(const struct dr_layout_plan *from, const struct dr_layout_plan *to)
 {
     uint64_t moves = 0;
     for (uint32_t s = 0; s < to->shard_count; s++) {

@@ -79,11 +79,11 @@ void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAM
     }
 }
 
-int64_t dr_record_hold(const json_t *options, const char *operation)
+int64_t dr_record_grace_end(const json_t *options, const char *operation)
 {
-    const json_t *hold = json_object_get(options, "hold");
-    return hold != NULL && strcmp(dr_json_get_string(hold, "operation"), operation) == 0
-               ? dr_json_get_integer(hold, "until")
+    const json_t *grace = json_object_get(options, "hold");
+    return grace != NULL && strcmp(dr_json_get_string(grace, "operation"), operation) == 0
+               ? dr_json_get_integer(grace, "until")
                : DR_HOLD_NONE;
 }
 
@@ -93,10 +93,10 @@ const char *dr_table_engine_of(const char *url)
     if (engine == NULL || strcmp(engine, "sqlite") == 0) {
         return engine;
     }
-    bool holds_shards = strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0 ||
-                        strcmp(engine, "manticore") == 0;
+    bool contains_shards = strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0 ||
+                           strcmp(engine, "manticore") == 0;
     /* "mysql:3306/shop" is the name of a node on the host "mysql". */
-    return holds_shards && dr_url_split(url, true).hosts.at != NULL ? engine : NULL;
+    return contains_shards && dr_url_split(url, true).hosts.at != NULL ? engine : NULL;
 }
 
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url)

@@ -29,7 +29,7 @@ void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAM
 
 enum { DR_HOLD_NONE = -1, DR_HOLD_OVER = 0 };
 /* The end of this operation's grace period, in ms since 1970, from a record's "options". */
-int64_t dr_record_hold(const json_t *options, const char *operation);
+int64_t dr_record_grace_end(const json_t *options, const char *operation);
 
 /* "sqlite", "mysql", "postgres" or "manticore"; NULL when the URL cannot be that of a node. */
 const char *dr_table_engine_of(const char *url);

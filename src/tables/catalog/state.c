@@ -7,7 +7,7 @@
 
 #include "base/str.h"
 #include "base/url.h"
-#include "shards/shard.h"
+#include "shard_admin/shard.h"
 #include "tables/catalog/table_private.h"
 
 enum { TABLE_BLOCK_BYTES = 1024 };
@@ -193,9 +193,9 @@ enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes, struct 
         }
         uint32_t *holder = dr_arena_alloc(arena, holders * sizeof *holder);
         for (size_t k = 0; k < holders; k++) {
-            const json_t *place = json_array_get(places, k);
-            json_int_t at = json_integer_value(place);
-            if (!json_is_integer(place) || at < 0 || at >= (json_int_t)nodes) {
+            const json_t *location = json_array_get(places, k);
+            json_int_t at = json_integer_value(location);
+            if (!json_is_integer(location) || at < 0 || at >= (json_int_t)nodes) {
                 return dr_fail(err, DR_INPUT, "shard %zu: invalid node number", i);
             }
             holder[k] = (uint32_t)at;
@@ -337,12 +337,12 @@ static enum dr_code check_state(const struct dr_table_draft *d, struct dr_err *e
         [DR_TABLE_CHANGING] = "rebalance",
         [DR_TABLE_DROPPING] = "drop",
     };
-    bool is_held = d->info.state != DR_TABLE_READY;
+    bool is_locked = d->info.state != DR_TABLE_READY;
     bool is_good =
         (strcmp(d->info.what, whats[d->info.state]) == 0 ||
          (d->info.state == DR_TABLE_CHANGING &&
           (strcmp(d->info.what, "exec") == 0 || strcmp(d->info.what, "reshard") == 0))) &&
-        (is_held ? dr_uuid_text_is_good(d->info.operation) : d->info.operation[0] == '\0');
+        (is_locked ? dr_uuid_text_is_good(d->info.operation) : d->info.operation[0] == '\0');
     for (uint32_t i = 0; is_good && i < d->info.node_count; i++) {
         const struct dr_table_node *n = &d->node[i];
         is_good = !(n->is_leaving && n->is_coming) &&

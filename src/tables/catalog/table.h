@@ -128,17 +128,19 @@ struct dr_layout_plan { /* holders of each shard: numbers of nodes (index into t
 };
 /* A new table: the algorithm of README.md, with golden vectors in test_placement.c (least loaded
  * node first, turned by shard + copy). DR_REFUSED when rf > nodes. Into the arena. */
-DR_MUST enum dr_code dr_place_new(uint32_t nodes, uint32_t shards, uint32_t rf, struct dr_arena *a,
-                                  struct dr_layout_plan *out, struct dr_err *err);
+DR_MUST enum dr_code dr_placement_new(uint32_t nodes, uint32_t shards, uint32_t rf,
+                                      struct dr_arena *a, struct dr_layout_plan *out,
+                                      struct dr_err *err);
 /* Changes the nodes with as few moves as possible: copies stay where they are unless their node is
  * `is_gone` (dead or leaving) or the new nodes would be left more than one copy below the average;
  * every shard keeps at least one holder in common with before whose node is alive (rf 1: the
- * source), else DR_REFUSED naming the shard. `may_hold[n]`: node n takes copies. A shard never gets
- * fewer copies than min(rf, nodes that may hold) . Loads of may_hold nodes differ by at most one
- * where that needs no more moves than the least. The first holder stays first where it stays. */
-DR_MUST enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes,
-                                     const bool *may_hold, const bool *is_alive, uint32_t rf,
-                                     struct dr_arena *a, struct dr_layout_plan *out,
-                                     struct dr_err *err);
+ * source), else DR_REFUSED naming the shard. `may_contain[n]`: node n takes copies. A shard never
+ * gets fewer copies than min(rf, nodes that may hold) . Loads of may_contain nodes differ by at
+ * most one where that needs no more moves than the least. The first holder stays first where it
+ * stays. */
+DR_MUST enum dr_code dr_placement_change(const struct dr_layout_plan *now, uint32_t nodes,
+                                         const bool *may_contain, const bool *is_alive, uint32_t rf,
+                                         struct dr_arena *a, struct dr_layout_plan *out,
+                                         struct dr_err *err);
 /* Counts the copies that `to` has and `from` lacks. */
-uint64_t dr_place_moves(const struct dr_layout_plan *from, const struct dr_layout_plan *to);
+uint64_t dr_placement_moves(const struct dr_layout_plan *from, const struct dr_layout_plan *to);

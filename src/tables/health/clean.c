@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "shards/admin.h"
+#include "shard_admin/admin.h"
 #include "tables/health/health_private.h"
 
 static enum dr_code add_error(json_t *list, const char *what, const char *why, struct dr_err *err)
@@ -28,15 +28,15 @@ static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, str
     const struct dr_shard_id id = id_of(orphan);
     const json_t *table = dr_record_find(seen->tables, "name", id.table);
     bool is_gone = strcmp(dr_json_get_string(table, "uuid"), id.owner) != 0;
-    bool is_held = strcmp(dr_json_get_string(orphan, "role"), "held") == 0;
+    bool is_soft_dropped = strcmp(dr_json_get_string(orphan, "role"), "held") == 0;
     why_left[0] = '\0';
     if (strcmp(dr_json_get_string(orphan, "role"), "log") == 0 ||
-        !dr_json_get_flag(orphan, "exists") || (is_held && is_gone) ||
+        !dr_json_get_flag(orphan, "exists") || (is_soft_dropped && is_gone) ||
         dr_json_get_flag(orphan, "is_copy")) {
         return DR_OK;
     }
-    DR_TRY(is_held ? DR_OK : dr_shard_facts(store, &id, &facts, err));
-    if (is_held || facts.rows > 0) {
+    DR_TRY(is_soft_dropped ? DR_OK : dr_shard_facts(store, &id, &facts, err));
+    if (is_soft_dropped || facts.rows > 0) {
         (void)snprintf(why_left, why_bytes,
                        "it holds rows, and no other node is known to hold them; check it, then "
                        "drop it by hand");

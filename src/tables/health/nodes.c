@@ -9,7 +9,7 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "shards/admin.h"
+#include "shard_admin/admin.h"
 #include "tables/health/health_private.h"
 
 enum { THREADS_MAX = 16, ARENA_BLOCK_BYTES = 16 * 1024 };
@@ -17,10 +17,10 @@ enum { THREADS_MAX = 16, ARENA_BLOCK_BYTES = 16 * 1024 };
 struct one_node {
     char *name, *url;
     bool is_manticore;
-    bool has_shards; /* false if it is only a front */
-    json_t *fronts;  /* name -> record of the tables whose front it should be */
-    json_t *models;  /* name of a table that has fronts -> one of its shards here */
-    json_t *said;    /* NULL: nothing yet */
+    bool has_shards;      /* false if it is only a front */
+    json_t *fronts;       /* name -> record of the tables whose front it should be */
+    json_t *models;       /* name of a table that has fronts -> one of its shards here */
+    json_t *message_text; /* NULL: nothing yet */
 };
 
 /* Shared by the caller and its threads. The last to finish frees it. */
@@ -44,7 +44,7 @@ static void leave(struct round *r)
         dr_free(r->node[i].url);
         json_decref(r->node[i].fronts);
         json_decref(r->node[i].models);
-        json_decref(r->node[i].said);
+        json_decref(r->node[i].message_text);
     }
     (void)pthread_cond_destroy(&r->changed);
     (void)pthread_mutex_destroy(&r->mutex);
@@ -64,7 +64,7 @@ static json_t *record_json(const struct dr_shard_record *r)
                      "exists", (int)r->exists);
 }
 
-static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err *err)
+static enum dr_code ask_records(struct dr_store *s, json_t *message_text, struct dr_err *err)
 {
     struct dr_shard_record *record = NULL;
     uint32_t count = 0;
@@ -74,14 +74,14 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(dr_json_add(list, record_json(&record[i]), err));
     }
-    DR_TRY(dr_json_set(said, "records", json_incref(list), err));
+    DR_TRY(dr_json_set(message_text, "records", json_incref(list), err));
     json_t *owners = NULL;
     DR_TRY(dr_shard_owners(s, &owners, err));
-    return dr_json_set(said, "owners", owners, err);
+    return dr_json_set(message_text, "owners", owners, err);
 }
 
 /* A table that is not there is reported by other means. */
-static enum dr_code ask_facts(struct dr_store *s, const char *table, json_t *said,
+static enum dr_code ask_facts(struct dr_store *s, const char *table, json_t *message_text,
                               struct dr_err *err)
 {
     json_t *facts = NULL;
@@ -91,7 +91,7 @@ static enum dr_code ask_facts(struct dr_store *s, const char *table, json_t *sai
         return DR_OK;
     }
     DR_TRY(rc);
-    return dr_json_set(json_object_get(said, "tables"), table, facts, err);
+    return dr_json_set(json_object_get(message_text, "tables"), table, facts, err);
 }
 
 /* Otherwise an operation may hold the table's locks for long. */
@@ -100,16 +100,16 @@ static bool is_ready(const json_t *table)
     return strcmp(dr_json_get_string(table, "state"), "ready") == 0;
 }
 
-static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, json_t *said,
+static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, json_t *message_text,
                                struct dr_err *err)
 {
     const char *table;
     const json_t *record;
     json_t *lost = json_array();
-    DR_TRY(dr_json_set(said, "lost_fronts", lost, err));
+    DR_TRY(dr_json_set(message_text, "lost_fronts", lost, err));
     json_t *stale = json_array();
-    DR_TRY(dr_json_set(said, "stale_fronts", stale, err));
-    DR_TRY(dr_json_set(said, "tables", json_object(), err));
+    DR_TRY(dr_json_set(message_text, "stale_fronts", stale, err));
+    DR_TRY(dr_json_set(message_text, "tables", json_object(), err));
     json_object_foreach(n->fronts, table, record)
     {
         const char *owner = dr_json_get_string(record, "uuid");
@@ -122,19 +122,19 @@ static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, jso
         if (!exists || is_stale) {
             DR_TRY(dr_json_add(is_stale ? stale : lost, json_string(table), err));
         } else if (is_ready(record)) {
-            DR_TRY(ask_facts(s, table, said, err));
+            DR_TRY(ask_facts(s, table, message_text, err));
         }
     }
     const json_t *shard;
     json_object_foreach(n->models, table, shard)
     {
-        DR_TRY(ask_facts(s, json_string_value(shard), said, err));
+        DR_TRY(ask_facts(s, json_string_value(shard), message_text, err));
     }
     return DR_OK;
 }
 
 /* A Manticore node describes its own tables and clusters. */
-static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err *err)
+static enum dr_code ask_clusters(struct dr_store *s, json_t *message_text, struct dr_err *err)
 {
     DR_AUTO(json) json_t *facts = NULL;
     const char *name;
@@ -147,9 +147,9 @@ static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err
         (void)json_array_append_new(clusters, json_string(name));
     }
     json_t *tables = json_object_get(facts, "system_tables");
-    if (json_object_set(said, "clusters", clusters) != 0 ||
-        json_object_set(said, "facts", facts) != 0 ||
-        (tables != NULL && json_object_set(said, "system_tables", tables) != 0)) {
+    if (json_object_set(message_text, "clusters", clusters) != 0 ||
+        json_object_set(message_text, "facts", facts) != 0 ||
+        (tables != NULL && json_object_set(message_text, "system_tables", tables) != 0)) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -159,23 +159,25 @@ static json_t *ask_node(const struct one_node *n)
 {
     struct dr_err err = {0};
     struct dr_store *s = NULL;
-    json_t *said = json_object();
+    json_t *message_text = json_object();
     DR_AUTO(secret) char *url = NULL;
     enum dr_code rc = dr_shard_open(n->url, &s, &url, &err);
     if (rc == DR_OK && url != NULL) {
-        (void)json_object_set_new(said, "hosts_changed", json_boolean(strcmp(url, n->url) != 0));
-        rc = n->is_manticore ? ask_clusters(s, said, &err) : ask_records(s, said, &err);
+        (void)json_object_set_new(message_text, "hosts_changed",
+                                  json_boolean(strcmp(url, n->url) != 0));
+        rc = n->is_manticore ? ask_clusters(s, message_text, &err)
+                             : ask_records(s, message_text, &err);
     }
     if (rc == DR_DENIED && s != NULL && !n->has_shards) { /* the records are another account's */
         rc = DR_OK;
     }
     if (rc == DR_OK) {
-        rc = ask_fronts(s, n, said, &err);
+        rc = ask_fronts(s, n, message_text, &err);
     }
     dr_store_close(s);
-    (void)json_object_set_new(said, "answered", json_boolean(rc == DR_OK));
-    (void)json_object_set_new(said, "why", json_string(rc == DR_OK ? "" : err.msg));
-    return said;
+    (void)json_object_set_new(message_text, "answered", json_boolean(rc == DR_OK));
+    (void)json_object_set_new(message_text, "why", json_string(rc == DR_OK ? "" : err.msg));
+    return message_text;
 }
 
 static void *ask_some(void *arg)
@@ -185,9 +187,9 @@ static void *ask_some(void *arg)
     while (r->next < r->count) {
         struct one_node *n = &r->node[r->next++];
         (void)pthread_mutex_unlock(&r->mutex);
-        json_t *said = ask_node(n);
+        json_t *message_text = ask_node(n);
         (void)pthread_mutex_lock(&r->mutex);
-        n->said = said;
+        n->message_text = message_text;
         r->done++;
         (void)pthread_cond_signal(&r->changed);
     }
@@ -326,8 +328,8 @@ static void wait_for_all(struct round *r, uint32_t wait_ms)
 /* Collects the answers. */
 static json_t *result_of(struct one_node *n)
 {
-    json_t *j = n->said;
-    n->said = NULL;
+    json_t *j = n->message_text;
+    n->message_text = NULL;
     if (j == NULL) {
         j = json_pack("{s:b, s:s}", "answered", 0, "why", "it did not answer in time");
     }

@@ -2,7 +2,7 @@
 /* Lists what is wrong with the tables and their nodes. */
 #include <string.h>
 
-#include "shards/admin.h"
+#include "shard_admin/admin.h"
 #include "tables/health/health_private.h"
 #include "tables/manticore/copies.h"
 
@@ -84,8 +84,8 @@ static const json_t *facts_of(const struct dr_seen *seen, const json_t *table, c
                               const char *name)
 {
     const char *url = node == NULL ? NULL : dr_record_node_url(table, node);
-    const json_t *said = url == NULL ? NULL : dr_record_find(seen->nodes, "url", url);
-    return json_object_get(json_object_get(said, "tables"), name);
+    const json_t *message_text = url == NULL ? NULL : dr_record_find(seen->nodes, "url", url);
+    return json_object_get(json_object_get(message_text, "tables"), name);
 }
 
 /* Finds what a migration has changed on the front alone. */
@@ -142,8 +142,9 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
 {
     const char *name = dr_json_get_string(node, "name");
     const char *table_name = dr_json_get_string(table, "name");
-    const json_t *said = dr_record_find(seen->nodes, "url", dr_json_get_string(node, "url"));
-    if (!dr_json_get_flag(said, "answered")) {
+    const json_t *message_text =
+        dr_record_find(seen->nodes, "url", dr_json_get_string(node, "url"));
+    if (!dr_json_get_flag(message_text, "answered")) {
         return;
     }
     if (dr_json_get_flag(node, "down") && dr_record_find(h->silent, "node", name) == NULL) {
@@ -151,14 +152,14 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
             "it was declared down and answers again: run drover table node up %s", name);
         (void)json_array_append_new(h->silent, json_pack("{s:s, s:o}", "node", name, "why", why));
     } else if (!dr_json_get_flag(node, "down") &&
-               dr_record_lists(said, "lost_fronts", table_name) &&
+               dr_record_lists(message_text, "lost_fronts", table_name) &&
                strcmp(dr_json_get_string(table, "state"), "ready") == 0) {
         json_t *why = json_sprintf("the front lacks the table: run drover table node down %s, then "
                                    "drover table node up %s",
                                    name, name);
         tell(h->missing, table, name, why);
     } else if (dr_json_get_flag(node, "front") &&
-               dr_record_lists(said, "stale_fronts", table_name)) {
+               dr_record_lists(message_text, "stale_fronts", table_name)) {
         tell(h->missing, table, name,
              json_sprintf(
                  "the front is a stale copy, such as a restored dump: run drover table node-up %s",
@@ -174,9 +175,10 @@ static const char *lost_front(const struct dr_seen *seen, const json_t *nodes)
     const char *lost = NULL;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        const json_t *said = dr_record_find(seen->nodes, "url", dr_json_get_string(node, "url"));
+        const json_t *message_text =
+            dr_record_find(seen->nodes, "url", dr_json_get_string(node, "url"));
         if (dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
-            if (said == NULL || dr_json_get_flag(said, "answered")) {
+            if (message_text == NULL || dr_json_get_flag(message_text, "answered")) {
                 return NULL;
             }
             lost = dr_json_get_string(node, "name");

@@ -12,7 +12,7 @@
 #include "base/words.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
-#include "shards/plain.h"
+#include "shard_admin/plain.h"
 #include "tables/health/health_private.h"
 
 enum { CLEANUPS_MAX = 256, NAME_BYTES = 256 };
@@ -128,7 +128,7 @@ static bool is_placed(const json_t *table, const json_t *shard, const char *url)
 }
 
 /* Whether every holder reports the shard, which makes any other copy redundant. */
-static bool is_held_elsewhere(const struct dr_seen *s, const json_t *table, const json_t *shard)
+static bool is_stored_elsewhere(const struct dr_seen *s, const json_t *table, const json_t *shard)
 {
     const json_t *holders = json_object_get(shard, "holders");
     size_t count = json_array_size(holders);
@@ -212,7 +212,7 @@ static const char *why_orphan(const struct dr_seen *s, const json_t *node, const
         strcmp(dr_json_get_string(record, "role"), "held") != 0) {
         return NULL;
     }
-    *is_copy = shard != NULL && is_held_elsewhere(s, table, shard);
+    *is_copy = shard != NULL && is_stored_elsewhere(s, table, shard);
     return "the catalog does not place it on this node";
 }
 

@@ -111,19 +111,20 @@ static enum dr_code reject_copies(struct manticore_site *s, const struct dr_copi
 static enum dr_code switch_to(struct manticore_site *s, const struct dr_copies_command *c,
                               size_t shard, const struct site_set *to, struct dr_err *err)
 {
-    json_t *place = json_array_get(json_object_get(s->record, "shards"), shard);
+    json_t *location = json_array_get(json_object_get(s->record, "shards"), shard);
     DR_AUTO(json) json_t *names = json_array();
     for (uint32_t i = 0; i < to->count; i++) {
         dr_json_push(&names, json_string(to->node[i]->name));
     }
     DR_AUTO(json)
-    json_t *entry = json_pack("{s:i,s:s,s:s,s:s,s:s,s:i,s:O,s:O}", "v", 1, "op", "table_switch",
-                              "name", c->table, "uuid", c->uuid, "operation", c->operation, "shard",
-                              (int)shard, "from", json_object_get(place, "holders"), "to", names);
+    json_t *entry =
+        json_pack("{s:i,s:s,s:s,s:s,s:s,s:i,s:O,s:O}", "v", 1, "op", "table_switch", "name",
+                  c->table, "uuid", c->uuid, "operation", c->operation, "shard", (int)shard, "from",
+                  json_object_get(location, "holders"), "to", names);
     enum dr_code rc =
         entry == NULL ? dr_fail_text(err) : s->catalog->change(s->catalog->arg, entry, err);
     if (rc == DR_OK) {
-        rc = json_object_set(place, "holders", names) == 0
+        rc = json_object_set(location, "holders", names) == 0
                  ? dr_fault_pass("fleet.table_switch.done", err)
                  : dr_fail_text(err);
     }
@@ -311,7 +312,7 @@ static enum dr_code open_site(struct manticore_site *s, const struct dr_catalog_
     DR_TRY(site_init(s, catalog, record, err));
     bool fits = strcmp(dr_json_get_string(record, "uuid"), c->uuid) == 0 &&
                 (c->source == NULL || site_find(s, c->source) != NULL) &&
-                ((verbs[c->verb].traits & HELD) == 0 || site_is_held_by(s, c));
+                ((verbs[c->verb].traits & HELD) == 0 || site_is_stored_by(s, c));
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         fits = fits && site_number_at(c->shards, k) < s->shard_count;
     }
@@ -342,8 +343,8 @@ static enum dr_code run(struct manticore_site *s, const struct dr_copies_command
                         site_command_fn *work, struct dr_err *err)
 {
     unsigned traits = verbs[c->verb].traits;
-    DR_TRY((traits & TOLERANT) != 0 && !site_is_held_by(s, c) ? look_where_possible(s, c, err)
-                                                              : site_look_all(s, err));
+    DR_TRY((traits & TOLERANT) != 0 && !site_is_stored_by(s, c) ? look_where_possible(s, c, err)
+                                                                : site_look_all(s, err));
     if ((traits & BUILDS) != 0) {
         bool has_source = !site_find(s, c->source)->is_down;
         if (!c->is_undo &&

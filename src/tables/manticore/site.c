@@ -202,7 +202,7 @@ bool site_is_in_state(const struct manticore_site *s, const char *state)
     return strcmp(dr_json_get_string(s->record, "state"), state) == 0;
 }
 
-bool site_is_held_by(const struct manticore_site *s, const struct dr_copies_command *c)
+bool site_is_stored_by(const struct manticore_site *s, const struct dr_copies_command *c)
 {
     return strcmp(dr_json_get_string(s->record, "operation"), c->operation) == 0;
 }

@@ -3,7 +3,7 @@
  * one thread. */
 #pragma once
 
-#include "shards/manticore_command.h"
+#include "shard_admin/manticore_command.h"
 #include "tables/catalog/record.h"
 #include "tables/manticore/copies.h"
 
@@ -75,7 +75,7 @@ const char *site_noted(const struct manticore_site *s, const struct site_node *n
 DR_MUST enum dr_code site_note(const struct manticore_site *s, struct site_node *n, const char *key,
                                const char *value, struct dr_err *err);
 bool site_is_in_state(const struct manticore_site *s, const char *state);
-bool site_is_held_by(const struct manticore_site *s, const struct dr_copies_command *c);
+bool site_is_stored_by(const struct manticore_site *s, const struct dr_copies_command *c);
 bool site_has_down(const struct manticore_site *s);
 bool site_is_serving(const struct site_node *n); /* it answered and is not down */
 bool site_has_copy(const struct manticore_site *s, const struct site_node *n, size_t shard);

@@ -13,7 +13,7 @@
 
 enum { NOTICE_MS = 15000, NOTICE_STEP_MS = 200 }; /* Galera notices a death after about 6 s */
 
-static bool holds_any(const struct manticore_site *s, const struct site_node *n)
+static bool contains_any(const struct manticore_site *s, const struct site_node *n)
 {
     bool holds = false;
     for (size_t shard = 0; !holds && shard < s->shard_count; shard++) {
@@ -34,7 +34,7 @@ enum dr_code site_claim(struct manticore_site *s, const struct dr_copies_command
             DR_TRY(site_note(s, &s->node[i], notes[k][0], notes[k][1], err));
         }
         if (s->node[i].facts != NULL && site_noted(s, &s->node[i], "uuid")[0] == '\0' &&
-            (site_is_in_state(s, "making") || !holds_any(s, &s->node[i]))) {
+            (site_is_in_state(s, "making") || !contains_any(s, &s->node[i]))) {
             DR_TRY(site_note(s, &s->node[i], "since", now, err));
         }
     }
@@ -308,7 +308,7 @@ enum dr_code site_tidy(struct manticore_site *s, const struct dr_copies_command 
     DR_TRY(site_prune(s, c->clusters, err));
     for (size_t i = 0; i < json_array_size(c->nodes); i++) {
         struct site_node *n = site_find(s, json_string_value(json_array_get(c->nodes, i)));
-        if (n != NULL && site_is_serving(n) && (is_ending(s) || !holds_any(s, n))) {
+        if (n != NULL && site_is_serving(n) && (is_ending(s) || !contains_any(s, n))) {
             DR_TRY(release(s, n, err));
         }
     }
@@ -375,7 +375,7 @@ enum dr_code site_down(struct manticore_site *s, const struct dr_copies_command 
     bool is_complete = true;
     for (struct site_node *n = s->node; n < s->node + s->node_count; n++) {
         is_complete = is_complete && (n->facts != NULL || n->is_down);
-        if (n->is_down && site_is_held_by(s, c)) {
+        if (n->is_down && site_is_stored_by(s, c)) {
             fence_if_back(s, n);
         }
     }

@@ -7,7 +7,7 @@
 #include "tables/catalog/record.h"
 #include "tables/plan/manticore_private.h"
 
-enum { STAGE_FIRST = 1, STAGE_SECOND, STAGE_HOLD, STAGE_END };
+enum { STAGE_FIRST = 1, STAGE_SECOND, STAGE_GRACE_PERIOD, STAGE_END };
 
 static bool is_manticore(const struct table_plan_planner *p)
 {
@@ -109,7 +109,7 @@ enum dr_code table_plan_exec(struct table_plan_planner *p, struct dr_err *err)
     table_plan_add_first(p);
     (p->job->is_fronts_first ? change_fronts : change_shards)(p, STAGE_FIRST);
     (p->job->is_fronts_first ? change_shards : change_fronts)(p, STAGE_SECOND);
-    table_plan_add_hold(p, STAGE_HOLD, "keep the change open for a rollback");
+    table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "keep the change open for a rollback");
     table_plan_add_last(p, STAGE_END);
     return DR_OK;
 }
@@ -123,8 +123,8 @@ enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err)
     }
     p->to = p->from;
     p->operation = dr_json_get_string(p->record, "operation");
-    json_int_t from = dr_record_hold(json_object_get(p->record, "options"), p->operation);
-    json_int_t until = p->now + (int64_t)p->job->hold_s * 1000;
+    json_int_t from = dr_record_grace_end(json_object_get(p->record, "options"), p->operation);
+    json_int_t until = p->now + (int64_t)p->job->grace_s * 1000;
     if (from == DR_HOLD_NONE || from == DR_HOLD_OVER) {
         return dr_fail(err, DR_REFUSED, "no operation on %s is waiting for the end of a hold",
                        p->table);

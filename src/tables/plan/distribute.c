@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans the way from an ordinary table to shards, and back. To the steps of layout.c, the plain
- * table is a layout of one shard. shards/plain.h explains its names and the swap.
+ * table is a layout of one shard. shard_admin/plain.h explains its names and the swap.
  *
  *   distribute     reserve, make the shards and the parked front, transfer, swap, hold,
  *                  drop the plain table
@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
-#include "shards/plain.h"
+#include "shard_admin/plain.h"
 #include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
 
@@ -21,7 +21,7 @@ enum {
     STAGE_TRANSFER,
     STAGE_DETACH = STAGE_TRANSFER + TABLE_TRANSFER_STAGES,
     STAGE_SWAP,
-    STAGE_HOLD,
+    STAGE_GRACE_PERIOD,
     STAGE_CLOSE,
     STAGE_RETIRE_FRONT,
     STAGE_RETIRE,
@@ -132,7 +132,8 @@ static void add_passage(const struct course *c, const char *stem, const uint64_t
     table_plan_add_command(p, STAGE_SWAP, c->home, swap_command(c, shards, is_to_plain, false),
                            swap_command(c, shards, !is_to_plain, true),
                            is_to_plain ? "switch to the ordinary table" : "switch to the shards");
-    table_plan_add_hold(p, STAGE_HOLD, is_to_plain ? "hold the shards" : "hold the ordinary table");
+    table_plan_add_grace_period(p, STAGE_GRACE_PERIOD,
+                                is_to_plain ? "hold the shards" : "hold the ordinary table");
     json_decref(plain);
 }
 
@@ -225,8 +226,8 @@ enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *
     p->extra = "";
     p->rf = 1;
     DR_TRY(table_plan_check_alive(p, err));
-    DR_TRY(dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
-                        &p->to, err));
+    DR_TRY(dr_placement_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
+                            &p->to, err));
     DR_TRY(check_names_free(p, err));
     dr_plan_add_scope(p->plan, "shard key", "%s", dr_json_get_string(c.facts, "key"));
     add_distribution(&c);

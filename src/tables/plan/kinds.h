@@ -16,7 +16,7 @@ enum dr_table_what {
     DR_TABLE_REBALANCE,
     DR_TABLE_DROP,
     DR_TABLE_EXEC,
-    DR_TABLE_HOLD,
+    DR_TABLE_GRACE_PERIOD,
     DR_TABLE_ADOPT,
     DR_TABLE_NODE_DOWN,
     DR_TABLE_NODE_UP,
@@ -38,7 +38,7 @@ struct dr_table_job {
     const char *statement, *undo;
     bool has_front_order, is_fronts_first, skips_fronts;
     const char *named; /* the node that goes down, comes up or fails over */
-    uint32_t hold_s, fence_ms, give_up_s;
+    uint32_t grace_s, fence_ms, give_up_s;
     bool if_exists; /* drop: if_exists; create: if_not_exists */
 };
 

@@ -240,7 +240,7 @@ static void plan_drop(struct table_plan_planner *p)
 {
     table_plan_add_first(p);
     add_publish(p, false);
-    table_plan_add_hold(p, HOLD, "hold the tables");
+    table_plan_add_grace_period(p, HOLD, "hold the tables");
     for_each_group(p, manticore_plan_same_holders, add_drop);
     add_ending(p);
 }
@@ -355,8 +355,8 @@ static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         has_replaced = has_replaced || table_plan_change_of(p, s).leaving.count > 0;
     }
-    if (has_replaced && p->job->hold_s > 0) {
-        table_plan_add_hold(p, HOLD, "hold the replaced copies");
+    if (has_replaced && p->job->grace_s > 0) {
+        table_plan_add_grace_period(p, HOLD, "hold the replaced copies");
         for_each_group(p, manticore_plan_same_holders, add_last_compare);
     }
     add_ending(p);
@@ -413,7 +413,7 @@ enum dr_code manticore_plan_exec(struct table_plan_planner *p, struct dr_err *er
     for_each_group(p, manticore_plan_same_origin, add_alter);
     add_publish(p, true);
     for_each_group(p, manticore_plan_same_transfer, add_attach);
-    table_plan_add_hold(p, HOLD, "keep the change open for a rollback");
+    table_plan_add_grace_period(p, HOLD, "keep the change open for a rollback");
     add_ending(p);
     return manticore_plan_check(p, err);
 }

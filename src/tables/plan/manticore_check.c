@@ -5,7 +5,7 @@
 
 #include "base/words.h"
 #include "data/warning.h"
-#include "shards/manticore_command.h"
+#include "shard_admin/manticore_command.h"
 #include "tables/catalog/record.h"
 #include "tables/manticore/copies.h"
 #include "tables/plan/manticore_private.h"

@@ -127,7 +127,7 @@ static const struct dr_option exec_options[] = {
     {0},
 };
 
-static const struct dr_option hold_options[] = {
+static const struct dr_option grace_options[] = {
     {"for", "AGE", "how much longer, from now; 0s ends it", DR_OPT_DURATION, .key = "hold_s",
      .is_required = true},
     OPT_SMALL_JOB,
@@ -252,12 +252,12 @@ const struct dr_form dr_table_exec_form = {
     .name_key = "table",
 };
 
-const struct dr_form dr_table_hold_form = {
+const struct dr_form dr_table_grace_form = {
     .command = "table hold",
     .summary = "end a hold early, or prolong it",
     .help = "For the operation that holds this table. When its hold ends, that "
             "operation can no longer be rolled back.",
-    .options = hold_options,
+    .options = grace_options,
     .name_key = "table",
 };
 

@@ -210,13 +210,13 @@ static enum dr_code check_fronts(const struct table_plan_planner *p, struct dr_e
 
 static enum dr_code want_layout(struct table_plan_planner *p, struct dr_err *err)
 {
-    bool *may_hold = dr_plan_alloc(p->plan, (size_t)p->node_count + 1);
+    bool *may_contain = dr_plan_alloc(p->plan, (size_t)p->node_count + 1);
     bool *is_alive = dr_plan_alloc(p->plan, (size_t)p->node_count + 1);
     uint32_t left = 0;
     for (uint32_t n = 0; n < p->node_count; n++) {
         is_alive[n] = p->node[n].is_alive;
-        may_hold[n] = p->node[n].is_alive && !p->node[n].is_leaving && !p->node[n].is_front;
-        left += may_hold[n];
+        may_contain[n] = p->node[n].is_alive && !p->node[n].is_leaving && !p->node[n].is_front;
+        left += may_contain[n];
     }
     if (left < p->rf) {
         return dr_fail(err, DR_REFUSED,
@@ -224,8 +224,8 @@ static enum dr_code want_layout(struct table_plan_planner *p, struct dr_err *err
                        " nodes would be left to hold copies; add a node in the same job",
                        p->table, p->rf, left);
     }
-    return dr_place_change(&p->from, p->node_count, may_hold, is_alive, p->rf, p->plan->arena,
-                           &p->to, err);
+    return dr_placement_change(&p->from, p->node_count, may_contain, is_alive, p->rf,
+                               p->plan->arena, &p->to, err);
 }
 
 /* --- for people and programs ----------------------------------------------------------------- */
@@ -328,7 +328,7 @@ static enum dr_code make_facts(struct table_plan_planner *p, struct dr_err *err)
             shards = NULL;
         }
     }
-    uint64_t moves = is_move(p) ? dr_place_moves(&p->from, &p->to) : 0;
+    uint64_t moves = is_move(p) ? dr_placement_moves(&p->from, &p->to) : 0;
     p->plan->facts = json_pack("{s:s,s:i,s:I,s:o}", "engine", p->engine, "rf", (int)p->rf,
                                "copies_moved", (json_int_t)moves, "shards", shards);
     if (p->job->what == DR_TABLE_DROP) { /* this and "into" are for engine/undo/shard.h */
@@ -364,8 +364,8 @@ static enum dr_code plan_create(struct table_plan_planner *p, struct dr_err *err
     }
     DR_TRY(table_plan_check_alive(p, err));
     DR_TRY(check_fronts(p, err));
-    DR_TRY(dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
-                        &p->to, err));
+    DR_TRY(dr_placement_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
+                            &p->to, err));
     return engine_of(p)->create(p, err);
 }
 
@@ -377,7 +377,7 @@ static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *
     DR_TRY(mark_leaving(p, err));
     DR_TRY(check_fronts(p, err));
     DR_TRY(want_layout(p, err));
-    if (dr_place_moves(&p->from, &p->to) == 0 && !changes_nodes) {
+    if (dr_placement_moves(&p->from, &p->to) == 0 && !changes_nodes) {
         return DR_OK;
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
@@ -465,7 +465,7 @@ enum dr_code table_plan(struct dr_plan *plan, struct dr_err *err)
         [DR_TABLE_REBALANCE] = plan_rebalance,
         [DR_TABLE_DROP] = plan_drop,
         [DR_TABLE_EXEC] = table_plan_exec,
-        [DR_TABLE_HOLD] = table_plan_hold,
+        [DR_TABLE_GRACE_PERIOD] = table_plan_hold,
         [DR_TABLE_ADOPT] = table_plan_adopt,
         [DR_TABLE_RESHARD] = table_plan_reshard,
         [DR_TABLE_DISTRIBUTE] = table_plan_distribute,

@@ -144,8 +144,8 @@ int64_t table_plan_add_after(struct table_plan_planner *p, int64_t before,
 /* The catalog steps that every plan starts and ends with. The last one cannot be undone. */
 void table_plan_add_first(struct table_plan_planner *p);
 void table_plan_add_last(struct table_plan_planner *p, uint32_t stage);
-/* Waits for the job's hold_s, if any. */
-void table_plan_add_hold(struct table_plan_planner *p, uint32_t stage, const char *title);
+/* Waits for the job's grace_s, if any. */
+void table_plan_add_grace_period(struct table_plan_planner *p, uint32_t stage, const char *title);
 /* A dead node still has its copy when it comes back. The clean-up record holds the node's URL,
  * which the catalog will have forgotten. */
 void table_plan_add_give_up(struct table_plan_planner *p, uint32_t stage, uint32_t shard,

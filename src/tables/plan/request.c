@@ -23,8 +23,8 @@ enum {
     ACCEPTED_MAX = 10000,
     SECONDS_MAX = 365 * 24 * 3600,
     TIMEOUT_S = 30,
-    REBALANCE_HOLD_S = 3600,
-    DROP_HOLD_S = 24 * 3600,
+    REBALANCE_GRACE_S = 3600,
+    DROP_GRACE_S = 24 * 3600,
     REBALANCE_GIVE_UP_S = 1800,
     DROP_GIVE_UP_S = 600,
     FAILOVER_GIVE_UP_S = 1800, /* Spider waits ten minutes for a silent node */
@@ -264,8 +264,8 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     }
     r->database = t->table;
     r->collections = (struct dr_names){1, &t->table};
-    r->has_hold = what == DR_TABLE_REBALANCE || what == DR_TABLE_RESHARD || what == DR_TABLE_DROP ||
-                  what == DR_TABLE_EXEC || is_plain;
+    r->has_grace_period = what == DR_TABLE_REBALANCE || what == DR_TABLE_RESHARD ||
+                          what == DR_TABLE_DROP || what == DR_TABLE_EXEC || is_plain;
     r->archive_days = 0; /* what is replaced is held, nothing is archived */
     skip_resolved(jr);
     return jr->rc;
@@ -302,8 +302,8 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
 static void read_switch_times(struct dr_jr *jr, struct dr_request *r)
 {
     struct dr_table_job *t = r->details;
-    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_HOLD_S, &t->hold_s);
-    r->hold_s = t->hold_s;
+    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GRACE_S, &t->grace_s);
+    r->grace_s = t->grace_s;
     read_span(jr, "fence_ms", 1, DR_TABLE_FENCE_MS_MIN, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
 }
@@ -369,8 +369,8 @@ static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr
 {
     struct dr_table_job *t = r->details;
     jr->rc = parse_table(jr, r, DR_TABLE_DROP, err);
-    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_HOLD_S, &t->hold_s);
-    r->hold_s = t->hold_s;
+    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GRACE_S, &t->grace_s);
+    r->grace_s = t->grace_s;
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_exists", false, &t->if_exists);
     return jr->rc;
@@ -400,8 +400,8 @@ static enum dr_code parse_exec(struct dr_jr *jr, struct dr_request *r, struct dr
     jr->rc = parse_table(jr, r, DR_TABLE_EXEC, err);
     read_statement(jr, r, "do", &t->statement);
     read_statement(jr, r, "undo", &t->undo);
-    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, 0, &t->hold_s);
-    r->hold_s = t->hold_s;
+    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, 0, &t->grace_s);
+    r->grace_s = t->grace_s;
     read_span(jr, "fence_ms", 1, DR_TABLE_FENCE_MS_MIN, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
     t->has_front_order = dr_jr_string(jr, "on_fronts", false, &order);
@@ -413,13 +413,13 @@ static enum dr_code parse_exec(struct dr_jr *jr, struct dr_request *r, struct dr
     return jr->rc;
 }
 
-static enum dr_code parse_hold(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+static enum dr_code parse_grace_period(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_table_job *t = r->details;
     uint64_t seconds = 0;
-    jr->rc = parse_table(jr, r, DR_TABLE_HOLD, err);
+    jr->rc = parse_table(jr, r, DR_TABLE_GRACE_PERIOD, err);
     (void)dr_jr_span(jr, "hold_s", true, DR_SECOND_MS, 0, SECONDS_MAX, &seconds);
-    t->hold_s = (uint32_t)seconds;
+    t->grace_s = (uint32_t)seconds;
     t->give_up_s = TIMEOUT_S;
     return jr->rc;
 }
@@ -503,7 +503,7 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
 
 /* Their command lines, in options.c. */
 extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_table_drop_form,
-    dr_table_exec_form, dr_table_hold_form, dr_table_adopt_form, dr_table_down_form,
+    dr_table_exec_form, dr_table_grace_form, dr_table_adopt_form, dr_table_down_form,
     dr_table_up_form, dr_table_failover_form, dr_table_reshard_form, dr_table_distribute_form,
     dr_table_undistribute_form;
 
@@ -592,8 +592,8 @@ static const struct dr_kind exec = {
 static const struct dr_kind hold = {
     .name = "table.hold",
     .summary = "End the hold of a table early, or prolong it",
-    .form = &dr_table_hold_form,
-    .parse = parse_hold,
+    .form = &dr_table_grace_form,
+    .parse = parse_grace_period,
     TABLE_KIND,
 };
 

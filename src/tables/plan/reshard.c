@@ -13,7 +13,7 @@ enum {
     STAGE_MAKE,
     STAGE_TRANSFER,
     STAGE_SWITCH = STAGE_TRANSFER + TABLE_TRANSFER_STAGES,
-    STAGE_HOLD,
+    STAGE_GRACE_PERIOD,
     STAGE_CLOSE,
     STAGE_RETIRE,
     STAGE_END
@@ -69,7 +69,7 @@ static enum dr_code check_old_shards(struct table_plan_planner *p, struct dr_err
 }
 
 /* Places the new shards as those of a new table. */
-static enum dr_code place(struct table_plan_planner *p, uint32_t shards, struct dr_err *err)
+static enum dr_code location(struct table_plan_planner *p, uint32_t shards, struct dr_err *err)
 {
     const uint32_t count = p->node_count - p->front_count;
     for (uint32_t n = 0; n < count; n++) {
@@ -91,7 +91,7 @@ static enum dr_code place(struct table_plan_planner *p, uint32_t shards, struct 
                        "%s: a front writes one copy; use the database's replication for standbys",
                        p->table);
     }
-    return dr_place_new(count, shards, p->rf, p->plan->arena, &p->to, err);
+    return dr_placement_new(count, shards, p->rf, p->plan->arena, &p->to, err);
 }
 
 /* --- steps --- */
@@ -170,7 +170,7 @@ static void add_steps(struct table_plan_planner *p, json_t *from, json_t *to)
     table_plan_add_command(p, STAGE_SWITCH, p->node[p->from.holder[0][0]].name,
                            table_plan_named(p, p->table, there),
                            table_plan_named(p, p->table, back), "switch to the new shards");
-    table_plan_add_hold(p, STAGE_HOLD, "hold the old shards");
+    table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "hold the old shards");
     add_retirement(p, to);
     table_plan_add_last(p, STAGE_END);
 }
@@ -211,7 +211,7 @@ enum dr_code table_plan_reshard(struct table_plan_planner *p, struct dr_err *err
                        p->table);
     }
     DR_TRY(table_plan_check_alive(p, err));
-    DR_TRY(place(p, shards, err));
+    DR_TRY(location(p, shards, err));
     DR_TRY(check_old_shards(p, err));
     return plan_change(p, old_rf, err);
 }

@@ -7,7 +7,7 @@
 #include "base/words.h"
 #include "engine/address/address.h"
 #include "engine/operation/steer.h"
-#include "shards/plain.h"
+#include "shard_admin/plain.h"
 #include "store/sharded.h"
 #include "tables/plan/plan_private.h"
 
@@ -32,7 +32,7 @@ static bool is_elsewhere(const struct dr_retired *r, const char *table)
     }
     const json_t *shard = json_array_get(json_object_get(map, "shards"), n);
     const char *url = json_string_value(json_array_get(json_object_get(shard, "urls"), 0));
-    return url == NULL || (!dr_url_is_same_place(url, r->url) &&
+    return url == NULL || (!dr_url_is_same_location(url, r->url) &&
                            dr_address_identify(r->url, NULL, &own, NULL) == DR_OK &&
                            dr_address_identify(url, NULL, &holder, NULL) == DR_OK &&
                            !dr_identity_shares_word(own.database, holder.database));

@@ -15,8 +15,8 @@
 #include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
 
-enum { STAGE_WORK = 1, STAGE_HOLD, STAGE_RETIRE, STAGE_END };
-enum { STAGE_READY = STAGE_HOLD, LEFT_MAX = 1000 };
+enum { STAGE_WORK = 1, STAGE_GRACE_PERIOD, STAGE_RETIRE, STAGE_END };
+enum { STAGE_READY = STAGE_GRACE_PERIOD, LEFT_MAX = 1000 };
 
 /* A new table may hold rows by the time its creation is rolled back: then it stays. */
 static struct dr_plan_step ensure_step(struct table_plan_planner *p, uint32_t shard, uint32_t node)
@@ -257,7 +257,7 @@ static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *
         }
     }
     if (has_moves) {
-        table_plan_add_hold(p, STAGE_HOLD, "hold the replaced copies");
+        table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "hold the replaced copies");
     }
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         add_retire(p, s);
@@ -276,12 +276,12 @@ static void plan_drop(struct table_plan_planner *p)
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
             const char *node = p->node[p->from.holder[s][i]].name;
             table_plan_add_command(
-                p, STAGE_WORK, node, table_plan_command(p, s, .verb = DR_TC_HOLD),
-                table_plan_command(p, s, .verb = DR_TC_UNHOLD),
+                p, STAGE_WORK, node, table_plan_command(p, s, .verb = DR_TC_SOFT_DROP),
+                table_plan_command(p, s, .verb = DR_TC_UNDROP),
                 table_plan_text(p, "take %s on %s out of use", table_plan_shard_name(p, s), node));
         }
     }
-    table_plan_add_hold(p, STAGE_HOLD, "hold the tables");
+    table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "hold the tables");
     drop_fronts(p);
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {

@@ -218,13 +218,13 @@ void table_plan_add_last(struct table_plan_planner *p, uint32_t stage)
                            table_plan_entry(p, f->last, json_object()), NULL, f->last_title);
 }
 
-void table_plan_add_hold(struct table_plan_planner *p, uint32_t stage, const char *title)
+void table_plan_add_grace_period(struct table_plan_planner *p, uint32_t stage, const char *title)
 {
-    if (p->job->hold_s > 0) {
-        int64_t until = p->now + (int64_t)p->job->hold_s * 1000;
+    if (p->job->grace_s > 0) {
+        int64_t until = p->now + (int64_t)p->job->grace_s * 1000;
         table_plan_add_command(p, stage, DR_TABLE_CATALOG_NODE,
-                               table_plan_command(p, 0, .verb = DR_TC_HOLD_UNTIL, .until = until,
-                                                  .hold_s = p->job->hold_s),
+                               table_plan_command(p, 0, .verb = DR_TC_WAIT_UNTIL, .until = until,
+                                                  .grace_s = p->job->grace_s),
                                DR_PLAN_UNDO_NOTHING, title);
     }
 }

@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "base/set.h"
 #include "engine/step/step.h"
-#include "shards/admin.h"
+#include "shard_admin/admin.h"
 #include "tables/catalog/record.h"
 #include "tables/manticore/copies.h"
 #include "tables/port.h"
@@ -101,7 +101,7 @@ static json_t *shard_json(const struct dr_shard_record *r, const struct dr_shard
     return json_pack("{s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:b}", "name", r->name, "table", r->table,
                      "owner", r->owner, "role", r->role, "exists", (int)r->exists, "captured",
                      (int)f->is_captured, "fenced", (int)(is_in_use && f->is_fenced), "held",
-                     (int)f->is_held);
+                     (int)f->is_soft_dropped);
 }
 
 static enum dr_code print_shards(struct dr_store *s, const char *node, const json_t *catalog,
@@ -278,7 +278,7 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
 {
     struct dr_step_env env = {.data_dir = dr_queue_data_dir(t->queue),
                               .queue = t->queue,
-                              .archive = dr_custody_step_place(t->queue, l),
+                              .archive = dr_registry_step_location(t->queue, l),
                               .request = request_of,
                               .still_mine = still_mine,
                               .arg = t};
@@ -375,8 +375,8 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
     struct dr_lease l = {0};
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = dr_queue_op(t->queue, t->op_id, op, err);
-    bool may = rc == DR_OK && op->wish == DR_WISH_RUN && !dr_op_status_is_resting(op->status) &&
-               op->stage < last_stage;
+    bool may = rc == DR_OK && op->desired_state == DR_DESIRED_RUN &&
+               !dr_op_status_is_resting(op->status) && op->stage < last_stage;
     *go_on = false;
     if (may) {
         rc = lease_one(t, &l, go_on, err);
@@ -490,8 +490,10 @@ static enum dr_code go_back(struct stage *t, struct dr_err *why, struct dr_err *
     bool go_on = true;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     DR_TRY(dr_queue_op(t->queue, t->op_id, op, err));
-    if (op->wish != DR_WISH_ROLLBACK) { /* a failed atomic operation is already rolling back */
-        DR_TRY(dr_queue_wish(t->queue, t->op_id, DR_WISH_ROLLBACK, t->by, reason, err));
+    if (op->desired_state !=
+        DR_DESIRED_ROLLBACK) { /* a failed atomic operation is already rolling back */
+        DR_TRY(dr_queue_set_desired_state(t->queue, t->op_id, DR_DESIRED_ROLLBACK, t->by, reason,
+                                          err));
     }
     while (go_on) {
         DR_TRY(one_back(t, &go_on, why, err));
@@ -512,11 +514,11 @@ static enum dr_code go_back(struct stage *t, struct dr_err *why, struct dr_err *
 static enum dr_code put_on_stage(struct stage *t, struct dr_err *err)
 {
     enum dr_error_source ignored = DR_AT_NOTHING;
-    const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = t->by};
+    const struct dr_job_put put = {.desired_state = DR_DESIRED_UNAPPROVED, .by = t->by};
     DR_TRY(dr_queue_own(t->queue, err));
     DR_TRY(dr_job_store(t->queue, t->p, &put, &t->op_id, NULL, &ignored, err));
     DR_TRY(dr_queue_audit(t->queue, t->op_id, t->by, reason, err));
-    return dr_queue_wish(t->queue, t->op_id, DR_WISH_RUN, t->by, reason, err);
+    return dr_queue_set_desired_state(t->queue, t->op_id, DR_DESIRED_RUN, t->by, reason, err);
 }
 
 enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,

@@ -11,7 +11,7 @@ static enum dr_code check_thing(const struct dr_table_command *c,
                                 const struct dr_shard_facts *facts, const char *node,
                                 struct dr_err *err)
 {
-    bool is_there = facts->exists || facts->is_held || facts->is_owned;
+    bool is_there = facts->exists || facts->is_soft_dropped || facts->is_owned;
     switch (c->verb) {
     case DR_TC_DROP:
         is_there = facts->exists || facts->is_owned;
@@ -19,27 +19,27 @@ static enum dr_code check_thing(const struct dr_table_command *c,
     case DR_TC_UNCAPTURE:
         is_there = dr_shard_has_log(facts);
         break;
-    case DR_TC_UNHOLD:
-        if (!facts->is_held && !(facts->exists && facts->is_owned)) {
+    case DR_TC_UNDROP:
+        if (!facts->is_soft_dropped && !(facts->exists && facts->is_owned)) {
             return dr_fail(err, DR_CONFLICT,
                            "node %s: the held table of shard %s is gone, so its rows cannot be put "
                            "back; restore drover_held_%s from a backup, or create it empty with "
                            "the comment '" DR_SHARD_STAMP "%s'",
                            node, c->shard.name, c->shard.name, c->shard.owner);
         }
-        is_there = facts->is_held || facts->has_held_record;
+        is_there = facts->is_soft_dropped || facts->has_soft_dropped_record;
         break;
     case DR_TC_CAPTURE:
     case DR_TC_COPY:
     case DR_TC_FOLLOW:
     case DR_TC_VERIFY:
-    case DR_TC_HOLD:
+    case DR_TC_SOFT_DROP:
         break;
     case DR_TC_CATALOG:
     case DR_TC_ENSURE:
     case DR_TC_CUTOVER:
     case DR_TC_CUTBACK:
-    case DR_TC_HOLD_UNTIL:
+    case DR_TC_WAIT_UNTIL:
     case DR_TC_RETIRE:
     case DR_TC_CLEAN:
     case DR_TC_EXEC:
@@ -116,7 +116,7 @@ static enum dr_code check_now(struct fleet *f, const struct dr_table_command *c,
         return check_all_on(f, c, &c->to, err);
     case DR_TC_RETIRE:
         return check_all_on(f, c, &c->drop, err);
-    case DR_TC_HOLD_UNTIL:
+    case DR_TC_WAIT_UNTIL:
     case DR_TC_CLEAN: /* its node may be down for a long time */
     case DR_TC_EXEC:
     case DR_TC_UNEXEC:
@@ -136,8 +136,8 @@ static enum dr_code check_now(struct fleet *f, const struct dr_table_command *c,
     case DR_TC_DROP:
     case DR_TC_CAPTURE:
     case DR_TC_UNCAPTURE:
-    case DR_TC_HOLD:
-    case DR_TC_UNHOLD:
+    case DR_TC_SOFT_DROP:
+    case DR_TC_UNDROP:
     case DR_TC_COUNT:
         break;
     }

@@ -25,7 +25,7 @@ enum {
 };
 
 /* The holders that the catalog names now. */
-enum place { PLACE_FROM, PLACE_TO };
+enum location { PLACE_FROM, PLACE_TO };
 
 struct turn {
     struct fleet *f;
@@ -70,8 +70,8 @@ static struct dr_table_names living_of(const struct dr_table_command *c)
     return living;
 }
 
-static enum dr_code read_place(struct fleet *f, const struct dr_table_command *c, enum place *out,
-                               struct dr_err *err)
+static enum dr_code read_place(struct fleet *f, const struct dr_table_command *c,
+                               enum location *out, struct dr_err *err)
 {
     json_t *record = NULL;
     size_t i;
@@ -115,8 +115,8 @@ static json_t *make_entry(const struct dr_table_command *c, const struct dr_tabl
 }
 
 /* Finds the shard's holders for certain. Only then may a fence be removed. */
-static enum dr_code find_place(struct fleet *f, const struct dr_table_command *c, enum place *out,
-                               struct dr_err *err)
+static enum dr_code find_place(struct fleet *f, const struct dr_table_command *c,
+                               enum location *out, struct dr_err *err)
 {
     DR_TRY(read_place(f, c, out, err));
     if (*out == PLACE_TO) {
@@ -129,9 +129,9 @@ static enum dr_code find_place(struct fleet *f, const struct dr_table_command *c
 static bool has_turned(void *arg)
 {
     const struct turn *t = arg;
-    enum place place = PLACE_FROM;
-    return read_place(t->f, t->c, &place, NULL) == DR_OK &&
-           place == (t->is_back ? PLACE_FROM : PLACE_TO);
+    enum location location = PLACE_FROM;
+    return read_place(t->f, t->c, &location, NULL) == DR_OK &&
+           location == (t->is_back ? PLACE_FROM : PLACE_TO);
 }
 
 static enum dr_code agree(struct turn *t, bool *is_open_out, struct dr_err *err)
@@ -169,12 +169,12 @@ static struct dr_shard_id shard_in_time(const struct turn *t)
     return id;
 }
 
-static enum dr_code hold(struct turn *t, const char *node, bool is_on, struct dr_err *err)
+static enum dr_code soft_drop(struct turn *t, const char *node, bool is_on, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     enum dr_code rc = open_node(t, node, &s, err);
     const struct dr_shard_id id = shard_in_time(t);
-    return rc == DR_OK ? fleet_note(t->f, node, dr_shard_hold(s, &id, is_on, err)) : rc;
+    return rc == DR_OK ? fleet_note(t->f, node, dr_shard_soft_drop(s, &id, is_on, err)) : rc;
 }
 
 static enum dr_code capture(struct turn *t, const char *node, bool is_on, struct dr_err *err)
@@ -481,7 +481,7 @@ static enum dr_code settle(struct turn *t, struct dr_err *err)
     for (uint32_t i = 0; i < t->c->from.count; i++) {
         const char *node = t->c->from.name[i];
         if (is_leaving(t, node)) {
-            const enum dr_code rc = is_gone(t, node) ? DR_OK : hold(t, node, true, err);
+            const enum dr_code rc = is_gone(t, node) ? DR_OK : soft_drop(t, node, true, err);
             DR_TRY(rc == DR_UNREACHABLE || rc == DR_NOT_FOUND ? DR_OK : rc);
             DR_TRY(dr_fault_pass("fleet.cutover.held", err));
         }
@@ -544,12 +544,12 @@ static enum dr_code turn_over(struct turn *t, bool *is_capture_ours, bool *is_op
 enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c};
-    enum place place = PLACE_FROM;
+    enum location location = PLACE_FROM;
     bool is_capture_ours = false;
     bool is_open = false;
-    DR_TRY(find_place(f, c, &place, err));
+    DR_TRY(find_place(f, c, &location, err));
     DR_TRY(dr_fault_pass("fleet.cutover.begin", err));
-    if (place == PLACE_TO) {
+    if (location == PLACE_TO) {
         return settle(&t, err);
     }
     enum dr_code rc = find_source(&t, err);
@@ -585,7 +585,7 @@ static enum dr_code restore_log(struct turn *t, struct dr_err *err)
 static enum dr_code reopen(struct turn *t, const char *node, bool is_end, struct dr_err *err)
 {
     enum dr_code rc =
-        is_end ? fence(t, node, false, UNFENCE_WAIT_MS, err) : hold(t, node, false, err);
+        is_end ? fence(t, node, false, UNFENCE_WAIT_MS, err) : soft_drop(t, node, false, err);
     if (rc == DR_UNREACHABLE && dr_table_names_has(&t->c->dead, node)) {
         dr_err_clear(err);
         return DR_OK;
@@ -634,14 +634,14 @@ static void unfence_new_holders(struct turn *t, struct dr_err *err)
 }
 
 /* The switch has not been taken back: the new holders go on. */
-static void let_go_back(struct turn *t, struct dr_err *err)
+static void allow_rollback(struct turn *t, struct dr_err *err)
 {
     struct dr_err other;
     unfence_new_holders(t, err);
     for (uint32_t i = 0; i < t->c->from.count; i++) {
         const char *node = t->c->from.name[i];
         if (is_leaving(t, node) && !is_gone(t, node) && capture(t, node, false, &other) == DR_OK) {
-            (void)hold(t, node, true, &other); /* it is fenced under either name */
+            (void)soft_drop(t, node, true, &other); /* it is fenced under either name */
         }
     }
 }
@@ -651,7 +651,7 @@ static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
     const struct dr_table_names living = living_of(t->c);
     const struct dr_table_names old = arriving(t);
     for (uint32_t i = 0; i < old.count; i++) {
-        DR_TRY(hold(t, old.name[i], false, err));
+        DR_TRY(soft_drop(t, old.name[i], false, err));
         /* Normally done already. */
         DR_TRY(fence(t, old.name[i], true, (uint32_t)t->c->fence_ms, err));
         DR_TRY(dr_fault_pass("fleet.cutback.unheld", err));
@@ -666,7 +666,7 @@ static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
     return restore_log(t, err);
 }
 
-/* If this fails, let_go_back must not follow, because it would hold a half-filled copy. */
+/* If this fails, allow_rollback must not follow, because it would hold a half-filled copy. */
 static enum dr_code rebuild_missing(struct turn *t, struct dr_err *err)
 {
     const struct dr_table_command *c = t->c;
@@ -698,11 +698,11 @@ enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, co
                            struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c, .home = node, .is_back = true};
-    enum place place = PLACE_FROM;
+    enum location location = PLACE_FROM;
     bool is_open = false;
-    DR_TRY(find_place(f, c, &place, err));
+    DR_TRY(find_place(f, c, &location, err));
     DR_TRY(dr_fault_pass("fleet.cutback.begin", err));
-    if (place == PLACE_FROM) {
+    if (location == PLACE_FROM) {
         return settle_back(&t, err);
     }
     enum dr_code rc = rebuild_missing(&t, err);
@@ -713,7 +713,7 @@ enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, co
     rc = turn_back(&t, &is_open, err);
     if (rc != DR_OK) {
         if (!is_open) {
-            let_go_back(&t, err);
+            allow_rollback(&t, err);
         }
         return rc;
     }

@@ -99,8 +99,8 @@ enum dr_code fleet_run_without_down(struct fleet *f, const struct dr_table_comma
                                     const char *node, struct dr_err *err)
 {
     static const bool is_skipped[DR_TC_COUNT] = {
-        [DR_TC_DROP] = true,    [DR_TC_UNCAPTURE] = true, [DR_TC_HOLD] = true,
-        [DR_TC_UNHOLD] = true,  [DR_TC_UNEXEC] = true,    [DR_TC_UNFRONT] = true,
+        [DR_TC_DROP] = true,    [DR_TC_UNCAPTURE] = true, [DR_TC_SOFT_DROP] = true,
+        [DR_TC_UNDROP] = true,  [DR_TC_UNEXEC] = true,    [DR_TC_UNFRONT] = true,
         [DR_TC_PUBLISH] = true,
     };
     DR_AUTO(json) json_t *record = json_incref(f->seen.record);
@@ -124,7 +124,7 @@ bool fleet_creation_meets_down(struct fleet *f, const char *node)
 {
     json_t *all = NULL;
     struct dr_err ignored = {0}; /* the command itself meets the same failure */
-    size_t held = 0;
+    size_t stored = 0;
     size_t meeting = 0;
     if (f->catalog->list(f->catalog->arg, &all, &ignored) != DR_OK) {
         return false;
@@ -133,13 +133,13 @@ bool fleet_creation_meets_down(struct fleet *f, const char *node)
         const json_t *record = json_array_get(all, i);
         const char *state = dr_json_get_string(record, "state");
         if (dr_record_node_url(record, node) != NULL && strcmp(state, "ready") != 0) {
-            held++;
+            stored++;
             meeting += strcmp(dr_json_get_string(record, "engine"), "manticore") == 0 &&
                        strcmp(state, "making") == 0 && dr_record_is_down(record, node);
         }
     }
     json_decref(all);
-    return held > 0 && meeting == held;
+    return stored > 0 && meeting == stored;
 }
 
 enum dr_code fleet_create_without_down(const char *node, const char *text, struct dr_err *err)

@@ -4,7 +4,7 @@
 
 #include "base/json.h"
 #include "engine/step/step.h"
-#include "shards/admin.h"
+#include "shard_admin/admin.h"
 #include "tables/catalog/record.h"
 #include "tables/catalog/table.h"
 #include "tables/command.h"
@@ -125,8 +125,8 @@ enum table_layout_action {
     TABLE_LAYOUT_UNFENCE,
     TABLE_LAYOUT_CAPTURE,
     TABLE_LAYOUT_UNCAPTURE,
-    TABLE_LAYOUT_HOLD,
-    TABLE_LAYOUT_UNHOLD,
+    TABLE_LAYOUT_SOFT_DROP,
+    TABLE_LAYOUT_UNDROP,
     TABLE_LAYOUT_CHECK_GONE, /* DR_EXISTS if a table is there, held or not */
     TABLE_LAYOUT_CHECK_LOG,  /* DR_CONFLICT unless changes are being logged */
     TABLE_LAYOUT_ARM,        /* lets writers through; see dr_shard_ops.arm_fence */

@@ -5,7 +5,7 @@
 
 #include "base/json_build.h"
 #include "data/warning.h"
-#include "shards/plain.h"
+#include "shard_admin/plain.h"
 #include "tables/runner/fleet_private.h"
 
 struct front_survey {

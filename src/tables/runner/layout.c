@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "shards/layout.h"
+#include "shard_admin/layout.h"
 #include "tables/catalog/table.h"
 #include "tables/runner/fleet_private.h"
 
@@ -60,15 +60,15 @@ static enum dr_code open_layout(struct transfer *t, const json_t *record, const 
     out->shard = dr_arena_alloc(t->arena, out->shard_count * sizeof *out->shard);
     for (uint32_t s = 0; s < out->shard_count; s++) {
         const uint32_t count = (uint32_t)json_array_size(dr_layout_holders(layout, s));
-        struct dr_shard_place *place = dr_arena_alloc(t->arena, count * sizeof *place);
+        struct dr_shard_location *location = dr_arena_alloc(t->arena, count * sizeof *location);
         char *name = dr_arena_alloc(t->arena, DR_LAYOUT_NAME_BYTES);
         dr_layout_name(layout, s, name);
-        out->shard[s] = (struct dr_shard_copies){.count = count, .place = place};
+        out->shard[s] = (struct dr_shard_copies){.count = count, .location = location};
         for (uint32_t i = 0; i < count; i++) {
-            place[i].id = *t->id;
-            place[i].id.name = name;
-            DR_TRY(
-                fleet_open_node(t->f, t->id->table, holder_at(layout, s, i), &place[i].store, err));
+            location[i].id = *t->id;
+            location[i].id.name = name;
+            DR_TRY(fleet_open_node(t->f, t->id->table, holder_at(layout, s, i), &location[i].store,
+                                   err));
         }
     }
     return DR_OK;
@@ -255,9 +255,9 @@ static enum dr_code verify_range(const struct transfer *t, const struct dr_budge
 
 static enum dr_code analyze_table(void *arg, struct dr_shard_task *task, struct dr_err *err)
 {
-    struct dr_shard_id id = task->place->id;
+    struct dr_shard_id id = task->location->id;
     id.lock_ms = id.lock_ms == 0 ? DR_SHARD_FENCE_WAIT_MS : id.lock_ms;
-    return dr_shard_analyze(task->place->store, &id, err);
+    return dr_shard_analyze(task->location->store, &id, err);
 }
 
 static enum dr_code catch_up_and_analyze(const struct transfer *t, const struct dr_budget *budget,
@@ -299,7 +299,7 @@ enum dr_code table_layout_fill(struct fleet *f, const struct dr_shard_id *id, co
     enum dr_code rc = open_transfer(&t, err);
     for (uint32_t s = 0; rc == DR_OK && s < t.to.shard_count; s++) {
         t.to.shard[s].count = s == shard;
-        t.to.shard[s].place += s == shard ? copy : 0;
+        t.to.shard[s].location += s == shard ? copy : 0;
     }
     for (uint32_t s = 0; rc == DR_OK && s < t.from.shard_count; s++) {
         struct dr_cursor cursor = {0};
@@ -328,7 +328,8 @@ static enum dr_code check_gone(struct dr_store *s, const struct dr_shard_id *id,
 {
     struct dr_shard_facts facts;
     DR_TRY(dr_shard_state(s, id, &facts, err));
-    return facts.exists || facts.is_held ? dr_fail(err, DR_EXISTS, "%s is there", id->name) : DR_OK;
+    return facts.exists || facts.is_soft_dropped ? dr_fail(err, DR_EXISTS, "%s is there", id->name)
+                                                 : DR_OK;
 }
 
 static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
@@ -342,9 +343,9 @@ static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
     case TABLE_LAYOUT_CAPTURE:
     case TABLE_LAYOUT_UNCAPTURE:
         return dr_shard_capture(s, id, action == TABLE_LAYOUT_CAPTURE, err);
-    case TABLE_LAYOUT_HOLD:
-    case TABLE_LAYOUT_UNHOLD:
-        return dr_shard_hold(s, id, action == TABLE_LAYOUT_HOLD, err);
+    case TABLE_LAYOUT_SOFT_DROP:
+    case TABLE_LAYOUT_UNDROP:
+        return dr_shard_soft_drop(s, id, action == TABLE_LAYOUT_SOFT_DROP, err);
     case TABLE_LAYOUT_ARM:
         return dr_shard_arm_fence(s, id, err);
     case TABLE_LAYOUT_CHECK_LOG:

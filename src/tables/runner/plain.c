@@ -6,7 +6,7 @@
 
 #include "base/fault.h"
 #include "engine/queue/queue.h"
-#include "shards/plain.h"
+#include "shard_admin/plain.h"
 #include "tables/runner/fleet_private.h"
 
 enum { ARENA_BYTES = 16 * 1024 };

@@ -6,7 +6,7 @@
 
 #include "base/json_build.h"
 #include "base/url.h"
-#include "shards/plain.h"
+#include "shard_admin/plain.h"
 #include "tables/runner/fleet_private.h"
 
 /* The name of a destination that is not a front. */

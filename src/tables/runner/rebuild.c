@@ -44,7 +44,7 @@ static enum dr_code rebuild(const struct rebuild *r, struct dr_store *s,
     DR_TRY(dr_fault_pass("fleet.rebuild.made", err));
     DR_TRY(table_layout_fill(r->f, &r->id, r->current, r->old, r->shard, r->copy, err));
     DR_TRY(dr_shard_analyze(s, &r->id, err));
-    return dr_shard_hold(s, &r->id, true, err);
+    return dr_shard_soft_drop(s, &r->id, true, err);
 }
 
 static enum dr_code rebuild_on_node(const struct rebuild *r, const char *node, struct dr_err *err)
@@ -59,7 +59,7 @@ static enum dr_code rebuild_on_node(const struct rebuild *r, const char *node, s
     if (facts.exists) {
         DR_TRY(table_is_made_by(s, &marked, &is_partial, err));
     }
-    if (!facts.is_held && (!facts.exists || is_partial)) {
+    if (!facts.is_soft_dropped && (!facts.exists || is_partial)) {
         /* Writers with the old map must not use it. */
         DR_TRY(fleet_publish(r->f, &r->id, node, err));
         DR_TRY(rebuild(r, s, &marked, err));

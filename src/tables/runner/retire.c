@@ -199,8 +199,8 @@ static enum dr_code reopen(struct dr_store *s, const struct dr_table_command *c,
 {
     struct dr_shard_facts facts;
     DR_TRY(dr_shard_state(s, &c->shard, &facts, err));
-    if (facts.is_held && !facts.exists && !is_dropping(record, c)) {
-        DR_TRY(dr_shard_hold(s, &c->shard, false, err));
+    if (facts.is_soft_dropped && !facts.exists && !is_dropping(record, c)) {
+        DR_TRY(dr_shard_soft_drop(s, &c->shard, false, err));
     }
     DR_TRY(dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err));
     return dr_shard_capture(s, &c->shard, false, err);
@@ -236,7 +236,7 @@ static enum dr_code clean_node(const struct dr_table_command *c, struct dr_store
 }
 
 /* Whether the record has a holder of the shard with this URL. */
-static bool is_held_at(const json_t *record, const struct dr_table_command *c)
+static bool is_stored_at(const json_t *record, const struct dr_table_command *c)
 {
     size_t i;
     const json_t *one;
@@ -260,7 +260,7 @@ static enum dr_code clean_opened(struct fleet *f, const struct dr_table_command 
     if (is_claimed && is_same && dr_shard_is_supported(s)) {
         DR_TRY(dr_shard_publish(s, &c->shard, dr_json_get_integer(record, "version"), err));
     }
-    return clean_node(c, s, record, is_same && is_held_at(record, c), err);
+    return clean_node(c, s, record, is_same && is_stored_at(record, c), err);
 }
 
 /* For a node that the catalog may have forgotten. */

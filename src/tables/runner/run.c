@@ -86,17 +86,17 @@ static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node
 /* A hold begins when this step is reached, however long the moves took. Its end is kept in the
  * catalog, where `table hold` can change it. Closing it there makes sure that a hold which was
  * prolonged is never ended by its old date. */
-static enum dr_code hold_until(struct fleet *f, const struct dr_table_command *c,
-                               struct dr_err *err)
+static enum dr_code grace_until(struct fleet *f, const struct dr_table_command *c,
+                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *record = NULL;
     dr_wall_ms now = dr_wall_now();
     if (c->shard.table == NULL) {
-        return dr_store_hold_until(c->until, now, err);
+        return dr_store_wait_until(c->until, now, err);
     }
     enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
-    int64_t noted = dr_record_hold(json_object_get(record, "options"), c->shard.operation);
-    int64_t end = now + (int64_t)c->hold_s * 1000;
+    int64_t noted = dr_record_grace_end(json_object_get(record, "options"), c->shard.operation);
+    int64_t end = now + (int64_t)c->grace_s * 1000;
     int64_t until = noted != DR_HOLD_NONE ? noted : end > c->until ? end : c->until;
     if (until <= now) {
         until = DR_HOLD_OVER;
@@ -112,7 +112,7 @@ static enum dr_code hold_until(struct fleet *f, const struct dr_table_command *c
     if (rc == DR_CONFLICT) {
         return DR_BUSY;
     }
-    return rc == DR_OK ? dr_store_hold_until(until, now, err) : rc;
+    return rc == DR_OK ? dr_store_wait_until(until, now, err) : rc;
 }
 
 static enum dr_code adopt(struct fleet *f, const char *node, const struct dr_table_command *c,
@@ -187,8 +187,8 @@ static enum dr_code run_on_node(struct fleet *f, const char *node, const struct 
     } else if (c->verb == DR_TC_CAPTURE || c->verb == DR_TC_UNCAPTURE) {
         rc = dr_shard_capture(s, &c->shard, c->verb == DR_TC_CAPTURE, err);
     } else {
-        assert(c->verb == DR_TC_HOLD || c->verb == DR_TC_UNHOLD);
-        rc = dr_shard_hold(s, &c->shard, c->verb == DR_TC_HOLD, err);
+        assert(c->verb == DR_TC_SOFT_DROP || c->verb == DR_TC_UNDROP);
+        rc = dr_shard_soft_drop(s, &c->shard, c->verb == DR_TC_SOFT_DROP, err);
     }
     return fleet_note(f, node, rc);
 }
@@ -205,7 +205,7 @@ static enum dr_code publish(struct fleet *f, const char *node, const struct dr_t
 enum dr_code fleet_check_place(const struct dr_table_command *c, const char *node,
                                struct dr_err *err)
 {
-    bool is_anywhere = c->verb == DR_TC_HOLD_UNTIL || c->verb == DR_TC_GIVE_UP ||
+    bool is_anywhere = c->verb == DR_TC_WAIT_UNTIL || c->verb == DR_TC_GIVE_UP ||
                        (c->verb == DR_TC_CLEAN && c->url != NULL);
     if (is_anywhere || (c->verb == DR_TC_CATALOG) == (strcmp(node, DR_TABLE_CATALOG_NODE) == 0)) {
         return DR_OK;
@@ -251,8 +251,8 @@ static enum dr_code run(struct fleet *f, const char *node, const struct dr_table
         return table_switch_layout(f, c, err);
     case DR_TC_PLAIN:
         return table_plain_run(f, c, node, err);
-    case DR_TC_HOLD_UNTIL:
-        return hold_until(f, c, err);
+    case DR_TC_WAIT_UNTIL:
+        return grace_until(f, c, err);
     case DR_TC_RETIRE:
         return fleet_retire(f, c, err);
     case DR_TC_CLEAN:
@@ -271,8 +271,8 @@ static enum dr_code run(struct fleet *f, const char *node, const struct dr_table
     case DR_TC_DROP:
     case DR_TC_CAPTURE:
     case DR_TC_UNCAPTURE:
-    case DR_TC_HOLD:
-    case DR_TC_UNHOLD:
+    case DR_TC_SOFT_DROP:
+    case DR_TC_UNDROP:
     case DR_TC_EXEC:
     case DR_TC_UNEXEC:
     case DR_TC_COUNT:

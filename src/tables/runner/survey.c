@@ -80,13 +80,13 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
     const struct dr_shard_id id = {
         .name = name, .table = p->table, .owner = p->uuid, .operation = p->operation};
     DR_TRY(dr_shard_facts(s, &id, &facts, err));
-    if (!facts.exists && !facts.is_held && !facts.is_owned) {
+    if (!facts.exists && !facts.is_soft_dropped && !facts.is_owned) {
         return DR_OK;
     }
     json_t *one = json_pack("{s:s, s:b, s:b, s:b, s:I, s:I, s:b, s:b}", "name", name, "exists",
-                            facts.exists, "owned", facts.is_owned, "held", facts.is_held, "rows",
-                            (json_int_t)facts.rows, "bytes", (json_int_t)facts.bytes, "captured",
-                            facts.is_captured, "fenced", facts.is_fenced);
+                            facts.exists, "owned", facts.is_owned, "held", facts.is_soft_dropped,
+                            "rows", (json_int_t)facts.rows, "bytes", (json_int_t)facts.bytes,
+                            "captured", facts.is_captured, "fenced", facts.is_fenced);
     const bool is_reshard = strcmp(p->kind, "table.reshard") == 0;
     json_t *found = NULL;
     enum dr_code rc = DR_OK;

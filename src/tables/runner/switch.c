@@ -87,7 +87,7 @@ static enum dr_code prepare(const struct turn *t, struct dr_err *err)
     DR_TRY(each(t, t->from, TABLE_LAYOUT_CHECK_LOG, err));
     if (t->is_back) {
         DR_TRY(table_rebuild_missing(t->f, &t->c->shard, t->from, t->to, err));
-        DR_TRY(each(t, t->to, TABLE_LAYOUT_UNHOLD, err));
+        DR_TRY(each(t, t->to, TABLE_LAYOUT_UNDROP, err));
     } else { /* no map names them; a switch back has left them fenced */
         DR_TRY(each(t, t->to, TABLE_LAYOUT_UNFENCE, err));
     }
@@ -142,7 +142,7 @@ static enum dr_code settle(const struct turn *t, struct dr_err *err)
     }
     DR_TRY(each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err));
     DR_TRY(dr_fault_pass("fleet.switch.uncaptured", err));
-    return each(t, t->from, TABLE_LAYOUT_HOLD, err);
+    return each(t, t->from, TABLE_LAYOUT_SOFT_DROP, err);
 }
 
 /* Calls the switch off. If that fails, the step's retry or undo removes the fences. */

@@ -10,7 +10,7 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
-#include "shards/rows.h"
+#include "shard_admin/rows.h"
 #include "tables/runner/fleet_private.h"
 
 enum {

@@ -7,8 +7,8 @@
 #include <inttypes.h>
 
 #include "adapters/mongodb/mongodb_private.h"
-#include "base/discreet.h"
 #include "base/json.h"
+#include "base/redact.h"
 #include "obs/log.h"
 #include "support/asserts.h"
 
@@ -543,11 +543,11 @@ static void a_discreet_process_withholds_what_the_server_said(void **state)
     (void)state;
     bson_t *reply = parse("{\"ok\": 0, \"code\": 241, \"codeName\": \"ConversionFailure\", "
                           "\"errmsg\": \"Failed to parse number 'person@example.org'\"}");
-    dr_discreet_begin();
+    dr_redact_begin();
     assert_int_not_equal(mongodb_fail(NULL, NULL, reply, false, "count", &err), DR_OK);
     assert_has(err.msg, "ConversionFailure");
     assert_null(strstr(err.msg, "person"));
-    assert_true(dr_discreet_reveal(&err));
+    assert_true(dr_redact_reveal(&err));
     assert_has(err.msg, "person@example.org");
     bson_destroy(reply);
 }

@@ -3,7 +3,7 @@
 /* The size of round trips, on made-up timings, and noticing other clients, on a real server. */
 #include "adapters/redis/redis_help.h"
 #include "adapters/redis/redis_private.h"
-#include "base/discreet.h"
+#include "base/redact.h"
 
 static struct redis_store *handle;
 
@@ -187,7 +187,7 @@ static void test_a_discreet_process_withholds_quoted_keys(void **state)
     struct redis_node node = {.name = "n"};
     struct dr_err why = {0};
     (void)state;
-    dr_discreet_begin();
+    dr_redact_begin();
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         const redisReply reply = {.type = REDIS_REPLY_ERROR, .str = texts[i]};
         assert_int_not_equal(redis_fail_reply(&node, &reply, "read", &why), DR_OK);

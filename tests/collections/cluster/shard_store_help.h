@@ -43,9 +43,9 @@ static struct shop shop;
 static inline enum dr_code try_open(struct shop *s, uint64_t peer_id, const char *store,
                                     struct dr_err *err)
 {
-    const struct shard_place place = {.dir = s->dir, .store = store, .peer_id = peer_id};
+    const struct shard_location location = {.dir = s->dir, .store = store, .peer_id = peer_id};
     s->set = (struct shard_set){0};
-    enum dr_code rc = dr_shards_init(&s->set, &place, err);
+    enum dr_code rc = dr_shards_init(&s->set, &location, err);
     if (rc != DR_OK) {
         dr_shards_fini(&s->set);
     }

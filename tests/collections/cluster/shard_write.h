@@ -2,7 +2,7 @@
 /* Writes to a shard and commits at once. */
 #pragma once
 
-#include "collections/shards/shards.h"
+#include "collections/storage/shards.h"
 
 static inline enum dr_code shard_write(struct shard_rows *r, const struct point_op *op,
                                        size_t count, shard_guard_fn *guard, void *arg,

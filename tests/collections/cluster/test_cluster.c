@@ -667,14 +667,14 @@ static void a_peer_with_a_taken_id_or_an_old_program_is_not_let_in(void **state)
     json_t *body = json_pack("{s:i, s:s, s:s, s:i, s:s, s:i}", "id", 1, "uri", "test://2", "raft",
                              "127.0.0.1:1", "format", 1, "version", "x", "timeout_ms", 500);
     dr_cluster_internal(w.peer[1], "join", body, &r);
-    const json_t *said = json_object_get(r.result, "result");
-    assert_string_equal(json_string_value(json_object_get(said, "code")), "CONFLICT");
+    const json_t *message_text = json_object_get(r.result, "result");
+    assert_string_equal(json_string_value(json_object_get(message_text, "code")), "CONFLICT");
     dr_cluster_reply_fini(&r);
     (void)json_object_set_new(body, "id", json_integer(2));
     (void)json_object_set_new(body, "format", json_integer(0));
     dr_cluster_internal(w.peer[1], "join", body, &r);
-    said = json_object_get(r.result, "result");
-    assert_string_equal(json_string_value(json_object_get(said, "code")), "REFUSED");
+    message_text = json_object_get(r.result, "result");
+    assert_string_equal(json_string_value(json_object_get(message_text, "code")), "REFUSED");
     dr_cluster_reply_fini(&r);
     json_decref(body);
     dr_cluster_internal(w.peer[1], "nonsense", NULL, &r);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of care/catalog.h, on real peers: records are read back after a restart, refusals
- * come through, the lazy peer starts when it is asked and only then, files can be read without a
- * peer, old peers keep tables out; and the verbs about tables. */
+/* The promises of management/catalog.h, on real peers: records are read back after a restart,
+ * refusals come through, the lazy peer starts when it is asked and only then, files can be read
+ * without a peer, old peers keep tables out; and the verbs about tables. */
 #include "collections/cluster/cluster_help.h"
 
 #include "base/file.h"
-#include "care/catalog.h"
+#include "management/catalog.h"
 
 #define U1 "11111111-0000-4000-8000-000000000001"
 #define OP1 "22222222-0000-4000-8000-000000000001"

@@ -163,12 +163,13 @@ static void a_peer_starts_without_its_database_and_finds_it_later(void **state)
 /* --- whose database it is
  * ------------------------------------------------------------------------------------------ */
 
-static void want_refused(struct shop *s, uint64_t peer_id, const char *store, const char *said)
+static void want_refused(struct shop *s, uint64_t peer_id, const char *store,
+                         const char *message_text)
 {
     struct dr_err err = {0};
     assert_int_equal(try_open(s, peer_id, store, &err), DR_CONFLICT);
-    if (!text_names(err.msg, said)) {
-        fail_msg("\"%s\" is not in: %s", said, err.msg);
+    if (!text_names(err.msg, message_text)) {
+        fail_msg("\"%s\" is not in: %s", message_text, err.msg);
     }
     assert_null(strstr(err.msg, "dr@ver"));
     assert_null(strstr(err.msg, "dr%40ver"));

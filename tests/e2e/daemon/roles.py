@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests of test_remote_commands.py: a role gets what src/care/access/marks.txt says. Every address is a port of the
+"""Tests of test_remote_commands.py: a role gets what src/management/access/rules.txt says. Every address is a port of the
 test."""
 import contextlib
 import json
@@ -20,7 +20,7 @@ TOUCHES = """nothing rows client local keys job store map receiver variable logi
 
 def read_marks():
     marks = {}
-    files = ROOT / "src/care/access/marks.txt", *ROOT.glob("src/adapters/*/description/parameters.txt")
+    files = ROOT / "src/management/access/rules.txt", *ROOT.glob("src/adapters/*/description/parameters.txt")
     for line in "".join(file.read_text() for file in files).splitlines():
         if line.startswith("["):
             scopes = line[1:-1].split(",")
@@ -110,7 +110,7 @@ def every_option(folder, local):
             for option in set(options.split()) - set(words):
                 marks = MARKS["command"] | MARKS.get(name, {})
                 touches, needed = marks.get(marked_as.get(option, option)[2:], (None, None))
-                assert touches, f"mark {option} of {name} in marks.txt"
+                assert touches, f"mark {option} of {name} in rules.txt"
                 assert f"' {name} {option}') REPLY='@files'" not in completion or touches != "nothing", (name, option)
                 value = ["{}" if option == "--filter" else "7"] * (f"' {name} {option}')" in completion)
                 for role in roles:
@@ -121,7 +121,7 @@ def every_option(folder, local):
             for option in kind["command"]["options"] if kind["command"] else ():
                 marks = MARKS["job"] | MARKS.get(kind["name"], {}) if option["key"] else MARKS["form"]
                 if option["key"] and option["key"].split(".")[0] not in marks:
-                    continue  # its row marks it, which tests/care/test_job_keys.c checks
+                    continue  # its row marks it, which tests/management/test_job_keys.c checks
                 touches, _ = marks[(option["key"] or option["name"]).split(".")[0]]
                 assert option["placeholder"] not in ("FILE", "DIR") or touches in ("client", "file", "log"), option
                 assert option["cli_only"] or touches != "client", option
@@ -161,7 +161,7 @@ def every_job_key(folder):
     for kind in kinds:
         marks = MARKS["job"] | MARKS.get(kind["if"]["properties"]["kind"]["const"], {})
         for key, schema in kind["then"]["properties"].items():
-            if key not in marks:  # its row marks it, which tests/care/test_job_keys.c checks
+            if key not in marks:  # its row marks it, which tests/management/test_job_keys.c checks
                 continue
             assert marks[key][0] != "keys" or set(schema.get("properties", ())) <= set(MARKS[f"job.{key}"]), key
     nowhere = f"127.0.0.1:{reserve_port()}"

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan tsan=a_hold_that_comes threads=src/adapters/objects/objects_store.c
+# labels: asan tsan=a_hold_that_comes threads=src/adapters/s3/objects_store.c
 """`drover s3 purge` and its undo, on a real S3 server. Usage: BUILD [NAME...]
 
 The cases have odd names, metadata, versions, kills and conflicts."""

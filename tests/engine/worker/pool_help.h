@@ -97,7 +97,7 @@ static DR_UNUSED uint64_t await_op(struct bed *b, int64_t op, op_test fits, cons
         if (passed > PATIENCE_MS) {
             print_error("it never came: status %s, done %llu, waiting: %s; reason: %s\n",
                         dr_op_status_name(o.status), (unsigned long long)o.items_done, o.waiting,
-                        o.wish_reason);
+                        o.request_reason);
             fail();
         }
         (void)dr_wait_ms(3, NULL, NULL);
@@ -122,7 +122,7 @@ static DR_UNUSED void tune(struct bed *b, int64_t op, const char *tuning, int32_
 /* Roll it back and look whether everything is as it was laid out. */
 static DR_UNUSED void roll_back(struct bed *b, int64_t op)
 {
-    wish(b, op, DR_WISH_ROLLBACK);
+    desired_state(b, op, DR_DESIRED_ROLLBACK);
     run_op(b, op);
     expect_status(b, op, DR_O_ROLLED_BACK);
     assert_int_equal(dr_memory_checksum(b->name, ORDERS), b->sum);

@@ -70,7 +70,7 @@ static DR_UNUSED void take(struct hand *h, uint32_t lease_ms)
 
 static DR_UNUSED enum dr_code begin(struct hand *h)
 {
-    h->env.archive = dr_custody_step_place(h->b->q, &h->lease);
+    h->env.archive = dr_registry_step_location(h->b->q, &h->lease);
     dr_undo_fini(&h->undo);
     dr_undo_init(&h->undo, h->b->dir, &h->lease);
     return dr_step_begin(&h->env, &h->lease, &h->run, &h->b->err);
@@ -136,8 +136,8 @@ static DR_UNUSED void do_all(struct hand *h)
 
 static DR_UNUSED const char *archive_of(const struct hand *h, char *path, size_t bytes)
 {
-    const struct dr_archive_location place = dr_custody_step_place(h->b->q, &h->lease);
-    return dr_archive_path(&place, path, bytes);
+    const struct dr_archive_location location = dr_registry_step_location(h->b->q, &h->lease);
+    return dr_archive_path(&location, path, bytes);
 }
 
 static DR_UNUSED void expect_message(struct bed *b, enum dr_code rc, enum dr_code code,

@@ -107,7 +107,7 @@ struct part {
 static void make_family(struct family *f, const struct part part[STORES])
 {
     struct dr_prepared p;
-    enum dr_error_source place;
+    enum dr_error_source error_source;
     json_t *parts = json_array();
     f->b = &f->bed[0];
     for (int i = 0; i < STORES; i++) {
@@ -119,9 +119,11 @@ static void make_family(struct family *f, const struct part part[STORES])
                               json_pack("[i, b, o]", part[i].stage, part[i].is_repeated, job));
     }
     json_t *job = json_pack("{s:s, s:s, s:o}", "kind", "parts", "database", "all", "parts", parts);
-    MUST(f->b, dr_job_prepare(&(struct dr_job_rules){0}, NULL, job, "job", &p, &place, &f->b->err));
-    MUST(f->b, dr_job_store(f->b->q, &p, &(struct dr_job_put){.wish = DR_WISH_RUN, .by = "tester"},
-                            &f->op, NULL, &place, &f->b->err));
+    MUST(f->b, dr_job_prepare(&(struct dr_job_rules){0}, NULL, job, "job", &p, &error_source,
+                              &f->b->err));
+    MUST(f->b, dr_job_store(f->b->q, &p,
+                            &(struct dr_job_put){.desired_state = DR_DESIRED_RUN, .by = "tester"},
+                            &f->op, NULL, &error_source, &f->b->err));
     dr_prepared_fini(&p);
 }
 
@@ -166,7 +168,7 @@ static void expect_all_gone(struct family *f)
 
 static void ask_rollback(struct family *f, int64_t op, enum dr_code expected)
 {
-    const struct dr_rollback_wish again = {.by = "tester"};
+    const struct dr_rollback_order again = {.by = "tester"};
     assert_int_equal(dr_queue_rollback(f->b->q, op, &again, &f->b->err), expected);
 }
 
@@ -257,16 +259,16 @@ static void test_wishes_pass_down_and_a_rollback_stops_running_children(void **s
     start_run(&r);
     await_rows(&f.bed[0], ROWS - 1);
     const int64_t child = child_of(&f, 0).id;
-    wish(f.b, child, DR_WISH_PAUSE);
-    assert_int_equal(op_now(f.b, f.op).wish, DR_WISH_PAUSE);
+    desired_state(f.b, child, DR_DESIRED_PAUSE);
+    assert_int_equal(op_now(f.b, f.op).desired_state, DR_DESIRED_PAUSE);
     (void)await_status(f.b, child, DR_O_PAUSED);
-    wish(f.b, f.op, DR_WISH_STOP);
+    desired_state(f.b, f.op, DR_DESIRED_STOP);
     (void)await_status(f.b, child, DR_O_STOPPED);
     const uint64_t rows = rows_now(&f.bed[0]);
-    wish(f.b, f.op, DR_WISH_RUN);
+    desired_state(f.b, f.op, DR_DESIRED_RUN);
     await_rows(&f.bed[0], rows - 1);
     ask_rollback(&f, f.op, DR_OK);
-    assert_int_not_equal(op_now(f.b, child).wish, DR_WISH_RUN);
+    assert_int_not_equal(op_now(f.b, child).desired_state, DR_DESIRED_RUN);
     (void)await_status(f.b, f.op, DR_O_ROLLED_BACK);
     stop_run(&r);
     expect_all_back(&f);
@@ -300,7 +302,7 @@ static void test_the_limit_of_a_child_halts_its_parent(void **state)
     run_op(f.b, f.op);
     expect_status(f.b, f.op, DR_O_STOPPED);
     assert_int_equal(op_now(f.b, f.op).pause_cause, DR_CAUSE_RUN_TIME);
-    assert_int_equal(child_of(&f, 0).wish, DR_WISH_STOP);
+    assert_int_equal(child_of(&f, 0).desired_state, DR_DESIRED_STOP);
     assert_int_equal(rows_now(&f.bed[2]), ROWS);
     ask_rollback(&f, f.op, DR_OK);
     expect_all_back(&f);
@@ -349,7 +351,7 @@ static void test_a_rollback_adds_up_its_children_and_can_run_again(void **state)
 {
     struct family f;
     struct dr_rollback r;
-    enum dr_error_source place;
+    enum dr_error_source error_source;
     json_t *preview = NULL;
     int lines = 0;
     (void)state;
@@ -358,9 +360,9 @@ static void test_a_rollback_adds_up_its_children_and_can_run_again(void **state)
     put_row(&f.bed[1], 7, "taken");
     put_row(&f.bed[2], 8, "taken");
     const struct dr_op op = op_now(f.b, f.op);
-    MUST(f.b, dr_rollback_init(&r, f.b->q, NULL, &op, &(struct dr_rollback_request){0}, &place,
-                               &f.b->err));
-    MUST(f.b, dr_rollback_preview(&r, DR_RESTORE_DRY_RUN, &preview, &place, &f.b->err));
+    MUST(f.b, dr_rollback_init(&r, f.b->q, NULL, &op, &(struct dr_rollback_request){0},
+                               &error_source, &f.b->err));
+    MUST(f.b, dr_rollback_preview(&r, DR_RESTORE_DRY_RUN, &preview, &error_source, &f.b->err));
     const json_t *items = json_object_get(preview, "items");
     assert_int_equal(json_integer_value(json_object_get(items, "undone")), STORES * ROWS - 2);
     assert_int_equal(json_integer_value(json_object_get(items, "conflicts")), 2);
@@ -405,10 +407,10 @@ static void test_archives_of_a_family_expire_together(void **state)
     struct dr_op child = child_of(&f, 0);
     const struct dr_op parent = op_now(f.b, f.op);
     assert_int_equal(child.archive_until, parent.archive_until);
-    assert_false(dr_custody_is_due(&child, parent.archive_until));
-    assert_int_equal(dr_custody_expire(f.b->q, &child, "tester", &bytes, &f.b->err), DR_REFUSED);
-    MUST(f.b, dr_custody_expire(f.b->q, &parent, "tester", &bytes, &f.b->err));
-    dr_custody_expire_on_time(f.b->q, 0, NULL);
+    assert_false(dr_registry_is_due(&child, parent.archive_until));
+    assert_int_equal(dr_registry_expire(f.b->q, &child, "tester", &bytes, &f.b->err), DR_REFUSED);
+    MUST(f.b, dr_registry_expire(f.b->q, &parent, "tester", &bytes, &f.b->err));
+    dr_registry_expire_on_time(f.b->q, 0, NULL);
     assert_true(op_now(f.b, child.id).is_archive_expired);
     MUST(f.b, dr_queue_forget_op(f.b->q, child.id, true, &may_go, &f.b->err));
     assert_false(may_go);

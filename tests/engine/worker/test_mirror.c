@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core tsan threads=src/care/mirror.c */
+/* labels: core tsan threads=src/management/mirror.c */
 /* What the mirror promises: status records follow the queue, the final ones in any case, however
  * often the store or the process fails; nobody who did not ask gets any. */
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include "support/names.h"
 
 #include "base/backoff.h"
-#include "care/mirror.h"
+#include "management/mirror.h"
 #include "store/fault/fault_store.h"
 #include "store/memory/memory_store.h"
 
@@ -100,7 +100,7 @@ static void erase(struct desk *d, int64_t op, uint64_t done)
 {
     struct dr_lease l;
     lease_step(d->r, op, 1, &l);
-    l.mark.done = done;
+    l.checkpoint.done = done;
     finish(d->r, &l, DR_OUT_DONE);
 }
 
@@ -159,11 +159,11 @@ static void records_follow_the_operation(void **state)
     expect_soon(&d, "\"status\":\"pending\"");
     struct dr_lease l;
     lease_step(d.r, op, 1, &l);
-    l.mark.done = 4;
+    l.checkpoint.done = 4;
     OK(d.r, dr_queue_save(d.r->q, &l, LEASE_MS, true, &d.r->err));
     expect_soon(&d, "\"done\":4,\"error\":null,\"last\":null,\"node\":\"s1\",\"status\":"
                     "\"in_progress\"");
-    l.mark.done = 9;
+    l.checkpoint.done = 9;
     finish(d.r, &l, DR_OUT_DONE);
     expect_soon(&d, "\"done\":9,\"error\":null,\"last\":\"the chunk\",\"node\":\"s1\","
                     "\"status\":\"completed\"");
@@ -227,12 +227,12 @@ static void a_mere_plan_changes_no_records(void **state)
     (void)state;
     struct desk d;
     open_desk(&d);
-    d.r->put.wish = DR_WISH_HOLD;
+    d.r->put.desired_state = DR_DESIRED_UNAPPROVED;
     int64_t op = put_one(&d, "acme.orders");
     start(&d, 1);
     stop(&d);
     assert_int_equal(times_published("mirror", request), 0);
-    wish(d.r, op, DR_WISH_RUN);
+    desired_state(d.r, op, DR_DESIRED_RUN);
     start(&d, 1);
     stop(&d);
     assert_int_equal(times_published("mirror", request), 1);
@@ -347,10 +347,10 @@ static void a_rollback_after_the_end_is_written_too(void **state)
     start(&d, SHORT_MS);
     erase(&d, op, 10);
     expect_soon(&d, "\"status\":\"completed\"");
-    wish(d.r, op, DR_WISH_ROLLBACK);
+    desired_state(d.r, op, DR_DESIRED_ROLLBACK);
     struct dr_lease l;
     lease_step(d.r, op, 1, &l);
-    l.mark.undone = 10;
+    l.checkpoint.undone = 10;
     finish(d.r, &l, DR_OUT_DONE);
     expect_op(d.r, op, DR_O_ROLLED_BACK);
     expect_soon(&d, "\"done\":0,\"error\":null,\"last\":null,\"node\":\"s1\",\"status\":"
@@ -364,13 +364,13 @@ static void the_newest_operation_has_the_last_word(void **state)
     struct desk d;
     open_desk(&d);
     int64_t older = put_one(&d, "acme.orders");
-    wish(d.r, older, DR_WISH_PAUSE);
+    desired_state(d.r, older, DR_DESIRED_PAUSE);
     int64_t newer = put_one(&d, "acme.orders");
     start(&d, NEVER_MS);
     erase(&d, newer, 9);
     expect_soon(&d, "\"done\":9");
     stop(&d);
-    wish(d.r, older, DR_WISH_RUN);
+    desired_state(d.r, older, DR_DESIRED_RUN);
     uint64_t before = times_published("mirror", request);
     erase(&d, older, 1);
     start(&d, NEVER_MS);

@@ -20,7 +20,7 @@ static int64_t erase_then_undo(struct bed *b, struct hand *h, const char *rules,
     expect_status(b, op, DR_O_DONE);
     assert_int_equal(rows_now(b), 0);
     h->meddle = NULL;
-    wish(b, op, DR_WISH_ROLLBACK);
+    desired_state(b, op, DR_DESIRED_ROLLBACK);
     for (;;) {
         take(h, LEASE_LONG_MS);
         assert_true(h->lease.is_undo);
@@ -48,8 +48,8 @@ static void test_restoring_puts_every_row_back_byte_for_byte(void **state)
     MUST(&b, begin(&h));
     MUST(&b, all_batches(&h));
     assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
-    assert_int_equal(h.lease.mark.undone, 35);
-    assert_int_equal(h.lease.mark.conflicts, 0);
+    assert_int_equal(h.lease.checkpoint.undone, 35);
+    assert_int_equal(h.lease.checkpoint.conflicts, 0);
     assert_int_equal(h.moved, 35 + 35); /* there and back */
     leave(&b, &h);
 }
@@ -61,14 +61,14 @@ static void test_restoring_again_changes_nothing(void **state)
     (void)state;
     (void)erase_then_undo(&b, &h, "none", 35, NULL, 0);
     for (int i = 0; i < 3; i++) {
-        h.lease.mark.undo_position = 0; /* all frames from the start */
+        h.lease.checkpoint.undo_position = 0; /* all frames from the start */
         MUST(&b, begin(&h));
         MUST(&b, all_batches(&h));
         dr_step_end(h.run);
         h.run = NULL;
         assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
-        assert_int_equal(h.lease.mark.undone, 35);
-        assert_int_equal(h.lease.mark.conflicts, 0);
+        assert_int_equal(h.lease.checkpoint.undone, 35);
+        assert_int_equal(h.lease.checkpoint.conflicts, 0);
     }
     leave(&b, &h);
 }
@@ -83,8 +83,8 @@ static void test_a_row_written_meanwhile_is_left_alone_and_counted(void **state)
     uint64_t theirs = dr_memory_checksum(b.name, ORDERS);
     MUST(&b, begin(&h));
     MUST(&b, all_batches(&h));
-    assert_int_equal(h.lease.mark.conflicts, 1);
-    assert_int_equal(h.lease.mark.undone, 34);
+    assert_int_equal(h.lease.checkpoint.conflicts, 1);
+    assert_int_equal(h.lease.checkpoint.undone, 34);
     assert_int_equal(rows_now(&b), 35);
     assert_int_not_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
     for (int id = 0; id < 35; id++) { /* take all but theirs away again: it is what they wrote */
@@ -109,8 +109,8 @@ static void test_an_item_archived_twice_comes_back_in_its_newest_form(void **sta
     (void)erase_then_undo(&b, &h, "none", 35, change_row_3, 1);
     MUST(&b, begin(&h));
     MUST(&b, all_batches(&h));
-    assert_int_equal(h.lease.mark.conflicts, 0);
-    assert_int_equal(h.lease.mark.undone, 35);
+    assert_int_equal(h.lease.checkpoint.conflicts, 0);
+    assert_int_equal(h.lease.checkpoint.undone, 35);
     uint64_t sum = dr_memory_checksum(b.name, ORDERS);
     lay_out(&b);
     change_row_3(&h);
@@ -127,8 +127,8 @@ static void test_a_true_conflict_beside_a_newer_form_is_still_counted(void **sta
     put_row(&b, 4, "somebody else's by now"); /* in the same frame as the old form of row 3 */
     MUST(&b, begin(&h));
     MUST(&b, all_batches(&h));
-    assert_int_equal(h.lease.mark.conflicts, 1);
-    assert_int_equal(h.lease.mark.undone, 34);
+    assert_int_equal(h.lease.checkpoint.conflicts, 1);
+    assert_int_equal(h.lease.checkpoint.undone, 34);
     leave(&b, &h);
 }
 
@@ -171,7 +171,7 @@ static void test_a_batch_that_was_never_erased_is_not_counted_as_put_back(void *
     MUST(&b, one_batch(&h));
     assert_int_equal(one_batch(&h), DR_BUSY);
     finish(&h, DR_OUT_RETRY);
-    wish(&b, op, DR_WISH_ROLLBACK);
+    desired_state(&b, op, DR_DESIRED_ROLLBACK);
     take(&h, 1);
     assert_int_equal(h.lease.kind, DR_STEP_ERASE);
     MUST(&b, begin(&h));
@@ -194,7 +194,7 @@ static void test_a_lost_lease_stops_the_restore_before_it_writes(void **state)
     h.answer = DR_LOST;
     assert_int_equal(one_batch(&h), DR_LOST);
     assert_int_equal(rows_now(&b), 0);
-    assert_int_equal(h.lease.mark.undo_position, 0);
+    assert_int_equal(h.lease.checkpoint.undo_position, 0);
     leave(&b, &h);
 }
 
@@ -207,9 +207,9 @@ static void damage_archive(const struct hand *h, enum damage damage, char *path,
 {
     struct dr_archive_reader *reader = NULL;
     uint8_t byte = 0;
-    const struct dr_archive_location place = dr_custody_step_place(h->b->q, &h->lease);
+    const struct dr_archive_location location = dr_registry_step_location(h->b->q, &h->lease);
     (void)archive_of(h, path, bytes);
-    MUST(h->b, dr_archive_read_open(&place, &(struct dr_archive_known){0}, &reader, &h->b->err));
+    MUST(h->b, dr_archive_read_open(&location, &(struct dr_archive_known){0}, &reader, &h->b->err));
     const struct dr_archive_frame last =
         dr_archive_frame_at(reader, dr_archive_frame_count(reader) - 1);
     const off_t at = (off_t)(last.offset + last.bytes) - 20;
@@ -245,8 +245,8 @@ static void test_damage_costs_only_the_frames_that_it_hits(void **state)
         damage_archive(&h, (enum damage)damage, path, sizeof path);
         MUST(&b, begin(&h));
         MUST(&b, all_batches(&h));
-        assert_int_equal(h.lease.mark.damaged, lost);
-        assert_int_equal(h.lease.mark.undone, 35 - lost);
+        assert_int_equal(h.lease.checkpoint.damaged, lost);
+        assert_int_equal(h.lease.checkpoint.undone, 35 - lost);
         assert_int_equal(rows_now(&b), 35 - lost);
         leave(&b, &h);
     }
@@ -477,7 +477,7 @@ static void test_short_memory_anywhere_loses_no_item_and_no_count(void **state)
         do_all(&h);
         assert_int_equal(rows_now(&b), 0);
         assert_int_equal(op_now(&b, op).items_done, 15);
-        wish(&b, op, DR_WISH_ROLLBACK);
+        desired_state(&b, op, DR_DESIRED_ROLLBACK);
         do_all(&h);
         assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
         leave(&b, &h);

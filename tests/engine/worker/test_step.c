@@ -21,13 +21,13 @@ static void test_erasing_a_range_takes_all_of_it_and_nothing_else(void **state)
     MUST(&b, begin(&h));
     MUST(&b, all_batches(&h));
     assert_int_equal(h.moved, 25);
-    assert_int_equal(h.lease.mark.done, 25);
+    assert_int_equal(h.lease.checkpoint.done, 25);
     assert_int_equal(rows_now(&b), 75);
     for (int id = 0; id < 100; id++) {
         assert_int_equal(dr_memory_has_row(b.name, ORDERS, id / 25 % 2 == 0 ? "s1" : "s2", id),
                          id >= 25);
     }
-    assert_int_equal(h.lease.mark.archive_frames, 3);
+    assert_int_equal(h.lease.checkpoint.archive_frames, 3);
     finish(&h, DR_OUT_DONE);
     free_hand(&h);
     free_bed(&b);
@@ -89,7 +89,7 @@ static void test_a_row_changed_between_read_and_erase_is_taken_by_the_next_pass(
     assert_true(dr_memory_has_row(b.name, ORDERS, "s1", 3));
     MUST(&b, all_batches(&h));
     assert_int_equal(rows_now(&b), 0);
-    assert_int_equal(h.lease.mark.done, 20);
+    assert_int_equal(h.lease.checkpoint.done, 20);
     assert_int_equal(items_in_archive(&h), 21);
     free_hand(&h);
     free_bed(&b);
@@ -116,7 +116,7 @@ static void test_passes_go_on_until_one_finds_nothing(void **state)
     assert_false(h.report.is_done); /* the second pass found the row */
     put_row(&b, 2, "and again");
     MUST(&b, all_batches(&h));
-    assert_int_equal(h.lease.mark.done, 22);
+    assert_int_equal(h.lease.checkpoint.done, 22);
     assert_int_equal(rows_now(&b), 0);
     free_hand(&h);
     free_bed(&b);
@@ -146,7 +146,7 @@ static void test_rows_that_change_all_the_time_end_the_step_with_the_reason(void
     MUST(&b, begin(&h));
     expect_message(&b, all_batches(&h), DR_CONFLICT, "s1: 5 *20 passes");
     assert_int_equal(rows_now(&b), 5);
-    assert_int_equal(h.lease.mark.done, 0);
+    assert_int_equal(h.lease.checkpoint.done, 0);
     free_hand(&h);
     free_bed(&b);
 }
@@ -157,7 +157,7 @@ static void test_rows_that_change_all_the_time_end_the_step_with_the_reason(void
 static void test_keys_that_are_rewritten_in_every_pass_leave_a_note_with_a_code(void **state)
 {
     const struct dr_range range = {.is_live = true};
-    struct dr_progress_mark mark = {0};
+    struct dr_checkpoint mark = {0};
     struct dr_step_report report = {0};
     struct dr_batch *batch = NULL;
     struct passes passes;
@@ -191,7 +191,7 @@ static void test_a_new_epoch_with_the_chunk_in_its_place_goes_on(void **state)
     MUST(&b, one_batch(&h));
     assert_int_equal(dr_memory_bump_epoch(b.name, ORDERS), DR_OK); /* and once more */
     MUST(&b, all_batches(&h));
-    assert_int_equal(h.lease.mark.done, 25);
+    assert_int_equal(h.lease.checkpoint.done, 25);
     assert_int_equal(rows_now(&b), 75);
     free_hand(&h);
     free_bed(&b);
@@ -233,7 +233,7 @@ static void test_a_chunk_that_moves_between_two_batches_ends_the_step(void **sta
     move_first_chunk(&h);
     expect_message(&b, one_batch(&h), DR_CONFLICT, ORDERS);
     assert_int_equal(rows_now(&b), 90);
-    assert_int_equal(h.lease.mark.done, 10);
+    assert_int_equal(h.lease.checkpoint.done, 10);
     free_hand(&h);
     free_bed(&b);
 }
@@ -252,7 +252,7 @@ static void test_a_chunk_that_moves_between_read_and_erase_loses_nothing(void **
     MUST(&b, begin(&h));
     assert_int_equal(one_batch(&h), DR_STALE);
     assert_int_equal(rows_now(&b), 100);
-    assert_int_equal(h.lease.mark.done, 0);
+    assert_int_equal(h.lease.checkpoint.done, 0);
     crash(&h);
     take(&h, LEASE_LONG_MS);
     expect_message(&b, begin(&h), DR_CONFLICT, ORDERS);
@@ -273,7 +273,7 @@ static void test_a_stale_answer_erases_nothing_and_the_next_try_all(void **state
     MUST(&b, begin(&h));
     MUST(&b, one_batch(&h));
     assert_int_equal(one_batch(&h), DR_STALE);
-    assert_int_equal(h.lease.mark.done, 10);
+    assert_int_equal(h.lease.checkpoint.done, 10);
     finish(&h, DR_OUT_RETRY);
     uint64_t moved = 0;
     (void)dr_wait_ms(2, NULL, NULL);
@@ -281,7 +281,7 @@ static void test_a_stale_answer_erases_nothing_and_the_next_try_all(void **state
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
     MUST(&b, all_batches(&h));
-    assert_int_equal(h.lease.mark.done, 30);
+    assert_int_equal(h.lease.checkpoint.done, 30);
     assert_int_equal(rows_now(&b), 0);
     free_hand(&h);
     free_bed(&b);
@@ -313,7 +313,7 @@ static void lose_a_reply(const char *rules, const char *more, enum dr_outcome ou
         assert_false(h.lease.needs_probe);
     }
     MUST(&b, all_batches(&h));
-    assert_int_equal(h.lease.mark.done, 30);
+    assert_int_equal(h.lease.checkpoint.done, 30);
     assert_int_equal(rows_now(&b), 0);
     finish(&h, DR_OUT_DONE);
     assert_int_equal(op_now(&b, op).items_done, 30);
@@ -357,9 +357,9 @@ static void test_a_probe_that_fails_is_repeated_before_anything_else(void **stat
     }
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
-    assert_int_equal(h.lease.mark.done, 10);
+    assert_int_equal(h.lease.checkpoint.done, 10);
     MUST(&b, all_batches(&h));
-    assert_int_equal(h.lease.mark.done, 30);
+    assert_int_equal(h.lease.checkpoint.done, 30);
     free_hand(&h);
     free_bed(&b);
 }
@@ -415,7 +415,7 @@ static void test_dying_anywhere_in_a_batch_loses_no_item_and_no_count(void **sta
             assert_int_equal(rows_now(&b), 0);
             assert_int_equal(op_now(&b, op).items_done, 35);
             expect_status(&b, op, DR_O_DONE);
-            wish(&b, op, DR_WISH_ROLLBACK);
+            desired_state(&b, op, DR_DESIRED_ROLLBACK);
             do_all(&h);
             expect_status(&b, op, DR_O_ROLLED_BACK);
             assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
@@ -440,7 +440,7 @@ static void test_rolling_back_right_after_dying_restores_all_and_counts_right(vo
             make_hand(&h, &b, 10);
             die_at(&h, (enum place)place, before);
             uint64_t gone = 35 - rows_now(&b);
-            wish(&b, op, DR_WISH_ROLLBACK);
+            desired_state(&b, op, DR_DESIRED_ROLLBACK);
             do_all(&h);
             expect_status(&b, op, DR_O_ROLLED_BACK);
             assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
@@ -463,7 +463,7 @@ static void test_dying_while_restoring_is_made_good_with_exact_counts(void **sta
         int64_t op = put_drop(&b, NULL);
         make_hand(&h, &b, 10);
         do_all(&h);
-        wish(&b, op, DR_WISH_ROLLBACK);
+        desired_state(&b, op, DR_DESIRED_ROLLBACK);
         for (uint32_t left = 1; left > 0;) { /* undo comes last first: verify, then the erase */
             take(&h, 1);
             MUST(&b, begin(&h));

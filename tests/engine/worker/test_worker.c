@@ -36,7 +36,7 @@ static void test_a_run_for_all_ends_when_nothing_is_left_to_do(void **state)
     make_bed(&b, "none", 2, 2, 40);
     int64_t first = put_drop(&b, NULL);
     int64_t second = put_drop(&b, NULL);
-    int64_t held = put_job(&b, &(struct job){.wish = DR_WISH_HOLD});
+    int64_t held = put_job(&b, &(struct job){.desired_state = DR_DESIRED_UNAPPROVED});
     run_op(&b, 0);
     expect_status(&b, first, DR_O_DONE);
     expect_status(&b, second, DR_O_DONE);
@@ -114,22 +114,22 @@ static void test_pause_resume_stop_and_rollback_bite_within_seconds(void **state
     r.config.is_forever = true;
     start_run(&r);
     await_done(&b, op, 20);
-    wish(&b, op, DR_WISH_PAUSE);
+    desired_state(&b, op, DR_DESIRED_PAUSE);
     assert_in_range(await_status(&b, op, DR_O_PAUSED), 0, 3000);
     uint64_t left = rows_now(&b);
     (void)dr_wait_ms(400, NULL, NULL);
     assert_int_equal(rows_now(&b), left);
     assert_int_equal(op_now(&b, op).items_done, 4000 - left);
-    wish(&b, op, DR_WISH_RUN);
+    desired_state(&b, op, DR_DESIRED_RUN);
     await_done(&b, op, 4000 - left + 20);
-    wish(&b, op, DR_WISH_STOP);
+    desired_state(&b, op, DR_DESIRED_STOP);
     assert_in_range(await_status(&b, op, DR_O_STOPPED), 0, 3000);
     left = rows_now(&b);
     assert_true(left > 0);
     assert_int_equal(op_now(&b, op).items_done, 4000 - left);
-    wish(&b, op, DR_WISH_RUN); /* a stopped one may run again */
+    desired_state(&b, op, DR_DESIRED_RUN); /* a stopped one may run again */
     await_done(&b, op, 4000 - left + 20);
-    wish(&b, op, DR_WISH_ROLLBACK);
+    desired_state(&b, op, DR_DESIRED_ROLLBACK);
     (void)await_status(&b, op, DR_O_ROLLED_BACK);
     assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
     assert_int_equal(op_now(&b, op).items_undone, op_now(&b, op).items_done);
@@ -164,7 +164,7 @@ static void test_a_run_for_one_operation_leaves_the_others_queued(void **state)
     struct bed b;
     (void)state;
     make_bed(&b, "none", 2, 4, 100);
-    int64_t other = put_job(&b, &(struct job){.wish = DR_WISH_RUN, .priority = 50});
+    int64_t other = put_job(&b, &(struct job){.desired_state = DR_DESIRED_RUN, .priority = 50});
     int64_t op = put_drop(&b, NULL);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
@@ -184,7 +184,7 @@ static void test_higher_priority_goes_first_between_steps(void **state)
     r.config.threads = 1;
     start_run(&r);
     await_done(&b, low, 10);
-    int64_t high = put_job(&b, &(struct job){.wish = DR_WISH_RUN, .priority = 50});
+    int64_t high = put_job(&b, &(struct job){.desired_state = DR_DESIRED_RUN, .priority = 50});
     join_run(&r);
     expect_status(&b, high, DR_O_DONE);
     assert_true(op_now(&b, high).items_done > 0);
@@ -310,14 +310,14 @@ static void test_max_items_stops_exactly_there_and_a_raise_goes_on(void **state)
     assert_int_equal(rows_now(&b), 299);
     assert_int_equal(op_now(&b, op).items_done, 101);
     assert_int_equal(op_now(&b, op).pause_cause, DR_CAUSE_MAX_ITEMS);
-    assert_has(op_now(&b, op).wish_reason, "101");
+    assert_has(op_now(&b, op).request_reason, "101");
     tune(&b, op, "{\"max_items\": 250, \"batch_items_max\": 7}", 0);
-    wish(&b, op, DR_WISH_RUN);
+    desired_state(&b, op, DR_DESIRED_RUN);
     run_op(&b, op);
     expect_status(&b, op, DR_O_PAUSED);
     assert_int_equal(rows_now(&b), 150);
     tune(&b, op, "{\"max_items\": 0}", 0);
-    wish(&b, op, DR_WISH_RUN);
+    desired_state(&b, op, DR_DESIRED_RUN);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
     assert_int_equal(op_now(&b, op).items_done, 400);
@@ -382,7 +382,7 @@ static void test_drift_pauses_and_resuming_goes_on(void **state)
     assert_int_equal(op_now(&b, op).pause_cause, DR_CAUSE_DRIFT);
     assert_in_range(op_now(&b, op).items_done, 1021, 1100);
     assert_int_equal(rows_now(&b), 1620 - op_now(&b, op).items_done);
-    wish(&b, op, DR_WISH_RUN);
+    desired_state(&b, op, DR_DESIRED_RUN);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
     assert_int_equal(op_now(&b, op).items_done, 1620);
@@ -394,7 +394,7 @@ static void test_drift_pauses_and_resuming_goes_on(void **state)
 
 static void test_a_temporary_index_is_removed_however_the_operation_ends(void **state)
 {
-    const enum dr_wish ends[] = {DR_WISH_RUN, DR_WISH_STOP, DR_WISH_ROLLBACK};
+    const enum dr_desired_state ends[] = {DR_DESIRED_RUN, DR_DESIRED_STOP, DR_DESIRED_ROLLBACK};
     (void)state;
     for (size_t i = 0; i < 3; i++) {
         struct bed b;
@@ -402,15 +402,15 @@ static void test_a_temporary_index_is_removed_however_the_operation_ends(void **
         struct dr_cleanup c[8];
         uint32_t count = 0;
         make_bed(&b, SLOW, 2, 2, 200);
-        int64_t op =
-            put_job(&b, &(struct job){.more = CRAWLING, .wish = DR_WISH_RUN, .indexes = 20});
+        int64_t op = put_job(
+            &b, &(struct job){.more = CRAWLING, .desired_state = DR_DESIRED_RUN, .indexes = 20});
         make_run(&r, &b, op);
         start_run(&r);
         await_done(&b, op, 10);
         assert_true(dr_memory_has_index(b.name, "drover_1"));
         assert_true(dr_memory_has_index(b.name, "drover_20"));
-        if (ends[i] != DR_WISH_RUN) {
-            wish(&b, op, ends[i]);
+        if (ends[i] != DR_DESIRED_RUN) {
+            desired_state(&b, op, ends[i]);
         } else {
             tune(&b, op, "{\"rate\": 0}", 0);
         }
@@ -438,7 +438,7 @@ static void test_a_stop_in_the_middle_can_be_rolled_back_completely(void **state
     make_run(&r, &b, op);
     start_run(&r);
     await_done(&b, op, 200);
-    wish(&b, op, DR_WISH_STOP);
+    desired_state(&b, op, DR_DESIRED_STOP);
     join_run(&r);
     expect_status(&b, op, DR_O_STOPPED);
     assert_in_range(rows_now(&b), 1, 1800);

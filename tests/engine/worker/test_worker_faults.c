@@ -173,7 +173,7 @@ static void test_a_rollback_that_fails_is_set_aside_and_can_be_redriven(void **s
     int64_t op = put_drop(&b, NULL);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
-    wish(&b, op, DR_WISH_ROLLBACK);
+    desired_state(&b, op, DR_DESIRED_ROLLBACK);
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLBACK_BLOCKED);
     assert_int_equal(rows_now(&b), 75);
@@ -239,7 +239,7 @@ static void test_a_slow_cleanup_costs_no_other_step_its_lease(void **state)
     make_bed(&other, "command=delay:5000@2", 1, 1, 20);
     struct bed same_queue = other;
     same_queue.q = b.q;
-    (void)put_job(&same_queue, &(struct job){.wish = DR_WISH_RUN, .indexes = 1});
+    (void)put_job(&same_queue, &(struct job){.desired_state = DR_DESIRED_RUN, .indexes = 1});
     int64_t op = put_drop(&b, NULL);
     make_run(&r, &b, 0);
     r.config.lease_ms = 3000;
@@ -266,7 +266,7 @@ static void test_a_step_over_which_workers_die_is_set_aside(void **state)
         uint32_t count = 0;
         MUST(&b, dr_queue_lease(b.q, &rules, &lease, 1, &count, &b.err));
         assert_int_equal(count, 1);
-        assert_int_equal(lease.deaths, i);
+        assert_int_equal(lease.crash_count, i);
         dr_lease_fini(&lease);
         dr_queue_close(b.q);
         open_queue(&b);
@@ -292,14 +292,14 @@ static void test_an_atomic_operation_puts_everything_back_when_a_step_cannot_be_
     struct bed b;
     (void)state;
     make_bed(&b, "erase=denied@3", 1, 4, 100); /* two chunks are gone by then */
-    int64_t op = put_job(&b, &(struct job){.wish = DR_WISH_RUN, .is_atomic = true});
+    int64_t op = put_job(&b, &(struct job){.desired_state = DR_DESIRED_RUN, .is_atomic = true});
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLED_BACK);
     assert_int_equal(rows_now(&b), 100);
     assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
     struct dr_op o = op_now(&b, op);
-    assert_string_equal(o.wish_by, "drover");
-    assert_has(o.wish_reason, dr_code_text(DR_DENIED));
+    assert_string_equal(o.requested_by, "drover");
+    assert_has(o.request_reason, dr_code_text(DR_DENIED));
     assert_int_equal(o.items_undone, o.items_done);
     free_bed(&b);
 }
@@ -309,12 +309,13 @@ static void test_a_node_that_stays_away_is_given_up_after_the_time_allowed(void 
     struct bed b;
     (void)state;
     make_bed(&b, "scan=unreachable@3+1000000", 1, 4, 100);
-    int64_t op = put_job(&b, &(struct job){.wish = DR_WISH_RUN, .is_atomic = true, .give_up_s = 1});
+    int64_t op = put_job(
+        &b, &(struct job){.desired_state = DR_DESIRED_RUN, .is_atomic = true, .give_up_s = 1});
     dr_mono_ms begin = dr_mono_now();
     run_op(&b, op);
     assert_true(dr_mono_now() - begin >= 1000); /* not before */
     expect_status(&b, op, DR_O_ROLLED_BACK);
-    assert_has(op_now(&b, op).wish_reason, dr_code_text(DR_UNREACHABLE));
+    assert_has(op_now(&b, op).request_reason, dr_code_text(DR_UNREACHABLE));
     assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
     free_bed(&b);
 }

@@ -91,7 +91,7 @@ static void test_whatever_faults_come_it_ends_with_exact_counts_and_goes_back(vo
     for (int n = 0; n < SEEDS; n++) {
         look_at_end(&t[n], DR_O_DONE, 0, 0, 0);
         assert_int_equal(op_now(&t[n].b, t[n].op).items_done, ROWS);
-        wish(&t[n].b, t[n].op, DR_WISH_ROLLBACK);
+        desired_state(&t[n].b, t[n].op, DR_DESIRED_ROLLBACK);
     }
     start_trials(t);
     join_trials(t);
@@ -110,7 +110,7 @@ static void test_whatever_faults_come_a_rollback_in_the_middle_restores_all(void
     for (int turned = 0; turned < SEEDS;) {
         for (int n = 0; n < SEEDS; n++) {
             if (!t[n].has_turned && op_now(&t[n].b, t[n].op).items_done >= (uint64_t)(n * 11)) {
-                wish(&t[n].b, t[n].op, DR_WISH_ROLLBACK);
+                desired_state(&t[n].b, t[n].op, DR_DESIRED_ROLLBACK);
                 t[n].has_turned = true;
                 turned++;
             }

@@ -191,7 +191,7 @@ struct job {
     const char *more; /* JSON members beside kind, store, database: ", \"max_items\": 5" */
     const char *kind; /* NULL: tenant.drop */
     int32_t priority;
-    enum dr_wish wish;
+    enum dr_desired_state desired_state;
     uint32_t give_up_s; /* with is_atomic: as dr_put has them */
     bool is_atomic;
     int indexes; /* first steps that make the indexes drover_1, drover_2 ..., each with a cleanup */
@@ -217,7 +217,7 @@ static DR_UNUSED int64_t put_plan(struct bed *b, const struct dr_request *r, con
                          .request_json = text,
                          .tuning_json = tuning_text,
                          .priority = job->priority,
-                         .wish = job->wish,
+                         .desired_state = job->desired_state,
                          .is_irreversible = dr_plan_is_irreversible(plan),
                          .plan_hash = dr_plan_hash(plan),
                          .archive_days = r->archive_days,
@@ -253,7 +253,7 @@ static DR_UNUSED int64_t put_job(struct bed *b, const struct job *job)
 /* Drop the tenant, approved. */
 static DR_UNUSED int64_t put_drop(struct bed *b, const char *more)
 {
-    return put_job(b, &(struct job){.more = more, .wish = DR_WISH_RUN});
+    return put_job(b, &(struct job){.more = more, .desired_state = DR_DESIRED_RUN});
 }
 
 static DR_UNUSED struct dr_op op_now(struct bed *b, int64_t op)
@@ -271,9 +271,9 @@ static DR_UNUSED uint32_t steps_now(struct bed *b, int64_t op, enum dr_step_stat
     return count;
 }
 
-static DR_UNUSED void wish(struct bed *b, int64_t op, enum dr_wish w)
+static DR_UNUSED void desired_state(struct bed *b, int64_t op, enum dr_desired_state w)
 {
-    MUST(b, dr_queue_wish(b->q, op, w, "tester@here", "a test", &b->err));
+    MUST(b, dr_queue_set_desired_state(b->q, op, w, "tester@here", "a test", &b->err));
 }
 
 static DR_UNUSED void expect_status(struct bed *b, int64_t op, enum dr_op_status status)
@@ -283,7 +283,7 @@ static DR_UNUSED void expect_status(struct bed *b, int64_t op, enum dr_op_status
         struct dr_step s[1];
         print_error("operation is %s, expected %s; waiting: %s; reason: %s\n",
                     dr_op_status_name(o.status), dr_op_status_name(status), o.waiting,
-                    o.wish_reason);
+                    o.request_reason);
         if (steps_now(b, op, DR_S_FAILED, s, 1) > 0 || steps_now(b, op, DR_S_UNDO_FAILED, s, 1)) {
             print_error("  %s: %s\n", s[0].title, s[0].last_error);
         }

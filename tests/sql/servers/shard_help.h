@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <threads.h>
 
-#include "shards/shard.h"
+#include "shard_admin/shard.h"
 #include "sql/servers/sql_help.h"
 
 enum { MARIA = 0, PG = 1, KINDS = 2, SOURCE = 0, TARGET = 1, SECOND = 2, PLACES = 3 };

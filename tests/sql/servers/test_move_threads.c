@@ -17,12 +17,12 @@ static struct dr_context context;
 static int64_t run_job(struct bed *b, json_t *job)
 {
     const struct dr_job_rules rules = {0};
-    const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = "tester@here"};
+    const struct dr_job_put put = {.desired_state = DR_DESIRED_RUN, .by = "tester@here"};
     struct dr_prepared p;
-    enum dr_error_source place;
+    enum dr_error_source error_source;
     int64_t op = 0;
-    MUST(b, dr_job_prepare(&rules, &context, job, "job", &p, &place, &b->err));
-    MUST(b, dr_job_store(b->q, &p, &put, &op, NULL, &place, &b->err));
+    MUST(b, dr_job_prepare(&rules, &context, job, "job", &p, &error_source, &b->err));
+    MUST(b, dr_job_store(b->q, &p, &put, &op, NULL, &error_source, &b->err));
     dr_prepared_fini(&p);
     run_op(b, op);
     return op;
@@ -46,7 +46,7 @@ static void test_quick_slow_and_refused_copies_lose_nothing(void **state)
     assert_int_equal(op_now(&b, op).items_done, 399);
     assert_int_equal(sql_number(db, "SELECT count(*) FROM history"), 399);
     assert_int_equal(sql_number(db, "SELECT sum(id) FROM t WHERE id <= 400"), 310);
-    wish(&b, op, DR_WISH_ROLLBACK);
+    desired_state(&b, op, DR_DESIRED_ROLLBACK);
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLED_BACK);
     assert_int_equal(sql_number(db, "SELECT count(*) FROM history"), 0);
@@ -72,7 +72,7 @@ static void test_batches_that_are_sent_ahead_come_back(void **state)
     context.archive_url = NULL;
 
     assert_int_equal(op_now(&b, op).items_done, 900);
-    wish(&b, op, DR_WISH_ROLLBACK);
+    desired_state(&b, op, DR_DESIRED_ROLLBACK);
     run_op(&b, op);
     assert_int_equal(sql_number(db, "SELECT count(*) FROM sent"), 1000);
     free_bed(&b);
@@ -95,7 +95,7 @@ static void test_a_partition_that_is_read_ahead_comes_back_whole(void **state)
 
     assert_int_equal(op_now(&b, op).items_done, 400);
     assert_int_equal(sql_number(db, "SELECT count(*) FROM pg_class WHERE relname = 'p0'"), 0);
-    wish(&b, op, DR_WISH_ROLLBACK);
+    desired_state(&b, op, DR_DESIRED_ROLLBACK);
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLED_BACK);
     assert_int_equal(sql_number(db, "SELECT sum(id) FROM p0"), 400 * 401 / 2);
@@ -137,7 +137,7 @@ static void test_relayed_batches_are_counted_once_and_come_back(void **state)
     assert_true(count_deleting_sessions() >= 3);
     assert_int_equal(op_now(&b, op).items_done, 24000);
     assert_int_equal(sql_number(db, "SELECT min(id) FROM relayed"), 24001);
-    wish(&b, op, DR_WISH_ROLLBACK);
+    desired_state(&b, op, DR_DESIRED_ROLLBACK);
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLED_BACK);
     assert_int_equal(sql_number(db, "SELECT sum(id) FROM relayed"), 25000 * 25001 / 2);

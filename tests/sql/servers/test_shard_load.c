@@ -267,9 +267,9 @@ static void move_with(int k, bool is_killing)
     UNTIL_DONE(k, dr_shard_digest(store[k][TARGET], &id, &b, &err));
     assert_string_equal(a.text, b.text);
     UNTIL_DONE(k, dr_shard_capture(store[k][TARGET], &id, true, &err));
-    UNTIL_DONE(k, dr_shard_hold(store[k][SOURCE], &id, true, &err));
-    UNTIL_DONE(k, dr_shard_hold(store[k][SOURCE], &id, false, &err));
-    UNTIL_DONE(k, dr_shard_hold(store[k][SOURCE], &id, true, &err));
+    UNTIL_DONE(k, dr_shard_soft_drop(store[k][SOURCE], &id, true, &err));
+    UNTIL_DONE(k, dr_shard_soft_drop(store[k][SOURCE], &id, false, &err));
+    UNTIL_DONE(k, dr_shard_soft_drop(store[k][SOURCE], &id, true, &err));
     for (int i = 0; i < WRITERS; i++) {
         (void)thrd_join(thread[i], NULL);
     }

@@ -2,7 +2,7 @@
 /* labels: soak-only=test_table_distribute,test_table_reshard,test_shard_threads slow */
 /* Shards on MariaDB and PostgreSQL: the same promises on both. What happens under load and to lost
  * connections is in test_shard_load.c. */
-#include "shards/script.h"
+#include "shard_admin/script.h"
 #include "sql/servers/shard_help.h"
 
 static const char *const plain = "id BIGINT PRIMARY KEY, name VARCHAR(100), n INT";
@@ -136,7 +136,7 @@ static void what_is_not_ours_is_never_touched(void **state)
         sql_do(db[k][SOURCE], "INSERT INTO t_own VALUES (1)");
         GETS(k, dr_shard_ensure(s, &id, plain, "", &err), DR_EXISTS);
         GETS(k, dr_shard_drop(s, &id, false, &err), DR_REFUSED);
-        GETS(k, dr_shard_hold(s, &id, true, &err), DR_REFUSED);
+        GETS(k, dr_shard_soft_drop(s, &id, true, &err), DR_REFUSED);
         GETS(k, dr_shard_fence(s, &id, true, 1000, &err), DR_REFUSED);
         GETS(k, dr_shard_capture(s, &id, true, &err), DR_REFUSED);
         MUST(k, dr_shard_facts(s, &id, &f, &err));
@@ -325,34 +325,34 @@ static void held_tables_are_out_of_use_and_come_back(void **state)
         sql_do(db[k][SOURCE], "INSERT INTO t_hold VALUES (1, 'a', 1)");
         MUST(k, dr_shard_capture(s, &id, true, &err));
         sql_do(db[k][SOURCE], "UPDATE t_hold SET n = 2");
-        GETS(k, dr_shard_hold(s, &id, true, &err), DR_CONFLICT); /* not followed yet */
+        GETS(k, dr_shard_soft_drop(s, &id, true, &err), DR_CONFLICT); /* not followed yet */
         (void)follow_all(k, &id, 10);
         MUST(k, dr_shard_fence(s, &id, true, 1000, &err));
         for (int again = 0; again < 2; again++) {
-            MUST(k, dr_shard_hold(s, &id, true, &err));
+            MUST(k, dr_shard_soft_drop(s, &id, true, &err));
             MUST(k, dr_shard_facts(s, &id, &f, &err));
-            assert_true(!f.exists && f.is_held && f.is_owned && !f.is_captured);
+            assert_true(!f.exists && f.is_soft_dropped && f.is_owned && !f.is_captured);
         }
         MUST(k, dr_shard_drop(s, &id, false, &err)); /* the one in use: there is none */
         MUST(k, dr_shard_facts(s, &id, &f, &err));
-        assert_true(f.is_held);
+        assert_true(f.is_soft_dropped);
         for (int again = 0; again < 2; again++) {
-            MUST(k, dr_shard_hold(s, &id, false, &err));
+            MUST(k, dr_shard_soft_drop(s, &id, false, &err));
             MUST(k, dr_shard_facts(s, &id, &f, &err));
-            assert_true(f.exists && !f.is_held && f.is_fenced && f.rows == 1);
+            assert_true(f.exists && !f.is_soft_dropped && f.is_fenced && f.rows == 1);
         }
         /* Held, and a new one made in its place: both live side by side. */
-        MUST(k, dr_shard_hold(s, &id, true, &err));
+        MUST(k, dr_shard_soft_drop(s, &id, true, &err));
         MUST(k, dr_shard_ensure(s, &id, plain, "", &err));
         MUST(k, dr_shard_capture(s, &id, true, &err));
         struct dr_shard_id next = id;
         next.operation = "44444444-aaaa-4bbb-8ccc-000000000004";
         MUST(k, dr_shard_fence(s, &next, true, 1000, &err));
-        GETS(k, dr_shard_hold(s, &id, true, &err), DR_EXISTS);
-        GETS(k, dr_shard_hold(s, &id, false, &err), DR_EXISTS);
+        GETS(k, dr_shard_soft_drop(s, &id, true, &err), DR_EXISTS);
+        GETS(k, dr_shard_soft_drop(s, &id, false, &err), DR_EXISTS);
         MUST(k, dr_shard_drop(s, &id, true, &err));
         MUST(k, dr_shard_facts(s, &id, &f, &err));
-        assert_true(f.exists && !f.is_held && f.is_fenced && f.is_captured);
+        assert_true(f.exists && !f.is_soft_dropped && f.is_fenced && f.is_captured);
         drop_both(k, &id);
     }
 }

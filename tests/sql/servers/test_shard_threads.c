@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan threads=src/shards/parallel.c threads=src/adapters/sql_server/shard_digest.c */
+/* labels: tsan threads=src/shard_admin/parallel.c
+ * threads=src/adapters/postgres_mysql/shard/shard_digest.c */
 /* Copying and comparing with several targets, each in a thread of its own. This program is kept
  * short because ThreadSanitizer runs it too. */
-#include "shards/layout.h"
+#include "shard_admin/layout.h"
 #include "sql/servers/shard_help.h"
 
 static const char *const plain = "id BIGINT PRIMARY KEY, name VARCHAR(100), n INT";
@@ -45,7 +46,7 @@ static void every_target_is_compared(void **state)
 
 /* One table at the source, and two shards on the other nodes. */
 struct layouts {
-    struct dr_shard_place place[PLACES];
+    struct dr_shard_location location[PLACES];
     struct dr_shard_copies shard[PLACES];
     struct dr_shard_layout from, to;
 };
@@ -60,8 +61,8 @@ static void make_layouts(int k, const struct dr_shard_id *id, struct layouts *l)
     for (int p = 0; p < PLACES; p++) {
         MUST(k, dr_shard_ensure(store[k][p], id,
                                 "id INT, tag VARCHAR(20), n INT, PRIMARY KEY (id, tag)", "", &err));
-        l->place[p] = (struct dr_shard_place){.store = store[k][p], .id = *id};
-        l->shard[p] = (struct dr_shard_copies){1, &l->place[p]};
+        l->location[p] = (struct dr_shard_location){.store = store[k][p], .id = *id};
+        l->shard[p] = (struct dr_shard_copies){1, &l->location[p]};
     }
     l->from = (struct dr_shard_layout){1, &l->shard[SOURCE], route_by_digit};
     l->to = (struct dr_shard_layout){2, &l->shard[TARGET], route_by_digit};

@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
-#include "adapters/sql_server/sql_private.h"
+#include "adapters/postgres_mysql/sql_private.h"
 #include "data/warning.h"
 #include "sql/servers/sql_store_help.h"
 #include "sql/table/guard.h"

@@ -305,7 +305,7 @@ static void rows_of_format_1_are_probed_restored_and_checked(void **state)
     assert_ok(s, dr_batch_add(s->batch, "", 0, "\xff", 1, &s->err));
     tally = restore(s, &r);
     assert_true(tally.same == 1 && tally.conflicts == 1 && tally.restored == 1);
-    assert_int_equal(dr_reject_fate(s->batch->item[3].reject->cause), DR_FATE_MISFIT);
+    assert_int_equal(dr_reject_disposition(s->batch->item[3].reject->cause), DR_DISPOSITION_MISFIT);
     assert_int_equal(s->batch->item[4].reject->cause, DR_REJECT_DAMAGED);
     assert_int_equal(sql_number(s->db, "SELECT sum(added) FROM shop.old"), 21);
 

@@ -128,7 +128,7 @@ static struct dr_layout_plan place_new(uint32_t nodes, uint32_t shards, uint32_t
 {
     struct dr_layout_plan p;
     struct dr_err err = {0};
-    assert_int_equal(dr_place_new(nodes, shards, rf, arena, &p, &err), DR_OK);
+    assert_int_equal(dr_placement_new(nodes, shards, rf, arena, &p, &err), DR_OK);
     return p;
 }
 
@@ -185,10 +185,10 @@ static void more_copies_than_nodes_are_refused(void **state)
     (void)state;
     struct dr_layout_plan p;
     struct dr_err err = {0};
-    assert_int_equal(dr_place_new(2, 4, 3, arena, &p, &err), DR_REFUSED);
+    assert_int_equal(dr_placement_new(2, 4, 3, arena, &p, &err), DR_REFUSED);
     assert_non_null(strstr(err.msg, "nodes"));
-    assert_int_equal(dr_place_new(0, 4, 1, arena, &p, &err), DR_INPUT);
-    assert_int_equal(dr_place_new(2, 0, 1, arena, &p, &err), DR_INPUT);
+    assert_int_equal(dr_placement_new(0, 4, 1, arena, &p, &err), DR_INPUT);
+    assert_int_equal(dr_placement_new(2, 0, 1, arena, &p, &err), DR_INPUT);
 }
 
 /* --- changes: what the reference's tests and plans expect --- */
@@ -196,14 +196,14 @@ static void more_copies_than_nodes_are_refused(void **state)
 /* Nodes: "." as it was, "x" dead, "-" leaving, "+" new. One letter each, new ones at the end. */
 struct question {
     uint32_t nodes;
-    bool may_hold[NODES_MAX], is_alive[NODES_MAX];
+    bool may_contain[NODES_MAX], is_alive[NODES_MAX];
 };
 
 static struct question read_nodes(const char *text)
 {
     struct question q = {.nodes = (uint32_t)strlen(text)};
     for (uint32_t n = 0; n < q.nodes; n++) {
-        q.may_hold[n] = text[n] == '.' || text[n] == '+';
+        q.may_contain[n] = text[n] == '.' || text[n] == '+';
         q.is_alive[n] = text[n] != 'x';
     }
     return q;
@@ -257,8 +257,8 @@ static void changes_are_those_the_reference_has_where_it_is_right(void **state)
         struct dr_err err = {0};
         uint32_t named = 0;
         struct dr_layout_plan now = layout(changes[i].now, &named);
-        enum dr_code rc = dr_place_change(&now, q.nodes, q.may_hold, q.is_alive, changes[i].rf,
-                                          arena, &after, &err);
+        enum dr_code rc = dr_placement_change(&now, q.nodes, q.may_contain, q.is_alive,
+                                              changes[i].rf, arena, &after, &err);
         if (changes[i].after == NULL) {
             assert_int_equal(rc, DR_REFUSED);
             assert_true(err.msg[0] != '\0');
@@ -280,12 +280,14 @@ static void refusals_name_the_shard(void **state)
     struct dr_err err = {0};
     uint32_t named = 0;
     struct dr_layout_plan now = layout("[0][0][1][1]", &named);
-    assert_int_equal(dr_place_change(&now, 4, q.may_hold, q.is_alive, 2, arena, &after, &err),
-                     DR_REFUSED);
+    assert_int_equal(
+        dr_placement_change(&now, 4, q.may_contain, q.is_alive, 2, arena, &after, &err),
+        DR_REFUSED);
     assert_non_null(strstr(err.msg, "shard 1"));
     q = read_nodes("..xx");
-    assert_int_equal(dr_place_change(&now, 4, q.may_hold, q.is_alive, 2, arena, &after, &err),
-                     DR_REFUSED);
+    assert_int_equal(
+        dr_placement_change(&now, 4, q.may_contain, q.is_alive, 2, arena, &after, &err),
+        DR_REFUSED);
     assert_non_null(strstr(err.msg, "shard 1 "));
 }
 
@@ -296,9 +298,9 @@ static uint64_t moves_of(uint32_t nodes, uint32_t shards, uint32_t rf, uint32_t 
     struct dr_err err = {0};
     struct dr_layout_plan now = place_new(nodes, shards, rf);
     memset(yes, 1, sizeof yes);
-    assert_int_equal(dr_place_change(&now, nodes + added, yes, yes, rf, arena, &after, &err),
+    assert_int_equal(dr_placement_change(&now, nodes + added, yes, yes, rf, arena, &after, &err),
                      DR_OK);
-    return dr_place_moves(&now, &after);
+    return dr_placement_moves(&now, &after);
 }
 
 static void a_new_node_costs_its_share_and_no_more(void **state)
@@ -322,8 +324,8 @@ static void no_shard_loses_all_its_holders_to_new_ones(void **state)
         struct dr_err err = {0};
         struct dr_layout_plan now = place_new(cases[i][0], cases[i][1], cases[i][2]);
         memset(yes, 1, sizeof yes);
-        assert_int_equal(dr_place_change(&now, cases[i][0] + cases[i][3], yes, yes, cases[i][2],
-                                         arena, &after, &err),
+        assert_int_equal(dr_placement_change(&now, cases[i][0] + cases[i][3], yes, yes, cases[i][2],
+                                             arena, &after, &err),
                          DR_OK);
         for (uint32_t s = 0; s < cases[i][1]; s++) {
             bool is_common = false;
@@ -345,13 +347,13 @@ static void the_first_holder_stays_first_where_it_stays(void **state)
     add_holder(&now, 0, 2);
     add_holder(&now, 0, 1);
     add_holder(&now, 0, 0);
-    assert_int_equal(dr_place_change(&now, 4, q.may_hold, q.is_alive, 3, arena, &after, &err),
-                     DR_OK);
+    assert_int_equal(
+        dr_placement_change(&now, 4, q.may_contain, q.is_alive, 3, arena, &after, &err), DR_OK);
     assert_int_equal(after.holder[0][0], 2);
     assert_int_equal(after.holder[0][1], 0);
     assert_int_equal(after.holder[0][2], 3);
-    assert_int_equal(dr_place_change(&now, 4, q.may_hold, q.is_alive, 1, arena, &after, &err),
-                     DR_OK);
+    assert_int_equal(
+        dr_placement_change(&now, 4, q.may_contain, q.is_alive, 1, arena, &after, &err), DR_OK);
     assert_int_equal(after.count[0], 1);
     assert_int_equal(after.holder[0][0], 2);
 }
@@ -382,7 +384,7 @@ static struct made_up make_up(uint32_t nodes_max, uint32_t shards_max, uint32_t 
     for (uint32_t n = 0; n < m.q.nodes; n++) {
         uint32_t kind = draw(6);
         m.q.is_alive[n] = kind != 0;
-        m.q.may_hold[n] = kind > 1;
+        m.q.may_contain[n] = kind > 1;
     }
     for (uint32_t s = 0; s < shards; s++) {
         uint32_t copies = 1 + draw(m.rf < old ? m.rf : old);
@@ -398,7 +400,7 @@ static struct made_up make_up(uint32_t nodes_max, uint32_t shards_max, uint32_t 
 
 static bool is_open(const struct made_up *m, uint32_t n)
 {
-    return m->q.may_hold[n] && m->q.is_alive[n];
+    return m->q.may_contain[n] && m->q.is_alive[n];
 }
 
 static uint32_t count_open(const struct made_up *m)
@@ -529,8 +531,8 @@ static void small_changes_are_the_best_there_are(void **state)
         struct made_up m = make_up(5, 5, 3);
         struct dr_layout_plan after;
         struct dr_err err = {0};
-        enum dr_code rc = dr_place_change(&m.now, m.q.nodes, m.q.may_hold, m.q.is_alive, m.rf,
-                                          arena, &after, &err);
+        enum dr_code rc = dr_placement_change(&m.now, m.q.nodes, m.q.may_contain, m.q.is_alive,
+                                              m.rf, arena, &after, &err);
         assert_int_equal(rc, is_possible(&m) ? DR_OK : DR_REFUSED);
         if (rc == DR_OK) {
             struct search f = {.m = &m, .best_moves = UINT32_MAX, .best_spread = UINT32_MAX};
@@ -543,7 +545,7 @@ static void small_changes_are_the_best_there_are(void **state)
                 load[n] = load_of(&after, n);
             }
             struct verdict v = judge(&m, load);
-            uint64_t moves = dr_place_moves(&m.now, &after);
+            uint64_t moves = dr_placement_moves(&m.now, &after);
             bool is_best = f.best_moves == UINT32_MAX || (v.is_filled && moves == f.best_moves &&
                                                           (v.spread <= 1 || f.best_spread > 1));
             if (!is_best) {
@@ -570,25 +572,25 @@ static void large_changes_keep_all_promises(void **state)
         struct dr_layout_plan after;
         struct dr_layout_plan again;
         struct dr_err err = {0};
-        enum dr_code rc = dr_place_change(&m.now, m.q.nodes, m.q.may_hold, m.q.is_alive, m.rf,
-                                          arena, &after, &err);
+        enum dr_code rc = dr_placement_change(&m.now, m.q.nodes, m.q.may_contain, m.q.is_alive,
+                                              m.rf, arena, &after, &err);
         assert_int_equal(rc, is_possible(&m) ? DR_OK : DR_REFUSED);
         if (rc == DR_OK) {
             check_layout(&m, &after);
             /* The same question, the same answer; and nothing to do afterwards. */
-            assert_int_equal(dr_place_change(&m.now, m.q.nodes, m.q.may_hold, m.q.is_alive, m.rf,
-                                             arena, &again, &err),
+            assert_int_equal(dr_placement_change(&m.now, m.q.nodes, m.q.may_contain, m.q.is_alive,
+                                                 m.rf, arena, &again, &err),
                              DR_OK);
-            assert_int_equal(dr_place_moves(&after, &again), 0);
-            assert_int_equal(dr_place_change(&after, m.q.nodes, m.q.may_hold, m.q.is_alive, m.rf,
-                                             arena, &again, &err),
+            assert_int_equal(dr_placement_moves(&after, &again), 0);
+            assert_int_equal(dr_placement_change(&after, m.q.nodes, m.q.may_contain, m.q.is_alive,
+                                                 m.rf, arena, &again, &err),
                              DR_OK);
             uint32_t load[NODES_MAX] = {0};
             for (uint32_t n = 0; n < m.q.nodes; n++) {
                 load[n] = load_of(&after, n);
             }
             if (judge(&m, load).is_filled && judge(&m, load).spread <= 1) {
-                assert_int_equal(dr_place_moves(&after, &again), 0);
+                assert_int_equal(dr_placement_moves(&after, &again), 0);
             }
             done++;
         }

@@ -15,7 +15,7 @@ const struct dr_store_description dr_manticore_description = {
     .exemptions = exemptions,
     .url = {"manticore", ":9306", .allows_user_alone = true},
     .nouns = {"table", "TABLE", "rows"},
-    .url_marks = parameters_txt,
+    .url_access = parameters_txt,
 #ifdef DROVER_STORE_MANTICORE
     .ops = dr_store_manticore_ops,
 #endif

@@ -42,7 +42,7 @@ const struct dr_store_description dr_mongodb_description = {
     .holds = &dr_mongodb_holds,
     .subject = &dr_mongodb_subject,
     .rank = 4,
-    .url_marks = parameters_txt,
+    .url_access = parameters_txt,
     .example_url = "mongodb://host.invalid/db",
     .identity = {.lasting = "mongodb-set: mongodb-cluster: mongodb-server:"},
     .restore = {.create = create_collection, .login_database = "admin"},

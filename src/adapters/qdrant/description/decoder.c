@@ -23,7 +23,7 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
     if (database == NULL || name == NULL) {
         return dr_fail(err, DR_CORRUPT, "the archive does not name the points' collection");
     }
-    *out = (struct dr_archived_table){.kind = DR_ARCHIVED_POINT, .engine = "qdrant"};
+    *out = (struct dr_archived_table){.kind = DR_ARCHIVED_JSON, .engine = "qdrant"};
     rows_make_shape(database, name, columns, COLUMNS, a, &out->shape);
     return DR_OK;
 }

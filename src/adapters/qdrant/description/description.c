@@ -38,7 +38,7 @@ const struct dr_store_description dr_qdrant_description = {
     .subject = &dr_qdrant_subject,
     .purge = &dr_qdrant_purge,
     .rank = 2,
-    .url_marks = parameters_txt,
+    .url_access = parameters_txt,
     .example_url = "http://host.invalid",
     .identity = {.lasting = "qdrant:"},
     .restore = {.prerequisite = "the vectors"},

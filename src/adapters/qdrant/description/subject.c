@@ -21,12 +21,13 @@ static enum dr_code plan_purge(const struct dr_subject_place *p, json_t *filter,
 {
     static const struct dr_job_rules no_rules = {0};
     struct dr_err err = {0};
-    enum dr_error_source place = DR_AT_NOTHING;
+    enum dr_error_source error_source = DR_AT_NOTHING;
     json_t *job = json_pack("{s:s, s:s, s:s, s:o, s:b, s:b, s:b}", "kind", "qdrant.purge", "store",
                             p->url, "collection", p->table, "filter", filter, "allow_scan", true,
                             "whole_collection", true, "irreversible", true);
     *out = (struct dr_prepared){0};
-    return job == NULL ? DR_NOMEM : dr_job_prepare(&no_rules, NULL, job, "job", out, &place, &err);
+    return job == NULL ? DR_NOMEM
+                       : dr_job_prepare(&no_rules, NULL, job, "job", out, &error_source, &err);
 }
 
 /* A filter that selects next to nothing with "must", and everything else with "must_not". */

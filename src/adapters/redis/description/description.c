@@ -28,7 +28,7 @@ const struct dr_store_description dr_redis_description = {
     .holds = &dr_redis_holds,
     .subject = &dr_redis_subject,
     .rank = 3,
-    .url_marks = parameters_txt,
+    .url_access = parameters_txt,
     .example_url = "redis://host.invalid",
     .identity = {.lasting = "redis:"},
     .restore =

@@ -8,10 +8,10 @@
  *
  * A kind makes its operation an erasure by setting request->erasure before the plan. The record is
  * then stored in the transaction of the operation. That operation and its children are *private*
- * (engine/secrecy/secrecy.h). marks/record.h describes its content. */
+ * (engine/encryption/encryption.h). marks/record.h describes its content. */
 #pragma once
 
-#include "engine/privacy/marks/record.h"
+#include "engine/privacy/tombstones/record.h"
 
 struct dr_rows;
 struct dr_str;
@@ -62,6 +62,6 @@ DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *
 DR_MUST enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasure *e,
                                                uint64_t *count_out, dr_wall_ms *until_out,
                                                struct dr_err *err);
-/* A part of dr_custody_expire_due: takes the names of finally erased people out of the texts of
+/* A part of dr_registry_expire_due: takes the names of finally erased people out of the texts of
  * operations without an archive. */
 DR_MUST enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err);

@@ -33,20 +33,20 @@ static inline struct erasure_returns erasure_returns_of(struct dr_queue *q, cons
 DR_MUST enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err);
 bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column); /* NULL: any */
 /* Whether the item has an erased person's key, but was created at another time than theirs. */
-bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_marks *m);
+bool erasure_item_is_replaced(struct erasure_item *item, const struct tombstones *m);
 /* Remembers an item that is the person's at that place, and whether it has lasted. */
 DR_MUST enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_item *item,
-                                           struct erasure_marks *m,
-                                           const struct erasure_place *place, struct dr_err *err);
+                                           struct tombstones *m, const struct erasure_place *place,
+                                           struct dr_err *err);
 /* Whether the item is a later state of one that has. */
-bool erasure_item_continues(struct erasure_item *item, const struct erasure_marks *m,
+bool erasure_item_continues(struct erasure_item *item, const struct tombstones *m,
                             const struct erasure_place *place);
 /* Appends the item's value of DR_ERASURE_ROWS. False if it has none at that place. */
 bool erasure_item_name_row(struct erasure_item *item, const struct erasure_place *place,
                            struct dr_str *out);
 /* Whether the item is another state of an erased person's own item. */
 DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
-                                             const struct erasure_marks *m, bool *has_out,
+                                             const struct tombstones *m, bool *has_out,
                                              struct dr_err *err);
 
 /* ---- orphans.c ---- */
@@ -60,7 +60,7 @@ void erasure_named_add_lost(json_t *named, const json_t *part, const char *membe
 const json_t *erasure_named_find(json_t *named, struct erasure_item *item); /* or NULL */
 /* Whether the row that has the item's key is still found as the item was, by more than that key. It
  * is then the person's, such as the item itself after an earlier rollback and a change. */
-bool erasure_is_only_changed(struct erasure_item *item, const struct erasure_marks *m,
+bool erasure_is_only_changed(struct erasure_item *item, const struct tombstones *m,
                              const json_t *line);
 /* Adds to env->undo->orphans those of one step of a part. */
 DR_MUST enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr_op *part,
@@ -73,5 +73,5 @@ DR_MUST enum dr_code erasure_find_orphans(const struct dr_step_env *env, const s
 /* Adds to the list the people whose own item is in `lost` (see dr_undo), because its key is taken.
  * Their other items would go to the new owner. */
 DR_MUST enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e,
-                                          const json_t *lost, struct erasure_marks **list,
+                                          const json_t *lost, struct tombstones **list,
                                           struct dr_err *err);

@@ -40,7 +40,7 @@ static bool take_text(void *text, const char *value, size_t bytes)
 
 /* What tells a person's row from others with its key. False if nothing does, or if the key was not
  * yet or never an erased person's. Unlike erasure_item_has_key, it overlooks a later owner. */
-static bool add_token(struct erasure_item *item, const struct erasure_marks *m,
+static bool add_token(struct erasure_item *item, const struct tombstones *m,
                       const struct erasure_place *place, struct dr_str *out)
 {
     char hash[DR_KEYED_HASH_BYTES];
@@ -68,7 +68,7 @@ static bool add_token(struct erasure_item *item, const struct erasure_marks *m,
 }
 
 /* Returns the text's time in `bound`, or UNBOUND. */
-static dr_wall_ms find_bound(const struct erasure_marks *m, const struct erasure_place *place,
+static dr_wall_ms find_bound(const struct tombstones *m, const struct erasure_place *place,
                              const struct dr_str *text)
 {
     char hash[DR_KEYED_HASH_BYTES];
@@ -78,7 +78,7 @@ static dr_wall_ms find_bound(const struct erasure_marks *m, const struct erasure
                : UNBOUND;
 }
 
-static bool is_same_row(struct erasure_item *item, const struct erasure_marks *m,
+static bool is_same_row(struct erasure_item *item, const struct tombstones *m,
                         const struct erasure_place *place)
 {
     DR_AUTO(str) struct dr_str token = {0};
@@ -93,7 +93,7 @@ static void drop_time(struct dr_str *token)
     token->data[token->len] = '\0';
 }
 
-bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_marks *m)
+bool erasure_item_is_replaced(struct erasure_item *item, const struct tombstones *m)
 {
     DR_EACH_PLACE (place, m->nearby) {
         const char *column = place->created;
@@ -108,7 +108,7 @@ bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_ma
     return false;
 }
 
-bool erasure_item_continues(struct erasure_item *item, const struct erasure_marks *m,
+bool erasure_item_continues(struct erasure_item *item, const struct tombstones *m,
                             const struct erasure_place *place)
 {
     DR_AUTO(str) struct dr_str token = {0};
@@ -134,7 +134,7 @@ enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err)
 /* No record says which rows a restore has chosen. So a return of only some rows is enough only
  * if the key has no other owner, or the time of creation agrees. */
 static enum dr_code ask_lasted(struct erasure_returns *r, struct erasure_item *item,
-                               const struct erasure_marks *m, const struct erasure_place *place,
+                               const struct tombstones *m, const struct erasure_place *place,
                                bool *has_out, struct dr_err *err)
 {
     *has_out = erasure_row_is_masked(item->row, NULL);
@@ -162,7 +162,7 @@ bool erasure_item_name_row(struct erasure_item *item, const struct erasure_place
 }
 
 /* After the person's row was last archived, its key may have been somebody else's. */
-static bool has_row(const struct erasure_marks *m, const struct dr_str *name, dr_wall_ms at)
+static bool has_row(const struct tombstones *m, const struct dr_str *name, dr_wall_ms at)
 {
     char hash[DR_KEYED_HASH_BYTES];
     (void)erasure_hash(m->stored.key, name->data, name->len, hash);
@@ -171,8 +171,7 @@ static bool has_row(const struct erasure_marks *m, const struct dr_str *name, dr
 }
 
 enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
-                                     const struct erasure_marks *m, bool *has_out,
-                                     struct dr_err *err)
+                                     const struct tombstones *m, bool *has_out, struct dr_err *err)
 {
     *has_out = false;
     for (const struct erasure_place *place = m->nearby; place && !*has_out; place = place->next) {
@@ -190,7 +189,7 @@ enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_i
 }
 
 /* Keeps the oldest time. */
-static void add_bound(struct erasure_item *item, struct erasure_marks *m,
+static void add_bound(struct erasure_item *item, struct tombstones *m,
                       const struct erasure_place *place, const struct dr_str *text)
 {
     char hash[DR_KEYED_HASH_BYTES];
@@ -204,7 +203,7 @@ static void add_bound(struct erasure_item *item, struct erasure_marks *m,
 
 /* A row that fits only by its key may be a former owner's, and must not claim their later rows. */
 enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_item *item,
-                                   struct erasure_marks *m, const struct erasure_place *place,
+                                   struct tombstones *m, const struct erasure_place *place,
                                    struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str token = {0};

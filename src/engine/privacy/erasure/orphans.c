@@ -108,7 +108,7 @@ static bool masks_no_link(const struct erasure_item *item, const struct erasure_
 
 /* A person does not belong to the items that lead to them. A mask that has left the link alone is
  * undone if nobody has the key. */
-static bool is_orphan(struct erasure_item *item, const struct erasure_marks *m)
+static bool is_orphan(struct erasure_item *item, const struct tombstones *m)
 {
     DR_EACH_PLACE (place, m->nearby) {
         item->at = KEY_IS_FREE;
@@ -163,7 +163,7 @@ static bool differs_at(const json_t *line, const char *path)
     return differs;
 }
 
-bool erasure_is_only_changed(struct erasure_item *item, const struct erasure_marks *m,
+bool erasure_is_only_changed(struct erasure_item *item, const struct tombstones *m,
                              const json_t *line)
 {
     bool is_found_again = false;
@@ -182,20 +182,20 @@ bool erasure_is_only_changed(struct erasure_item *item, const struct erasure_mar
     return is_found_again;
 }
 
-struct gift {
+struct exported_value {
     struct erasure_item *item;
-    const struct erasure_marks *marks;
+    const struct tombstones *tombstones;
     struct erasure_sets *sets;
     json_t *values; /* the item's, by their identifiers */
     const char *name;
     dr_wall_ms time;
 };
 
-static bool take_gift(void *arg, const char *value, size_t bytes)
+static bool take_exported_value(void *arg, const char *value, size_t bytes)
 {
-    const struct gift *g = arg;
+    const struct exported_value *g = arg;
     DR_AUTO(free) char *folded = dr_malloc(bytes + 1);
-    erasure_sets_add(g->sets, g->name, g->marks->stored.key, folded,
+    erasure_sets_add(g->sets, g->name, g->tombstones->stored.key, folded,
                      erasure_fold(value, bytes, folded), g->time);
     g->item->has_failed |=
         json_object_set_new(g->values, g->name, json_stringn_nocheck(value, bytes)) != 0;
@@ -210,19 +210,19 @@ static bool gives_values(const struct erasure_place *place, const struct dr_arch
 
 /* Adds the values by which other items were found from this one. Those that may be anybody's, such
  * as a tenant, count only in a combination with a part of a key or of a unique index. */
-static void add_gifts(struct erasure_marks *m, struct erasure_item *item, const json_t *line)
+static void add_gifts(struct tombstones *m, struct erasure_item *item, const json_t *line)
 {
     DR_AUTO(json) json_t *values = json_object();
     DR_AUTO(set) struct dr_set parts = {0};
     const bool is_key_free = dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN);
-    struct gift g = {.item = item, .marks = m, .values = values};
+    struct exported_value g = {.item = item, .tombstones = m, .values = values};
     DR_EACH_PLACE (place, m->nearby) {
         DR_EACH_FIELD (f, gives_values(place, item->row->table) ? place->gives : NULL) {
             g.name = f->text;
             const bool is_single = is_unique(place, f->path, line, true);
             g.sets = is_single || is_key(place, f->path, line, true) ? &m->sets : &m->shared;
             g.time = is_key_free && !is_single ? KEY_IS_FREE : MAY_BE_TAKEN;
-            (void)erasure_item_values(item, f->path, take_gift, &g);
+            (void)erasure_item_values(item, f->path, take_exported_value, &g);
             if (is_key(place, f->path, line, false) || is_unique(place, f->path, line, false)) {
                 (void)dr_set_add_text(&parts, g.name);
             }
@@ -239,12 +239,12 @@ static void add_gifts(struct erasure_marks *m, struct erasure_item *item, const 
         }
         if (has_part && erasure_join(place, values, &names, &all)) {
             g.name = dr_str_text(&names);
-            (void)take_gift(&g, dr_str_text(&all), all.len);
+            (void)take_exported_value(&g, dr_str_text(&all), all.len);
         }
     }
 }
 
-static enum dr_code mark_rows(struct erasure_marks *m, struct dr_rows *rows, json_t *named,
+static enum dr_code mark_rows(struct tombstones *m, struct dr_rows *rows, json_t *named,
                               struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
@@ -262,20 +262,20 @@ static enum dr_code mark_rows(struct erasure_marks *m, struct dr_rows *rows, jso
     return DR_OK;
 }
 
-static enum dr_code mark_part(struct dr_queue *q, struct erasure_marks *m, const json_t *lost,
-                              enum dr_fate fate, struct dr_err *err)
+static enum dr_code mark_part(struct dr_queue *q, struct tombstones *m, const json_t *lost,
+                              enum dr_disposition disposition, struct dr_err *err)
 {
     DR_AUTO(json) json_t *named = json_object();
     struct dr_rows *rows = NULL;
     struct dr_op part;
     bool is_nearby = false, is_source = false;
-    erasure_named_add_lost(named, lost, "fate", dr_fate_name(fate));
+    erasure_named_add_lost(named, lost, "fate", dr_disposition_name(disposition));
     if (json_object_size(named) == 0 && m->sets.first == NULL) {
         return DR_OK;
     }
     DR_TRY(dr_queue_op(q, dr_json_get_integer(lost, "op"), &part, err));
-    DR_TRY(erasure_marks_aim_at(m, q, &part, &is_nearby, err));
-    DR_TRY(dr_look_open_whole(q, &part, &rows, err));
+    DR_TRY(tombstones_aim_at(m, q, &part, &is_nearby, err));
+    DR_TRY(dr_archive_view_open_whole(q, &part, &rows, err));
     for (uint32_t t = 0; t < dr_rows_table_count(rows); t++) {
         DR_EACH_PLACE (place, m->nearby) {
             is_source |= gives_values(place, dr_rows_table_at(rows, t));
@@ -288,7 +288,7 @@ static enum dr_code mark_part(struct dr_queue *q, struct erasure_marks *m, const
 
 /* ---- the items of a step ---- */
 
-static enum dr_code list_orphans(const struct erasure_marks *m, struct dr_rows *rows,
+static enum dr_code list_orphans(const struct tombstones *m, struct dr_rows *rows,
                                  struct dr_choice *out, struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
@@ -304,24 +304,24 @@ static enum dr_code list_orphans(const struct erasure_marks *m, struct dr_rows *
     return DR_OK;
 }
 
-static enum dr_code find_by_fate(const struct dr_step_env *env, const struct dr_op *part,
-                                 const struct dr_archive_object *step, struct erasure_marks *m,
-                                 enum dr_fate fate, struct dr_err *err)
+static enum dr_code find_by_disposition(const struct dr_step_env *env, const struct dr_op *part,
+                                        const struct dr_archive_object *step, struct tombstones *m,
+                                        enum dr_disposition disposition, struct dr_err *err)
 {
     struct dr_rows *rows = NULL;
     bool is_nearby = false;
     m->is_folded = true;
-    erasure_marks_clear(m);
+    tombstones_clear(m);
     for (size_t i = 0; i < json_array_size(env->undo->lost); i++) {
-        DR_TRY(mark_part(env->queue, m, json_array_get(env->undo->lost, i), fate, err));
+        DR_TRY(mark_part(env->queue, m, json_array_get(env->undo->lost, i), disposition, err));
     }
     if (m->sets.first == NULL) {
         return DR_OK;
     }
-    DR_TRY(erasure_marks_aim_at(m, env->queue, part, &is_nearby, err));
+    DR_TRY(tombstones_aim_at(m, env->queue, part, &is_nearby, err));
     DR_TRY(dr_rows_open_for_undo(&env->archive, step, &rows, err));
     dr_rows_name_store(rows, part->store_url);
-    const enum dr_code rc = list_orphans(m, rows, &env->undo->orphans[fate], err);
+    const enum dr_code rc = list_orphans(m, rows, &env->undo->orphans[disposition], err);
     dr_rows_close(rows);
     return rc;
 }
@@ -329,7 +329,7 @@ static enum dr_code find_by_fate(const struct dr_step_env *env, const struct dr_
 enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr_op *part,
                                   const struct dr_archive_object *step, struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *m = NULL;
+    DR_AUTO(tombstones) struct tombstones *m = NULL;
     struct dr_erasure e;
     if (json_array_size(env->undo->lost) == 0) {
         return DR_OK;
@@ -340,7 +340,7 @@ enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr
         return DR_OK;
     }
     DR_TRY(rc);
-    DR_TRY(erasure_marks_add(env->queue, &e, false, &m, err));
-    DR_TRY(find_by_fate(env, part, step, m, DR_FATE_CONFLICT, err));
-    return find_by_fate(env, part, step, m, DR_FATE_MISFIT, err);
+    DR_TRY(tombstones_add(env->queue, &e, false, &m, err));
+    DR_TRY(find_by_disposition(env, part, step, m, DR_DISPOSITION_CONFLICT, err));
+    return find_by_disposition(env, part, step, m, DR_DISPOSITION_MISFIT, err);
 }

@@ -11,7 +11,7 @@
 struct dr_recall {
     struct dr_queue *queue;
     dr_wall_ms since;
-    struct erasure_marks *list;
+    struct tombstones *list;
     uint64_t erasures;
     struct erasure_listing spared; /* items of new people */
     json_t *found;                 /* by their text: {IDENTIFIER: VALUE} */
@@ -27,7 +27,7 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
         return DR_OK;
     }
     r->erasures++;
-    return erasure_marks_add(r->queue, e, true, &r->list, err);
+    return tombstones_add(r->queue, e, true, &r->list, err);
 }
 
 enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_recall **out,
@@ -42,7 +42,7 @@ enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_re
 void dr_recall_destroy(struct dr_recall *r)
 {
     if (r != NULL) {
-        erasure_marks_destroy(r->list);
+        tombstones_destroy(r->list);
         dr_str_fini(&r->spared.first);
         json_decref(r->found);
         erasure_sets_fini(&r->taken);
@@ -53,7 +53,7 @@ void dr_recall_destroy(struct dr_recall *r)
 
 bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place *place)
 {
-    for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = r->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (way, place->places) {
             if (erasure_place_may_fit(way, m)) {
                 return true;
@@ -96,7 +96,7 @@ static json_t *read_key(const struct dr_recall_place *place, struct erasure_item
     return is_whole ? part.values : NULL;
 }
 
-static bool has_values(const struct erasure_marks *m, json_t *values)
+static bool has_values(const struct tombstones *m, json_t *values)
 {
     const char *name = NULL;
     json_t *value = NULL;
@@ -112,7 +112,7 @@ static bool has_values(const struct erasure_marks *m, json_t *values)
 }
 
 /* An older record, or one of another map, may not have collected the keys of this table. */
-static bool collects(const struct erasure_marks *m, json_t *key)
+static bool collects(const struct tombstones *m, json_t *key)
 {
     bool does = false;
     DR_EACH_PLACE (place, m->places) {
@@ -149,7 +149,7 @@ static void note_found(struct dr_recall *r, json_t *fitting)
 
 /* Returns whether the item is an erased person's. */
 static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
-                      const struct erasure_marks *m, struct erasure_item *item, json_t *key,
+                      const struct tombstones *m, struct erasure_item *item, json_t *key,
                       bool *is_spared_out)
 {
     bool is_theirs = false;
@@ -181,7 +181,7 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     DR_AUTO(json) json_t *key = read_key(place, &item);
     bool is_theirs = false;
     bool is_new = false, is_spared = false;
-    for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = r->list; m != NULL; m = m->next) {
         is_theirs = judge_fit(r, place, m, &item, key, &is_spared) || is_theirs;
         is_new = is_new || (key != NULL && has_values(m, key) &&
                             (was_deleted || (first->action == ERASURE_KEEP &&
@@ -204,7 +204,7 @@ static void forget_value(struct dr_recall *r, const char *name, const char *valu
     const char *id = NULL;
     json_t *fitting = NULL;
     void *next = NULL;
-    for (struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+    for (struct tombstones *m = r->list; m != NULL; m = m->next) {
         (void)erasure_set_remove(erasure_sets_find(&m->sets, name),
                                  erasure_hash(m->stored.key, value, strlen(value), hash));
     }
@@ -250,7 +250,7 @@ static enum dr_code add_undoable(void *arg, const struct dr_erasure *e, struct d
 {
     struct dr_recall *r = arg;
     return erasure_is_in_force(e) && !e->is_closing
-               ? erasure_marks_add(r->queue, e, true, &r->list, err)
+               ? tombstones_add(r->queue, e, true, &r->list, err)
                : DR_OK;
 }
 
@@ -285,8 +285,8 @@ static const char *name_columns(const struct erasure_place *place, struct erasur
 }
 
 /* A shared value that has a time comes from an archive or a restore, and not from a live item. */
-static void pick_from(const struct erasure_marks *m, const char *name, bool is_shared,
-                      json_t *values, json_t *picked)
+static void pick_from(const struct tombstones *m, const char *name, bool is_shared, json_t *values,
+                      json_t *picked)
 {
     char hash[DR_KEYED_HASH_BYTES];
     const struct erasure_set *set = erasure_sets_find(is_shared ? &m->shared : &m->sets, name);
@@ -306,8 +306,8 @@ void dr_recall_pick(struct dr_recall *r, const struct erasure_place *at, bool is
 {
     const struct erasure_origin origin = {.url = at->store, .database_id = at->database_id};
     DR_AUTO(str) struct dr_str name = {0};
-    (void)erasure_marks_aim(r->list, &origin);
-    for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+    (void)tombstones_aim(r->list, &origin);
+    for (const struct tombstones *m = r->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (at->table != NULL && dr_is_same_text(place->table, at->table) &&
                 (is_shared || place->action == ERASURE_DELETE)) {

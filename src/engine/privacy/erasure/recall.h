@@ -10,7 +10,7 @@
 #pragma once
 
 #include "archive/rows/rows.h"
-#include "engine/privacy/marks/place.h"
+#include "engine/privacy/tombstones/place.h"
 #include "engine/queue/queue.h"
 
 struct dr_recall;

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/words.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/privacy/erasure/erasure_private.h"
 #include "engine/queue/passwords.h"
 
@@ -16,7 +16,7 @@ enum { WORD_BYTES_MIN = 6, WORD_BYTES_MAX = 320, NUMBER_DIGITS_MIN = 14, PIECES_
 
 struct redaction {
     struct dr_queue *queue;
-    struct erasure_marks *list;
+    struct tombstones *list;
     json_t *words;
     bool has_failed;
 };
@@ -24,8 +24,7 @@ struct redaction {
 static enum dr_code add_final(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct redaction *r = arg;
-    return e->state == DR_ERASURE_FINAL ? erasure_marks_add(r->queue, e, true, &r->list, err)
-                                        : DR_OK;
+    return e->state == DR_ERASURE_FINAL ? tombstones_add(r->queue, e, true, &r->list, err) : DR_OK;
 }
 
 static bool is_letter(char c)
@@ -47,7 +46,7 @@ static void try_word(struct redaction *r, const char *word, size_t bytes, bool i
         plain[length++] = word[i];
         i += word[i] == '\'' && word[i + 1] == '\'';
     }
-    if (erasure_marks_have(r->list, plain, length)) {
+    if (tombstones_have(r->list, plain, length)) {
         r->has_failed |= json_object_setn_new_nocheck(r->words, word, bytes, json_true()) != 0;
     }
 }
@@ -146,6 +145,6 @@ enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
     const enum dr_code rc = redact_from(&r, op_id, at, err);
     (void)dr_queue_empty_log(q);
     json_decref(r.words);
-    erasure_marks_destroy(r.list);
+    tombstones_destroy(r.list);
     return rc;
 }

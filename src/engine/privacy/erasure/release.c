@@ -17,7 +17,7 @@ static bool leads_to_items(const struct erasure_place *place)
 
 /* A newsletter has one row for each person too, but that row is not the person's account. Without
  * a better place, as in a record of version 0.3.0, the first one counts. */
-static bool holds_people(const struct erasure_marks *m, const struct erasure_place *place)
+static bool contains_people(const struct tombstones *m, const struct erasure_place *place)
 {
     DR_EACH_PLACE (other, m->places) {
         if (leads_to_items(other)) {
@@ -35,8 +35,8 @@ static void take_conflict(void *named, const json_t *line)
 
 /* Gives `back` the identities of the record's people among the rows: of those who are back, or
  * with `wants_stranded` of those whose deleted row is among the conflicts. */
-static enum dr_code find_people(const struct erasure_marks *record, struct dr_rows *rows,
-                                json_t *conflicts, bool wants_stranded, struct erasure_marks *back,
+static enum dr_code find_people(const struct tombstones *record, struct dr_rows *rows,
+                                json_t *conflicts, bool wants_stranded, struct tombstones *back,
                                 struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
@@ -45,7 +45,7 @@ static enum dr_code find_people(const struct erasure_marks *record, struct dr_ro
         struct erasure_item item = {.row = row};
         DR_EACH_PLACE (place, record->nearby) {
             const bool fits =
-                holds_people(record, place) && erasure_item_fits(&item, record, place);
+                contains_people(record, place) && erasure_item_fits(&item, record, place);
             const json_t *line = fits ? erasure_named_find(conflicts, &item) : NULL;
             const bool is_back =
                 fits &&
@@ -62,14 +62,14 @@ static enum dr_code find_people(const struct erasure_marks *record, struct dr_ro
 /* Adds marks to the list *out, if there are such people among the part's rows; see find_people. */
 static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
                                 const struct dr_op *part, struct dr_rows *rows, json_t *conflicts,
-                                bool wants_stranded, struct erasure_marks **out, struct dr_err *err)
+                                bool wants_stranded, struct tombstones **out, struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *record = NULL;
-    DR_AUTO(marks) struct erasure_marks *found = NULL;
+    DR_AUTO(tombstones) struct tombstones *record = NULL;
+    DR_AUTO(tombstones) struct tombstones *found = NULL;
     bool is_nearby = false;
-    DR_TRY(erasure_marks_add(q, e, false, &record, err));
-    DR_TRY(erasure_marks_add(q, e, false, &found, err));
-    DR_TRY(erasure_marks_aim_at(record, q, part, &is_nearby, err));
+    DR_TRY(tombstones_add(q, e, false, &record, err));
+    DR_TRY(tombstones_add(q, e, false, &found, err));
+    DR_TRY(tombstones_aim_at(record, q, part, &is_nearby, err));
     erasure_sets_fini(&found->sets);
     erasure_sets_fini(&found->bound);
     found->stored.record.op_id = 0; /* so that the other people of the list count as owners */
@@ -78,7 +78,7 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
         return DR_OK;
     }
     const enum dr_code rc =
-        e->people == 1 ? erasure_marks_reset(found, err) : erasure_trace_marks(q, found, err);
+        e->people == 1 ? tombstones_reset(found, err) : erasure_trace_tombstones(q, found, err);
     found->next = *out;
     *out = found;
     found = NULL;
@@ -87,8 +87,7 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
 
 /* The people's own items were erased last, so they are the first to be rolled back. */
 enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e,
-                                  const json_t *lost, struct erasure_marks **list,
-                                  struct dr_err *err)
+                                  const json_t *lost, struct tombstones **list, struct dr_err *err)
 {
     for (size_t i = 0; i < json_array_size(lost); i++) {
         DR_AUTO(json) json_t *conflicts = json_object();
@@ -98,7 +97,7 @@ enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e
                                dr_reject_cause_name(DR_REJECT_KEY_TAKEN));
         if (json_object_size(conflicts) > 0) {
             DR_TRY(dr_queue_op(q, dr_json_get_integer(json_array_get(lost, i), "op"), &part, err));
-            DR_TRY(dr_look_open_whole(q, &part, &rows, err));
+            DR_TRY(dr_archive_view_open_whole(q, &part, &rows, err));
             const enum dr_code rc = mark_people(q, e, &part, rows, conflicts, true, list, err);
             dr_rows_close(rows);
             DR_TRY(rc);
@@ -111,9 +110,9 @@ enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e
 static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e,
                              const struct erasure_sets *sets, bool *is_done_out, struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *m = NULL;
+    DR_AUTO(tombstones) struct tombstones *m = NULL;
     *is_done_out = true;
-    DR_TRY(erasure_marks_add(q, e, false, &m, err));
+    DR_TRY(tombstones_add(q, e, false, &m, err));
     DR_EACH_SET (set, sets) {
         DR_EACH_MEMBER (hash, set) {
             *is_done_out &= !erasure_set_remove(erasure_sets_find(&m->sets, set->name), hash.text);
@@ -121,13 +120,13 @@ static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e,
                             ERASURE_RESTORED);
         }
     }
-    return *is_done_out ? DR_OK : erasure_marks_store(q, m, e->is_traced, err);
+    return *is_done_out ? DR_OK : tombstones_store(q, m, e->is_traced, err);
 }
 
 enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part, int64_t restore_id,
                                 struct dr_rows *restored, struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *back = NULL;
+    DR_AUTO(tombstones) struct tombstones *back = NULL;
     DR_AUTO(json) json_t *conflicts = json_object();
     struct dr_erasure e;
     bool is_done = false;

@@ -11,8 +11,8 @@
 #include "data/document.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure_private.h"
+#include "engine/queue/generation.h"
 #include "engine/queue/legal_holds.h"
-#include "engine/queue/marks.h"
 #include "engine/queue/policies.h"
 #include "engine/queue/step_env.h"
 #include "engine/undo/undo.h"
@@ -24,7 +24,7 @@ struct sieve {
     const struct dr_op *op; /* while it is loaded; or NULL */
     struct erasure_origin origin;
     struct erasure_returns returns;
-    struct erasure_marks *list;
+    struct tombstones *list;
     struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
     bool needs_trace;
     const json_t *lost; /* in a rollback: see dr_undo */
@@ -44,7 +44,7 @@ static void destroy(void *arg)
 {
     struct sieve *s = arg;
     if (s != NULL) {
-        erasure_marks_destroy(s->list);
+        tombstones_destroy(s->list);
         json_decref(s->mentions);
         json_decref(s->files);
         dr_str_fini(&s->shared.first);
@@ -66,19 +66,19 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
         return DR_OK;
     }
     s->needs_trace |= !e->is_traced;
-    return erasure_marks_add(s->queue, e, true, &s->list, err);
+    return tombstones_add(s->queue, e, true, &s->list, err);
 }
 
-static bool is_erased_again(const struct erasure_marks *own, const struct erasure_marks *list)
+static bool is_erased_again(const struct tombstones *own, const struct tombstones *list)
 {
-    while (list != NULL && !erasure_marks_agree(list, &list->sets, own)) {
+    while (list != NULL && !tombstones_agree(list, &list->sets, own)) {
         list = list->next;
     }
     return list != NULL;
 }
 
 /* For a person whom a restore has brought back, the erasure's archive is just an older one. */
-static void forget_restored(struct erasure_marks *own)
+static void forget_restored(struct tombstones *own)
 {
     DR_EACH_SET (set, &own->shared) {
         DR_EACH_MEMBER (hash, set) {
@@ -94,15 +94,15 @@ static void forget_restored(struct erasure_marks *own)
  * the items whose links the first has masked, so for one held person the first counts too. */
 static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *own = NULL;
+    DR_AUTO(tombstones) struct tombstones *own = NULL;
     struct dr_op op;
     uint64_t held = 0;
     DR_TRY(dr_queue_op(s->queue, s->own.op_id, &op, err));
-    DR_TRY(erasure_marks_add(s->queue, &s->own, false, &own, err));
+    DR_TRY(tombstones_add(s->queue, &s->own, false, &own, err));
     DR_TRY(dr_queue_held(s->queue, op.id, &held, err));
     if (held > 0) {
         const bool is_repeated = s->own.people == 1 && is_erased_again(own, s->list);
-        return is_repeated ? erasure_marks_add(s->queue, &s->own, false, &s->list, err) : DR_OK;
+        return is_repeated ? tombstones_add(s->queue, &s->own, false, &s->list, err) : DR_OK;
     }
     if (op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
         op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
@@ -112,8 +112,8 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
     forget_restored(own);
     erasure_sets_merge(&all, &own->sets);
     erasure_sets_merge(&all, &own->shared);
-    for (struct erasure_marks *m = s->list; m != NULL; m = m->next) {
-        if (m->stored.record.is_closing && erasure_marks_agree(m, &m->again, own)) {
+    for (struct tombstones *m = s->list; m != NULL; m = m->next) {
+        if (m->stored.record.is_closing && tombstones_agree(m, &m->again, own)) {
             continue;
         }
         DR_EACH_SET (set, &all) {
@@ -124,9 +124,9 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err *err)
+static enum dr_code load_tombstones(struct sieve *s, bool *is_any_out, struct dr_err *err)
 {
-    erasure_marks_destroy(s->list);
+    tombstones_destroy(s->list);
     s->list = NULL;
     DR_TRY(dr_queue_each_erasure(s->queue, s->origin.at, add_erasure, s, err));
     if (s->op != NULL && s->own.op_id != 0 && s->list != NULL) {
@@ -135,18 +135,18 @@ static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err 
     if (s->op != NULL && s->own.op_id != 0) {
         DR_TRY(erasure_add_stranded(s->queue, &s->own, s->lost, &s->list, err));
     }
-    *is_any_out = s->op == NULL && erasure_marks_aim(s->list, &s->origin);
-    return s->op != NULL ? erasure_marks_aim_at(s->list, s->queue, s->op, is_any_out, err) : DR_OK;
+    *is_any_out = s->op == NULL && tombstones_aim(s->list, &s->origin);
+    return s->op != NULL ? tombstones_aim_at(s->list, s->queue, s->op, is_any_out, err) : DR_OK;
 }
 
-static enum dr_code load_traced_marks(struct sieve *s, bool *is_any_out, struct dr_err *err)
+static enum dr_code load_traced_tombstones(struct sieve *s, bool *is_any_out, struct dr_err *err)
 {
-    DR_TRY(load_marks(s, is_any_out, err));
+    DR_TRY(load_tombstones(s, is_any_out, err));
     if (!*is_any_out || !s->needs_trace) {
         return DR_OK;
     }
     DR_TRY(dr_erasure_trace(s->queue, err));
-    return load_marks(s, is_any_out, err);
+    return load_tombstones(s, is_any_out, err);
 }
 
 /* *out is NULL if no erasure concerns the archive. */
@@ -157,7 +157,7 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
     *out = NULL;
     *s = wanted;
     s->returns = erasure_returns_of(s->queue, s->op);
-    const enum dr_code rc = load_traced_marks(s, &is_any, err);
+    const enum dr_code rc = load_traced_tombstones(s, &is_any, err);
     if (rc == DR_OK && is_any) {
         *out = s;
     } else {
@@ -168,7 +168,7 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
 
 static bool has_place(const struct sieve *s, const struct dr_archived_table *table)
 {
-    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (place->action != ERASURE_KEEP && erasure_place_has_table(place, table)) {
                 return true;
@@ -292,7 +292,7 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
     bool has_any = false;
     const bool is_document = item->row->table->kind == DR_ARCHIVED_DOCUMENT;
     DR_AUTO(json) json_t *paths = is_document ? json_array() : NULL;
-    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             const bool fits = place->action == ERASURE_CLEAR && erasure_item_fits(item, m, place);
             has_any |= fits;
@@ -345,7 +345,7 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
     after.is_after = row->table->is_update;
     enum dr_code rc = DR_OK;
     *out = ERASURE_OTHER;
-    for (const struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
+    for (const struct tombstones *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (*out != ERASURE_THEIRS && place->action != ERASURE_KEEP &&
                 place->action != ERASURE_CLEAR) {
@@ -474,9 +474,9 @@ static void follow_rename(const struct sieve *s, const struct dr_archived_table 
     struct dr_archived_table today = *table;
     const char *name = table->shape.schema == NULL
                            ? NULL
-                           : dr_fit_table_name(&(struct dr_fit_place){s->fit, table->shape.schema,
-                                                                      table->shape.table, NULL});
-    for (const struct erasure_marks *m = s->list; name != NULL && m != NULL; m = m->next) {
+                           : dr_fit_table_name(&(struct dr_fit_location){
+                                 s->fit, table->shape.schema, table->shape.table, NULL});
+    for (const struct tombstones *m = s->list; name != NULL && m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             today.shape.table = name;
             const bool is_named = erasure_place_has_table(place, &today);
@@ -526,7 +526,7 @@ static void add_columns(const struct erasure_fields *paths, struct dr_str *out)
 static void list_personal(const struct sieve *s, struct dr_str *out)
 {
     dr_str_clear(out);
-    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             add_columns(place->match, out);
             add_columns(place->clears, out);
@@ -554,7 +554,7 @@ static enum dr_code learn_files_of_other_steps(struct sieve *s, const struct dr_
     if (dr_rows_table_count(own) != 1 || !dr_rows_is_attached(dr_rows_table_at(own, 0))) {
         return DR_OK;
     }
-    DR_TRY(dr_look_open_whole(env->queue, s->op, &rows, err));
+    DR_TRY(dr_archive_view_open_whole(env->queue, s->op, &rows, err));
     const enum dr_code rc = learn_files(s, rows, err);
     s->mentioning.count = 0;
     dr_rows_close(rows);
@@ -578,8 +578,9 @@ static enum dr_code sift_rows(struct sieve *s, const struct dr_step_env *env, st
 static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,
                               struct dr_choice *out, struct dr_err *err)
 {
-    const struct dr_archive_object known = {
-        .id = l->step_id, .bytes = l->mark.archive_bytes, .frames = l->mark.archive_frames};
+    const struct dr_archive_object known = {.id = l->step_id,
+                                            .bytes = l->checkpoint.archive_bytes,
+                                            .frames = l->checkpoint.archive_frames};
     struct dr_rows *rows = NULL;
     struct sieve *s = NULL;
     struct dr_op op;
@@ -619,7 +620,8 @@ enum dr_code dr_erasure_warn(const struct dr_step_env *env, const struct dr_leas
                              struct dr_err *err)
 {
     struct dr_choice left_out = {0};
-    const enum dr_code rc = l->mark.archive_frames > 0 ? sift_step(env, l, &left_out, err) : DR_OK;
+    const enum dr_code rc =
+        l->checkpoint.archive_frames > 0 ? sift_step(env, l, &left_out, err) : DR_OK;
     dr_choice_fini(&left_out);
     return rc;
 }

@@ -21,7 +21,7 @@ enum pass {
 
 struct tracing {
     struct dr_queue *queue;
-    struct erasure_marks *list;
+    struct tombstones *list;
     uint64_t work; /* a hash of the erasures in the list */
     json_t *plain; /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
     struct dr_recollection noticed; /* with an unread archive, it is tried again the next time */
@@ -44,7 +44,7 @@ static enum dr_code add_untraced(void *arg, const struct dr_erasure *e, struct d
         return DR_OK;
     }
     t->work = dr_fnv1a_numbers(t->work, facts, sizeof facts / sizeof facts[0]);
-    return erasure_marks_add(t->queue, e, false, &t->list, err);
+    return tombstones_add(t->queue, e, false, &t->list, err);
 }
 
 bool erasure_may_have_items(const struct dr_op *op)
@@ -80,8 +80,8 @@ enum dr_code dr_erasure_list_updated(struct dr_queue *q, struct dr_str *out, str
     return dr_each_op(q, note_update, out, err);
 }
 
-struct gift {
-    struct erasure_marks *marks;
+struct exported_value {
+    struct tombstones *tombstones;
     json_t *plain, *rivals, *shared, *live;
     int64_t *doubted_op;
     enum pass pass;
@@ -94,8 +94,8 @@ struct gift {
 /* Somebody else's item had this key, before the person's item or after it. */
 static bool take_key(void *arg, const char *value, size_t bytes)
 {
-    struct gift *g = arg;
-    struct erasure_marks *m = g->marks;
+    struct exported_value *g = arg;
+    struct tombstones *m = g->tombstones;
     char hash[DR_KEYED_HASH_BYTES];
     const dr_wall_ms seen =
         erasure_sets_time(&m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
@@ -114,9 +114,9 @@ static bool take_key(void *arg, const char *value, size_t bytes)
     return false;
 }
 
-static void add_value(struct gift *g, const char *name, const char *value, size_t bytes)
+static void add_value(struct exported_value *g, const char *name, const char *value, size_t bytes)
 {
-    struct erasure_marks *m = g->marks;
+    struct tombstones *m = g->tombstones;
     char hash[DR_KEYED_HASH_BYTES];
     const bool is_known =
         erasure_sets_have(&m->sets, name, erasure_hash(m->stored.key, value, bytes, hash));
@@ -154,9 +154,9 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
                                                   json_stringn_nocheck(value, bytes)) != 0;
 }
 
-static bool take_gift(void *arg, const char *value, size_t bytes)
+static bool take_exported_value(void *arg, const char *value, size_t bytes)
 {
-    struct gift *g = arg;
+    struct exported_value *g = arg;
     if (g->pass == PASS_OTHERS && strchr(g->name, '.') == NULL) { /* identities stay on record */
         (void)take_key(g, value, bytes);
     }
@@ -166,9 +166,9 @@ static bool take_gift(void *arg, const char *value, size_t bytes)
     return false;
 }
 
-static void add_combinations(struct gift *g)
+static void add_combinations(struct exported_value *g)
 {
-    DR_EACH_PLACE (place, g->marks->places) {
+    DR_EACH_PLACE (place, g->tombstones->places) {
         DR_AUTO(str) struct dr_str name = {0};
         DR_AUTO(str) struct dr_str value = {0};
         if (erasure_join(place, g->values, &name, &value)) {
@@ -178,43 +178,43 @@ static void add_combinations(struct gift *g)
 }
 
 /* The person's newest item with the key decides. `op_id` is 0 if that is surely gone. */
-static void note_live(struct gift *g, const char *name, int64_t op_id)
+static void note_live(struct exported_value *g, const char *name, int64_t op_id)
 {
     char hash[DR_KEYED_HASH_BYTES];
     const char *key = dr_json_get_text(g->values, name);
     if (key == NULL || g->live == NULL) {
         return;
     }
-    (void)erasure_hash(g->marks->stored.key, key, strlen(key), hash);
-    if (erasure_sets_time(&g->marks->seen, name, hash) <= g->at) {
+    (void)erasure_hash(g->tombstones->stored.key, key, strlen(key), hash);
+    if (erasure_sets_time(&g->tombstones->seen, name, hash) <= g->at) {
         DR_AUTO(json) json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
         (void)json_object_update_recursive(g->live, more);
     }
 }
 
 static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_live,
-                       struct erasure_marks *m, struct erasure_item *item,
+                       struct tombstones *m, struct erasure_item *item,
                        const struct erasure_place *place)
 {
     const bool is_erased = dr_uid_is_private(op->uid) && op->status != DR_O_ROLLED_BACK;
-    struct gift g = {.marks = m,
-                     .plain = t->plain,
-                     .rivals = t->noticed.rivals,
-                     .shared = t->noticed.shared,
-                     .live = is_erased ? NULL : t->noticed.live,
-                     .doubted_op = &t->noticed.doubted_op,
-                     .name = erasure_text(place->gives, place->key),
-                     .place = place->name,
-                     .pass = t->pass,
-                     .at = item->at,
-                     .values = json_object()};
+    struct exported_value g = {.tombstones = m,
+                               .plain = t->plain,
+                               .rivals = t->noticed.rivals,
+                               .shared = t->noticed.shared,
+                               .live = is_erased ? NULL : t->noticed.live,
+                               .doubted_op = &t->noticed.doubted_op,
+                               .name = erasure_text(place->gives, place->key),
+                               .place = place->name,
+                               .pass = t->pass,
+                               .at = item->at,
+                               .values = json_object()};
     if (t->pass == PASS_OTHERS && g.name != NULL) {
         (void)erasure_item_values(item, place->key, take_key, &g);
     }
     DR_EACH_FIELD (f, t->pass == PASS_OWN ? place->gives : place->shares) {
         g.name = f->text;
         if (g.name != NULL) {
-            (void)erasure_item_values(item, f->path, take_gift, &g);
+            (void)erasure_item_values(item, f->path, take_exported_value, &g);
         }
     }
     add_combinations(&g);
@@ -236,23 +236,23 @@ static bool gives_rows(const struct tracing *t, const struct erasure_place *plac
     return t->pass == PASS_OWN && dot != NULL && strcasestr(t->updated, dot + 1) != NULL;
 }
 
-static bool is_own_part(const struct dr_op *op, const struct erasure_marks *m)
+static bool is_own_part(const struct dr_op *op, const struct tombstones *m)
 {
     return op->parent_id != 0 && op->parent_id == m->stored.record.op_id;
 }
 
 /* What is in the erasure's own archives was judged while it was live. */
-static bool is_theirs(const struct dr_op *op, const struct erasure_marks *m,
-                      struct erasure_item *item, const struct erasure_place *place)
+static bool is_theirs(const struct dr_op *op, const struct tombstones *m, struct erasure_item *item,
+                      const struct erasure_place *place)
 {
-    struct erasure_marks alone = *m;
+    struct tombstones alone = *m;
     alone.next = NULL;
     return is_own_part(op, m) ? erasure_item_fits(item, m, place)
                               : erasure_item_owner(item, &alone, m, place) == ERASURE_THEIRS ||
                                     erasure_item_continues(item, m, place);
 }
 
-static void note_lead(json_t *leads, struct erasure_item *item, const struct erasure_marks *m,
+static void note_lead(json_t *leads, struct erasure_item *item, const struct tombstones *m,
                       const struct erasure_place *place)
 {
     if (leads != NULL && erasure_item_fits(item, m, place)) {
@@ -274,7 +274,7 @@ static bool may_have_rivals(const struct tracing *t, const struct erasure_place 
            place->distance != ERASURE_NO_DISTANCE && !place->names_owner;
 }
 
-static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct erasure_item *item)
+static void note_rivals(struct tracing *t, const struct tombstones *m, struct erasure_item *item)
 {
     DR_EACH_PLACE (way, m->nearby) {
         DR_EACH_FIELD (f, way->match) {
@@ -290,14 +290,13 @@ static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct
 }
 
 static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct erasure_returns *r,
-                               struct erasure_marks *m, struct erasure_item *item,
-                               struct dr_err *err)
+                               struct tombstones *m, struct erasure_item *item, struct dr_err *err)
 {
     const uint64_t before = m->added;
-    bool is_stranger = t->pass == PASS_OTHERS && !is_own_part(op, m);
+    bool is_unknown = t->pass == PASS_OTHERS && !is_own_part(op, m);
     DR_EACH_PLACE (place, m->nearby) {
-        is_stranger =
-            is_stranger && (place->action == ERASURE_CLEAR || !is_theirs(op, m, item, place));
+        is_unknown =
+            is_unknown && (place->action == ERASURE_CLEAR || !is_theirs(op, m, item, place));
     }
     DR_EACH_PLACE (place, m->nearby) {
         if (may_have_rivals(t, place) && erasure_item_fits(item, m, place)) {
@@ -306,15 +305,15 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
         DR_AUTO(str) struct dr_str key = {0};
         if (gives_rows(t, place) && is_theirs(op, m, item, place) &&
             erasure_item_name_row(item, place, &key)) {
-            add_value(&(struct gift){.marks = m, .at = item->at}, DR_ERASURE_ROWS, key.data,
-                      key.len);
+            add_value(&(struct exported_value){.tombstones = m, .at = item->at}, DR_ERASURE_ROWS,
+                      key.data, key.len);
         }
         if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
-            (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
+            (is_unknown || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
             DR_TRY(erasure_returns_read(r, err));
             take_gifts(t, op, t->is_live || r->since != 0, m, item, place);
-            note_lead(is_stranger ? NULL : t->noticed.leads, item, m, place);
-            DR_TRY(is_stranger ? DR_OK : erasure_item_note_own(r, item, m, place, err));
+            note_lead(is_unknown ? NULL : t->noticed.leads, item, m, place);
+            DR_TRY(is_unknown ? DR_OK : erasure_item_note_own(r, item, m, place, err));
         }
     }
     t->has_added |= m->added > before;
@@ -324,7 +323,7 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
 static bool has_place(const struct tracing *t, const struct dr_archived_table *table,
                       bool (*fits)(const struct tracing *t, const struct erasure_place *place))
 {
-    for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = t->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (fits(t, place) && erasure_place_has_table(place, table)) {
                 return true;
@@ -349,7 +348,7 @@ static enum dr_code follow_item(struct tracing *t, const struct dr_op *op, bool 
                                 struct erasure_returns *r, struct erasure_item *item,
                                 struct dr_err *err)
 {
-    for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+    for (struct tombstones *m = t->list; m != NULL; m = m->next) {
         const uint64_t before = m->added;
         bool has_lasted = is_settled && !erasure_item_is_replaced(item, m);
         if (t->pass == PASS_OTHERS && !is_settled) {
@@ -396,11 +395,11 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     if (!erasure_may_have_items(op)) {
         return DR_OK;
     }
-    DR_TRY(erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err));
+    DR_TRY(tombstones_aim_at(t->list, t->queue, op, &is_concerned, err));
     if (!is_concerned) {
         return DR_OK;
     }
-    enum dr_code rc = dr_look_open_whole(t->queue, op, &rows, err);
+    enum dr_code rc = dr_archive_view_open_whole(t->queue, op, &rows, err);
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         rc = has_place(t, table, gives_identifiers) ? follow_table(t, op, rows, table, err) : DR_OK;
@@ -417,7 +416,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
 static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *err)
 {
     bool is_needed = pass == PASS_OWN && t->updated[0] != '\0';
-    for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = t->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->places) {
             is_needed |= has_gifts(place);
         }
@@ -438,9 +437,9 @@ static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
     return DR_OK;
 }
 
-void erasure_trace_fit(struct erasure_marks *m, struct erasure_item *item)
+void erasure_trace_fit(struct tombstones *m, struct erasure_item *item)
 {
-    struct gift g = {.marks = m, .pass = PASS_OWN, .values = item->fitting};
+    struct exported_value g = {.tombstones = m, .pass = PASS_OWN, .values = item->fitting};
     const char *name = NULL;
     json_t *value = NULL;
     json_object_foreach(item->fitting, name, value)
@@ -451,7 +450,7 @@ void erasure_trace_fit(struct erasure_marks *m, struct erasure_item *item)
     item->has_failed |= g.has_failed;
 }
 
-enum dr_code erasure_trace_marks(struct dr_queue *q, struct erasure_marks *m, struct dr_err *err)
+enum dr_code erasure_trace_tombstones(struct dr_queue *q, struct tombstones *m, struct dr_err *err)
 {
     return follow_own(&(struct tracing){.queue = q, .list = m}, err);
 }
@@ -466,8 +465,8 @@ static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
             return DR_OK;
         }
         (void)json_object_clear(t->plain);
-        for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
-            DR_TRY(erasure_marks_reset(m, err));
+        for (struct tombstones *m = t->list; m != NULL; m = m->next) {
+            DR_TRY(tombstones_reset(m, err));
         }
     }
 }
@@ -475,10 +474,10 @@ static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
 static enum dr_code trace(struct tracing *t, struct dr_err *err)
 {
     DR_TRY(follow_all(t, err));
-    for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = t->list; m != NULL; m = m->next) {
         const bool is_complete = !t->noticed.has_unread && m->stored.record.done_at != 0;
         if (m->added > 0 || is_complete) {
-            DR_TRY(erasure_marks_store(t->queue, m, is_complete, err));
+            DR_TRY(tombstones_store(t->queue, m, is_complete, err));
         }
     }
     return DR_OK;
@@ -489,9 +488,9 @@ enum dr_code dr_erasure_recollect(struct dr_queue *q, const struct dr_erasure_re
                                   json_t **out, struct dr_err *err)
 {
     struct tracing t = {.queue = q, .noticed = *r, .plain = *out = json_object()};
-    DR_AUTO(marks) struct erasure_marks *marks = NULL;
-    DR_TRY(erasure_marks_draft(erasure, places, &marks, err));
-    t.list = marks;
+    DR_AUTO(tombstones) struct tombstones *tombstones = NULL;
+    DR_TRY(tombstones_draft(erasure, places, &tombstones, err));
+    t.list = tombstones;
     const enum dr_code rc = follow_all(&t, err);
     *r = t.noticed;
     return rc;
@@ -512,7 +511,7 @@ static enum dr_code trace_unless_fresh(struct dr_queue *q, bool may_rest, struct
         rests_until = rc == DR_OK ? dr_mono_now() + (dr_mono_now() - begin) * REST_FACTOR : 0;
         last_work = t.work;
     }
-    erasure_marks_destroy(t.list);
+    tombstones_destroy(t.list);
     return rc;
 }
 
@@ -530,7 +529,7 @@ enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err)
 
 struct census {
     struct dr_queue *queue;
-    struct erasure_marks *marks;
+    struct tombstones *tombstones;
     uint64_t count;
     dr_wall_ms until;
 };
@@ -540,8 +539,8 @@ static enum dr_code count_archive(void *arg, const struct dr_op *op, struct dr_e
     struct census *c = arg;
     bool is_concerned = false;
     const enum dr_code rc =
-        erasure_may_have_items(op) && op->parent_id != c->marks->stored.record.op_id
-            ? erasure_marks_aim_at(c->marks, c->queue, op, &is_concerned, err)
+        erasure_may_have_items(op) && op->parent_id != c->tombstones->stored.record.op_id
+            ? tombstones_aim_at(c->tombstones, c->queue, op, &is_concerned, err)
             : DR_OK;
     c->count += is_concerned;
     c->until = is_concerned && op->archive_until > c->until ? op->archive_until : c->until;
@@ -553,11 +552,11 @@ enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasu
                                        struct dr_err *err)
 {
     struct census c = {.queue = q};
-    enum dr_code rc = erasure_marks_add(q, e, false, &c.marks, err);
+    enum dr_code rc = tombstones_add(q, e, false, &c.tombstones, err);
     if (rc == DR_OK) {
         rc = dr_each_op(q, count_archive, &c, err);
     }
-    erasure_marks_destroy(c.marks);
+    tombstones_destroy(c.tombstones);
     *count_out = c.count;
     *until_out = c.until;
     return rc;

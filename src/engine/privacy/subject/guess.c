@@ -51,13 +51,13 @@ const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES])
     return strcmp(buf, "people") == 0 ? "person" : buf;
 }
 
-bool dr_guess_holds_people(const char *table)
+bool dr_guess_contains_people(const char *table)
 {
     char word[DR_GUESS_WORD_BYTES];
     return dr_outline_has_word(dr_guess_singular(table, word), DR_GUESS_PEOPLE);
 }
 
-bool dr_guess_holds_staff(const char *table)
+bool dr_guess_contains_staff(const char *table)
 {
     char word[DR_GUESS_WORD_BYTES];
     return dr_outline_has_word(dr_guess_singular(table, word), "employee staff admin agent");
@@ -225,7 +225,7 @@ bool dr_guess_is_personal(const char *table, const json_t *column)
              dr_outline_has_word(name, personal_texts) && !dr_guess_is_about_value(name)) ||
             (dr_outline_has_word(name, personal_values) &&
              !dr_outline_has_word(name, "is has type verified confirmed enabled")) ||
-            (strcasecmp(name, "name") == 0 && dr_guess_holds_people(table)));
+            (strcasecmp(name, "name") == 0 && dr_guess_contains_people(table)));
 }
 
 bool dr_guess_is_list(const json_t *column)
@@ -304,7 +304,7 @@ static bool has_text_ids(const json_t *tables)
         for (size_t k = 0; k < json_array_size(columns); k++) {
             const json_t *c = json_array_get(columns, k);
             has |= dr_guess_is_key(t, name_of(c)) && dr_guess_has_class(c, "text id") &&
-                   dr_guess_holds_people(name_of(t));
+                   dr_guess_contains_people(name_of(t));
         }
     }
     return has;
@@ -397,7 +397,7 @@ bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const jso
               dr_guess_type_column(table, column) == NULL;
     for (size_t i = 0; is_role && i < json_array_size(tables); i++) { /* such as "authors" */
         const char *other = name_of(json_array_get(tables, i));
-        is_role = json_array_get(tables, i) == table || dr_guess_holds_people(other) ||
+        is_role = json_array_get(tables, i) == table || dr_guess_contains_people(other) ||
                   !dr_guess_refers_to(column, other);
     }
     return is_role;

@@ -13,9 +13,9 @@ enum { DR_GUESS_WORD_BYTES = 64 };
 
 /* "user" for "auth_users". */
 const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES]);
-bool dr_guess_holds_people(const char *table);
+bool dr_guess_contains_people(const char *table);
 /* Such as "employees", who serve the other people. */
-bool dr_guess_holds_staff(const char *table);
+bool dr_guess_contains_staff(const char *table);
 /* Such as "countries" or "products", whose rows are nobody's, whatever their columns are called. */
 bool dr_guess_is_lookup(const char *table);
 /* Whether `name` is like "user_id" for the table "users". */

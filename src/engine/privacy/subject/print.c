@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/plan/columns.h"
 #include "engine/privacy/subject/subject.h"
 

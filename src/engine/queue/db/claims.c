@@ -12,7 +12,7 @@
 #include "engine/queue/daemons.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { DECLINE_MS = 60000, PASS_MS = 3000, CHORE_RETRY_MS = 10000 };
+enum { DECLINE_MS = 60000, PASS_MS = 3000, CLEANUP_TASK_RETRY_MS = 10000 };
 
 /* A step that is still leased belongs to nobody any more. */
 static enum dr_code set_owner(struct dr_queue *q, int64_t op_id, int64_t owner, struct dr_err *err)
@@ -54,12 +54,12 @@ struct claim_work {
 static enum dr_code run_claim(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char offer[] = "SELECT {schema}.find_offer(?, ?)";
-    static const char chore[] = "SELECT min(op_id) FROM chores WHERE daemon=?";
+    static const char cleanup_task[] = "SELECT min(op_id) FROM chores WHERE daemon=?";
     static const char forget[] = "DELETE FROM declines WHERE op_id=? AND daemon=?";
     struct claim_work *w = job->arg;
     const int64_t self = atomic_load(&q->owner);
-    enum dr_code rc = w->what == DR_CLAIM_CHORE
-                          ? dr_q_int(&q->w, &w->op_id, 0, err, chore, "i", self)
+    enum dr_code rc = w->what == DR_CLAIM_CLEANUP_TASK
+                          ? dr_q_int(&q->w, &w->op_id, 0, err, cleanup_task, "i", self)
                           : dr_q_int(&q->w, &w->op_id, 0, err, offer, "ii", self, (int64_t)w->what);
     job->is_quiet = w->op_id == 0;
     DR_TRY(rc);
@@ -168,7 +168,7 @@ static enum dr_code decline(struct dr_queue *q, const struct release_work *w, st
     DR_TRY(dr_q_run(&q->w, err, sql, "iisi", w->op_id, atomic_load(&q->owner), w->inability,
                     (int64_t)(has_reason             ? DECLINE_MS
                               : w->inability != NULL ? PASS_MS
-                                                     : CHORE_RETRY_MS)));
+                                                     : CLEANUP_TASK_RETRY_MS)));
     return has_reason ? dr_q_run(&q->w, err, daemon_unable_sql, "") : DR_OK;
 }
 
@@ -212,12 +212,12 @@ enum dr_code dr_queue_is_idle_here(struct dr_queue *q, bool *is_out, struct dr_e
 
 /* ---- where an operation was planned ---- */
 
-struct place {
+struct location {
     char host[DR_NAME_BYTES / 2];
     char folder[PATH_MAX];
 };
 
-static void find_place(const struct dr_queue *q, struct place *out)
+static void find_place(const struct dr_queue *q, struct location *out)
 {
     dr_q_host_name(out->host);
     if (realpath(q->dir, out->folder) != NULL) {
@@ -232,7 +232,7 @@ static void find_place(const struct dr_queue *q, struct place *out)
 enum dr_code dr_q_note_home(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     static const char sql[] = "UPDATE operations SET home_host=?, home_folder=? WHERE id=?";
-    struct place here;
+    struct location here;
     if (!dr_queue_is_shared(q)) {
         return DR_OK;
     }
@@ -253,7 +253,7 @@ enum dr_code dr_queue_home(struct dr_queue *q, int64_t op_id, struct dr_home *ou
 {
     static const char sql[] = "SELECT home_host IN ('', ?), home_folder IN ('', ?),"
                               " home_host || ':' || home_folder FROM operations WHERE id=?";
-    struct place here;
+    struct location here;
     find_place(q, &here);
     *out = (struct dr_home){0};
     return dr_q_each(&q->r, take_home, out, err, sql, "ssi", here.host, here.folder, op_id);

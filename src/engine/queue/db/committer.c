@@ -75,7 +75,7 @@ static enum dr_code run_group(struct dr_queue *q, struct queue_job *group, struc
     } else {
         dialect->rollback(q);
     }
-    dr_fault_mark("queue.commit.after");
+    dr_fault_point("queue.commit.after");
     return rc;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Wishes and tuning: what any process may ask of an operation. A wish takes effect at once for
- * steps that are not leased, and for the others when their worker gives them back. */
+/* Desired states and tuning: what any process may ask of an operation. A request takes effect at
+ * once for steps that are not leased, and for the others when their worker gives them back. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,9 +11,9 @@
 #include "engine/queue/children.h"
 #include "engine/queue/db/queue_private.h"
 
-struct wish_work {
+struct desired_state_work {
     int64_t op_id;
-    enum dr_wish wish;
+    enum dr_desired_state desired_state;
     const char *by;
     const char *reason;
     enum dr_cause limit;        /* of a pause or stop by drover itself */
@@ -102,11 +102,12 @@ enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *op, struc
     return DR_OK;
 }
 
-static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum dr_wish wish,
-                               bool is_rolling_back, struct dr_err *err)
+static enum dr_code check_desired_state(struct dr_queue *q, const struct dr_op *op,
+                                        enum dr_desired_state desired_state, bool is_rolling_back,
+                                        struct dr_err *err)
 {
-    switch (wish) {
-    case DR_WISH_RUN:
+    switch (desired_state) {
+    case DR_DESIRED_RUN:
         if (op->status == DR_O_STOPPED && op->is_archive_expired && op->archive_until != 0 &&
             !op->is_atomic) {
             return refuse(op, "cannot go on: its archive has expired; submit its job again", err);
@@ -120,7 +121,7 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
             return refuse(op, "has ended with misfits or damage; submit its job again", err);
         }
         return check_run(op, err);
-    case DR_WISH_PAUSE:
+    case DR_DESIRED_PAUSE:
         if (dr_op_status_is_final(op->status) || dr_op_is_incomplete(op)) {
             return refuse(op, "has ended: there is nothing to pause", err);
         }
@@ -130,21 +131,21 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
         return op->status == DR_O_PLANNED
                    ? refuse(op, "is only planned: there is nothing to pause", err)
                    : DR_OK;
-    case DR_WISH_STOP:
+    case DR_DESIRED_STOP:
         if (op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK ||
             (op->status == DR_O_BLOCKED && dr_op_is_incomplete(op))) {
             return refuse(op, "has ended: there is nothing to stop", err);
         }
         return is_rolling_back ? refuse(op, "is rolling back; pause it instead", err) : DR_OK;
-    case DR_WISH_ROLLBACK:
+    case DR_DESIRED_ROLLBACK:
         if (op->is_archive_expired && !op->is_irreversible) {
             return refuse_expired(op, err);
         }
-        return dr_op_status_of(op->wish, op->count) == DR_O_ROLLED_BACK
+        return dr_op_status_of(op->desired_state, op->count) == DR_O_ROLLED_BACK
                    ? refuse(op, "is rolled back already", err)
                    : dr_q_check_return(q, op, err);
-    case DR_WISH_HOLD:
-    case DR_WISH_COUNT:
+    case DR_DESIRED_UNAPPROVED:
+    case DR_DESIRED_COUNT:
         break;
     }
     return dr_fail(err, DR_INTERNAL, "no such wish");
@@ -157,7 +158,8 @@ static enum dr_code read_direction(struct dr_queue *q, int64_t op_id, int64_t *i
                     "i", op_id);
 }
 
-static enum dr_code apply_wish(struct dr_queue *q, const struct wish_work *w, struct dr_err *err)
+static enum dr_code apply_desired_state(struct dr_queue *q, const struct desired_state_work *w,
+                                        struct dr_err *err)
 {
     static const char set[] =
         "UPDATE operations SET wish=?, wish_by=?, wish_reason=?, is_rolling_back=?, waiting='',"
@@ -173,48 +175,49 @@ static enum dr_code apply_wish(struct dr_queue *q, const struct wish_work *w, st
         return DR_OK;
     }
     /* Resuming a paused rollback goes on with the rollback. */
-    bool is_resumed_undo = w->wish == DR_WISH_RUN && is_rolling_back != 0 &&
+    bool is_resumed_undo = w->desired_state == DR_DESIRED_RUN && is_rolling_back != 0 &&
                            (op->status == DR_O_PAUSED || op->status == DR_O_PAUSING);
-    enum dr_wish wish = is_resumed_undo ? DR_WISH_ROLLBACK : w->wish;
-    DR_TRY(check_wish(q, op, wish, is_rolling_back != 0, err));
-    if (wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
+    enum dr_desired_state desired_state = is_resumed_undo ? DR_DESIRED_ROLLBACK : w->desired_state;
+    DR_TRY(check_desired_state(q, op, desired_state, is_rolling_back != 0, err));
+    if (desired_state == DR_DESIRED_RUN && dr_q_must_turn_back(op)) {
         return dr_q_turn_back(q, w->op_id, 0, QUEUE_BY_FAILURE, w->by,
                               "a step failed while it was paused", err);
     }
-    if (wish == DR_WISH_ROLLBACK && is_rolling_back == 0) {
+    if (desired_state == DR_DESIRED_ROLLBACK && is_rolling_back == 0) {
         return dr_q_turn_back(q, w->op_id, 0, w->trigger, w->by, w->reason, err);
     }
-    DR_TRY(dr_q_run(&q->w, err, set, "issisii", (int64_t)wish, w->by == NULL ? "" : w->by,
+    DR_TRY(dr_q_run(&q->w, err, set, "issisii", (int64_t)desired_state, w->by == NULL ? "" : w->by,
                     w->reason == NULL ? "" : w->reason,
-                    (int64_t)(is_rolling_back != 0 || wish == DR_WISH_ROLLBACK),
+                    (int64_t)(is_rolling_back != 0 || desired_state == DR_DESIRED_ROLLBACK),
                     dr_cause_name(w->limit), (int64_t)dr_queue_now(q), w->op_id));
-    DR_TRY(dr_q_settle(q, w->op_id, wish, err));
-    (void)snprintf(what, sizeof what, "%s%s%s", dr_wish_name(wish),
+    DR_TRY(dr_q_settle(q, w->op_id, desired_state, err));
+    (void)snprintf(what, sizeof what, "%s%s%s", dr_desired_state_name(desired_state),
                    w->reason != NULL && w->reason[0] != '\0' ? ": " : "",
                    w->reason == NULL ? "" : w->reason);
     return dr_q_audit(q, w->op_id, w->by, what, err);
 }
 
-/* `arg` holds the wish that the parent has now. Its rollback only stops the children; each is
- * rolled back when the turn of its step comes. */
-static enum dr_code pass_wish(struct dr_queue *q, const struct dr_op *child, void *arg,
-                              struct dr_err *err)
+/* `arg` holds the desired state that the parent has now. Its rollback only stops the children; each
+ * is rolled back when the turn of its step comes. */
+static enum dr_code pass_desired_state(struct dr_queue *q, const struct dr_op *child, void *arg,
+                                       struct dr_err *err)
 {
-    struct wish_work w = *(const struct wish_work *)arg;
+    struct desired_state_work w = *(const struct desired_state_work *)arg;
     int64_t is_back = 0;
     const bool is_stopped = child->status == DR_O_STOPPED || child->status == DR_O_STOPPING;
     DR_TRY(read_direction(q, child->id, &is_back, err));
     w.op_id = child->id;
-    if (w.wish == DR_WISH_ROLLBACK && is_back == 0) {
-        w.wish = DR_WISH_STOP;
+    if (w.desired_state == DR_DESIRED_ROLLBACK && is_back == 0) {
+        w.desired_state = DR_DESIRED_STOP;
     }
-    if (w.wish == DR_WISH_STOP) {
+    if (w.desired_state == DR_DESIRED_STOP) {
         w.limit = DR_CAUSE_NONE; /* a run time would spare a blocked child */
     }
-    if (child->wish == w.wish || (is_stopped ? w.wish != DR_WISH_RUN : child->ended_at != 0)) {
+    if (child->desired_state == w.desired_state ||
+        (is_stopped ? w.desired_state != DR_DESIRED_RUN : child->ended_at != 0)) {
         return DR_OK;
     }
-    return apply_wish(q, &w, err);
+    return apply_desired_state(q, &w, err);
 }
 
 static enum dr_code refuse_child_rollback(const struct dr_op *child, struct dr_err *err)
@@ -225,105 +228,112 @@ static enum dr_code refuse_child_rollback(const struct dr_op *child, struct dr_e
                    child->id, child->parent_id);
 }
 
-/* A wish for a child that has not finished is one for its whole family. */
-static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+/* A request for a child that has not finished is one for its whole family. */
+static enum dr_code run_desired_state(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    struct wish_work w = *(const struct wish_work *)job->arg;
+    struct desired_state_work w = *(const struct desired_state_work *)job->arg;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     DR_TRY(dr_q_read_op(&q->w, w.op_id, op, err));
-    if (op->parent_id != 0 && w.wish == DR_WISH_ROLLBACK) {
+    if (op->parent_id != 0 && w.desired_state == DR_DESIRED_ROLLBACK) {
         return refuse_child_rollback(op, err);
     }
     if (op->parent_id != 0 && (op->ended_at == 0 || op->status == DR_O_STOPPED)) {
         w.op_id = op->parent_id;
     }
-    DR_TRY(apply_wish(q, &w, err));
+    DR_TRY(apply_desired_state(q, &w, err));
     if (op->has_children || w.op_id != op->id) {
         DR_TRY(dr_q_read_op(&q->w, w.op_id, op, err));
-        w.wish = op->wish;
-        DR_TRY(dr_q_each_child(q, w.op_id, 0, pass_wish, &w, err));
+        w.desired_state = op->desired_state;
+        DR_TRY(dr_q_each_child(q, w.op_id, 0, pass_desired_state, &w, err));
     }
     return DR_OK;
 }
 
 enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *reason, struct dr_err *err)
 {
-    struct wish_work w = {
-        .op_id = op_id, .wish = DR_WISH_PAUSE, .by = DR_BY_GUARD, .reason = reason};
-    return run_wish(q, &(struct queue_job){.arg = &w}, err);
+    struct desired_state_work w = {
+        .op_id = op_id, .desired_state = DR_DESIRED_PAUSE, .by = DR_BY_GUARD, .reason = reason};
+    return run_desired_state(q, &(struct queue_job){.arg = &w}, err);
 }
 
-static enum dr_code set_wish(struct dr_queue *q, struct wish_work *w, struct dr_err *err)
+static enum dr_code set_desired_state(struct dr_queue *q, struct desired_state_work *w,
+                                      struct dr_err *err)
 {
-    DR_TRY(dr_q_commit(q, run_wish, w, err));
-    dr_fault_mark("queue.wish.set");
+    DR_TRY(dr_q_commit(q, run_desired_state, w, err));
+    dr_fault_point("queue.wish.set");
     return DR_OK;
 }
 
-enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish, const char *by,
-                           const char *reason, struct dr_err *err)
+enum dr_code dr_queue_set_desired_state(struct dr_queue *q, int64_t op_id,
+                                        enum dr_desired_state desired_state, const char *by,
+                                        const char *reason, struct dr_err *err)
 {
-    struct wish_work w = {
-        .op_id = op_id, .wish = wish, .by = by, .reason = reason, .trigger = QUEUE_BY_PERSON};
-    return set_wish(q, &w, err);
+    struct desired_state_work w = {.op_id = op_id,
+                                   .desired_state = desired_state,
+                                   .by = by,
+                                   .reason = reason,
+                                   .trigger = QUEUE_BY_PERSON};
+    return set_desired_state(q, &w, err);
 }
 
 enum dr_code dr_queue_pause_at_limit(struct dr_queue *q, int64_t op_id, enum dr_cause cause,
                                      const char *reason, struct dr_err *err)
 {
-    struct wish_work w = {.op_id = op_id,
-                          .wish = cause == DR_CAUSE_RUN_TIME ? DR_WISH_STOP : DR_WISH_PAUSE,
-                          .by = DR_BY_GUARD,
-                          .reason = reason,
-                          .limit = cause};
-    return set_wish(q, &w, err);
+    struct desired_state_work w = {.op_id = op_id,
+                                   .desired_state = cause == DR_CAUSE_RUN_TIME ? DR_DESIRED_STOP
+                                                                               : DR_DESIRED_PAUSE,
+                                   .by = DR_BY_GUARD,
+                                   .reason = reason,
+                                   .limit = cause};
+    return set_desired_state(q, &w, err);
 }
 
 enum dr_code dr_queue_rollback_as_cleanup(struct dr_queue *q, int64_t op_id, const char *by,
                                           const char *reason, struct dr_err *err)
 {
-    struct wish_work w = {.op_id = op_id,
-                          .wish = DR_WISH_ROLLBACK,
-                          .by = by,
-                          .reason = reason,
-                          .trigger = QUEUE_BY_CLEANUP};
-    return set_wish(q, &w, err);
+    struct desired_state_work w = {.op_id = op_id,
+                                   .desired_state = DR_DESIRED_ROLLBACK,
+                                   .by = by,
+                                   .reason = reason,
+                                   .trigger = QUEUE_BY_CLEANUP};
+    return set_desired_state(q, &w, err);
 }
 
 struct rollback_work {
     int64_t op_id;
-    const struct dr_rollback_wish *wish; /* NULL: only check */
+    const struct dr_rollback_order *desired_state; /* NULL: only check */
 };
 
 static enum dr_code ask_rollback(struct dr_queue *q, const struct dr_op *op,
-                                 const struct dr_rollback_wish *wish, struct dr_err *err)
+                                 const struct dr_rollback_order *desired_state, struct dr_err *err)
 {
-    struct wish_work w = {.op_id = op->id,
-                          .wish = DR_WISH_ROLLBACK,
-                          .by = wish->by,
-                          .reason = wish->reason,
-                          .trigger = QUEUE_BY_PERSON};
-    DR_TRY(dr_q_set_undo(q, op->id, wish, err));
-    if (wish->to_step != 0) {
-        return dr_q_rollback_to(q, op->id, wish->to_step, wish->by, wish->reason, err);
+    struct desired_state_work w = {.op_id = op->id,
+                                   .desired_state = DR_DESIRED_ROLLBACK,
+                                   .by = desired_state->by,
+                                   .reason = desired_state->reason,
+                                   .trigger = QUEUE_BY_PERSON};
+    DR_TRY(dr_q_set_undo(q, op->id, desired_state, err));
+    if (desired_state->to_step != 0) {
+        return dr_q_rollback_to(q, op->id, desired_state->to_step, desired_state->by,
+                                desired_state->reason, err);
     }
     if (op->status == DR_O_ROLLED_BACK || op->status == DR_O_ROLLBACK_BLOCKED) {
-        return dr_q_roll_back_again(q, op, wish->by, wish->reason, err);
+        return dr_q_roll_back_again(q, op, desired_state->by, desired_state->reason, err);
     }
-    if (op->wish == DR_WISH_ROLLBACK) {
+    if (op->desired_state == DR_DESIRED_ROLLBACK) {
         return DR_OK;
     }
-    return op->parent_id != 0 ? apply_wish(q, &w, err)
-                              : run_wish(q, &(struct queue_job){.arg = &w}, err);
+    return op->parent_id != 0 ? apply_desired_state(q, &w, err)
+                              : run_desired_state(q, &(struct queue_job){.arg = &w}, err);
 }
 
 /* A child can get a new URL or options, once its parent has begun to roll it back. */
 static enum dr_code check_family(struct dr_queue *q, const struct dr_op *op,
-                                 const struct dr_rollback_wish *wish, struct dr_err *err)
+                                 const struct dr_rollback_order *desired_state, struct dr_err *err)
 {
     int64_t is_back = 0;
     /* An update's position is in its archive, so a step that was undone cannot start again. */
-    if (wish != NULL && wish->to_step != 0 &&
+    if (desired_state != NULL && desired_state->to_step != 0 &&
         (op->has_children || op->parent_id != 0 || dr_kinds_is_update(op->kind))) {
         return refuse(op, "can only be rolled back as a whole", err);
     }
@@ -342,10 +352,11 @@ static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, stru
     if (op->is_archive_expired && !op->is_irreversible) {
         return refuse_expired(op, err);
     }
-    DR_TRY(check_family(q, op, w->wish, err));
-    DR_TRY(w->wish == NULL ? dr_q_check_return(q, op, err) : ask_rollback(q, op, w->wish, err));
-    if (w->wish != NULL && op->parent_id != 0) {
-        DR_TRY(dr_q_redrive_parent(q, op, w->wish->by, err));
+    DR_TRY(check_family(q, op, w->desired_state, err));
+    DR_TRY(w->desired_state == NULL ? dr_q_check_return(q, op, err)
+                                    : ask_rollback(q, op, w->desired_state, err));
+    if (w->desired_state != NULL && op->parent_id != 0) {
+        DR_TRY(dr_q_redrive_parent(q, op, w->desired_state->by, err));
     }
     return DR_OK;
 }
@@ -353,17 +364,17 @@ static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, stru
 static enum dr_code run_child_rollback(struct dr_queue *q, struct queue_job *job,
                                        struct dr_err *err)
 {
-    static const char parent_wish[] = "SELECT wish FROM operations WHERE id=?";
+    static const char parent_desired_state[] = "SELECT wish FROM operations WHERE id=?";
     char by[DR_NAME_BYTES];
-    int64_t wish = 0;
+    int64_t desired_state = 0;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     DR_TRY(dr_q_read_op(&q->w, *(int64_t *)job->arg, op, err));
-    DR_TRY(dr_q_int(&q->w, &wish, 0, err, parent_wish, "i", op->parent_id));
-    if (wish != DR_WISH_ROLLBACK) {
+    DR_TRY(dr_q_int(&q->w, &desired_state, 0, err, parent_desired_state, "i", op->parent_id));
+    if (desired_state != DR_DESIRED_ROLLBACK) {
         return dr_fail(err, DR_STOPPED, "the rollback is not meant to be running");
     }
     (void)snprintf(by, sizeof by, "operation %" PRId64, op->parent_id);
-    const enum dr_code rc = ask_rollback(q, op, &(struct dr_rollback_wish){.by = by}, err);
+    const enum dr_code rc = ask_rollback(q, op, &(struct dr_rollback_order){.by = by}, err);
     /* If it is rolled back, no other round is possible. */
     return rc == DR_REFUSED && op->status == DR_O_ROLLED_BACK ? DR_OK : rc;
 }
@@ -374,11 +385,11 @@ enum dr_code dr_queue_roll_back_child(struct dr_queue *q, int64_t child_id, stru
 }
 
 enum dr_code dr_queue_rollback(struct dr_queue *q, int64_t op_id,
-                               const struct dr_rollback_wish *wish, struct dr_err *err)
+                               const struct dr_rollback_order *desired_state, struct dr_err *err)
 {
-    struct rollback_work w = {.op_id = op_id, .wish = wish};
+    struct rollback_work w = {.op_id = op_id, .desired_state = desired_state};
     DR_TRY(dr_q_commit(q, run_rollback, &w, err));
-    dr_fault_mark("queue.wish.set");
+    dr_fault_point("queue.wish.set");
     return DR_OK;
 }
 

@@ -72,7 +72,7 @@ static enum dr_code elect(struct dr_queue *q, struct dr_err *err)
     return dr_q_run(&q->w, err, lead, "ii", self, rank);
 }
 
-static enum dr_code run_tend(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+static enum dr_code run_maintain(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char end_dead[] =
         "UPDATE daemons SET ending='died' FROM clock c CROSS JOIN election e WHERE ending=''"
@@ -82,9 +82,9 @@ static enum dr_code run_tend(struct dr_queue *q, struct queue_job *job, struct d
     return elect(q, err);
 }
 
-enum dr_code dr_queue_tend(struct dr_queue *q, struct dr_err *err)
+enum dr_code dr_queue_maintain(struct dr_queue *q, struct dr_err *err)
 {
-    return dr_q_commit(q, run_tend, NULL, err);
+    return dr_q_commit(q, run_maintain, NULL, err);
 }
 
 static enum dr_code run_adopted(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -141,7 +141,8 @@ enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads
     DR_TRY(dr_q_commit(q, run_join, &w, err));
     q->member.beats = 0;
     atomic_store(&q->owner, w.id);
-    enum dr_code ignored = dr_queue_tend(q, NULL); /* so that a short run leads from its start */
+    enum dr_code ignored =
+        dr_queue_maintain(q, NULL); /* so that a short run leads from its start */
     (void)ignored;
     return DR_OK;
 }
@@ -183,11 +184,23 @@ struct beat_work {
 
 static void take_reply(struct queue_statement *st, void *arg)
 {
-    enum { TERM, OUTRANKED, LED, DEAD, HOLD, ADOPTION, DAEMONS, OFFER, CHORE, RIVAL, OWNED };
+    enum {
+        TERM,
+        OUTRANKED,
+        LED,
+        DEAD,
+        SUSPENDED,
+        ADOPTION,
+        DAEMONS,
+        OFFER,
+        CLEANUP_TASK,
+        RIVAL,
+        OWNED
+    };
     struct beat_work *w = arg;
     const int64_t term = dr_q_number(st, TERM);
     const bool is_outranked = dr_q_number(st, OUTRANKED) != 0;
-    const bool is_on_hold = dr_q_number(st, HOLD) != 0;
+    const bool is_suspended = dr_q_number(st, SUSPENDED) != 0;
     const bool is_election_due = is_outranked ? term != 0 : dr_q_number(st, LED) == 0;
     struct dr_heartbeat_reply *r = w->reply;
     w->is_renewed = true;
@@ -195,12 +208,12 @@ static void take_reply(struct queue_statement *st, void *arg)
     *r = (struct dr_heartbeat_reply){
         .daemons = (uint32_t)dr_q_number(st, DAEMONS),
         .has_offer = dr_q_number(st, OFFER) != 0,
-        .has_chore = dr_q_number(st, CHORE) != 0,
+        .has_cleanup_task = dr_q_number(st, CLEANUP_TASK) != 0,
         .has_rival = dr_q_number(st, RIVAL) > 0,
         .is_rival_blocked = dr_q_number(st, RIVAL) > 1,
-        .is_tending_due = is_election_due || (dr_q_number(st, DEAD) != 0 && !is_on_hold),
+        .is_tending_due = is_election_due || (dr_q_number(st, DEAD) != 0 && !is_suspended),
         .is_adoption_due = w->leader_term != 0 && dr_q_number(st, ADOPTION) != 0,
-        .is_on_hold = is_on_hold};
+        .is_suspended = is_suspended};
     const char *at = dr_q_text(st, OWNED);
     for (int64_t id; r->op_count < DR_DAEMON_OPS_MAX && (id = next_id(&at)) != 0;) {
         r->op[r->op_count++] = id;

@@ -12,7 +12,7 @@
 enum { SWEEP_MAX = 256 };
 
 /* A save or finish as data, so that it can outlive the call. The texts follow the struct. */
-struct mark_work {
+struct checkpoint_work {
     struct queue_job job; /* first: the committer frees the whole */
     int64_t step_id, op_id;
     uint64_t token;
@@ -21,7 +21,7 @@ struct mark_work {
     bool needs_probe;
     uint32_t lease_ms;
     uint32_t tries;
-    struct dr_progress_mark mark;
+    struct dr_checkpoint checkpoint;
     enum dr_outcome outcome;
     dr_wall_ms next_attempt_at;
     uint64_t duration_ms;
@@ -31,15 +31,15 @@ struct mark_work {
 };
 
 /* What the step's row says at the moment. */
-struct held {
+struct leased_step {
     bool is_held;
     uint32_t stage;
     int64_t done, undone, conflicts, misfits, damaged;
 };
 
-static void take_held(struct queue_statement *st, void *arg)
+static void take_leased_step(struct queue_statement *st, void *arg)
 {
-    struct held *h = arg;
+    struct leased_step *h = arg;
     h->is_held = true;
     h->stage = (uint32_t)dr_q_number(st, 0);
     h->done = dr_q_number(st, 1);
@@ -49,14 +49,14 @@ static void take_held(struct queue_statement *st, void *arg)
     h->damaged = dr_q_number(st, 5);
 }
 
-static enum dr_code look_up(struct dr_queue *q, const struct mark_work *w, struct held *h,
-                            struct dr_err *err)
+static enum dr_code look_up(struct dr_queue *q, const struct checkpoint_work *w,
+                            struct leased_step *h, struct dr_err *err)
 {
     static const char sql[] =
         "SELECT stage, done, undone, conflicts, misfits, damaged FROM steps s WHERE id=? AND"
         " status={leased} AND lease_token=? AND (SELECT owner FROM operations WHERE id=s.op_id)=?";
     h->is_held = false;
-    DR_TRY(dr_q_each(&q->w, take_held, h, err, sql, "iii", w->step_id, (int64_t)w->token,
+    DR_TRY(dr_q_each(&q->w, take_leased_step, h, err, sql, "iii", w->step_id, (int64_t)w->token,
                      (int64_t)q->owner));
     if (!h->is_held) {
         return dr_fail(err, DR_LOST, "step %" PRId64 " is no longer leased to this worker",
@@ -65,8 +65,9 @@ static enum dr_code look_up(struct dr_queue *q, const struct mark_work *w, struc
     return DR_OK;
 }
 
-static enum dr_code store_mark(struct dr_queue *q, const struct mark_work *w, const struct held *h,
-                               dr_wall_ms now, struct dr_err *err)
+static enum dr_code store_checkpoint(struct dr_queue *q, const struct checkpoint_work *w,
+                                     const struct leased_step *h, dr_wall_ms now,
+                                     struct dr_err *err)
 {
     static const char step[] =
         "UPDATE steps SET deaths=CASE WHEN done=?1 AND undone=?2 THEN deaths ELSE 0 END, done=?1,"
@@ -78,7 +79,7 @@ static enum dr_code store_mark(struct dr_queue *q, const struct mark_work *w, co
         "UPDATE operations SET items_done=items_done+?, items_undone=items_undone+?,"
         " items_conflict=items_conflict+?, items_misfit=items_misfit+?,"
         " items_damaged=items_damaged+?, progress_at=? WHERE id=?";
-    const struct dr_progress_mark *m = &w->mark;
+    const struct dr_checkpoint *m = &w->checkpoint;
     int64_t until = now + w->lease_ms;
     DR_TRY(dr_q_run(&q->w, err, step, "iiiiiiibiiiiiiii", (int64_t)m->done, (int64_t)m->undone,
                     (int64_t)m->conflicts, (int64_t)m->archive_bytes, (int64_t)m->archive_frames,
@@ -97,20 +98,21 @@ static enum dr_code store_mark(struct dr_queue *q, const struct mark_work *w, co
     return DR_OK;
 }
 
-static enum dr_code store_estimate(struct dr_queue *q, const struct mark_work *w,
+static enum dr_code store_estimate(struct dr_queue *q, const struct checkpoint_work *w,
                                    struct dr_err *err)
 {
     static const char op[] = "UPDATE operations SET items_estimated=greatest(0, items_estimated+?-"
                              "(SELECT estimated FROM steps WHERE id=?)) WHERE id=?";
     static const char step[] = "UPDATE steps SET estimated=? WHERE id=?";
-    const int64_t expected = (int64_t)w->mark.expected;
+    const int64_t expected = (int64_t)w->checkpoint.expected;
     DR_TRY(dr_q_run(&q->w, err, op, "iii", expected, w->step_id, w->op_id));
     return dr_q_run(&q->w, err, step, "ii", expected, w->step_id);
 }
 
-static enum dr_code store_scan(struct dr_queue *q, const struct mark_work *w, struct dr_err *err)
+static enum dr_code store_scan(struct dr_queue *q, const struct checkpoint_work *w,
+                               struct dr_err *err)
 {
-    const struct dr_scan_mark *m = &w->mark.scan;
+    const struct dr_scan_progress *m = &w->checkpoint.scan;
     return dr_q_run(&q->w, err, note_scan_sql, "iiii", w->step_id, (int64_t)m->pass,
                     (int64_t)((1 - m->share) * 1e9), (int64_t)m->left_ms);
 }
@@ -135,19 +137,20 @@ static enum dr_step_event event_of(enum dr_outcome outcome)
 
 /* While the worker was busy the operation may have been stopped or rolled back: then the step does
  * not stop where its outcome would put it. */
-static void follow_wish(enum dr_wish wish, bool *is_undo, enum dr_step_status *to)
+static void follow_desired_state(enum dr_desired_state desired_state, bool *is_undo,
+                                 enum dr_step_status *to)
 {
     if (*is_undo) {
         return;
     }
-    if (wish == DR_WISH_ROLLBACK && dr_step_move(*to, DR_ON_UNDO, false, to)) {
+    if (desired_state == DR_DESIRED_ROLLBACK && dr_step_move(*to, DR_ON_UNDO, false, to)) {
         *is_undo = true;
-    } else if (wish == DR_WISH_STOP && *to != DR_S_PROCESSED) {
+    } else if (desired_state == DR_DESIRED_STOP && *to != DR_S_PROCESSED) {
         (void)dr_step_move(*to, DR_ON_CANCEL, false, to);
     }
 }
 
-static enum dr_code store_status(struct dr_queue *q, const struct mark_work *w,
+static enum dr_code store_status(struct dr_queue *q, const struct checkpoint_work *w,
                                  enum dr_step_status to, bool is_undo, dr_wall_ms now,
                                  struct dr_err *err)
 {
@@ -173,30 +176,30 @@ static enum dr_code store_status(struct dr_queue *q, const struct mark_work *w,
                     (int64_t)w->duration_ms, error, now, failing, w->step_id, code);
 }
 
-static enum dr_code run_finish(struct dr_queue *q, const struct mark_work *w, const struct held *h,
-                               dr_wall_ms now, struct dr_err *err)
+static enum dr_code run_finish(struct dr_queue *q, const struct checkpoint_work *w,
+                               const struct leased_step *h, dr_wall_ms now, struct dr_err *err)
 {
-    static const char wish_sql[] =
-        "SELECT " QUEUE_WISH_TO_FOLLOW("?2") " FROM operations WHERE id=?1";
+    static const char desired_state_sql[] =
+        "SELECT " QUEUE_DESIRED_STATE_TO_FOLLOW("?2") " FROM operations WHERE id=?1";
     static const char wake[] = "UPDATE steps SET ready=1 WHERE wait_for_id=? AND wait_for_id<>0";
     static const char progress[] = "UPDATE operations SET progress_at=? WHERE id=?";
     enum dr_step_status to = DR_S_LEASED;
     bool is_undo = w->is_undo;
-    int64_t wish = 0;
-    DR_TRY(dr_q_int(&q->w, &wish, 0, err, wish_sql, "ii", w->op_id, w->step_id));
+    int64_t desired_state = 0;
+    DR_TRY(dr_q_int(&q->w, &desired_state, 0, err, desired_state_sql, "ii", w->op_id, w->step_id));
     if (!dr_step_move(DR_S_LEASED, event_of(w->outcome), is_undo, &to)) {
         return dr_fail(err, DR_INTERNAL, "step %" PRId64 ": no such ending", w->step_id);
     }
     bool has_processed = to == DR_S_PROCESSED;
-    follow_wish((enum dr_wish)wish, &is_undo, &to);
+    follow_desired_state((enum dr_desired_state)desired_state, &is_undo, &to);
     DR_TRY(store_status(q, w, to, is_undo, now, err));
     DR_TRY(dr_q_count_move(q, w->op_id, h->stage, DR_S_LEASED, w->is_undo, to, is_undo, err));
     if (has_processed) {
         DR_TRY(dr_q_run(&q->w, err, wake, "i", w->step_id));
     }
     /* A command moves no items, and yet its end is progress. */
-    if (w->outcome == DR_OUT_DONE && (int64_t)w->mark.done == h->done &&
-        (int64_t)w->mark.undone == h->undone) {
+    if (w->outcome == DR_OUT_DONE && (int64_t)w->checkpoint.done == h->done &&
+        (int64_t)w->checkpoint.undone == h->undone) {
         DR_TRY(dr_q_run(&q->w, err, progress, "ii", now, w->op_id));
     }
     if (w->is_undo) {
@@ -215,25 +218,25 @@ static enum dr_code run_finish(struct dr_queue *q, const struct mark_work *w, co
     return DR_OK;
 }
 
-static enum dr_code run_mark(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+static enum dr_code run_checkpoint(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    struct mark_work *w = (struct mark_work *)job;
-    struct held h = {0};
+    struct checkpoint_work *w = (struct checkpoint_work *)job;
+    struct leased_step h = {0};
     dr_wall_ms now = dr_queue_now(q);
     DR_TRY(look_up(q, w, &h, err));
-    DR_TRY(store_mark(q, w, &h, now, err));
-    if (w->mark.has_expected) {
+    DR_TRY(store_checkpoint(q, w, &h, now, err));
+    if (w->checkpoint.has_expected) {
         DR_TRY(store_estimate(q, w, err));
     }
-    if (w->mark.scan.share > 0) {
+    if (w->checkpoint.scan.share > 0) {
         DR_TRY(store_scan(q, w, err));
     }
     return w->is_finish ? run_finish(q, w, &h, now, err) : DR_OK;
 }
 
-static enum dr_code run_mark_of(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+static enum dr_code run_checkpoint_of(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    return run_mark(q, job->arg, err);
+    return run_checkpoint(q, job->arg, err);
 }
 
 static enum dr_code find_lost(struct dr_queue *q, const struct dr_lease *l, struct dr_err *err)
@@ -255,24 +258,24 @@ static enum dr_code find_lost(struct dr_queue *q, const struct dr_lease *l, stru
 }
 
 /* Copy cursor and error behind the struct: one block, one owner. */
-static struct mark_work *copy_work(const struct mark_work *w)
+static struct checkpoint_work *copy_work(const struct checkpoint_work *w)
 {
     size_t error_bytes = w->error == NULL ? 0 : strlen(w->error) + 1;
-    struct mark_work *copy = dr_malloc(sizeof *copy + w->mark.cursor_len + error_bytes);
+    struct checkpoint_work *copy = dr_malloc(sizeof *copy + w->checkpoint.cursor_len + error_bytes);
     char *tail = (char *)(copy + 1);
     *copy = *w;
-    if (w->mark.cursor_len > 0) {
-        memcpy(tail, w->mark.cursor, w->mark.cursor_len);
-        copy->mark.cursor = tail;
+    if (w->checkpoint.cursor_len > 0) {
+        memcpy(tail, w->checkpoint.cursor, w->checkpoint.cursor_len);
+        copy->checkpoint.cursor = tail;
     }
     if (w->error != NULL) {
-        copy->error = memcpy(tail + w->mark.cursor_len, w->error, error_bytes);
+        copy->error = memcpy(tail + w->checkpoint.cursor_len, w->error, error_bytes);
     }
     return copy;
 }
 
-static enum dr_code hand_over(struct dr_queue *q, const struct dr_lease *l, struct mark_work *w,
-                              bool is_durable, struct dr_err *err)
+static enum dr_code hand_over(struct dr_queue *q, const struct dr_lease *l,
+                              struct checkpoint_work *w, bool is_durable, struct dr_err *err)
 {
     w->step_id = l->step_id;
     w->op_id = l->op_id;
@@ -280,13 +283,14 @@ static enum dr_code hand_over(struct dr_queue *q, const struct dr_lease *l, stru
     w->is_undo = l->is_undo;
     w->needs_probe = l->needs_probe;
     w->tries = l->tries;
-    w->mark = l->mark;
+    w->checkpoint = l->checkpoint;
     DR_TRY(find_lost(q, l, err));
-    struct mark_work *posted = is_durable ? NULL : copy_work(w);
+    struct checkpoint_work *posted = is_durable ? NULL : copy_work(w);
     if (posted == NULL) { /* durable, or too little memory to do it later */
-        return dr_q_commit(q, run_mark_of, w, err);
+        return dr_q_commit(q, run_checkpoint_of, w, err);
     }
-    posted->job = (struct queue_job){.run = run_mark, .step_id = w->step_id, .token = w->token};
+    posted->job =
+        (struct queue_job){.run = run_checkpoint, .step_id = w->step_id, .token = w->token};
     dr_q_post(q, &posted->job);
     return DR_OK;
 }
@@ -294,13 +298,13 @@ static enum dr_code hand_over(struct dr_queue *q, const struct dr_lease *l, stru
 enum dr_code dr_queue_save(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
                            bool is_durable, struct dr_err *err)
 {
-    struct mark_work w = {.lease_ms = lease_ms};
+    struct checkpoint_work w = {.lease_ms = lease_ms};
     dr_mono_ms begin = dr_mono_now();
     enum dr_code rc = hand_over(q, l, &w, is_durable, err);
     if (rc == DR_OK && is_durable) {
         l->until = begin + lease_ms; /* a posted save prolongs only what the store says */
     }
-    dr_fault_mark("queue.save.saved");
+    dr_fault_point("queue.save.saved");
     return rc;
 }
 
@@ -308,15 +312,15 @@ enum dr_code dr_queue_finish(struct dr_queue *q, struct dr_lease *l, const struc
                              bool is_durable, struct dr_err *err)
 {
 
-    struct mark_work w = {.is_finish = true,
-                          .outcome = f->outcome,
-                          .next_attempt_at = f->next_attempt_at + q->clock_skew_ms,
-                          .duration_ms = f->duration_ms,
-                          .is_braked = f->is_braked,
-                          .error = f->error,
-                          .error_code = f->error_code};
+    struct checkpoint_work w = {.is_finish = true,
+                                .outcome = f->outcome,
+                                .next_attempt_at = f->next_attempt_at + q->clock_skew_ms,
+                                .duration_ms = f->duration_ms,
+                                .is_braked = f->is_braked,
+                                .error = f->error,
+                                .error_code = f->error_code};
     enum dr_code rc = hand_over(q, l, &w, is_durable, err);
-    dr_fault_mark("queue.finish.finished");
+    dr_fault_point("queue.finish.finished");
     return rc;
 }
 
@@ -357,7 +361,7 @@ enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lea
 
 /* Steps of the owner ?2 whose lease or wait has ended by ?1. */
 #define DUE_STEPS                                                                                  \
-    " FROM steps s JOIN operations o ON o.id=s.op_id WHERE " QUEUE_HELD                            \
+    " FROM steps s JOIN operations o ON o.id=s.op_id WHERE " QUEUE_LEASED                          \
     " AND status IN ({leased},{waiting}) AND next_attempt_at<=?1 AND owner=?2"
 
 struct sweep_row {
@@ -365,7 +369,7 @@ struct sweep_row {
     enum dr_step_status status;
     bool is_undo;
     uint32_t stage;
-    enum dr_wish wish;
+    enum dr_desired_state desired_state;
 };
 
 static void fill_due(struct queue_statement *st, void *row)
@@ -376,7 +380,7 @@ static void fill_due(struct queue_statement *st, void *row)
     r->status = (enum dr_step_status)dr_q_number(st, 2);
     r->is_undo = dr_q_number(st, 3) != 0;
     r->stage = (uint32_t)dr_q_number(st, 4);
-    r->wish = (enum dr_wish)dr_q_number(st, 5);
+    r->desired_state = (enum dr_desired_state)dr_q_number(st, 5);
 }
 
 static enum dr_code sweep_one(struct dr_queue *q, const struct sweep_row *r, dr_wall_ms now,
@@ -392,7 +396,7 @@ static enum dr_code sweep_one(struct dr_queue *q, const struct sweep_row *r, dr_
     if (!dr_step_move(r->status, is_lease ? DR_ON_LOST : DR_ON_WAKE, is_undo, &to)) {
         return dr_fail(err, DR_INTERNAL, "step %" PRId64 " cannot be swept", r->id);
     }
-    follow_wish(r->wish, &is_undo, &to);
+    follow_desired_state(r->desired_state, &is_undo, &to);
     /* A step that was waiting keeps its state; one whose lease expired must be probed. */
     static const char keep[] =
         "UPDATE steps SET status=?, is_undo=?, next_attempt_at=0, updated_at=? WHERE id=?";
@@ -406,8 +410,8 @@ static enum dr_code sweep_one(struct dr_queue *q, const struct sweep_row *r, dr_
 static enum dr_code run_sweep(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT s.id, op_id, status, is_undo, stage, " QUEUE_WISH_TO_FOLLOW("s.id") DUE_STEPS
-        " LIMIT 256";
+        "SELECT s.id, op_id, status, is_undo, stage, " QUEUE_DESIRED_STATE_TO_FOLLOW("s.id")
+            DUE_STEPS " LIMIT 256";
     uint64_t *moved = job->arg;
     DR_AUTO(free) struct sweep_row *row = dr_malloc(SWEEP_MAX * sizeof *row);
     uint32_t count = 0;

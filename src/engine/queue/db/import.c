@@ -128,13 +128,14 @@ static enum dr_code describe(struct dr_queue *q, const struct import_work *w, st
     static const char stages[] = "INSERT INTO stages(op_id, stage, open) SELECT DISTINCT op_id, "
                                  "stage, 0 FROM steps WHERE " QUEUE_STEPS_OF_1;
     const struct dr_past_op *op = w->op;
-    const enum dr_wish wish = op->status == DR_O_DONE          ? DR_WISH_RUN
-                              : op->status == DR_O_ROLLED_BACK ? DR_WISH_ROLLBACK
-                                                               : DR_WISH_STOP;
+    const enum dr_desired_state desired_state = op->status == DR_O_DONE ? DR_DESIRED_RUN
+                                                : op->status == DR_O_ROLLED_BACK
+                                                    ? DR_DESIRED_ROLLBACK
+                                                    : DR_DESIRED_STOP;
     DR_TRY(dr_q_run(&q->w, err, set, "ssiiiiiisiiiii", op->uid, op->installation, op->written_op_id,
-                    w->shift, w->first + w->shift, w->last - w->first + 1, (int64_t)wish,
-                    (int64_t)(wish == DR_WISH_ROLLBACK), op->reason, op->started_at, op->ended_at,
-                    op->archive_until, (int64_t)op->items_conflict, w->op_id));
+                    w->shift, w->first + w->shift, w->last - w->first + 1, (int64_t)desired_state,
+                    (int64_t)(desired_state == DR_DESIRED_ROLLBACK), op->reason, op->started_at,
+                    op->ended_at, op->archive_until, (int64_t)op->items_conflict, w->op_id));
     DR_TRY(dr_q_run(&q->w, err, sums, "i", w->op_id));
     DR_TRY(dr_q_list_nodes(q, w->op_id, err));
     DR_TRY(dr_q_run(&q->w, err, stages, "i", w->op_id));

@@ -38,7 +38,7 @@ struct lease_work {
 
 void dr_lease_fini(struct dr_lease *l)
 {
-    dr_free(l->mark.cursor);
+    dr_free(l->checkpoint.cursor);
     dr_free(l->node);
     dr_free(l->query);
     dr_free(l->rollback_query);
@@ -55,7 +55,7 @@ static char *copy_text(struct queue_statement *st, int column)
 /* Fill a lease from a row of `load` below. */
 static void fill_lease(struct queue_statement *st, const struct active_op *op, struct dr_lease *l)
 {
-    struct dr_progress_mark *m = &l->mark;
+    struct dr_checkpoint *m = &l->checkpoint;
     *l = (struct dr_lease){
         .op_id = op->id, .priority = op->priority, .give_up_s = (uint32_t)op->give_up_s};
     l->step_id = dr_q_number(st, 0);
@@ -112,7 +112,7 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
         *from = (enum dr_step_status)dr_q_number(st, 19);
         *stage = (uint32_t)dr_q_number(st, 20);
         fill_lease(st, op, l);
-        l->deaths = (uint32_t)dr_q_number(st, 21);
+        l->crash_count = (uint32_t)dr_q_number(st, 21);
         l->failing_since = dr_q_number(st, 22);
     }
     dr_q_reset(st);
@@ -137,7 +137,7 @@ enum dr_code dr_queue_peek_undo(struct dr_queue *q, const struct dr_op *op, int6
         rc = load_step(&q->r, &active, step_id, out, &status, &stage, err);
     }
     (void)pthread_mutex_unlock(&q->r_mutex);
-    struct dr_progress_mark *m = &out->mark;
+    struct dr_checkpoint *m = &out->checkpoint;
     m->undone = m->conflicts = m->misfits = m->damaged = m->undo_position = 0;
     out->is_undo = true;
     out->undo_round++;
@@ -228,7 +228,7 @@ static enum dr_code next_of_lane(struct dr_queue *q, const struct lease_work *w,
                                  struct dr_err *err)
 {
     static const char unknown[] =
-        "SELECT id FROM steps WHERE " QUEUE_HELD " AND status={unknown} AND"
+        "SELECT id FROM steps WHERE " QUEUE_LEASED " AND status={unknown} AND"
         " next_attempt_at<=? AND op_id=? AND node=? AND is_undo=? AND stage=? LIMIT 1";
     static const char forward[] =
         "SELECT id FROM steps WHERE op_id=? AND stage=? AND node=? AND status={created} AND ready=1"
@@ -279,7 +279,7 @@ static enum dr_code lease_from_lane(struct dr_queue *q, struct lease_work *w, st
                                     const char *node, struct dr_err *err)
 {
     static const char running[] =
-        "SELECT count(*) FROM steps s JOIN operations o ON o.id=s.op_id WHERE " QUEUE_HELD
+        "SELECT count(*) FROM steps s JOIN operations o ON o.id=s.op_id WHERE " QUEUE_LEASED
         " AND status={leased} AND node=? AND store_url=? AND ? IN (0, owner)";
     int64_t held = 0;
     int64_t limit = op->per_node > 0 ? op->per_node : (int64_t)w->rules->per_node_default;
@@ -339,7 +339,7 @@ static void fill_active(struct queue_statement *st, void *row)
 {
     struct active_op *o = row;
     o->id = dr_q_number(st, 0);
-    o->is_undo = dr_q_number(st, 1) == DR_WISH_ROLLBACK;
+    o->is_undo = dr_q_number(st, 1) == DR_DESIRED_ROLLBACK;
     o->priority = (int32_t)dr_q_number(st, 2);
     o->per_node = dr_q_number(st, 3);
     dr_copy_text(o->store_url, sizeof o->store_url, dr_q_text(st, 4));
@@ -424,7 +424,7 @@ enum dr_code dr_queue_lease(struct dr_queue *q, const struct dr_lease_rules *rul
     }
     *count_out = w.count;
     if (w.count > 0) {
-        dr_fault_mark("queue.lease.leased");
+        dr_fault_point("queue.lease.leased");
     }
     return DR_OK;
 }

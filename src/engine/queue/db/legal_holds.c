@@ -106,9 +106,9 @@ static enum dr_code run_restore(struct dr_queue *q, struct queue_job *job, struc
 }
 
 enum dr_code dr_queue_restore_legal_hold(struct dr_queue *q, const struct dr_legal_row *row,
-                                         const char *place, struct dr_err *err)
+                                         const char *location, struct dr_err *err)
 {
-    struct hold_work w = {row, place};
+    struct hold_work w = {row, location};
     return dr_q_commit(q, run_restore, &w, err);
 }
 
@@ -146,24 +146,25 @@ enum dr_code dr_queue_legal_holds(struct dr_queue *q, bool with_released,
     return dr_q_each(&q->r, take_hold, &l, err, sql, "i", (int64_t)with_released);
 }
 
-static void take_marks(struct queue_statement *st, void *arg)
+static void take_versions(struct queue_statement *st, void *arg)
 {
-    *(struct dr_legal_marks *)arg = (struct dr_legal_marks){dr_q_number(st, 0), dr_q_number(st, 1)};
+    *(struct dr_legal_versions *)arg =
+        (struct dr_legal_versions){dr_q_number(st, 0), dr_q_number(st, 1)};
 }
 
 #define VERSION "SELECT CAST(sum(1 + added_at + released_at) AS bigint), "
 
 /* The server is asked, because a pooler keeps the connection through a failover. */
-enum dr_code dr_queue_legal_marks(struct dr_queue *q, struct dr_legal_marks *out,
-                                  struct dr_err *err)
+enum dr_code dr_queue_legal_versions(struct dr_queue *q, struct dr_legal_versions *out,
+                                     struct dr_err *err)
 {
     static const char shared[] =
         VERSION "CAST(extract(epoch from pg_postmaster_start_time()) * 1000000 AS bigint) +"
                 " CAST(pg_relation_filenode(to_regclass(? || '.legal_holds')) AS bigint)"
                 " FROM legal_holds";
     return dr_queue_is_shared(q)
-               ? dr_q_each(&q->r, take_marks, out, err, shared, "s", q->schema)
-               : dr_q_each(&q->r, take_marks, out, err, VERSION "0 FROM legal_holds", "");
+               ? dr_q_each(&q->r, take_versions, out, err, shared, "s", q->schema)
+               : dr_q_each(&q->r, take_versions, out, err, VERSION "0 FROM legal_holds", "");
 }
 
 static void take_url(struct queue_statement *st, void *arg)

@@ -17,7 +17,7 @@ struct migration {
     const char *by;
     char id[DR_UID_BYTES];    /* of this migration; "" until the folder is closed */
     char state[DR_UID_BYTES]; /* that the folder was closed for */
-    char place[DR_REASON_BYTES];
+    char location[DR_REASON_BYTES];
     int64_t last_op, last_step; /* of the folder */
     bool has_receipt, is_own_receipt, is_complete;
     bool is_known_absent; /* the state was seen without the rows, under its lock */
@@ -35,7 +35,7 @@ static void take_closing(struct queue_statement *st, void *arg)
     struct migration *m = arg;
     dr_copy_text(m->id, sizeof m->id, dr_q_text(st, 0));
     dr_copy_text(m->state, sizeof m->state, dr_q_text(st, 1));
-    dr_copy_text(m->place, sizeof m->place, dr_q_text(st, 2));
+    dr_copy_text(m->location, sizeof m->location, dr_q_text(st, 2));
 }
 
 static enum dr_code read_closing(struct queue_conn *c, struct migration *m, struct dr_err *err)
@@ -51,7 +51,7 @@ enum dr_code dr_q_refuse_closed(struct dr_queue *q, struct dr_err *err)
                    "its operations have moved to the shared state at %s; name that "
                    "with --state or $DROVER_STATE. If drover state migrate was "
                    "interrupted, run it again",
-                   m.place);
+                   m.location);
 }
 
 /* Older versions of drover take the number for that of a newer one, and leave the folder alone. */
@@ -84,7 +84,7 @@ static enum dr_code read_folder(struct migration *m, struct dr_err *err)
     }
     if (from->is_closed && strcmp(m->state, m->copy.to->installation) != 0) {
         return dr_fail(err, DR_REFUSED, "%s has moved to another state, at %s", from->dir,
-                       m->place);
+                       m->location);
     }
     return DR_OK;
 }
@@ -191,7 +191,7 @@ static enum dr_code hand_over(struct migration *m, struct dr_err *err)
     const bool was_closed = from->is_closed;
     DR_TRY(was_closed ? DR_OK : dr_q_commit(from, run_close, m, err));
     from->is_closed = true;
-    dr_fault_mark("migrate.closed");
+    dr_fault_point("migrate.closed");
     m->is_known_absent = !was_closed;
     enum dr_code rc = read_folder(m, err);
     if (rc == DR_OK) {
@@ -218,7 +218,7 @@ enum dr_code dr_queue_migrate(struct dr_queue *from, struct dr_queue *to,
     if (asked->is_dry_run || m.is_complete) {
         return DR_OK;
     }
-    dr_fault_mark("migrate.copied");
+    dr_fault_point("migrate.copied");
     DR_TRY(dr_queue_copy_documents(from->dir, to, m.copy.op_shift, err));
     return dr_q_commit(to, run_complete, &m, err);
 }

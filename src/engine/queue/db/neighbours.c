@@ -22,7 +22,12 @@
 #include "engine/queue/db/queue_private.h"
 
 /* A number is random, with the process id in its low bits. */
-enum { PID_BITS = 22, NUMBER_MIN = 1 << PID_BITS, DUTY_MS_MAX = 60000, DUTY_PAUSE_MS = 10 };
+enum {
+    PID_BITS = 22,
+    NUMBER_MIN = 1 << PID_BITS,
+    EXCLUSIVE_TASK_MS_MAX = 60000,
+    EXCLUSIVE_TASK_PAUSE_MS = 10
+};
 
 static char *commands_path(const struct dr_queue *q)
 {
@@ -144,23 +149,27 @@ enum dr_code dr_queue_take(struct dr_queue *q, int64_t op_id, struct dr_err *err
 }
 
 /* The clean-up of an atomic operation may need the catalog. */
-#define HAS_CHORES                                                                                 \
+#define HAS_CLEANUP_TASKS                                                                          \
     " WHERE owner=0 AND ended_at>0 AND ((atomic=0 AND id IN (SELECT op_id FROM cleanups WHERE"     \
     " is_done=0)) OR (archive_days>0 AND archive_expired=0 AND started_at>0 AND"                   \
     " manifest_ended_at IS DISTINCT FROM ended_at))"
 
-static enum dr_code run_take_chores(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+static enum dr_code run_take_cleanup_tasks(struct dr_queue *q, struct queue_job *job,
+                                           struct dr_err *err)
 {
     DR_TRY(run_free_orphans(q, job, err));
-    return dr_q_run(&q->w, err, "UPDATE operations SET owner=?" HAS_CHORES, "i", (int64_t)q->owner);
+    return dr_q_run(&q->w, err, "UPDATE operations SET owner=?" HAS_CLEANUP_TASKS, "i",
+                    (int64_t)q->owner);
 }
 
-enum dr_code dr_queue_take_chores(struct dr_queue *q, struct dr_err *err)
+enum dr_code dr_queue_take_cleanup_tasks(struct dr_queue *q, struct dr_err *err)
 {
-    int64_t orphan = 0, chores = 0;
+    int64_t orphan = 0, cleanup_tasks = 0;
     DR_TRY(find_orphan(&q->r, &orphan, err));
-    DR_TRY(dr_q_int(&q->r, &chores, 0, err, "SELECT count(*) FROM operations" HAS_CHORES, ""));
-    return orphan != 0 || chores > 0 ? dr_q_commit(q, run_take_chores, NULL, err) : DR_OK;
+    DR_TRY(dr_q_int(&q->r, &cleanup_tasks, 0, err,
+                    "SELECT count(*) FROM operations" HAS_CLEANUP_TASKS, ""));
+    return orphan != 0 || cleanup_tasks > 0 ? dr_q_commit(q, run_take_cleanup_tasks, NULL, err)
+                                            : DR_OK;
 }
 
 static enum dr_code run_give_up(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -236,40 +245,43 @@ void dr_queue_unshare_folder(struct dr_queue *q)
 
 /* ---- duties ---- */
 
-struct duty_record {
+struct exclusive_task_record {
     int64_t number, term;
 };
 
-static int64_t offset_of(enum dr_duty duty)
+static int64_t offset_of(enum dr_exclusive_task exclusive_task)
 {
-    return (int64_t)(duty * sizeof(struct duty_record));
+    return (int64_t)(exclusive_task * sizeof(struct exclusive_task_record));
 }
 
-int64_t dr_queue_begin_duty(struct dr_queue *q, enum dr_duty duty, bool waits)
+int64_t dr_queue_begin_exclusive_task(struct dr_queue *q, enum dr_exclusive_task exclusive_task,
+                                      bool waits)
 {
     const dr_mono_ms begin = dr_mono_now();
-    struct duty_record last = {0};
+    struct exclusive_task_record last = {0};
     if (!dr_queue_shares_folder(q)) {
         return dr_queue_begin_leading(q);
     }
-    while (!lock_byte(q->commands_fd, F_WRLCK, offset_of(duty))) {
-        if (!waits || dr_mono_now() - begin >= DUTY_MS_MAX) {
+    while (!lock_byte(q->commands_fd, F_WRLCK, offset_of(exclusive_task))) {
+        if (!waits || dr_mono_now() - begin >= EXCLUSIVE_TASK_MS_MAX) {
             return 0;
         }
-        (void)dr_wait_ms(DUTY_PAUSE_MS, NULL, NULL);
+        (void)dr_wait_ms(EXCLUSIVE_TASK_PAUSE_MS, NULL, NULL);
     }
-    if (pread(q->commands_fd, &last, sizeof last, offset_of(duty)) < 0 || last.number != q->owner) {
-        last = (struct duty_record){q->owner, (int64_t)(dr_random() >> 1U | 1U)};
-        const ssize_t ignored = pwrite(q->commands_fd, &last, sizeof last, offset_of(duty));
+    if (pread(q->commands_fd, &last, sizeof last, offset_of(exclusive_task)) < 0 ||
+        last.number != q->owner) {
+        last = (struct exclusive_task_record){q->owner, (int64_t)(dr_random() >> 1U | 1U)};
+        const ssize_t ignored =
+            pwrite(q->commands_fd, &last, sizeof last, offset_of(exclusive_task));
         (void)ignored; /* then each turn has a new term */
     }
     return last.term;
 }
 
-void dr_queue_end_duty(struct dr_queue *q, enum dr_duty duty)
+void dr_queue_end_exclusive_task(struct dr_queue *q, enum dr_exclusive_task exclusive_task)
 {
     if (dr_queue_shares_folder(q)) {
-        (void)lock_byte(q->commands_fd, F_UNLCK, offset_of(duty));
+        (void)lock_byte(q->commands_fd, F_UNLCK, offset_of(exclusive_task));
     } else {
         dr_queue_end_leading(q);
     }

@@ -46,7 +46,7 @@ enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code 
     if (code == DR_NOTE_WARNING || code == DR_NOTE_LASTING) {
         struct dr_op op;
         DR_TRY(dr_queue_op(q, op_id, &op, err));
-        if (op.wish == DR_WISH_ROLLBACK) {
+        if (op.desired_state == DR_DESIRED_ROLLBACK) {
             w.code = code == DR_NOTE_LASTING ? undo_lasting : undo_warning;
         }
     }

@@ -59,17 +59,17 @@ static void add_op(struct queue_statement *st, void *arg)
 {
     struct dr_queue_facts *out = arg;
     uint64_t n[DR_S_COUNT];
-    enum dr_wish wish = (enum dr_wish)dr_q_number(st, 0);
+    enum dr_desired_state desired_state = (enum dr_desired_state)dr_q_number(st, 0);
     for (int i = 0; i < DR_S_COUNT; i++) {
         n[i] = (uint64_t)dr_q_number(st, 1 + i);
     }
-    if (wish == DR_WISH_RUN || wish == DR_WISH_ROLLBACK) {
+    if (desired_state == DR_DESIRED_RUN || desired_state == DR_DESIRED_ROLLBACK) {
         out->depth +=
             n[DR_S_CREATED] + n[DR_S_LEASED] + n[DR_S_WAITING] + n[DR_S_UNKNOWN] + n[DR_S_UNDOING];
     }
     out->steps_quarantined += n[DR_S_FAILED];
     out->steps_undo_failed += n[DR_S_UNDO_FAILED];
-    switch (dr_op_status_of(wish, n)) {
+    switch (dr_op_status_of(desired_state, n)) {
     case DR_O_QUEUED:
     case DR_O_RUNNING:
         out->ops_running++;

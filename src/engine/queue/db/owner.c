@@ -26,7 +26,7 @@
 /* The leases of earlier owners: their processes are gone, what they did last is not known. */
 enum dr_code dr_q_take_over(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char find[] = "SELECT op_id FROM steps WHERE " QUEUE_HELD " AND status={leased}";
+    static const char find[] = "SELECT op_id FROM steps WHERE " QUEUE_LEASED " AND status={leased}";
     static const char forget_owners[] =
         "DROP TRIGGER IF EXISTS convert_causes;" /* see sql/convert_sentences.sql */
         "UPDATE operations SET waiting='', waiting_cause='' WHERE waiting<>'';"

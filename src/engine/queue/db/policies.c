@@ -361,8 +361,8 @@ static void identify_file(const char *path, char copy[DR_NAME_BYTES])
                    is_known ? status.stx_btime.tv_nsec : 0);
 }
 
-enum dr_code dr_queue_policy_marks(struct dr_queue *q, struct dr_policy_marks *out,
-                                   struct dr_err *err)
+enum dr_code dr_queue_policy_versions(struct dr_queue *q, struct dr_policy_versions *out,
+                                      struct dr_err *err)
 {
     static const char version[] = "SELECT max(version) FROM policies";
     static const char imported[] = "SELECT max(id) FROM operations WHERE origin_installation<>''";

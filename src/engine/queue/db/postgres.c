@@ -290,7 +290,7 @@ static enum dr_code look_at_site(struct queue_conn *c, struct site *site, struct
         " count(*) FILTER (WHERE tablename='shared_state'),"
         " current_setting('server_encoding') IN ('UTF8', 'SQL_ASCII'), {now_ms}"
         " FROM \"pg_tables\" WHERE schemaname=?1";
-    const char *place = c->queue->db_path;
+    const char *location = c->queue->db_path;
     const dr_wall_ms asked_at = dr_wall_now();
     DR_TRY(dr_q_each(c, take_site, site, err, sql, "s", site->schema));
     note_clock(c->queue, site->now_ms, asked_at);
@@ -298,11 +298,11 @@ static enum dr_code look_at_site(struct queue_conn *c, struct site *site, struct
         return dr_fail(err, DR_INPUT,
                        "%s: the schema %s has tables of another program; name an empty one with "
                        "?schema=NAME in the state's URL",
-                       place, c->schema);
+                       location, c->schema);
     }
     if (!site->takes_any_text) {
         return dr_fail(err, DR_INPUT, "%s: the state needs a database with the encoding UTF8",
-                       place);
+                       location);
     }
     if (site->is_ours) {
         DR_TRY(dr_q_int(c, &site->version, 0, err, "SELECT schema_version FROM shared_state", ""));
@@ -357,7 +357,7 @@ static enum dr_code try_migrate(struct dr_queue *q, struct site *site, struct dr
     if (rc == DR_OK && site->version < DROVER_FORMAT &&
         (rc = refuse_older_daemons(q, site, err)) == DR_OK) {
         rc = run_migrations(q, site, err);
-        dr_fault_mark("queue.migrate.uncommitted");
+        dr_fault_point("queue.migrate.uncommitted");
     }
     if (rc != DR_OK) {
         rollback(q);

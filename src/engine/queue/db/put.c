@@ -107,10 +107,10 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
     int64_t until = p->archive_days > 0 ? now + (int64_t)p->archive_days * 86400000 : 0;
     DR_TRY(dr_q_run(&q->w, err, add, "isssiiiisiiiisiiis", op_id, p->kind, p->target, p->store_url,
                     (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
-                    number_of(p->tuning_json, "lanes"), (int64_t)p->wish, dr_or_empty(p->by),
-                    (int64_t)p->is_irreversible, (int64_t)p->plan_hash, (int64_t)p->archive_days,
-                    until, p->idempotency_key, now, (int64_t)p->is_atomic, (int64_t)p->give_up_s,
-                    dr_or_empty(p->archive_url)));
+                    number_of(p->tuning_json, "lanes"), (int64_t)p->desired_state,
+                    dr_or_empty(p->by), (int64_t)p->is_irreversible, (int64_t)p->plan_hash,
+                    (int64_t)p->archive_days, until, p->idempotency_key, now, (int64_t)p->is_atomic,
+                    (int64_t)p->give_up_s, dr_or_empty(p->archive_url)));
     (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, op_id);
     DR_TRY(dr_q_run(&q->w, err, name, "ssi", group, p->uid, op_id));
     DR_TRY(dr_q_run(&q->w, err, texts, "isssss", op_id, dr_or_empty(p->request_json),
@@ -120,10 +120,10 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
     return dr_q_note_id(q, "operations", op_id, err);
 }
 
-static enum dr_code hold_source(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
+static enum dr_code pin_source(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
 {
     static const char kept[] = "SELECT archive_expired=0 FROM operations WHERE id=?";
-    static const char hold[] = "UPDATE operations SET source_op=? WHERE id=?";
+    static const char pin_sql[] = "UPDATE operations SET source_op=? WHERE id=?";
     int64_t is_kept = 0;
     DR_TRY(dr_q_int(&q->w, &is_kept, 0, err, kept, "i", w->put->source_op));
     if (is_kept == 0) {
@@ -131,7 +131,7 @@ static enum dr_code hold_source(struct dr_queue *q, const struct put_work *w, st
                        w->put->source_op);
     }
     DR_TRY(dr_q_suspend_policy(q, w->put->source_op, w->put->by, "restore", err));
-    return dr_q_run(&q->w, err, hold, "ii", w->put->source_op, w->op_id);
+    return dr_q_run(&q->w, err, pin_sql, "ii", w->put->source_op, w->op_id);
 }
 
 static enum dr_code check_step(struct put_work *w, const struct dr_plan_step *s, struct dr_err *err)
@@ -259,7 +259,7 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
     }
     DR_TRY(dr_q_insert_operation(q, w->put, w->op_id, w->now, err));
     if (w->put->source_op != 0) {
-        DR_TRY(hold_source(q, w, err));
+        DR_TRY(pin_source(q, w, err));
     }
     if (w->put->parent_id != 0) {
         DR_TRY(dr_q_link_child(q, w->put, w->op_id, err));
@@ -270,7 +270,8 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
     DR_TRY(insert_steps(q, w, err));
     DR_TRY(insert_slices(q, w, err));
     DR_TRY(dr_q_audit(q, w->op_id, w->put->by,
-                      w->put->wish == DR_WISH_HOLD ? "planned" : "submitted", err));
+                      w->put->desired_state == DR_DESIRED_UNAPPROVED ? "planned" : "submitted",
+                      err));
     return dr_fault_pass("queue.put.before_commit", err);
 }
 
@@ -281,12 +282,12 @@ enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
 {
     struct put_work w = {.put = put, .next = next, .arg = arg, .now = dr_queue_now(q)};
     *op_id_out = 0;
-    if (put->wish != DR_WISH_HOLD && put->wish != DR_WISH_RUN) {
+    if (put->desired_state != DR_DESIRED_UNAPPROVED && put->desired_state != DR_DESIRED_RUN) {
         return dr_fail(err, DR_INTERNAL,
                        "a new operation must be stored with the wish to hold or to run");
     }
     DR_TRY(dr_q_commit(q, run_put, &w, err));
-    dr_fault_mark("queue.put.committed");
+    dr_fault_point("queue.put.committed");
     *op_id_out = w.op_id;
     return DR_OK;
 }

@@ -115,8 +115,8 @@ DR_MUST enum dr_code dr_q_move_all(struct dr_queue *q, int64_t op_id, enum dr_st
 /* Makes the operation's leased steps unknown, because their holder is gone. */
 DR_MUST enum dr_code dr_q_lose_leases(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Cancels the steps that are not leased, or queues their undo, as the desired state requires. */
-DR_MUST enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
-                                 struct dr_err *err);
+DR_MUST enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id,
+                                 enum dr_desired_state desired_state, struct dr_err *err);
 /* Pauses an operation and its children in drover's own name. */
 DR_MUST enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *reason,
                                 struct dr_err *err);
@@ -188,13 +188,13 @@ void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *
 
 /* A paused rollback still counts as a rollback. A step that a worker returns is to be undone,
  * unless a partial rollback leaves it out. */
-#define QUEUE_WISH_TO_FOLLOW(step)                                                                 \
+#define QUEUE_DESIRED_STATE_TO_FOLLOW(step)                                                        \
     "CASE WHEN is_rolling_back=0 THEN wish WHEN " step ">rollback_to THEN {wish_rollback}"         \
     " ELSE {wish_stop} END"
 
 /* Repeat these in a statement, so that SQLite uses the partial indexes steps_held and steps_stuck.
  */
-#define QUEUE_HELD "status IN ({leased},{waiting},{unknown})"
+#define QUEUE_LEASED "status IN ({leased},{waiting},{unknown})"
 #define QUEUE_STUCK "status IN ({failed},{undo_failed})"
 
 /* The columns of operations that count steps by status. */
@@ -268,7 +268,8 @@ DR_MUST enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, cons
 
 /* Stores the options and the URL of the rollback request. */
 DR_MUST enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id,
-                                   const struct dr_rollback_wish *wish, struct dr_err *err);
+                                   const struct dr_rollback_order *desired_state,
+                                   struct dr_err *err);
 
 /* Puts quarantined undo steps back, and where an archive allows it begins another round. No step
  * may be leased. */

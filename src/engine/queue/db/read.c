@@ -22,9 +22,9 @@ static uint64_t get_u64(struct queue_statement *st, int column)
 static void fill_causes(struct queue_statement *st, struct dr_op *op)
 {
     const enum dr_cause limit = dr_cause_of_name(dr_q_text(st, CAUSES_AT));
-    if (op->wish == DR_WISH_PAUSE) {
+    if (op->desired_state == DR_DESIRED_PAUSE) {
         op->pause_cause = limit == DR_CAUSE_NONE ? DR_CAUSE_USER : limit;
-    } else if (op->wish == DR_WISH_STOP && limit == DR_CAUSE_RUN_TIME &&
+    } else if (op->desired_state == DR_DESIRED_STOP && limit == DR_CAUSE_RUN_TIME &&
                op->count[DR_S_FAILED] == 0) {
         op->pause_cause = limit; /* this makes the stop a success */
     }
@@ -49,9 +49,9 @@ static void fill_op(struct queue_statement *st, struct dr_op *op)
     dr_copy_text(op->kind, sizeof op->kind, dr_q_text(st, 2));
     dr_copy_text(op->target, sizeof op->target, dr_q_text(st, 3));
     dr_copy_text(op->store_url, sizeof op->store_url, dr_q_text(st, 4));
-    op->wish = (enum dr_wish)dr_q_number(st, 5);
-    dr_copy_text(op->wish_by, sizeof op->wish_by, dr_q_text(st, 6));
-    dr_copy_text(op->wish_reason, sizeof op->wish_reason, dr_q_text(st, 7));
+    op->desired_state = (enum dr_desired_state)dr_q_number(st, 5);
+    dr_copy_text(op->requested_by, sizeof op->requested_by, dr_q_text(st, 6));
+    dr_copy_text(op->request_reason, sizeof op->request_reason, dr_q_text(st, 7));
     op->priority = (int32_t)dr_q_number(st, 8);
     op->is_irreversible = dr_q_number(st, 9) != 0;
     op->created_at = dr_q_number(st, 10);
@@ -75,7 +75,7 @@ static void fill_op(struct queue_statement *st, struct dr_op *op)
     op->is_atomic = dr_q_number(st, ATOMIC_AT) != 0;
     op->rollback_to = dr_q_number(st, ATOMIC_AT + 1);
     op->is_past_no_return = dr_q_number(st, ATOMIC_AT + 2) != 0;
-    if (op->wish != DR_WISH_ROLLBACK) {
+    if (op->desired_state != DR_DESIRED_ROLLBACK) {
         op->scanned = dr_q_real(st, ATOMIC_AT + 3);
         op->scan_left_ms = get_u64(st, ATOMIC_AT + 4);
     }
@@ -92,7 +92,7 @@ static void fill_op(struct queue_statement *st, struct dr_op *op)
     op->parent_step = dr_q_number(st, ORIGIN_AT + 8);
     op->has_children = dr_q_number(st, ORIGIN_AT + 9) != 0;
     op->items_left_out = get_u64(st, ORIGIN_AT + 10);
-    op->status = dr_op_status_of(op->wish, op->count);
+    op->status = dr_op_status_of(op->desired_state, op->count);
     if (dr_op_is_incomplete(op)) {
         op->status = op->status == DR_O_DONE ? DR_O_BLOCKED : DR_O_ROLLBACK_BLOCKED;
     }
@@ -258,7 +258,7 @@ enum dr_code dr_queue_steps(struct dr_queue *q, int64_t op_id, enum dr_step_stat
     static const char all[] = STEPS QUEUE_STEPS_OF_1_AFTER_2 " ORDER BY id LIMIT ?3";
     static const char one[] = STEPS QUEUE_STEPS_OF_1_AFTER_2 " AND status=?4 ORDER BY id LIMIT ?3";
     static const char held[] =
-        STEPS "op_id=?1 AND id>?2 AND " QUEUE_HELD " AND status=?4 ORDER BY id LIMIT ?3";
+        STEPS "op_id=?1 AND id>?2 AND " QUEUE_LEASED " AND status=?4 ORDER BY id LIMIT ?3";
     static const char stuck[] =
         STEPS "op_id=?1 AND id>?2 AND " QUEUE_STUCK " AND status=?4 ORDER BY id LIMIT ?3";
 #undef STEPS

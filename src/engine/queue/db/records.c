@@ -36,7 +36,7 @@ static enum dr_code redrive(struct dr_queue *q, struct redrive_work *w, struct d
     if (w->count > 0) {
         DR_TRY(dr_q_recount(q, w->op_id, err));
         /* In a stopped operation they wait, like the others, until it runs again. */
-        DR_TRY(dr_q_settle(q, w->op_id, op->wish, err));
+        DR_TRY(dr_q_settle(q, w->op_id, op->desired_state, err));
     }
     (void)snprintf(what, sizeof what, "quarantine retry: %" PRIu64 " steps", w->count);
     static const char audit[] = "INSERT INTO audit(op_id, at, by, what, event, step_id)"
@@ -65,7 +65,8 @@ enum dr_code dr_queue_ask_outcome(struct dr_queue *q, const struct dr_lease *l, 
 {
     static const char sql[] = "SELECT CASE mark WHEN 'committed' THEN 1 ELSE 0 END FROM audit WHERE"
                               " op_id=? AND event='outcome_given' AND step_id=? AND items=?";
-    const struct dr_audit_event asked = {.step_id = l->step_id, .items = frame, .mark = "asked"};
+    const struct dr_audit_event asked = {
+        .step_id = l->step_id, .items = frame, .checkpoint = "asked"};
     const char *what = "the outcome of a batch is unknown";
     int64_t answer = 0;
     DR_TRY(dr_q_int(&q->r, &answer, -1, err, sql, "iii", l->op_id, l->step_id, (int64_t)frame));

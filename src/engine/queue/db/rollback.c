@@ -70,7 +70,7 @@ enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
     int64_t is_over = 0;
     DR_TRY(dr_q_run(&q->w, err, set, "ssii", by == NULL ? "" : by, reason == NULL ? "" : reason,
                     to_step, op_id));
-    DR_TRY(dr_q_settle(q, op_id, DR_WISH_ROLLBACK, err));
+    DR_TRY(dr_q_settle(q, op_id, DR_DESIRED_ROLLBACK, err));
     DR_TRY(dr_q_rollback_begin(q, op_id, to_step, trigger, by, reason, err));
     /* Nothing may be left to undo at all: then it has ended already. */
     DR_TRY(dr_q_int(&q->w, &is_over, 0, err, over, "i", op_id));
@@ -96,11 +96,11 @@ enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_i
         DR_TRY(dr_q_read_op(&q->w, op_id, op, err));
     }
     enum dr_code rc = DR_OK;
-    if (!is_undo && op->wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
+    if (!is_undo && op->desired_state == DR_DESIRED_RUN && dr_q_must_turn_back(op)) {
         (void)snprintf(reason, sizeof reason, "step %" PRId64 ": %s", step_id,
                        error == NULL ? "failed" : error);
         rc = dr_q_turn_back(q, op_id, 0, QUEUE_BY_FAILURE, "drover", reason, err);
-        dr_fault_mark("queue.turned_back");
+        dr_fault_point("queue.turned_back");
     }
     return rc;
 }

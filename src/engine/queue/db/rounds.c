@@ -160,7 +160,7 @@ enum dr_code dr_queue_next_restored_node(struct dr_queue *q, int64_t op_id,
 /* ---- options and address ---- */
 
 /* Items that the running round has passed were judged by the old options. */
-static enum dr_code set_fit(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
+static enum dr_code set_fit(struct dr_queue *q, int64_t op_id, const struct dr_rollback_order *w,
                             struct dr_err *err)
 {
     static const char due[] = "UPDATE operations SET is_recheck_due=1 WHERE id=?1 AND "
@@ -222,7 +222,7 @@ enum dr_code dr_queue_set_identity(struct dr_queue *q, int64_t op_id, const char
     return dr_q_commit(q, run_identity, &(struct identity_work){op_id, words, by}, err);
 }
 
-static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
+static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_rollback_order *w,
                             struct dr_err *err)
 {
     static const char *const set[] = {
@@ -245,7 +245,7 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
     return dr_q_audit(q, op_id, w->by, what, err);
 }
 
-static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
+static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_rollback_order *w,
                              struct dr_err *err)
 {
     char shown[DR_REASON_BYTES / 2];
@@ -256,14 +256,14 @@ static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_
     return dr_q_audit(q, op_id, w->by, what, err);
 }
 
-enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *wish,
-                           struct dr_err *err)
+enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id,
+                           const struct dr_rollback_order *desired_state, struct dr_err *err)
 {
-    DR_TRY(wish->fit_json == NULL ? DR_OK : set_fit(q, op_id, wish, err));
-    if (wish->dest_url != NULL) {
-        DR_TRY(set_dest(q, op_id, wish, err));
+    DR_TRY(desired_state->fit_json == NULL ? DR_OK : set_fit(q, op_id, desired_state, err));
+    if (desired_state->dest_url != NULL) {
+        DR_TRY(set_dest(q, op_id, desired_state, err));
     }
-    return wish->store_url != NULL ? set_url(q, op_id, wish, err) : DR_OK;
+    return desired_state->store_url != NULL ? set_url(q, op_id, desired_state, err) : DR_OK;
 }
 
 struct undo_row {

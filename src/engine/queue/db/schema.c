@@ -153,7 +153,7 @@ const char *dr_queue_installation(const struct dr_queue *q)
     return q->installation;
 }
 
-const char *dr_queue_place(const struct dr_queue *q)
+const char *dr_queue_location(const struct dr_queue *q)
 {
     return dr_queue_is_shared(q) ? q->db_path : q->dir;
 }

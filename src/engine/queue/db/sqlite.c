@@ -44,7 +44,7 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
 
 static enum dr_code convert_sentences(struct dr_queue *q, struct dr_err *err)
 {
-    dr_fault_mark("queue.migrate.altered");
+    dr_fault_point("queue.migrate.altered");
     DR_TRY(dr_sqlite_exec(&q->w.file, convert_sentences_sql, err));
     return dr_fault_pass("queue.migrate.converted", err);
 }
@@ -117,7 +117,7 @@ static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
     enum dr_code rc = check_identity(q, &version, err);
     if (rc == DR_OK) {
         rc = run_migrations(q, version, err);
-        dr_fault_mark("queue.migrate.uncommitted");
+        dr_fault_point("queue.migrate.uncommitted");
     }
     if (rc != DR_OK) {
         dr_sqlite_rollback(&q->w.file);

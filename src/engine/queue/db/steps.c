@@ -118,7 +118,7 @@ static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, s
     DR_TRY(dr_q_run(&q->w, err, ready, "ii", op_id, to));
     DR_TRY(dr_q_run(&q->w, err, turn, "i", op_id));
     DR_TRY(dr_q_recount(q, op_id, err));
-    return dr_q_settle(q, op_id, DR_WISH_STOP, err);
+    return dr_q_settle(q, op_id, DR_DESIRED_STOP, err);
 }
 
 enum dr_code dr_q_drop_slices(struct dr_queue *q, int64_t op_id, struct dr_err *err)
@@ -145,7 +145,7 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     if (!has_row) {
         return DR_OK;
     }
-    enum dr_wish wish = (enum dr_wish)dr_q_number(st, 0);
+    enum dr_desired_state desired_state = (enum dr_desired_state)dr_q_number(st, 0);
     bool has_ended = dr_q_number(st, 1) != 0;
     for (int i = 0; i < DR_S_COUNT; i++) {
         count[i] = (uint64_t)dr_q_number(st, 3 + i);
@@ -162,10 +162,10 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
             return DR_OK;
         }
     }
-    if (wish == DR_WISH_ROLLBACK && to > 0 && !is_undo_left(count)) {
+    if (desired_state == DR_DESIRED_ROLLBACK && to > 0 && !is_undo_left(count)) {
         return end_partial(q, op_id, to, err);
     }
-    enum dr_op_status status = dr_op_status_of(wish, count);
+    enum dr_op_status status = dr_op_status_of(desired_state, count);
     bool is_final = dr_op_status_is_final(status);
     if (is_final == has_ended) {
         return DR_OK;
@@ -197,7 +197,8 @@ static enum dr_code apply(struct dr_queue *q, int64_t op_id, const struct rule *
     return DR_OK;
 }
 
-enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish, struct dr_err *err)
+enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_desired_state desired_state,
+                         struct dr_err *err)
 {
     /* What a clean-up has removed since the stop must be made again. */
     static const struct rule run[] = {
@@ -222,21 +223,21 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish, s
     static const char to[] = "SELECT rollback_to FROM operations WHERE id=?";
     int64_t behind = 0;
     uint64_t moved = 0;
-    switch (wish) {
-    case DR_WISH_RUN:
+    switch (desired_state) {
+    case DR_DESIRED_RUN:
         DR_TRY(apply(q, op_id, run, sizeof run / sizeof run[0], 0, &moved, err));
         break;
-    case DR_WISH_STOP:
+    case DR_DESIRED_STOP:
         DR_TRY(apply(q, op_id, stop, sizeof stop / sizeof stop[0], 0, &moved, err));
         break;
-    case DR_WISH_ROLLBACK:
+    case DR_DESIRED_ROLLBACK:
         DR_TRY(dr_q_int(&q->w, &behind, 0, err, to, "i", op_id));
         DR_TRY(
             apply(q, op_id, rollback, sizeof rollback / sizeof rollback[0], behind, &moved, err));
         break;
-    case DR_WISH_HOLD:
-    case DR_WISH_PAUSE:
-    case DR_WISH_COUNT:
+    case DR_DESIRED_UNAPPROVED:
+    case DR_DESIRED_PAUSE:
+    case DR_DESIRED_COUNT:
         break;
     }
     if (moved > 0) {
@@ -247,10 +248,11 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish, s
 
 enum dr_code dr_q_lose_leases(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-    int64_t wish = 0;
+    int64_t desired_state = 0;
     DR_TRY(dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, false, "", NULL, err));
     DR_TRY(dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, true, "", NULL, err));
     DR_TRY(dr_q_recount(q, op_id, err));
-    DR_TRY(dr_q_int(&q->w, &wish, 0, err, "SELECT wish FROM operations WHERE id=?", "i", op_id));
-    return dr_q_settle(q, op_id, (enum dr_wish)wish, err);
+    DR_TRY(dr_q_int(&q->w, &desired_state, 0, err, "SELECT wish FROM operations WHERE id=?", "i",
+                    op_id));
+    return dr_q_settle(q, op_id, (enum dr_desired_state)desired_state, err);
 }

@@ -15,11 +15,11 @@ static const struct {
 #define X(name, text) {"{" text "}", DR_S_##name},
     DR_STEP_STATUS_MAP(X)
 #undef X
-        {"{wish_hold}", DR_WISH_HOLD},
-    {"{wish_run}", DR_WISH_RUN},
-    {"{wish_pause}", DR_WISH_PAUSE},
-    {"{wish_stop}", DR_WISH_STOP},
-    {"{wish_rollback}", DR_WISH_ROLLBACK},
+        {"{wish_hold}", DR_DESIRED_UNAPPROVED},
+    {"{wish_run}", DR_DESIRED_RUN},
+    {"{wish_pause}", DR_DESIRED_PAUSE},
+    {"{wish_stop}", DR_DESIRED_STOP},
+    {"{wish_rollback}", DR_DESIRED_ROLLBACK},
     {"{kind_erase}", DR_STEP_ERASE},
     {"{kind_verify}", DR_STEP_VERIFY},
     {"{format}", DROVER_FORMAT},

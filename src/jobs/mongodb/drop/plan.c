@@ -63,10 +63,10 @@ static void share_rows(struct dr_plan *p, struct dr_walk *w, bool is_counted)
 static void note_completed(const char *shard, const char *when, struct dr_str *names,
                            unsigned *count)
 {
-    char mark[256];
-    (void)snprintf(mark, sizeof mark, "%.100s (%.60s)", shard, when != NULL ? when : "?");
-    if (*count <= NAMES_SHOWN && strstr(dr_str_text(names), mark) == NULL) {
-        dr_str_addf(names, "%s%s", *count == 0 ? "" : ", ", *count < NAMES_SHOWN ? mark : "...");
+    char marker[256];
+    (void)snprintf(marker, sizeof marker, "%.100s (%.60s)", shard, when != NULL ? when : "?");
+    if (*count <= NAMES_SHOWN && strstr(dr_str_text(names), marker) == NULL) {
+        dr_str_addf(names, "%s%s", *count == 0 ? "" : ", ", *count < NAMES_SHOWN ? marker : "...");
         (*count)++;
     }
 }

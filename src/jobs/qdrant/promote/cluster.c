@@ -72,17 +72,17 @@ static enum dr_code add_replicas(const json_t *list, const char *own_peer, json_
     for (size_t i = 0; i < json_array_size(list); i++) {
         char shard[PROMOTE_ID_BYTES];
         char peer[PROMOTE_ID_BYTES];
-        char place[PLACE_BYTES];
+        char location[PLACE_BYTES];
         const json_t *replica = json_array_get(list, i);
         const char *state = dr_json_get_string(replica, "state");
         (void)promote_id(json_object_get(replica, "peer_id"), peer);
-        (void)snprintf(place, sizeof place, "shard %s on peer %s",
+        (void)snprintf(location, sizeof location, "shard %s on peer %s",
                        promote_id(json_object_get(replica, "shard_id"), shard),
                        peer[0] != '\0' ? peer : own_peer);
         if (strcmp(state, "Active") != 0 && strcmp(state, "Listener") != 0) {
-            return dr_fail(err, DR_REFUSED, "%s is %s; wait until it is Active", place, state);
+            return dr_fail(err, DR_REFUSED, "%s is %s; wait until it is Active", location, state);
         }
-        DR_TRY(dr_json_set(json_object_get(view, "replicas"), place, json_string(state), err));
+        DR_TRY(dr_json_set(json_object_get(view, "replicas"), location, json_string(state), err));
         DR_TRY(dr_json_set(json_object_get(view, "shards"), shard,
                            json_pack("O?", json_object_get(replica, "shard_key")), err));
     }

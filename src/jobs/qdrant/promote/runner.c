@@ -423,7 +423,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     DR_TRY(dr_json_parse("command", lease->query, strlen(lease->query), &command, err));
     DR_TRY(open_set(json_object_get(command, PROMOTE_RUNNER), &s, err));
     const uint64_t shards = dr_json_get_count(json_array_get(s.planned, 0), "shards");
-    const struct dr_progress_mark *m = &lease->mark;
+    const struct dr_checkpoint *m = &lease->checkpoint;
     s.op_uid = lease->op_uid;
     const enum dr_code rc =
         lease->is_undo ? revert_all(&s, claim, &report->note, err) : promote_all(&s, claim, err);

@@ -6,7 +6,7 @@
 
 #include "engine/option_shared.h"
 
-enum { HOLD_S_MAX = 365 * 24 * 3600 };
+enum { GRACE_S_MAX = 365 * 24 * 3600 };
 
 static const struct dr_option options[] = {
     {"url", "URL", "a peer of Qdrant, as http://localhost:6333", DR_OPT_TEXT, .key = "store",
@@ -37,7 +37,7 @@ static const struct dr_option options[] = {
      .at = offsetof(struct reshard_job, has_stopped_writes)},
     {"hold", "AGE", "keep the old collection this long (default 1d)", DR_OPT_DURATION,
      .key = "hold_s", .traits = DR_KEY_PLAIN | DR_KEY_READ,
-     .at = offsetof(struct reshard_job, hold_s), .max = HOLD_S_MAX},
+     .at = offsetof(struct reshard_job, grace_s), .max = GRACE_S_MAX},
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
     DR_OPTIONS_REPORT,

@@ -285,7 +285,7 @@ enum dr_code reshard_write(struct reshard_run *run, const struct reshard_page *p
     }
     enum dr_code rc = send_changes(run, change, count, true, err);
     if (count > 0) {
-        dr_fault_mark("reshard.deleted");
+        dr_fault_point("reshard.deleted");
     }
     count = 0;
     for (const struct reshard_row *row = page->row; row < page->row + page->count; row++) {

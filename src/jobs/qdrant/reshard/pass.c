@@ -104,8 +104,8 @@ enum dr_code reshard_pass_batch(struct reshard_run *run, enum reshard_mode mode,
                ? reshard_merge(run, mode, &is_last, err)
                : reshard_find_repeats(run, pass->part == PART_SOURCE_REPEATS ? run->from : run->to,
                                       &is_last, err));
-    if (mode == RESHARD_COPY && (uint64_t)pass->read > run->lease->mark.done) {
-        run->report->items = (uint64_t)pass->read - run->lease->mark.done;
+    if (mode == RESHARD_COPY && (uint64_t)pass->read > run->lease->checkpoint.done) {
+        run->report->items = (uint64_t)pass->read - run->lease->checkpoint.done;
     }
     if (is_last) {
         pass->key = 0;
@@ -116,6 +116,6 @@ enum dr_code reshard_pass_batch(struct reshard_run *run, enum reshard_mode mode,
     }
     enum dr_code rc = pass->part == PART_END ? end_pass(run, mode, outcome_out, err)
                                              : reshard_ledger_save(&run->ledger, err);
-    dr_fault_mark("reshard.saved");
+    dr_fault_point("reshard.saved");
     return rc;
 }

@@ -171,7 +171,7 @@ enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key, s
                        name, RESHARD_KEYS_MAX);
     }
     enum dr_code rc = create_key(run, key, err);
-    dr_fault_mark("reshard.key_created");
+    dr_fault_point("reshard.key_created");
     if (rc == DR_OK) {
         return dr_json_add(c->keys, json_stringn(key.at, key.len), err);
     }

@@ -112,7 +112,7 @@ static const char *command_text(struct dr_plan *p, const char *verb)
 static void add_steps(struct dr_plan *p, const struct reshard_task *t)
 {
     const char *old = t->name[RESHARD_OLD], *new = t->name[RESHARD_NEW];
-    const bool is_live = !t->has_stopped_writes, is_held = t->hold_s > 0;
+    const bool is_live = !t->has_stopped_writes, is_held = t->grace_s > 0;
     const struct {
         bool is_planned;
         const char *verb, *undo; /* "": nothing to undo; NULL: it cannot be undone */

@@ -4,7 +4,7 @@
 
 #include "engine/request/parse.h"
 
-enum { HOLD_S = 24 * 3600, SHARDS_MAX = 10000 };
+enum { GRACE_S = 24 * 3600, SHARDS_MAX = 10000 };
 enum { BATCH_POINTS_MIN = 256, BATCH_TARGET_MS = 2000 };
 
 /* Qdrant refuses these characters in a new name, and a URL's path loses "." and "..". */
@@ -67,7 +67,7 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
 {
     struct reshard_job *job = r->details;
     const json_t *dedicated = NULL;
-    job->hold_s = HOLD_S;
+    job->grace_s = GRACE_S;
     dr_request_read_keys(jr, r, "collection into alias default_shard_key shard_key_field");
     (void)dr_jr_array(jr, "dedicated", false, RESHARD_KEYS_MAX - 1, &dedicated);
     (void)dr_jr_u64(jr, "shard_number", false, 1, SHARDS_MAX, &job->shards);
@@ -82,8 +82,8 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     r->collections = (struct dr_names){.count = 1, .name = &job->collection};
     choose_pace(json_object_get(jr->object, "tuning"), &r->tuning);
     r->archive_days = 0;
-    r->has_hold = true;
-    r->hold_s = (uint32_t)job->hold_s;
+    r->has_grace_period = true;
+    r->grace_s = (uint32_t)job->grace_s;
     DR_TRY(check_new_name(jr->path, "into", job->into, err));
     DR_TRY(check_new_name(jr->path, "alias", job->alias, err));
     DR_TRY(check_field(jr->path, job->field, err));

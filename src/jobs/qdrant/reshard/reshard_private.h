@@ -23,7 +23,7 @@ enum {
 /* --- the job (request.c, survey.c, plan.c, kind.c) ---------------------------------------- */
 
 struct reshard_job {
-    uint64_t hold_s;
+    uint64_t grace_s;
     const char *collection;
     const char *into, *alias, *default_key, *field; /* NULL: not given */
     uint64_t shards;                                /* 0: not given */
@@ -51,7 +51,7 @@ struct reshard_task {
     const char *default_key; /* NULL: the points keep their keys, or have none */
     const char *field;       /* of the payload, or NULL */
     const json_t *dedicated; /* names of tenants; NULL: every tenant gets a key */
-    json_int_t shards, hold_s;
+    json_int_t shards, grace_s;
     int has_aliases; /* otherwise the application reaches the points by the old name alone */
     int takes_name;  /* the old name becomes an alias after the drop */
     int has_stopped_writes;

@@ -19,7 +19,8 @@ static enum dr_code ask_operation(void *arg, const struct dr_op *op, struct dr_e
     }
     const json_t *facts = json_object_get(summary, "layout");
     const bool is_old = dr_json_has_text(facts, "old", r->name);
-    if (!is_old && !(op->wish == DR_WISH_ROLLBACK && dr_json_has_text(facts, "new", r->name))) {
+    if (!is_old &&
+        !(op->desired_state == DR_DESIRED_ROLLBACK && dr_json_has_text(facts, "new", r->name))) {
         return DR_OK;
     }
     DR_TRY(dr_qdrant_open(r->url, &client, err));

@@ -188,9 +188,9 @@ static enum dr_code cross(struct reshard_run *run, enum reshard_mode mode,
         }
         DR_TRY(run->env->still_mine(run->env->arg, err));
         DR_TRY(reach_stage(run, moving, err));
-        dr_fault_mark("reshard.moving");
+        dr_fault_point("reshard.moving");
         DR_TRY(reshard_move_aliases(run, err));
-        dr_fault_mark("reshard.moved");
+        dr_fault_point("reshard.moved");
     }
     DR_TRY(reach_stage(run, moving + 1, err));
     (void)snprintf(text, sizeof text, "the aliases point to %s", run->task.name[run->to]);
@@ -275,7 +275,7 @@ static enum dr_code drop_source(struct reshard_run *run, bool *is_gone_out, stru
     }
     DR_TRY(reshard_guard_held(run, run->from, err));
     const enum dr_code rc = dr_qdrant_send(run->client, &call, NULL, err);
-    dr_fault_mark("reshard.dropped");
+    dr_fault_point("reshard.dropped");
     return rc;
 }
 
@@ -374,12 +374,13 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     return dr_fail(err, DR_UNSUPPORTED, "this drover does not know the step \"%.32s\"", run->verb);
 }
 
-static enum dr_code check_hold(struct reshard_run *run, const char *text, struct dr_err *err)
+static enum dr_code check_grace_period(struct reshard_run *run, const char *text,
+                                       struct dr_err *err)
 {
     char date[DATE_BYTES];
     DR_TRY(read_command(run, text, err));
     DR_TRY(open_ledger(run, false, err));
-    const dr_wall_ms until = run->ledger.switched_at + run->task.hold_s * DR_SECOND_MS;
+    const dr_wall_ms until = run->ledger.switched_at + run->task.grace_s * DR_SECOND_MS;
     return dr_wall_now() >= until
                ? DR_OK
                : dr_fail(err, DR_BRAKED, "switched to %s; %s is held until %s",
@@ -390,7 +391,7 @@ static enum dr_code check_hold(struct reshard_run *run, const char *text, struct
 /* The only command is the hold. It counts from the switch. */
 static enum dr_code run_command(void *impl, const char *node, const char *text, struct dr_err *err)
 {
-    const enum dr_code rc = check_hold(impl, text, err);
+    const enum dr_code rc = check_grace_period(impl, text, err);
     end_step(impl);
     return rc;
 }

@@ -226,7 +226,7 @@ static enum dr_code claim_collection(struct reshard_run *run, struct dr_err *err
     if (rc == DR_OK) {
         rc = create_collection(run, err);
     }
-    dr_fault_mark("reshard.created");
+    dr_fault_point("reshard.created");
     if (rc != DR_OK && rc != DR_UNKNOWN && is_first_try) {
         l->stage = RESHARD_NONE;
         return reshard_ledger_save(l, NULL) == DR_OK ? rc : DR_IO;

@@ -56,7 +56,7 @@ static bool has_aliases(const struct surveyor *v)
 static enum dr_code check_alias(const struct surveyor *v, struct dr_err *err)
 {
     const char *alias = v->job->alias, *old = v->name[RESHARD_OLD];
-    if (!has_aliases(v) && v->request->hold_s > 0) {
+    if (!has_aliases(v) && v->request->grace_s > 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s has no alias to switch, and its own name is free only after the drop; "
                        "create one for the application with \"alias\", or give up the rollback "
@@ -212,7 +212,7 @@ static json_t *make_task(const struct surveyor *v, json_t **unseen)
         "new", new, "ledger",
         json_sprintf("reshard-%" PRId64 "-%016" PRIx64 ".db", r->planned_at, hash), "alias",
         job->alias, "field", job->field, "dedicated", json_object_get(r->json, "dedicated"),
-        "shards", shards, "hold_s", (json_int_t)r->hold_s, "has_aliases", has_aliases(v),
+        "shards", shards, "hold_s", (json_int_t)r->grace_s, "has_aliases", has_aliases(v),
         "takes_name", strcmp(job->collection, v->name[RESHARD_OLD]) == 0, "writes_stopped",
         job->has_stopped_writes);
     if (!keeps_keys(job)) {

@@ -13,7 +13,7 @@ enum dr_code reshard_task_read(json_t *command, struct reshard_task *out, struct
     if (json_unpack_ex(command, &why, 0, "{s:s, s:s, s:s, s?s, s?s, s?s, s:I, s:I, s:b, s:b, s:b}",
                        "old", &out->name[RESHARD_OLD], "new", &out->name[RESHARD_NEW], "ledger",
                        &out->ledger, "alias", &out->alias, "default_key", &out->default_key,
-                       "field", &out->field, "shards", &out->shards, "hold_s", &out->hold_s,
+                       "field", &out->field, "shards", &out->shards, "hold_s", &out->grace_s,
                        "has_aliases", &out->has_aliases, "takes_name", &out->takes_name,
                        "writes_stopped", &out->has_stopped_writes) != 0) {
         return dr_fail(err, DR_CORRUPT, "the step's command: %s", why.text);

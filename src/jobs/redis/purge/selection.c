@@ -48,11 +48,11 @@ static bool matches_any(const struct names *patterns, const char *key, size_t by
 /* The names under which the adapter keeps a big key for a moment. */
 static bool is_temporary(const char *key, size_t bytes)
 {
-    static const char mark[] = ":drover-";
+    static const char marker[] = ":drover-";
     static const struct dr_redis_name patterns[] = {
         {"*:drover-trash-*", 16}, {"*:drover-aside-*", 16}, {"*:drover-restore-*", 18}};
     const struct names list = {(struct dr_redis_name *)patterns, 3};
-    return memmem(key, bytes, mark, sizeof mark - 1) != NULL && matches_any(&list, key, bytes);
+    return memmem(key, bytes, marker, sizeof marker - 1) != NULL && matches_any(&list, key, bytes);
 }
 
 static bool has_key(const void *state, const char *key, size_t bytes)

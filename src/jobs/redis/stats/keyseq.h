@@ -91,9 +91,10 @@ bool dr_keyseq_next(struct dr_keyseq_at *at, const char **key_out, size_t *bytes
 
 /* What a key is, for scans: does it belong to the layout, and to one of the description's services,
  * applications, metrics, users (see dr_keyseq_extent) and period? Keys that the layout excludes,
- * has no section for, or whose fields or period are malformed are DR_KEY_ALIEN and never touched.
+ * has no section for, or whose fields or period are malformed are DR_KEY_UNRELATED and never
+ * touched.
  */
-enum dr_key_kind { DR_KEY_ALIEN, DR_KEY_OTHER, DR_KEY_SELECTED };
+enum dr_key_kind { DR_KEY_UNRELATED, DR_KEY_OTHER, DR_KEY_SELECTED };
 enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, size_t bytes);
 /* True for an alien key that begins with a selected service and ends in a selected period: perhaps
  * a statistic whose id contains "/" or an excluded word. */

@@ -135,13 +135,13 @@ enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, 
     char text[DR_KEYSEQ_KEY_BYTES_MAX];
     if (bytes >= sizeof text || bytes < s->prefix_bytes ||
         memcmp(key, s->prefix, s->prefix_bytes) != 0 || memchr(key, '\0', bytes) != NULL) {
-        return DR_KEY_ALIEN;
+        return DR_KEY_UNRELATED;
     }
     memcpy(text, key, bytes);
     text[bytes] = '\0';
     const char *slash = strrchr(text, '/');
     if (slash == NULL || dr_keyseq_find_exclude(s, text) != NULL) {
-        return DR_KEY_ALIEN;
+        return DR_KEY_UNRELATED;
     }
     for (uint32_t i = 0; i < s->section_count; i++) {
         const struct keyseq_section *sec = &s->section[i];
@@ -150,12 +150,12 @@ enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, 
         int64_t start = 0;
         if (match_stem(s, sec, text, slash, value)) { /* no key fits two sections */
             if (!match_period(sec, slash + 1, (size_t)(text + bytes - slash - 1), &p, &start)) {
-                return DR_KEY_ALIEN;
+                return DR_KEY_UNRELATED;
             }
             return is_selected(s, sec, value, p, start) ? DR_KEY_SELECTED : DR_KEY_OTHER;
         }
     }
-    return DR_KEY_ALIEN;
+    return DR_KEY_UNRELATED;
 }
 
 /* All sections are alike up to the service. */
@@ -188,7 +188,8 @@ bool dr_keyseq_is_unclear(const struct dr_keyseq *s, const char *key, size_t byt
         int64_t start = 0;
         if (match_period(&s->section[i], slash + 1, (size_t)(key + bytes - slash - 1), &p,
                          &start)) {
-            return is_in_period(s, p, start) && dr_keyseq_classify(s, key, bytes) == DR_KEY_ALIEN;
+            return is_in_period(s, p, start) &&
+                   dr_keyseq_classify(s, key, bytes) == DR_KEY_UNRELATED;
         }
     }
     return false;

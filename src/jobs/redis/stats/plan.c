@@ -117,19 +117,20 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
                                     const struct facts *f, const struct dr_keyseq *seq,
                                     struct dr_stats *s, struct dr_err *err)
 {
-    const enum dr_redis_strategy wish = dr_redis_stats_of(p->request)->strategy;
+    const enum dr_redis_strategy requested = dr_redis_stats_of(p->request)->strategy;
     const char *obstacle = say_not_generated(p, f, seq);
     const char *asked = dr_plan_count_text(p, f->asked);
     const char *total = dr_plan_count_text(p, c->rows_total);
-    if (wish == DR_REDIS_KEYS && obstacle != NULL) {
+    if (requested == DR_REDIS_KEYS && obstacle != NULL) {
         return dr_fail(err, DR_REFUSED, "%s: strategy \"keys\" is not possible: %s", p->target,
                        obstacle);
     }
-    if (wish == DR_REDIS_SCAN || obstacle != NULL) {
-        s->part.why = wish == DR_REDIS_SCAN ? dr_plan_text(p, "asked for: reads %s keys", total)
-                                            : dr_plan_text(p, "%s: reads %s keys", obstacle, total);
+    if (requested == DR_REDIS_SCAN || obstacle != NULL) {
+        s->part.why = requested == DR_REDIS_SCAN
+                          ? dr_plan_text(p, "asked for: reads %s keys", total)
+                          : dr_plan_text(p, "%s: reads %s keys", obstacle, total);
     } else {
-        s->is_by_keys = wish == DR_REDIS_KEYS || prefers_keys(p, c, f);
+        s->is_by_keys = requested == DR_REDIS_KEYS || prefers_keys(p, c, f);
         s->part.why =
             dr_plan_text(p,
                          s->is_by_keys ? "asks for %s generated keys; a scan would read %s"

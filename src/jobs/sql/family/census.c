@@ -76,7 +76,7 @@ static bool can_create_sets(struct family_model *m)
         dr_sql_exec(x, "CREATE TEMPORARY TABLE IF NOT EXISTS %s.drover_trial (n INT PRIMARY KEY)",
                     dr_sql_name(x, m->database));
     }
-    return !dr_sql_forgive(x, DR_DENIED) && !dr_sql_forgive(x, DR_READONLY);
+    return !dr_sql_ignore_error(x, DR_DENIED) && !dr_sql_ignore_error(x, DR_READONLY);
 }
 
 /* Adds `rows` to the set, which is made anew if `is_first`. Returns their number. */

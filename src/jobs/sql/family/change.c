@@ -107,19 +107,19 @@ static void add_section(const struct recording *what, uint64_t count, bool is_jo
 
 /* Before a transaction first changes a table. Any other new definition can wait for the check at
  * the end, because the transaction is then rolled back. */
-static void hold_engine(struct family_run *r, struct family_table *t)
+static void lock_engine(struct family_run *r, struct family_table *t)
 {
     assert(dr_sql_is_guarded());
-    if (r->db.x.dialect == DR_SQL_MARIADB && t->held_in != r->frames_begun) {
-        t->held_in = r->frames_begun;
-        dr_sql_hold_engine(&r->db.x, t->schema, t->name, t->quoted);
+    if (r->db.x.dialect == DR_SQL_MARIADB && t->engine_checked_in != r->frames_begun) {
+        t->engine_checked_in = r->frames_begun;
+        dr_sql_lock_engine(&r->db.x, t->schema, t->name, t->quoted);
     }
 }
 
 /* Without an archive, only the handles that the search for orphans needs are stored. */
 static struct recording recording_of(struct family_run *r, struct family_table *t)
 {
-    hold_engine(r, t);
+    lock_engine(r, t);
     bool is_whole = r->with_archive || !family_has_own_key(t);
     return (struct recording){r, t, family_layout_of(r->model, t, NULL, is_whole),
                               r->with_archive || family_may_get_orphans(r, t)};
@@ -407,7 +407,7 @@ bool family_reset(struct family_run *r, const struct family_link *l, const char 
         (void)record(&what, rows.at[i] + t->key.count, (uint32_t)what.layout->columns.count, NULL);
     }
     const char *changed = family_by_key(db, &rows);
-    hold_engine(r, t);
+    lock_engine(r, t);
     family_originals_read_reset(r, t, changed);
     update(&what, l, changed, rows.count);
     if (l->action == FAMILY_SET_DEFAULT) {

@@ -115,14 +115,14 @@ static void aim(const struct dr_aim *to, struct family_section *s)
 /* A dry run has not created the missing tables, which would take every row. */
 static bool awaits_table(struct family_run *r, const struct family_section *s)
 {
-    return r->env->undo->creates_tables && family_place(&r->restorer, &s->shape).table == NULL;
+    return r->env->undo->creates_tables && family_location(&r->restorer, &s->shape).table == NULL;
 }
 
 /* Such a row stays pending, so that the loader says whether it is there. */
 static void mark_withheld(struct family_run *r, const struct family_entry *e,
                           const struct family_section *s)
 {
-    const bool has_table = family_place(&r->restorer, &s->shape).table != NULL;
+    const bool has_table = family_location(&r->restorer, &s->shape).table != NULL;
     for (size_t i = 0; i < s->count; i++) {
         const struct dr_reject *why = dr_undo_withheld(r->env->undo, e->number, s->first_item + i);
         if (why != NULL && s->row[i].outcome == DR_ROW_PENDING) {

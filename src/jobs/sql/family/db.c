@@ -169,14 +169,14 @@ static dr_mono_ms busy_sleep_ms(dr_mono_ms waited_ms)
  * The checkpoint needs no write lock, so it runs during the pause. */
 static void let_writers_in(struct family_db *db)
 {
-    dr_mono_ms held_ms = db->unlocked_at - db->locked_at;
+    dr_mono_ms locked_ms = db->unlocked_at - db->locked_at;
     const bool has_rested = 2 * (dr_mono_now() - db->unlocked_at) > db->unlocked_at - db->begun_at;
     if (db->locked_at == 0 ||
-        (held_ms < UNSHARED_TURN_MS &&
+        (locked_ms < UNSHARED_TURN_MS &&
          (has_rested || dr_sql_count(&db->x, "PRAGMA data_version") == db->data_version))) {
         return;
     }
-    dr_mono_ms until = has_rested ? 0 : db->unlocked_at + busy_sleep_ms(held_ms) + WAKE_UP_MS;
+    dr_mono_ms until = has_rested ? 0 : db->unlocked_at + busy_sleep_ms(locked_ms) + WAKE_UP_MS;
     family_set(db, "PRAGMA wal_checkpoint(PASSIVE)");
     dr_mono_ms now = dr_mono_now();
     (void)dr_wait_ms(now < until ? (uint64_t)(until - now) : 0, NULL, NULL);

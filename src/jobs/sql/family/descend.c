@@ -274,7 +274,7 @@ static bool purge_leaves(struct family_run *r, struct family_table *t, const cha
         }
         return true;
     }
-    if (r->is_hasty) {
+    if (r->skips_precount) {
         if (family_delete_where(r, t, condition) > room) {
             stop(r, FAMILY_FULL);
         }

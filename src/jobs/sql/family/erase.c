@@ -20,7 +20,7 @@ enum {
     TRIPS_PER_TABLE = 8,
     FILL_PERCENT = 85, /* of the budget, since families differ in size */
     PATIENT_PASS = 2,  /* from this pass on, locked chosen rows are waited for */
-    TRIES_BEFORE_INSISTING = 3,
+    TRIES_BEFORE_WAITING = 3,
     SWEEP_SAVE_EVERY = 64, /* batches that found nothing */
 };
 
@@ -50,10 +50,10 @@ static bool is_patient(const struct family_run *r)
 
 /* Waiting for a child while holding its parent can deadlock the application, so it is the last
  * resort. */
-static bool is_insisting(const struct family_run *r)
+static bool waits_for_locks(const struct family_run *r)
 {
-    return r->state.pass >= PATIENT_PASS + TRIES_BEFORE_INSISTING ||
-           r->lease->tries >= TRIES_BEFORE_INSISTING;
+    return r->state.pass >= PATIENT_PASS + TRIES_BEFORE_WAITING ||
+           r->lease->tries >= TRIES_BEFORE_WAITING;
 }
 
 /* Locks the rows that the job still selects. A subquery may look at children that are already
@@ -133,7 +133,7 @@ static enum dr_code erase_families(void *run, struct dr_err *err)
     r->is_alone = keys->count == 1;
     /* Its DELETE has no LIMIT. A time limit stands in for one, and a batch that overflows is rolled
      * back. */
-    r->is_hasty = r->db.x.is_pg && !r->is_alone && !r->has_met_obstacle;
+    r->skips_precount = r->db.x.is_pg && !r->is_alone && !r->has_met_obstacle;
     if (keys->table->key.count == 0 && dr_json_get_flag(r->job, "allow_no_key")) {
         erase_keyless(r, keys->table);
         return judge_batch(r);
@@ -146,13 +146,13 @@ static enum dr_code erase_families(void *run, struct dr_err *err)
     if (!r->state.is_sweeping) {
         locked = lock_roots(r, keys);
     }
-    family_set(&r->db, is_insisting(r) ? NULL : r->db.x.syntax->brief_wait);
+    family_set(&r->db, waits_for_locks(r) ? NULL : r->db.x.syntax->brief_wait);
     family_set(&r->db, r->db.x.syntax->use_indexes);
     family_originals_read(r, &locked);
-    family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 500" : NULL);
+    family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 500" : NULL);
     family_purge_rows(r, locked);
-    family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 0" : NULL);
-    r->is_hasty = false;
+    family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 0" : NULL);
+    r->skips_precount = false;
     if (locked.count < keys->count) { /* the application may have deleted a chosen row itself */
         family_orphans_erase(r, keys);
     }

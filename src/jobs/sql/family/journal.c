@@ -68,7 +68,8 @@ static void load_state(struct family_run *r, json_t *stored)
 
 static struct dr_archive_known known_of(const struct dr_lease *l)
 {
-    return (struct dr_archive_known){l->mark.archive_frames, l->mark.archive_bytes, l->query};
+    return (struct dr_archive_known){l->checkpoint.archive_frames, l->checkpoint.archive_bytes,
+                                     l->query};
 }
 
 void family_segment_read(struct family_run *r, enum family_step step,
@@ -76,12 +77,12 @@ void family_segment_read(struct family_run *r, enum family_step step,
 {
     const struct dr_archive_known known =
         step == r->step ? known_of(r->lease) : (struct dr_archive_known){0};
-    struct dr_archive_location place = r->env->archive;
-    place.step_id = r->lease->step_id - r->step + step;
+    struct dr_archive_location location = r->env->archive;
+    location.step_id = r->lease->step_id - r->step + step;
     dr_archive_read_close(*out);
     *out = NULL;
     if (family_ok(&r->db)) {
-        r->db.x.rc = dr_archive_read_open(&place, &known, out, &r->db.err);
+        r->db.x.rc = dr_archive_read_open(&location, &known, out, &r->db.err);
     }
 }
 
@@ -264,8 +265,8 @@ static void note_committed(struct family_run *r, uint64_t n, enum dr_archive_cer
 static void acknowledge(struct family_run *r)
 {
     if (family_ok(&r->db)) {
-        r->lease->mark.archive_frames = r->frame_count;
-        r->lease->mark.archive_bytes = dr_archive_length(r->writer);
+        r->lease->checkpoint.archive_frames = r->frame_count;
+        r->lease->checkpoint.archive_bytes = dr_archive_length(r->writer);
     }
 }
 
@@ -321,7 +322,7 @@ void family_journal_close(struct family_run *r)
 
 static bool is_in_doubt(const struct family_run *r)
 {
-    return r->lease->mark.archive_frames < r->frame_count && !r->state.is_undo;
+    return r->lease->checkpoint.archive_frames < r->frame_count && !r->state.is_undo;
 }
 
 bool family_journal_is_last_void(struct family_run *r)
@@ -448,6 +449,6 @@ void family_journal_open(struct family_run *r)
     }
     acknowledge(r);
     if (family_ok(&r->db)) {
-        r->lease->mark.done = (uint64_t)r->state.done;
+        r->lease->checkpoint.done = (uint64_t)r->state.done;
     }
 }

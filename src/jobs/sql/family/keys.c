@@ -257,7 +257,7 @@ void family_collect(struct family_run *r)
     write_keys(&c);
     dr_free(c.item);
     dr_sqldb_unpin(db->server);
-    dr_fault_mark("family.collected");
+    dr_fault_point("family.collected");
 }
 
 static bool read_frame(struct family_run *r, uint64_t n, uint32_t key_bytes)

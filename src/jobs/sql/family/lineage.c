@@ -79,19 +79,19 @@ static struct dr_sql_columns find_key(struct family_restorer *x, const struct dr
     if (shape->column_count == 0 || shape->column[0].type != NULL) {
         return shape->key;
     }
-    struct dr_sql_place place = family_place(x, shape);
+    struct dr_sql_location location = family_location(x, shape);
     key.at = family_alloc(x->db, shape->column_count, sizeof *key.at);
-    if (place.table == NULL) {
+    if (location.table == NULL) {
         return key;
     }
-    for (uint32_t k = 0; k < place.table->key.count; k++) {
+    for (uint32_t k = 0; k < location.table->key.count; k++) {
         for (uint32_t i = 0; i < shape->column_count && key.count == k; i++) {
-            if (place.column[i] == &place.table->column[place.table->key.at[k]]) {
+            if (location.column[i] == &location.table->column[location.table->key.at[k]]) {
                 key.at[key.count++] = i;
             }
         }
     }
-    return key.count == place.table->key.count ? key : (struct dr_sql_columns){0};
+    return key.count == location.table->key.count ? key : (struct dr_sql_columns){0};
 }
 
 void family_section_link(struct family_restorer *x, struct family_section *s, const json_t *links)
@@ -109,9 +109,9 @@ static bool has_columns_of(struct family_restorer *x, const json_t *end, struct 
 {
     shape.schema = dr_json_get_text(end, "schema");
     shape.table = dr_json_get_text(end, "table");
-    const struct dr_sql_place place = family_place(x, &shape);
+    const struct dr_sql_location location = family_location(x, &shape);
     uint32_t found = 0;
-    while (place.table != NULL && found < shape.column_count && place.column[found] != NULL) {
+    while (location.table != NULL && found < shape.column_count && location.column[found] != NULL) {
         found++;
     }
     return found == shape.column_count;
@@ -121,7 +121,7 @@ static bool has_columns_of(struct family_restorer *x, const json_t *end, struct 
 void family_follow_rename(struct family_restorer *x, const struct dr_sql_shape *shape,
                           json_t *links, const json_t *archived)
 {
-    if (family_place(x, shape).table != NULL) {
+    if (family_location(x, shape).table != NULL) {
         return;
     }
     for (size_t i = 0; family_ok(x->db) && i < json_array_size(links); i++) {
@@ -216,7 +216,7 @@ static struct dr_sql_shape shape_of_parent(struct family_db *db, const json_t *l
 }
 
 /* A parent that cannot be found under its archived names is left to the server's own check. */
-static bool has_parent(struct family_restorer *x, const struct dr_sql_place *parent,
+static bool has_parent(struct family_restorer *x, const struct dr_sql_location *parent,
                        const struct family_reference *ref, const struct dr_value *value)
 {
     DR_AUTO(str) struct dr_str condition = {0};
@@ -250,7 +250,7 @@ static void find_parents_of(struct family_restorer *x, const struct family_secti
                             const struct family_reference *ref)
 {
     struct family_db *db = x->db;
-    struct dr_sql_place parent = {0};
+    struct dr_sql_location parent = {0};
     bool is_placed = false;
     for (size_t i = 0; family_ok(db) && i < s->count; i++) {
         uint64_t hash = family_parent_hash(db, s, ref, &s->row[i]);
@@ -261,7 +261,7 @@ static void find_parents_of(struct family_restorer *x, const struct family_secti
             struct dr_sql_shape shape = shape_of_parent(db, ref->link);
             shape.schema = x->schema != NULL ? x->schema : shape.schema;
             dr_sql_exec(&db->x, "SAVEPOINT parents");
-            parent = family_place(x, &shape);
+            parent = family_location(x, &shape);
             is_placed = true;
         }
         bool is_there = has_parent(x, &parent, ref, s->row[i].value);
@@ -299,17 +299,17 @@ bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
     }
     for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
         uint64_t hash = family_parent_hash(x->db, s, ref, row);
-        uint64_t fate = hash == 0 ? 0 : family_counts_get(&x->lost, hash);
-        if (fate == 1 + DR_FATE_CONFLICT) {
+        uint64_t disposition = hash == 0 ? 0 : family_counts_get(&x->lost, hash);
+        if (disposition == 1 + DR_DISPOSITION_CONFLICT) {
             row->reject = (struct dr_reject){.cause = DR_REJECT_PARENT_CONFLICT,
                                              .reason = "its parent was not put back"};
             return true;
         }
-        if (fate == FAMILY_LOST_UNCHOSEN) {
+        if (disposition == FAMILY_LOST_UNCHOSEN) {
             reason =
                 dr_sql_format(&x->db->x, "its parent in %s is still deleted; restore that row too",
                               dr_json_get_text(json_object_get(ref->link, "parent"), "table"));
-        } else if (fate != 0) {
+        } else if (disposition != 0) {
             reason = "its parent was not put back";
         } else if (hash != 0 && x->is_root_damaged && dr_json_get_flag(ref->link, "purged")) {
             reason = "it belonged to a row in a damaged part of the archive";
@@ -352,7 +352,8 @@ static void lose_hash(struct family_restorer *x, uint64_t hash, const struct dr_
     if (hash == 0) {
         return;
     }
-    family_counts_set(x->db, &x->lost, hash, 1 + (uint64_t)dr_reject_fate(row->reject.cause));
+    family_counts_set(x->db, &x->lost, hash,
+                      1 + (uint64_t)dr_reject_disposition(row->reject.cause));
     if (marks != NULL) {
         family_have(x->db, json_array_append_new(marks, json_sprintf("%" PRIx64, hash)) == 0);
     }

@@ -177,8 +177,8 @@ static void rename_table_back(struct family_db *db, json_t *end, const json_t *f
 
 static void rename_columns_back(struct family_db *db, json_t *end, const json_t *fit)
 {
-    const struct dr_fit_place place = {fit, dr_json_get_text(end, "schema"),
-                                       dr_json_get_text(end, "table"), NULL};
+    const struct dr_fit_location location = {fit, dr_json_get_text(end, "schema"),
+                                             dr_json_get_text(end, "table"), NULL};
     json_t *columns = json_object_get(end, "columns");
     const char *old_name;
     json_t *new_name;
@@ -186,7 +186,7 @@ static void rename_columns_back(struct family_db *db, json_t *end, const json_t 
         json_object_foreach(json_object_get(fit, "rename_column"), old_name, new_name)
         {
             if (json_equal(new_name, json_array_get(columns, i)) &&
-                dr_fit_column_name(&place, last_part(old_name)) == json_string_value(new_name)) {
+                dr_fit_column_name(&location, last_part(old_name)) == json_string_value(new_name)) {
                 family_have(db,
                             json_array_set_new(columns, i, json_string(last_part(old_name))) == 0);
                 break;

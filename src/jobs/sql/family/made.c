@@ -13,7 +13,7 @@ static bool has_triggers(struct family_restorer *x, const struct family_sections
     for (const struct family_section *s = all->at; s < all->at + all->count; s++) {
         const uint64_t hash = dr_fnv1a(DR_FNV_START, s->shown, strlen(s->shown)) | 1;
         if (!x->has_triggers && family_counts_add(x->db, &x->studied, hash)) {
-            const struct dr_sql_table *t = family_place(x, &s->shape).table;
+            const struct dr_sql_table *t = family_location(x, &s->shape).table;
             x->has_triggers = t != NULL && t->triggers != NULL;
         }
     }

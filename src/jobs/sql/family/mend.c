@@ -268,7 +268,7 @@ static bool is_due(const struct family_restorer *x, const struct family_patch *p
 static bool may_name_erased(const struct family_restorer *x, const struct family_patch *p,
                             const char *personal)
 {
-    const struct dr_fit_place fit = {x->restore.fit, p->whole.schema, p->whole.table, NULL};
+    const struct dr_fit_location fit = {x->restore.fit, p->whole.schema, p->whole.table, NULL};
     bool may = json_object_size(x->restore.mentions) > 0;
     for (uint32_t k = 0; k < p->changed.count; k++) {
         const char *name = p->whole.column[p->changed.at[k]].name;

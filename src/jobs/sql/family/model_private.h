@@ -88,7 +88,7 @@ struct family_table {
     struct dr_sql_legal legal;
     struct family_layout *layouts;
     uint64_t stamp;
-    uint64_t held_in; /* the run's frames_begun when its engine was last checked */
+    uint64_t engine_checked_in; /* the run's frames_begun when its engine was last checked */
     bool is_kept, is_purged;
     bool is_cyclic;
     bool needs_check;           /* a batch has changed rows since the stamp was last compared */

@@ -45,7 +45,7 @@ static void add_tree(struct dr_plan *p, json_t *tree)
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(tree), fill_line,
                      tree, &text);
     p->about = dr_plan_take_text(p, &text);
-    p->is_told_by_scope = true;
+    p->is_described_by_scope = true;
     for (size_t i = 0; i < json_array_size(tree); i++) {
         const json_t *line = json_array_get(tree, i);
         if (dr_json_get_text(line, "advice") != NULL) {

@@ -12,15 +12,15 @@ struct undoing {
     struct family_restorer *restorer;
     struct family_db *db;
     const struct family_section *section;
-    struct dr_sql_place place;
+    struct dr_sql_location location;
     const json_t *reset;
 };
 
 /* A table that inherits may have rows with the same keys. */
 static const char *own_rows(const struct undoing *u)
 {
-    return dr_sql_format(&u->db->x, "%s%s", dr_sql_table_only(u->place.table),
-                         u->place.table->quoted);
+    return dr_sql_format(&u->db->x, "%s%s", dr_sql_table_only(u->location.table),
+                         u->location.table->quoted);
 }
 
 static bool is_reset(const struct undoing *u, uint32_t k)
@@ -31,8 +31,8 @@ static bool is_reset(const struct undoing *u, uint32_t k)
 static void add_equal(const struct undoing *u, uint32_t k, const struct dr_sql_row *row,
                       const char *operator, struct dr_str * sql)
 {
-    dr_str_addf(sql, "%s %s ", u->place.column[k]->quoted, operator);
-    dr_sql_table_add_literal(u->place.table, u->place.column[k], &row->value[k], sql);
+    dr_str_addf(sql, "%s %s ", u->location.column[k]->quoted, operator);
+    dr_sql_table_add_literal(u->location.table, u->location.column[k], &row->value[k], sql);
 }
 
 /* Only SQLite has changed rows without a key. VACUUM renumbers them, so the rowid is not enough. */
@@ -41,7 +41,7 @@ static void add_keyless(const struct undoing *u, const struct dr_sql_row *row, b
 {
     dr_str_add(sql, "1 = 1");
     for (uint32_t k = 0; k < u->section->shape.column_count; k++) {
-        if (u->place.column[k] != NULL && !is_reset(u, k) &&
+        if (u->location.column[k] != NULL && !is_reset(u, k) &&
             (has_rowid || !u->section->shape.column[k].is_rowid)) {
             dr_str_add(sql, " AND ");
             add_equal(u, k, row, "IS", sql);
@@ -105,18 +105,18 @@ static bool has_same_parent(const struct undoing *u, const struct dr_sql_row *a,
 static void add_old_value(const struct undoing *u, uint32_t k, struct dr_sql_row *const *row,
                           size_t count, struct dr_str *sql)
 {
-    const struct dr_sql_column *c = u->place.column[k];
+    const struct dr_sql_column *c = u->location.column[k];
     size_t same = 1;
     while (same < count && has_same_parent(u, row[0], row[same])) {
         same++;
     }
     if (same == count) {
-        dr_sql_table_add_literal(u->place.table, c, &row[0]->value[k], sql);
+        dr_sql_table_add_literal(u->location.table, c, &row[0]->value[k], sql);
         return;
     }
     for (size_t i = 0; i < count; i++) {
         dr_str_addf(sql, "%s WHEN %s THEN ", i == 0 ? "CASE" : "", locate(u, &row[i], 1));
-        dr_sql_table_add_literal(u->place.table, c, &row[i]->value[k], sql);
+        dr_sql_table_add_literal(u->location.table, c, &row[i]->value[k], sql);
     }
     dr_str_addf(sql, " ELSE %s END", c->quoted);
 }
@@ -124,12 +124,12 @@ static void add_old_value(const struct undoing *u, uint32_t k, struct dr_sql_row
 static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, size_t count,
                         struct texts *t)
 {
-    const struct dr_sql_table *table = u->place.table;
+    const struct dr_sql_table *table = u->location.table;
     for (uint32_t k = 0; k < u->section->shape.column_count; k++) {
-        if (!is_reset(u, k) || u->place.column[k] == NULL) {
+        if (!is_reset(u, k) || u->location.column[k] == NULL) {
             continue;
         }
-        const char *column = u->place.column[k]->quoted;
+        const char *column = u->location.column[k]->quoted;
         dr_str_addf(&t->set, "%s%s = ", t->set.len > 0 ? ", " : "", column);
         add_old_value(u, k, row, count, &t->set);
         dr_str_addf(&t->is_back, " AND %s %s ", column, u->db->x.syntax->same);
@@ -181,7 +181,7 @@ static bool excuse_orphan(const struct undoing *u)
     }
     const struct dr_sqldb_refusal refusal = dr_sqldb_refusal(u->db->server);
     if (refusal.kind != DR_REFUSAL_PARENT ||
-        !dr_sql_awaits_parent(&u->restorer->restore, u->place.table, refusal.name)) {
+        !dr_sql_awaits_parent(&u->restorer->restore, u->location.table, refusal.name)) {
         return false;
     }
     (void)family_result(u->db, NULL);
@@ -203,7 +203,7 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     bool is_assumed = family_has_assumed_parent(u->restorer, u->section, row[0]);
     if (!is_assumed) {
         updated =
-            family_change(db, u->place.table, DR_SQL_ON_UPDATE,
+            family_change(db, u->location.table, DR_SQL_ON_UPDATE,
                           dr_sql_format(&db->x, "%s %s SET %s", db->x.syntax->update, own_rows(u),
                                         dr_str_text(&t.set)),
                           dr_sql_format(&db->x, "(%s)%s", rows, dr_str_text(&t.is_unchanged)));
@@ -310,11 +310,11 @@ static void differ(const struct undoing *u, struct dr_difference difference)
 static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
 {
     const struct family_section *s = u->section;
-    const struct dr_fit_place fit = {u->restorer->restore.fit, s->shape.schema, s->shape.table,
-                                     NULL};
+    const struct dr_fit_location fit = {u->restorer->restore.fit, s->shape.schema, s->shape.table,
+                                        NULL};
     struct dr_reject reject = {0};
     bool has_key = s->identity.columns.count > 0;
-    if (u->place.table == NULL) {
+    if (u->location.table == NULL) {
         differ(u, (struct dr_difference){.kind = DR_TABLE_MISSING});
         return (struct dr_reject){DR_REJECT_TABLE_MISSING, .reason = "its table is missing"};
     }
@@ -324,9 +324,9 @@ static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
         for (uint32_t i = 0; i < s->identity.columns.count; i++) {
             is_key |= s->identity.columns.at[i] == k;
         }
-        has_key |= c->is_rowid && u->place.column[k] != NULL;
-        *has_work_out |= is_reset(u, k) && u->place.column[k] != NULL;
-        if (u->place.column[k] == NULL && (is_key || is_reset(u, k))) {
+        has_key |= c->is_rowid && u->location.column[k] != NULL;
+        *has_work_out |= is_reset(u, k) && u->location.column[k] != NULL;
+        if (u->location.column[k] == NULL && (is_key || is_reset(u, k))) {
             bool is_settled = !is_key && dr_fit_drops(&fit, c->name);
             differ(u, (struct dr_difference){DR_COLUMN_DROPPED, NULL, c->name, c->type, NULL,
                                              is_settled});
@@ -341,7 +341,7 @@ static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
 static struct undoing undoing_of(struct family_restorer *x, const struct family_section *s,
                                  const json_t *reset)
 {
-    return (struct undoing){x, x->db, s, family_place(x, &s->shape), reset};
+    return (struct undoing){x, x->db, s, family_location(x, &s->shape), reset};
 }
 
 void family_resets_compare(struct family_restorer *x, const struct family_section *s)
@@ -440,7 +440,7 @@ void family_resets_find_restored(struct family_restorer *x, struct family_sectio
         look_without_references(&u, row, count);
         return;
     }
-    for (size_t i = 0; u.place.table != NULL && i < count; i++) {
+    for (size_t i = 0; u.location.table != NULL && i < count; i++) {
         DR_AUTO(str) struct dr_str sql = {0};
         add_keyless(&u, row[i], true, &sql);
         row[i]->outcome = is_only_one(&u, &sql) ? DR_ROW_SAME : row[i]->outcome;

@@ -36,7 +36,7 @@ struct family_sections {
 };
 
 /* In family_restorer.lost: a parent that a restore has not chosen, and that is still deleted. */
-enum { FAMILY_LOST_UNCHOSEN = 2 + DR_FATE_DAMAGED };
+enum { FAMILY_LOST_UNCHOSEN = 2 + DR_DISPOSITION_DAMAGED };
 
 struct family_restorer {
     struct family_db *db;
@@ -63,7 +63,7 @@ struct family_restorer {
     uint64_t undone, written;
     uint64_t committed; /* of those written, in pieces */
     /* References, by their hashes. */
-    struct dr_set lost;    /* rows that stayed out, with 1 + their dr_fate */
+    struct dr_set lost;    /* rows that stayed out, with 1 + their dr_disposition */
     struct dr_set present; /* parents of this frame, and others that were looked up */
     struct dr_set missing; /* parents that were looked up for this frame in vain */
     struct dr_set assumed; /* dry run: rows that earlier frames would have put back */
@@ -96,7 +96,7 @@ struct dr_sql_shape family_shape_narrow(struct family_db *db, const struct dr_sq
 const struct dr_value *family_row_narrow(struct family_db *db, const struct dr_value *whole,
                                          const struct dr_sql_columns *kept);
 /* Today's table and columns. Valid until the loader's next call. */
-struct dr_sql_place family_place(struct family_restorer *x, const struct dr_sql_shape *shape);
+struct dr_sql_location family_location(struct family_restorer *x, const struct dr_sql_shape *shape);
 /* Finds out which rows of a section are there, and writes nothing. */
 void family_look(struct family_restorer *x, const struct dr_sql_part *part);
 

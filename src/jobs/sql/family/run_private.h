@@ -59,10 +59,10 @@ struct family_walk {
     uint64_t done;      /* deleted rows of the frames that are still to come */
     bool has_damage;    /* since the last readable frame */
     uint64_t tail_rows; /* that the damaged frames at the end have deleted, as far as is known */
-    uint64_t undone, written;               /* by this batch */
-    uint64_t rejected[DR_FATE_DAMAGED + 1]; /* by this batch */
-    json_t *todays_links;                   /* for format 1, */
-    struct dr_set tables_met;               /* and the tables whose renaming they allow for */
+    uint64_t undone, written;                      /* by this batch */
+    uint64_t rejected[DR_DISPOSITION_DAMAGED + 1]; /* by this batch */
+    json_t *todays_links;                          /* for format 1, */
+    struct dr_set tables_met; /* and the tables whose renaming they allow for */
     bool lacks_named_locks;
     bool has_split_family; /* over several frames */
 };
@@ -114,7 +114,7 @@ struct family_run {
     enum family_stop stop;
     bool has_begun;        /* its transaction */
     bool is_alone;         /* the batch has one family, so a part of it may be committed */
-    bool is_hasty;         /* PostgreSQL: leaves are deleted without being counted first */
+    bool skips_precount;   /* PostgreSQL: leaves are deleted without being counted first */
     bool has_met_obstacle; /* such as a lock or a huge family, so no later batch is hasty */
     uint64_t rows_max, bytes_max;
     uint64_t roots_max, rows_per_root, bytes_per_row; /* learnt from earlier batches */

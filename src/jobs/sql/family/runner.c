@@ -125,8 +125,9 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               struct dr_step_report *report, struct dr_err *err)
 {
     struct family_run *r = impl;
-    uint64_t done = lease->mark.done;
-    (void)cursor; /* the purge has its position in the journal, and the rollback in the mark */
+    uint64_t done = lease->checkpoint.done;
+    (void)
+        cursor; /* the purge has its position in the journal, and the rollback in the checkpoint */
     if (r->lease == NULL) {
         begin_step(r, env, lease);
     }
@@ -136,7 +137,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     }
     /* If the journal knew of more erased rows than the queue, the budget must be calculated again.
      */
-    if (family_ok(&r->db) && lease->mark.done == done) {
+    if (family_ok(&r->db) && lease->checkpoint.done == done) {
         dr_arena_reset(r->db.x.arena);
         report->is_done = run_step(r, budget, report);
     }

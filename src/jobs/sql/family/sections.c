@@ -108,15 +108,15 @@ const struct dr_value *family_row_narrow(struct family_db *db, const struct dr_v
     return value;
 }
 
-struct dr_sql_place family_place(struct family_restorer *x, const struct dr_sql_shape *shape)
+struct dr_sql_location family_location(struct family_restorer *x, const struct dr_sql_shape *shape)
 {
     struct family_db *db = x->db;
-    struct dr_sql_place place = {0};
+    struct dr_sql_location location = {0};
     if (family_is_connected(db)) {
         db->x.rc =
-            dr_sql_loader_place(x->loader, shape, &x->restore, db->x.arena, &place, &db->err);
+            dr_sql_loader_location(x->loader, shape, &x->restore, db->x.arena, &location, &db->err);
     }
-    return family_ok(db) ? place : (struct dr_sql_place){0};
+    return family_ok(db) ? location : (struct dr_sql_location){0};
 }
 
 void family_look(struct family_restorer *x, const struct dr_sql_part *part)

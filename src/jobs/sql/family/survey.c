@@ -319,7 +319,7 @@ static bool names_rows(struct family_model *m, const struct dr_request *r)
 }
 
 /* The check of the undo refuses only for tables that lose rows today. */
-static void foresee_privileges(struct family_model *m)
+static void predict_privileges(struct family_model *m)
 {
     struct family_db *db = m->db;
     for (size_t i = 0; i < m->order_count && db->x.dialect != DR_SQL_SQLITE; i++) {
@@ -331,7 +331,7 @@ static void foresee_privileges(struct family_model *m)
             continue;
         }
         db->x.rc = dr_sql_undo_check_privileges(&table, false, &obstacle, &db->err);
-        if (dr_sql_forgive(&db->x, DR_REFUSED)) {
+        if (dr_sql_ignore_error(&db->x, DR_REFUSED)) {
             dr_warn(m->warnings, DR_WARN_MISSING_PRIVILEGE,
                     "a run that finds rows in %s will be refused, because this "
                     "login could not put them back; grant INSERT on it",
@@ -348,7 +348,7 @@ static void add_warnings(struct family_model *m, const struct dr_request *r, con
         family_leftovers_find(m, job, !names_rows(m, r));
     }
     if (!is_erasure(r) && !r->irreversible && !m->has_inline_sets) {
-        foresee_privileges(m);
+        predict_privileges(m);
     }
     if (m->has_inline_sets) {
         dr_warn(m->warnings, DR_WARN_NOT_CHECKED,

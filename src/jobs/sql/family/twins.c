@@ -18,12 +18,13 @@ static uint64_t *hash_rows(struct family_restorer *x, const struct family_sectio
     if (s->identity.columns.count > 0 || s->reset != NULL) {
         return NULL;
     }
-    const struct dr_sql_place place = family_place(x, &s->shape);
+    const struct dr_sql_location location = family_location(x, &s->shape);
     uint64_t *hash = family_alloc(x->db, s->count, sizeof *hash);
     for (size_t i = 0; i < s->count; i++) {
         hash[i] = s->identity.salt;
         for (uint32_t k = 0; s->row[i].value != NULL && k < s->shape.column_count; k++) {
-            if (!s->shape.column[k].is_rowid && (place.table == NULL || place.column[k] != NULL)) {
+            if (!s->shape.column[k].is_rowid &&
+                (location.table == NULL || location.column[k] != NULL)) {
                 hash[i] = family_value_hash(hash[i], &s->row[i].value[k]);
             }
         }

@@ -14,7 +14,7 @@
 #include "base/fault.h"
 #include "base/hash.h"
 #include "base/json_build.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"
 
@@ -40,7 +40,7 @@ static void list_row(void *arg, const struct family_section *s, const struct dr_
                                     : json_pack("{s:O*}", "hashes", marks);
     dr_undo_list_with(r->env->undo, r->walk.position, s->shown, reject, more);
     json_decref(more);
-    r->walk.rejected[dr_reject_fate(reject->cause)]++;
+    r->walk.rejected[dr_reject_disposition(reject->cause)]++;
 }
 
 /* The list is also the memory of the rows that stayed out before this lease. */
@@ -48,12 +48,13 @@ static void recall_line(void *arg, const json_t *line)
 {
     struct family_run *r = arg;
     const json_t *hashes = json_object_get(line, "hashes");
-    const char *fate = dr_json_get_text(line, "fate");
-    bool is_conflict = fate != NULL && strcmp(fate, dr_fate_name(DR_FATE_CONFLICT)) == 0;
+    const char *disposition = dr_json_get_text(line, "fate");
+    bool is_conflict = disposition != NULL &&
+                       strcmp(disposition, dr_disposition_name(DR_DISPOSITION_CONFLICT)) == 0;
     for (size_t i = 0; i < json_array_size(hashes); i++) {
         const char *text = json_string_value(json_array_get(hashes, i));
         family_counts_set(&r->db, &r->restorer.lost, text == NULL ? 0 : strtoull(text, NULL, 16),
-                          1 + (is_conflict ? DR_FATE_CONFLICT : DR_FATE_MISFIT));
+                          1 + (is_conflict ? DR_DISPOSITION_CONFLICT : DR_DISPOSITION_MISFIT));
     }
 }
 
@@ -61,7 +62,7 @@ static void list_damage(struct family_run *r, const char *table, uint64_t rows)
 {
     dr_undo_list_damage(r->env->undo, r->walk.position, table, rows,
                         "the part of the archive that held these rows is damaged or missing");
-    r->walk.rejected[DR_FATE_DAMAGED] += rows;
+    r->walk.rejected[DR_DISPOSITION_DAMAGED] += rows;
 }
 
 /* ---- frames ---- */
@@ -227,7 +228,7 @@ static void list_gap(struct family_run *r, const json_t *after)
  * The number of its items stands in for them. */
 static void count_unknown_tail(struct family_run *r, const json_t *after)
 {
-    struct dr_progress_mark *m = &r->lease->mark;
+    struct dr_checkpoint *m = &r->lease->checkpoint;
     struct family_walk *w = &r->walk;
     uint64_t done = dr_json_get_count(after, "done") + w->tail_rows;
     m->done = w->done = done > m->done ? done : m->done;
@@ -237,9 +238,9 @@ static void pass_damaged(struct family_run *r, uint64_t n)
 {
     const struct dr_archive_frame f = dr_archive_frame_at(r->reader, n);
     r->walk.has_damage = true;
-    r->walk.tail_rows += f.count == 0 && n >= r->lease->mark.archive_frames
+    r->walk.tail_rows += f.count == 0 && n >= r->lease->checkpoint.archive_frames
                              ? 1
-                             : f.deleted + (n >= r->lease->mark.archive_frames
+                             : f.deleted + (n >= r->lease->checkpoint.archive_frames
                                                 ? difference(f.count, f.deleted + f.stayed)
                                                 : 0);
 }
@@ -261,9 +262,9 @@ static void reach(struct family_run *r, const struct family_entry *e)
     if (w->state == NULL) {
         count_unknown_tail(r, after);
     }
-    uint64_t damaged = w->rejected[DR_FATE_DAMAGED];
+    uint64_t damaged = w->rejected[DR_DISPOSITION_DAMAGED];
     list_gap(r, after);
-    bool has_gap = w->rejected[DR_FATE_DAMAGED] > damaged;
+    bool has_gap = w->rejected[DR_DISPOSITION_DAMAGED] > damaged;
     x->follows_damage |= has_gap;
     x->is_root_damaged = dr_json_get_flag(after, "begun") &&
                          (x->is_root_damaged || (has_gap && !dr_json_get_flag(w->state, "begun")));
@@ -301,7 +302,7 @@ static void count_twins(struct family_run *r, const struct family_entry *e,
 
 /* Orphans come back before their parents, so the parents' fate is looked up ahead. Reads another
  * frame. */
-static void foresee_parents(struct family_run *r, const json_t *before)
+static void predict_parents(struct family_run *r, const json_t *before)
 {
     struct family_entry source = family_journal_try(r, dr_json_get_count(before, "frame"));
     struct family_sections all = sections_of(r, &source);
@@ -426,7 +427,7 @@ static struct family_sections try_frame(struct family_run *r, uint64_t n, struct
         await_earlier_worker(r);
     }
     if (has_flag(e, "before", "sweep")) {
-        foresee_parents(r, json_object_get(e->manifest, "before"));
+        predict_parents(r, json_object_get(e->manifest, "before"));
         json_decref(e->manifest);
         *e = family_journal_read(r, n);
     }
@@ -531,7 +532,7 @@ static void begin_first_round(struct family_run *r, bool is_void)
 static void resume(struct family_run *r)
 {
     struct dr_undo *undo = r->env->undo;
-    struct dr_progress_mark *m = &r->lease->mark;
+    struct dr_checkpoint *m = &r->lease->checkpoint;
     while (family_ok(&r->db) && r->walk.position < m->undo_position && !is_at_end(r)) {
         dr_arena_reset(r->db.x.arena);
         (void)step(r, true);
@@ -553,7 +554,7 @@ static void resume(struct family_run *r)
 void family_undo_open(struct family_run *r)
 {
     struct family_db *db = &r->db;
-    struct dr_progress_mark *m = &r->lease->mark;
+    struct dr_checkpoint *m = &r->lease->checkpoint;
     const bool is_restore = r->env->undo->choice != NULL;
     const bool is_comparing = r->env->undo->restore.mode == DR_RESTORE_COMPARE;
     family_restorer_init(&r->restorer, db, &r->env->undo->restore);
@@ -596,7 +597,7 @@ void family_undo_open(struct family_run *r)
 bool family_undo_batch(struct family_run *r, struct dr_step_report *report)
 {
     struct family_walk *w = &r->walk;
-    struct dr_progress_mark *m = &r->lease->mark;
+    struct dr_checkpoint *m = &r->lease->checkpoint;
     bool is_last = is_at_end(r);
     if (r->env->undo->restore.mode == DR_RESTORE_COMPARE) {
         if (!r->chosen.is_ready) { /* choosing has compared */
@@ -626,9 +627,9 @@ bool family_undo_batch(struct family_run *r, struct dr_step_report *report)
     }
     report->items = w->undone;
     r->env->undo->written += w->written;
-    m->conflicts += w->rejected[DR_FATE_CONFLICT];
-    m->misfits += w->rejected[DR_FATE_MISFIT];
-    m->damaged += w->rejected[DR_FATE_DAMAGED];
+    m->conflicts += w->rejected[DR_DISPOSITION_CONFLICT];
+    m->misfits += w->rejected[DR_DISPOSITION_MISFIT];
+    m->damaged += w->rejected[DR_DISPOSITION_DAMAGED];
     m->undo_position = ++w->position;
     return is_last;
 }

@@ -3,8 +3,8 @@
  * back from their archived bytes and compares, in a transaction that is rolled back. */
 #include "jobs/sql/family/run_private.h"
 
-#include "base/discreet.h"
 #include "base/json_build.h"
+#include "base/redact.h"
 #include "data/consent.h"
 #include "data/warning.h"
 #include "sql/db/sqldb_catalog.h"
@@ -117,7 +117,7 @@ static void take_misfit(void *arg, const struct family_section *s, const struct 
             DR_CONSENT_MISFITS, &h->run->db.err,
             "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: "
             "%s; correct such rows, " DR_SQL_MISFIT_OPTIONS,
-            dr_discreet(reject->key), s->shown, reject->reason);
+            dr_redact(reject->key), s->shown, reject->reason);
     } else if (!h->has_misfit) {
         tell_misfits(h->warnings, s->shown, reject->reason);
         h->has_misfit = true;

@@ -9,7 +9,7 @@
 #include "archive/keys/keys.h"
 #include "base/fault.h"
 #include "base/json_build.h"
-#include "engine/custody/certificate.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/queue/legal_holds.h"
 #include "sql/walk/sight.h"
 
@@ -181,7 +181,7 @@ static void certify(struct family_run *r, struct dr_step_report *report)
     if (family_have(&r->db, facts != NULL) && family_ok(&r->db) && !r->model->is_whole) {
         r->db.x.rc = dr_certificate_write(r->env->queue, r->lease->op_id, facts, &r->db.err);
     }
-    dr_fault_mark("family.certified");
+    dr_fault_point("family.certified");
     if (!is_verified) {
         dr_sql_fail(
             &r->db.x, DR_CONFLICT,
@@ -224,7 +224,7 @@ bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
     }
     if (!r->with_archive && family_ok(&r->db)) {
         r->db.x.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
-        dr_sql_forgive(&r->db.x, DR_REFUSED); /* Object Lock; expiry removes the rest */
+        dr_sql_ignore_error(&r->db.x, DR_REFUSED); /* Object Lock; expiry removes the rest */
     }
     return true;
 }

@@ -15,8 +15,8 @@
 
 struct links {
     json_t *wanted, *parents, *children,
-        *keyless;    /* sets of names; the first has the rows of each */
-    bool is_tangled; /* it is not enough to empty the children first and then the parents */
+        *keyless;         /* sets of names; the first has the rows of each */
+    bool needs_row_order; /* it is not enough to empty the children first and then the parents */
 };
 
 static void note(struct family_db *db, json_t *set, const char *name, uint64_t rows)
@@ -51,7 +51,7 @@ static void note_children(struct family_db *db, const char *schema, const char *
         bool is_inside =
             strcmp(k->root_table != NULL ? k->root_schema : k->child_schema, schema) == 0 &&
             json_object_get(l->wanted, child) != NULL;
-        l->is_tangled = l->is_tangled || !is_inside || k->on_delete != DR_SQL_RESTRICT;
+        l->needs_row_order = l->needs_row_order || !is_inside || k->on_delete != DR_SQL_RESTRICT;
         note(db, l->parents, name, 0);
         if (is_inside) {
             note(db, l->children, child, 0);
@@ -74,12 +74,12 @@ static json_t *find_linked(struct family_db *db, const char *schema, struct link
         bool is_parent = json_object_get(l->parents, name) != NULL;
         bool is_child = json_object_get(l->children, name) != NULL;
         bool is_keyless = json_object_get(l->keyless, name) != NULL && json_integer_value(rows) > 0;
-        l->is_tangled = l->is_tangled || (is_parent && is_child) || is_keyless;
+        l->needs_row_order = l->needs_row_order || (is_parent && is_child) || is_keyless;
         if (is_parent || is_child || is_keyless) {
             dr_json_push(&linked, json_string(name));
         }
     }
-    if (!family_have(db, linked != NULL) || !l->is_tangled) {
+    if (!family_have(db, linked != NULL) || !l->needs_row_order) {
         json_decref(linked);
         return NULL;
     }

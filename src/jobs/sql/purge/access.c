@@ -25,10 +25,10 @@ static void list_tables(struct dr_sqldb *db, const char *schema, struct dr_candi
               "NOT IN ('pg_catalog', 'information_schema', 'mysql', 'performance_schema', 'sys')",
         TABLES_MAX);
     for (size_t i = 0; i < rows.count; i++) {
-        const char *place = dr_sql_cell(&rows, i, 0), *name = dr_sql_cell(&rows, i, 1);
-        dr_candidates_add(names, is_file || dr_is_same_text(place, schema)
+        const char *location = dr_sql_cell(&rows, i, 0), *name = dr_sql_cell(&rows, i, 1);
+        dr_candidates_add(names, is_file || dr_is_same_text(location, schema)
                                      ? name
-                                     : dr_sql_format(&x, "%s.%s", place, name));
+                                     : dr_sql_format(&x, "%s.%s", location, name));
     }
 }
 

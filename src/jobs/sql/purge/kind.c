@@ -26,7 +26,7 @@ static const struct dr_option options[] = {
     DR_OPTION_SQL_REPLICA,
     {"dest", "URL", "move the rows to a history table in this database", DR_OPT_TEXT, .key = "dest",
      .is_url = true, .shown = 7, .traits = DR_KEY_URL | DR_KEY_IN_TARGET | DR_KEY_METHOD,
-     .safe_edit = DR_EDIT_SAME_PLACE},
+     .safe_edit = DR_EDIT_SAME_DATABASE},
     {"dest-table", "NAME", "the history table (default: as --table); created if missing",
      DR_OPT_TEXT, .key = "dest_table", .shown = 8, .traits = DR_KEY_TARGET | DR_KEY_METHOD,
      .shown_as = "into"},

@@ -25,7 +25,7 @@ struct dr_sql_purge {
     bool has_database; /* the job names one */
     bool drops_partitions;
     enum dr_sql_mode mode;
-    int64_t hold_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
+    int64_t grace_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
     struct dr_dest_survey move; /* dest.url is NULL unless the rows go to a history table */
 };
 

@@ -345,25 +345,25 @@ static void add_drop(struct dr_plan *p, struct dr_plan_part *part)
     const struct dr_sql_purge *want = wants(p);
     const char *schema = p->request->database;
     char date[DATE_BYTES];
-    const char *held = dr_plan_text(p, "%s%s", want->table, DR_HOLD_SUFFIX);
+    const char *soft_dropped = dr_plan_text(p, "%s%s", want->table, DR_SOFT_DROPPED_SUFFIX);
     const struct dr_store_command rename = {
-        .action = DR_DO_RENAME, .schema = schema, .table = want->table, .to = held};
+        .action = DR_DO_RENAME, .schema = schema, .table = want->table, .to = soft_dropped};
     const struct dr_store_command back = {
-        .action = DR_DO_RENAME, .schema = schema, .table = held, .to = want->table};
-    const struct dr_store_command hold = {.action = DR_DO_HOLD, .until = want->hold_until};
+        .action = DR_DO_RENAME, .schema = schema, .table = soft_dropped, .to = want->table};
+    const struct dr_store_command grace = {.action = DR_DO_WAIT_UNTIL, .until = want->grace_until};
     const struct dr_store_command drop = {
-        .action = DR_DO_DROP_HELD, .schema = schema, .table = held};
+        .action = DR_DO_DROP_AFTER_GRACE, .schema = schema, .table = soft_dropped};
     add_command(p, part, DR_STAGE_ERASE, dr_plan_command_text(p, &rename),
-                dr_plan_command_text(p, &back), dr_plan_text(p, "rename to %s:", held));
-    if (want->hold_until > 0) {
-        (void)dr_wall_text(want->hold_until, date, sizeof date);
-        const char *kept = dr_plan_text(p, "kept as %s until %s, then dropped", held, date);
-        if (want->hold_until > p->request->planned_at) {
+                dr_plan_command_text(p, &back), dr_plan_text(p, "rename to %s:", soft_dropped));
+    if (want->grace_until > 0) {
+        (void)dr_wall_text(want->grace_until, date, sizeof date);
+        const char *kept = dr_plan_text(p, "kept as %s until %s, then dropped", soft_dropped, date);
+        if (want->grace_until > p->request->planned_at) {
             dr_plan_add_scope(p, "hold", "%s", kept);
         } else {
             dr_warn(p->warnings, DR_WARN_DATA_AT_RISK, "%s", kept);
         }
-        add_command(p, part, DR_STAGE_VERIFY, dr_plan_command_text(p, &hold), DR_PLAN_UNDO_NOTHING,
+        add_command(p, part, DR_STAGE_VERIFY, dr_plan_command_text(p, &grace), DR_PLAN_UNDO_NOTHING,
                     dr_plan_text(p, "hold until %s:", date));
     }
     add_command(p, part, DR_STAGE_DROP, dr_plan_command_text(p, &drop), NULL, "drop with its rows");
@@ -435,8 +435,8 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
     w->part.strategy = DR_BY_CHUNK_RANGE;
     w->part.estimated = c->rows_total;
     if (want->mode == DR_SQL_DROP) {
-        w->part.why = want->hold_until > 0 ? "the table is renamed, held, then dropped"
-                                           : "the table is renamed, then dropped at once";
+        w->part.why = want->grace_until > 0 ? "the table is renamed, held, then dropped"
+                                            : "the table is renamed, then dropped at once";
         add_drop(p, &w->part);
     } else {
         w->part.why = "the whole table is emptied by one command";

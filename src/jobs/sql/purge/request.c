@@ -19,7 +19,7 @@
 #include "store/command.h"
 #include "store/sharded.h"
 
-enum { REPLICAS_MAX = 16, HOLD_DAYS_MAX = 3650, WHERE_BYTES = 512, OFFSET_BYTES = 16 };
+enum { REPLICAS_MAX = 16, GRACE_DAYS_MAX = 3650, WHERE_BYTES = 512, OFFSET_BYTES = 16 };
 
 static bool has_engine(const char *url, const char *engines)
 {
@@ -84,11 +84,11 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
                        where, p->mode == DR_SQL_DROP ? "drop" : "truncate");
     }
     const enum dr_dialect dialect = dr_sql_purge_dialect(r);
-    enum dr_code rc = dr_sql_translate_somehow(dialect, where, text, r->arena, &p->where, err);
+    enum dr_code rc = dr_sql_translate_loosely(dialect, where, text, r->arena, &p->where, err);
     if (rc == DR_INPUT && dr_sql_purge_is_sharded(r) && /* its nodes check it again */
-        (dr_sql_translate_somehow(DR_SQL_POSTGRES, where, text, r->arena, &p->where, NULL) ==
+        (dr_sql_translate_loosely(DR_SQL_POSTGRES, where, text, r->arena, &p->where, NULL) ==
              DR_OK ||
-         dr_sql_translate_somehow(DR_SQL_MARIADB, where, text, r->arena, &p->where, NULL) ==
+         dr_sql_translate_loosely(DR_SQL_MARIADB, where, text, r->arena, &p->where, NULL) ==
              DR_OK)) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -155,39 +155,39 @@ static enum dr_code read_zone(struct dr_jr *jr, struct dr_request *r, struct dr_
     return dr_json_set(r->json, "where_timezone", zone, err);
 }
 
-static bool parse_hold(const json_t *hold, uint64_t *ms_out)
+static bool parse_grace_period(const json_t *grace, uint64_t *ms_out)
 {
-    if (json_is_string(hold)) {
-        return dr_parse_span_ms(json_string_value(hold), DR_DAY_MS, ms_out) &&
-               *ms_out <= (uint64_t)HOLD_DAYS_MAX * DR_DAY_MS;
+    if (json_is_string(grace)) {
+        return dr_parse_span_ms(json_string_value(grace), DR_DAY_MS, ms_out) &&
+               *ms_out <= (uint64_t)GRACE_DAYS_MAX * DR_DAY_MS;
     }
-    json_int_t days = json_is_integer(hold) ? json_integer_value(hold) : -1;
+    json_int_t days = json_is_integer(grace) ? json_integer_value(grace) : -1;
     *ms_out = (uint64_t)days * DR_DAY_MS;
-    return days >= 0 && days <= HOLD_DAYS_MAX;
+    return days >= 0 && days <= GRACE_DAYS_MAX;
 }
 
 static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct dr_err *err)
 {
     const char *mode = "rows";
-    uint64_t hold_ms = 0;
-    const json_t *hold = NULL;
+    uint64_t grace_ms = 0;
+    const json_t *grace = NULL;
     const json_t *until = NULL;
     (void)dr_jr_string(jr, "mode", false, &mode);
-    bool has_hold = dr_jr_any(jr, "hold_days", false, &hold);
+    bool has_grace_period = dr_jr_any(jr, "hold_days", false, &grace);
     DR_TRY(jr->rc);
-    if (has_hold && !parse_hold(hold, &hold_ms)) {
+    if (has_grace_period && !parse_grace_period(grace, &grace_ms)) {
         return dr_fail(err, DR_INPUT,
                        "%s.hold_days: expected a number of days or a time span such as 7d, 2w or "
                        "36h, of at most %d days",
-                       jr->path, HOLD_DAYS_MAX);
+                       jr->path, GRACE_DAYS_MAX);
     }
     bool has_date = dr_jr_any(jr, "hold_until", false, &until);
     if (has_date && (!json_is_integer(until) || json_integer_value(until) <= 0)) {
         return dr_fail(err, DR_INPUT, "%s.hold_until: expected milliseconds since 1970", jr->path);
     }
-    p->hold_until = has_date      ? json_integer_value(until)
-                    : hold_ms > 0 ? dr_wall_now() + (int64_t)hold_ms
-                                  : 0;
+    p->grace_until = has_date       ? json_integer_value(until)
+                     : grace_ms > 0 ? dr_wall_now() + (int64_t)grace_ms
+                                    : 0;
     p->mode = strcmp(mode, "truncate") == 0 ? DR_SQL_TRUNCATE
               : strcmp(mode, "drop") == 0   ? DR_SQL_DROP
                                             : DR_SQL_ROWS;
@@ -195,9 +195,9 @@ static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct d
         return dr_fail(err, DR_INPUT, "%s.mode: rows, truncate or drop, not \"%.40s\"", jr->path,
                        mode);
     }
-    if ((has_hold || has_date) && p->mode != DR_SQL_DROP) {
+    if ((has_grace_period || has_date) && p->mode != DR_SQL_DROP) {
         return dr_fail(err, DR_INPUT, "%s.hold_%s: only with mode \"drop\"", jr->path,
-                       has_hold ? "days" : "until");
+                       has_grace_period ? "days" : "until");
     }
     return DR_OK;
 }
@@ -206,13 +206,13 @@ static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct d
 static enum dr_code check_table(const struct dr_jr *jr, const struct dr_sql_purge *p,
                                 struct dr_err *err)
 {
-    size_t most = DR_HOLD_NAME_BYTES_MAX - strlen(DR_HOLD_SUFFIX);
+    size_t most = DR_HOLD_NAME_BYTES_MAX - strlen(DR_SOFT_DROPPED_SUFFIX);
     if (p->mode != DR_SQL_DROP || strlen(p->table) <= most) {
         return DR_OK;
     }
     return dr_fail(
         err, DR_INPUT,
-        "%s.table: with \"" DR_HOLD_SUFFIX
+        "%s.table: with \"" DR_SOFT_DROPPED_SUFFIX
         "\" appended for the drop, the name has more than %d bytes; rename the table first",
         jr->path, DR_HOLD_NAME_BYTES_MAX);
 }
@@ -265,10 +265,10 @@ static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, stru
     if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS) {
         DR_TRY(dr_json_set(r->json, "allow_no_key", json_true(), err));
     }
-    if (dr_sql_purge_of(r)->hold_until == 0) {
+    if (dr_sql_purge_of(r)->grace_until == 0) {
         return DR_OK;
     }
-    json_t *until = json_integer(dr_sql_purge_of(r)->hold_until);
+    json_t *until = json_integer(dr_sql_purge_of(r)->grace_until);
     return dr_json_set(r->json, "hold_until", until, err);
 }
 
@@ -333,7 +333,7 @@ enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
                        "%s.%s: %s cannot be undone%s; set \"irreversible\": true if that is "
                        "intended, or use mode \"rows\"",
                        r->database, p->table, p->mode == DR_SQL_DROP ? "a drop" : "TRUNCATE",
-                       p->hold_until > 0 ? " after the days it is held" : "");
+                       p->grace_until > 0 ? " after the days it is held" : "");
     }
     return DR_OK;
 }

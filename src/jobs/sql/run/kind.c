@@ -49,7 +49,7 @@ static bool accepts(void *arg, const char *from, const char *expression)
 {
     struct run *run = arg;
     (void)ASK(run, "EXPLAIN SELECT (%s) FROM %s", expression, from);
-    return !dr_sql_forgive(&run->x, DR_INPUT) && !dr_sql_forgive(&run->x, DR_NOT_FOUND);
+    return !dr_sql_ignore_error(&run->x, DR_INPUT) && !dr_sql_ignore_error(&run->x, DR_NOT_FOUND);
 }
 
 static const char *quote(struct run *run, const char *name)
@@ -121,7 +121,8 @@ static enum dr_code check_speed(struct run *run, const struct dr_sql_run_stateme
                   s->partners, s->from, s->own, 1 + i % 2 * TRIED_ROWS, s->qualifier);
         ms = dr_mono_now() - began - i % 2 * ms;
     }
-    (void)(dr_sql_forgive(&run->x, DR_INPUT) || dr_sql_forgive(&run->x, DR_NOT_FOUND)); /* rowid */
+    (void)(dr_sql_ignore_error(&run->x, DR_INPUT) ||
+           dr_sql_ignore_error(&run->x, DR_NOT_FOUND)); /* rowid */
     if (ms < TRIED_MS_MAX || ASK(run, "SELECT 1 FROM %s WHERE %s LIMIT 1 OFFSET %d", s->from,
                                  s->own, (int)(LOOKUPS_MS_MAX / ms) * TRIED_ROWS) == NULL) {
         return run->x.rc;
@@ -143,7 +144,7 @@ static enum dr_code make_job(struct run *run, json_t *job, struct dr_err *err)
     DR_TRY(dr_sql_run_parse(&run->reader, sql, &s, err));
     DR_TRY(x->rc);
     (void)ASK(run, "EXPLAIN %s", sql);
-    (void)(run->request->is_dry_run && dr_sql_forgive(x, DR_DENIED));
+    (void)(run->request->is_dry_run && dr_sql_ignore_error(x, DR_DENIED));
     if (x->is_pg) { /* by the search path */
         s.schema = dr_sql_string(x,
                                  "SELECT nspname FROM pg_namespace n JOIN pg_class c ON n.oid = "
@@ -337,7 +338,7 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
                           dr_plan_json_text(p, json_incref(made)));
         rows += child.estimated;
     }
-    p->is_told_by_scope = true;
+    p->is_described_by_scope = true;
     return p->request->tuning.max_items == 0 || rows <= p->request->tuning.max_items
                ? DR_OK
                : dr_fail(err, DR_REFUSED, "%s rows are selected, but \"max_items\" allows %s",

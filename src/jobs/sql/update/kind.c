@@ -121,7 +121,7 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
     return DR_OK;
 }
 
-static void foresee(const struct dr_request *r, const struct dr_sql_set *s, const json_t *moment)
+static void predict(const struct dr_request *r, const struct dr_sql_set *s, const json_t *moment)
 {
     struct sql_update *u = r->details;
     const char *where = dr_json_get_string(moment, u->purge.fixed.why ? "fixed_where" : "where");
@@ -157,7 +157,7 @@ static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db, c
                                            : dr_sql_set_fix(&s, r->mask, moment, err);
     DR_TRY(rc == DR_DENIED && u->survey.is_reader ? DR_OK : rc);
     if (moment != NULL) {
-        foresee(r, &s, moment);
+        predict(r, &s, moment);
     }
     return dr_json_set(r->json, "assignments", json_string(s.text), err);
 }

@@ -176,7 +176,7 @@ static enum dr_code scan_memory(void *impl, const struct dr_range *range,
         goto out;
     }
     batch->is_end = is_all && !is_more;
-    batch->read_mark = m->version;
+    batch->read_token = m->version;
     if (batch->count > 0) {
         rc = dr_memory_walk_after(&w, row[batch->count - 1], &batch->after, err);
     } else if (from != NULL) {

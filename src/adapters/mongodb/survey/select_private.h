@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a purge selects: one query for each collection, settled by the survey. */
+#pragma once
+
+#include "adapters/mongodb/survey/survey_private.h"
+#include "base/suggest.h"
+#include "data/age.h"
+
+/* What a sampled value can mean. Numbers are seconds or milliseconds if they lie in this century.
+ */
+enum mongodb_shape {
+    MONGODB_IS_DATE,
+    MONGODB_IS_SECONDS,
+    MONGODB_IS_MILLISECONDS,
+    MONGODB_IS_OBJECT_ID,
+    MONGODB_IS_NUMBER,    /* any other positive number */
+    MONGODB_IS_ZERO,      /* or negative */
+    MONGODB_IS_RANDOM_ID, /* an ObjectId whose time is not plausible */
+    MONGODB_IS_TEXT,
+    MONGODB_IS_UUID,
+    MONGODB_IS_ARRAY,
+    MONGODB_IS_OTHER,
+    MONGODB_SHAPES
+};
+
+struct mongodb_sample {
+    uint32_t count[MONGODB_SHAPES];
+    uint32_t microseconds;  /* of MONGODB_IS_NUMBER, the plausible ones */
+    uint32_t times_in_text; /* of MONGODB_IS_TEXT */
+    uint32_t total;         /* values that are not null */
+    bool is_empty;          /* the collection has no documents */
+    bool is_partial;        /* no value was found, but not every document was read */
+};
+
+/* What is selected in one collection, which is s->coll. */
+struct mongodb_scope {
+    struct mongodb_store *s;
+    const json_t *job;
+    struct dr_arena *arena;
+    const struct dr_age *age; /* fixed; NULL: the job has none */
+    int64_t now_s;
+    bool is_named;         /* the job names the collection */
+    json_t *query;         /* grows by each condition */
+    json_t *facts;         /* for the plan: "where", "age", "notes", "among", "warnings" */
+    const json_t *unshown; /* a term of its $and that is too long for the plan, or NULL */
+    bool is_left_out;      /* it lacks the tenant's field */
+    bool is_misfit;        /* the tenant's value cannot have the type of its field */
+};
+/* Takes `text`. */
+DR_MUST enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *warning,
+                                        struct dr_err *err);
+/* That of s->coll, or NULL. A sharded collection is always compared exactly, and so has none. */
+DR_MUST enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out,
+                                            struct dr_err *err);
+/* No document has the field. That is refused, except for a policy, which may have deleted them. */
+DR_MUST enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field,
+                                         struct dr_err *err);
+
+/* ---- select.c ---- */
+/* Gives {"queries": {NAME: query}, "facts": {NAME: {...}}, "now_ms", "job"}. Reads only. */
+DR_MUST enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, struct dr_arena *a,
+                                    json_t **out, struct dr_err *err);
+/* Takes s->coll's query from the result of mongodb_select, in the way of mongodb_fit_native. */
+DR_MUST enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *selection,
+                                           struct dr_arena *a, struct dr_collection *c,
+                                           bson_t **query_out, struct dr_err *err);
+/* Adds "selection" to the survey's `extra`. False if a text is not UTF-8. */
+bool mongodb_selection_describe(const json_t *selection, json_t *extra);
+/* Whether the job has "selections", which is empty before the survey. */
+bool mongodb_is_purge(const json_t *job);
+/* The query that a stored purge has for the collection `ns`. DR_CORRUPT if it has none. */
+DR_MUST enum dr_code mongodb_selected_query(struct mongodb_store *s, const json_t *job,
+                                            const char *ns, bson_t **out, struct dr_err *err);
+/* Adds {field: condition}, and excludes arrays along the field's path. Takes `condition`. */
+DR_MUST enum dr_code mongodb_scope_compare(struct mongodb_scope *c, const char *field,
+                                           json_t *condition, struct dr_err *err);
+/* Adds a query that must hold too. Takes `query`. */
+DR_MUST enum dr_code mongodb_scope_require(struct mongodb_scope *c, json_t *query,
+                                           struct dr_err *err);
+/* Adds a sentence for the last lines of the run. Takes `text`. */
+DR_MUST enum dr_code mongodb_scope_note(struct mongodb_scope *c, json_t *text, struct dr_err *err);
+
+/* ---- select_sample.c ---- */
+DR_MUST enum dr_code mongodb_sample_field(struct mongodb_store *s, const char *field, int64_t now_s,
+                                          struct mongodb_sample *out, struct dr_err *err);
+/* Completes a partial sample by reading the whole collection, in windows. */
+DR_MUST enum dr_code mongodb_search_field(struct mongodb_store *s, const char *field, int64_t now_s,
+                                          struct mongodb_sample *sample, struct dr_err *err);
+DR_MUST enum dr_code mongodb_is_indexed(struct mongodb_store *s, const char *field, bool *is_out,
+                                        struct dr_err *err);
+/* "dates: 900, strings: 3" */
+void mongodb_sample_print(const struct mongodb_sample *sample, char *to, size_t to_bytes);
+
+/* ---- select_age.c, select_tenant.c ---- */
+DR_MUST enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err);
+DR_MUST enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err);
+
+/* Warns if a tenant's value in the sampled field also selects other spellings. */
+DR_MUST enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c,
+                                               const struct mongodb_sample *sample,
+                                               struct dr_err *err);
+/* Every value that is written as this text. Also counts the sampled values of their types. */
+json_t *mongodb_tenant_values(const char *text, const struct mongodb_sample *sample,
+                              uint32_t *fitting_out);
+
+/* ---- select_oldest.c ---- */
+/* Adds "oldest_ms" and "overdue_s" to s->coll's facts. With "keep_newest", corrects the counts. */
+DR_MUST enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *selection,
+                                               struct dr_arena *a, const bson_t *query,
+                                               bool may_scan, struct mongodb_use *use,
+                                               struct dr_collection *c, struct dr_err *err);
+
+/* ---- newest.c ---- */
+struct mongodb_newest;
+/* Narrows the scope to the documents that are ranked, and notes that query as "among". */
+DR_MUST enum dr_code mongodb_scope_newest(struct mongodb_scope *c, struct dr_err *err);
+/* Aggregates {n, oldest} of the query's matches that are not kept. Always destroy the reply. */
+DR_MUST enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *age,
+                                          const json_t *among, const bson_t *query, bson_t *reply,
+                                          struct dr_err *err);
+/* For one batch of s->coll. *out is NULL without "keep_newest"; destroy it after a failure too. */
+DR_MUST enum dr_code mongodb_newest_open(struct mongodb_store *s, const struct dr_range *r,
+                                         struct mongodb_newest **out, struct dr_err *err);
+/* `n` may be NULL, and then keeps nothing. */
+DR_MUST enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest *n,
+                                          const bson_t *doc, bool *is_kept_out, struct dr_err *err);
+void mongodb_newest_destroy(struct mongodb_newest *n);
+
+/* ---- survey_expr.c ---- */
+/* Adds to `warnings` how many matches lack a field that the query's $expr reads. */
+DR_MUST enum dr_code mongodb_warn_of_missing(struct mongodb_store *s,
+                                             const struct mongodb_count_request *request,
+                                             struct dr_warnings *warnings, struct dr_err *err);
+
+/* ---- gridfs.c ---- */
+/* If `name` ends with `suffix`, writes it with `other` in that place. */
+bool mongodb_gridfs_sibling(const char *name, const char *suffix, const char *other,
+                            char to[MONGODB_NS_BYTES]);
+/* Restricts the scope to the files that match now, and gives the query for their chunks, or NULL
+ * if there are no such files. */
+DR_MUST enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out,
+                                           struct dr_err *err);
+/* Turns a query for files into one for their chunks; into an empty one if they are too many. */
+DR_MUST enum dr_code mongodb_gridfs_chunks_of(struct mongodb_store *s, const char *files_ns,
+                                              bson_t *query, struct dr_err *err);
+/* See dr_store_attached. */
+DR_MUST enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
+                                             const struct dr_batch *batch, bool only_orphans,
+                                             struct dr_range *out, struct dr_err *err);
+/* Narrows the query for chunks to those whose file is gone from `files_ns`. */
+DR_MUST enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns,
+                                          bson_t *query, struct dr_err *err);
+
+/* Adds the fields of the first documents of s->coll. */
+DR_MUST enum dr_code mongodb_sample_names(struct mongodb_store *s, struct dr_candidates *names,
+                                          struct dr_err *err);

@@ -1,0 +1,340 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a server's health. A reading that this user may not take becomes a warning of the survey
+ * and is not tried again. An unreachable replica is a reason to wait. */
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+#include <text/adapters/postgres_mysql/health/standby_lag.sql.h>
+
+#include "adapters/postgres_mysql/sql_private.h"
+#include "data/warning.h"
+#include "obs/log.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/db/sqldb_url.h"
+
+/* A name and a number. */
+struct reading {
+    const char *name;
+    int64_t value; /* -1: there is none */
+};
+
+/* The row with the largest number. */
+static struct reading read_worst(struct dr_sql_script *x, const char *sql)
+{
+    const struct dr_sql_rows rows = dr_sql_query(x, "%s", sql);
+    struct reading worst = {NULL, -1};
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct dr_sql_cell *v = rows.at[i];
+        if (v[1].value.type != DR_V_NULL && (worst.name == NULL || v[1].number > worst.value)) {
+            worst = (struct reading){dr_sql_cell(&rows, i, 0), v[1].number};
+        }
+    }
+    return worst;
+}
+
+/* Switches a brake off if its reading is denied or does not exist on this server. */
+static void accept_blindness(struct sql_store *s, struct dr_sql_script *x,
+                             enum sql_store_brake brake)
+{
+    if (x->rc == DR_DENIED || x->rc == DR_NOT_FOUND || x->rc == DR_INPUT ||
+        x->rc == DR_UNSUPPORTED) {
+        s->blind |= brake;
+        dr_sql_ignore_error(x, x->rc);
+    }
+}
+
+static bool can_read(const struct sql_store *s, const struct dr_sql_script *x,
+                     enum sql_store_brake brake)
+{
+    return dr_sql_ok(x) && (s->blind & brake) == 0;
+}
+
+static struct reading read_vital(struct sql_store *s, struct dr_sql_script *x,
+                                 enum sql_store_brake brake, const char *sql)
+{
+    if (!can_read(s, x, brake)) {
+        return (struct reading){NULL, -1};
+    }
+    const struct reading worst = read_worst(x, sql);
+    accept_blindness(s, x, brake);
+    return worst;
+}
+
+/* ---- MariaDB and MySQL ---- */
+
+static void read_galera(struct sql_store *s, struct dr_sql_script *x, struct sql_store_vitals *out)
+{
+    int64_t paused_ns = -1;
+    bool is_active = false;
+    const struct dr_sql_rows rows =
+        dr_sql_query(x, "SHOW GLOBAL STATUS LIKE 'wsrep_flow_control%%'");
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct dr_sql_cell *v = rows.at[i];
+        if (dr_sql_is(&v[0].value, "wsrep_flow_control_paused_ns")) {
+            paused_ns = v[1].number;
+        } else if (dr_sql_is(&v[0].value, "wsrep_flow_control_active")) {
+            is_active = dr_sql_is(&v[1].value, "true");
+        }
+    }
+    if (paused_ns < 0) {
+        dr_sql_fail(x, DR_UNSUPPORTED, "this is not Galera");
+        accept_blindness(s, x, SQL_STORE_BRAKE_FLOW);
+        return;
+    }
+    const dr_mono_ms now = dr_mono_now();
+    if (s->flow_read_at != 0 && now > s->flow_read_at) {
+        out->flow_percent = (paused_ns - s->flow_paused_ns) / (now - s->flow_read_at) / 10000;
+    }
+    out->flow_percent = is_active || out->flow_percent > 100 ? 100 : out->flow_percent;
+    s->flow_paused_ns = paused_ns;
+    s->flow_read_at = now;
+}
+
+static void read_mariadb(struct sql_store *s, struct dr_sql_script *x, struct sql_store_vitals *out)
+{
+    static const char waits[] = "SELECT 'waits', count(*) FROM information_schema.INNODB_TRX WHERE "
+                                "trx_state = 'LOCK WAIT' AND trx_wait_started < "
+                                "CONVERT_TZ(NOW() - INTERVAL 5 SECOND, '+00:00', 'SYSTEM')";
+    const char *history = s->info->is_mysql
+                              ? "SELECT NAME, COUNT FROM information_schema.INNODB_METRICS WHERE "
+                                "NAME = 'trx_rseg_history_len'"
+                              : "SELECT VARIABLE_NAME, CAST(VARIABLE_VALUE AS SIGNED) FROM "
+                                "information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = "
+                                "'INNODB_HISTORY_LIST_LENGTH'";
+    out->is_read_only = dr_sql_number(x, "SELECT @@global.read_only") != 0;
+    out->history = read_vital(s, x, SQL_STORE_BRAKE_HISTORY, history).value;
+    out->lock_waits = read_vital(s, x, SQL_STORE_BRAKE_WAITS, waits).value;
+    if (can_read(s, x, SQL_STORE_BRAKE_FLOW)) {
+        read_galera(s, x, out);
+    }
+}
+
+/* The columns of SHOW SLAVE STATUS have no names here; their order has been the same since 5.0. */
+enum { SLAVE_IO_RUNNING = 10, SLAVE_SQL_RUNNING = 11, SECONDS_BEHIND = 32 };
+enum { MYSQL_SQL_DELAY = 42, MARIADB_SQL_DELAY = 47 };
+
+/* Of the worst channel; -1 if one is stopped, or if there is none. */
+static int64_t read_slave_lag_s(struct dr_sql_script *x)
+{
+    const uint32_t skipped = x->info->is_mysql ? 0 : 2; /* columns before the well-known ones */
+    const uint32_t delay_at = x->info->is_mysql ? MYSQL_SQL_DELAY : MARIADB_SQL_DELAY;
+    const struct dr_sql_rows rows =
+        dr_sql_query(x, !x->info->is_mysql          ? "SHOW ALL SLAVES STATUS"
+                        : x->info->version >= 80022 ? "SHOW REPLICA STATUS"
+                                                    : "SHOW SLAVE STATUS");
+    int64_t worst_s = -1;
+    for (size_t i = 0; rows.columns > skipped + SECONDS_BEHIND && i < rows.count; i++) {
+        const struct dr_sql_cell *v = rows.at[i] + skipped;
+        const int64_t delay_s = rows.columns > skipped + delay_at ? v[delay_at].number : 0;
+        const int64_t behind_s = v[SECONDS_BEHIND].number;
+        const int64_t lag_s = behind_s > delay_s ? behind_s - delay_s : 0;
+        if (v[SECONDS_BEHIND].value.type == DR_V_NULL ||
+            !dr_sql_is(&v[SLAVE_SQL_RUNNING].value, "Yes") ||
+            dr_sql_is(&v[SLAVE_IO_RUNNING].value, "No")) {
+            return -1;
+        }
+        worst_s = lag_s > worst_s ? lag_s : worst_s;
+    }
+    return worst_s;
+}
+
+/* ---- PostgreSQL ---- */
+
+static const char horizon_sql[] =
+    "SELECT 'horizon', GREATEST((SELECT max(age(backend_xmin)) FROM pg_catalog.pg_stat_activity "
+    "WHERE pid <> pg_backend_pid()), (SELECT max(age(transaction)) FROM "
+    "pg_catalog.pg_prepared_xacts), (SELECT max(age(xmin)) FROM "
+    "pg_catalog.pg_replication_slots), (SELECT max(age(catalog_xmin)) FROM "
+    "pg_catalog.pg_replication_slots))::bigint";
+static const char slots_sql[] =
+    "SELECT slot_name::text, pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN "
+    "pg_last_wal_receive_lsn() ELSE pg_current_wal_lsn() END, restart_lsn)::bigint FROM "
+    "pg_catalog.pg_replication_slots WHERE restart_lsn IS NOT NULL";
+/* pg_receivewal and backups have no replay position. A user without pg_monitor sees no state. */
+static const char senders_sql[] =
+    "SELECT COALESCE(NULLIF(application_name, ''), host(client_addr), 'standby'), "
+    "COALESCE(EXTRACT(EPOCH FROM replay_lag), 0)::bigint, host(client_addr), state IS NULL FROM "
+    "pg_catalog.pg_stat_replication WHERE replay_lsn IS NOT NULL OR state IS NULL ORDER BY 2 DESC";
+static const char vacuum_sql[] =
+    "SELECT 'vacuum', count(*) FROM pg_catalog.pg_stat_progress_vacuum p WHERE p.datname = "
+    "current_database() AND (p.relid = to_regclass(?::text) OR p.relid IN (SELECT relid FROM "
+    "pg_catalog.pg_partition_tree(to_regclass(?::text))))";
+static const char waits_sql[] =
+    "SELECT 'waits', count(*) FROM pg_catalog.pg_stat_activity WHERE wait_event_type = 'Lock' AND "
+    "state_change < now() - interval '5 seconds'";
+
+static void read_vacuum(struct sql_store *s, struct dr_sql_script *x, struct sql_store_vitals *out)
+{
+    const char *schema = NULL;
+    const char *name = NULL;
+    x->rc = sql_store_split_name(s->last_table, x->arena, &schema, &name, x->err);
+    for (int i = 0; dr_sql_ok(x) && i < 2; i++) {
+        dr_sql_bind_text(x, dr_sql_table_name(x, schema, name));
+    }
+    out->is_vacuuming = read_worst(x, vacuum_sql).value > 0;
+    s->blind |= dr_sql_ignore_error(x, DR_DENIED) ? SQL_STORE_BRAKE_VACUUM : 0U;
+}
+
+static void read_postgres(struct sql_store *s, struct dr_sql_script *x,
+                          struct sql_store_vitals *out)
+{
+    out->is_read_only =
+        dr_sql_number(x, "SELECT (pg_is_in_recovery() OR "
+                         "current_setting('default_transaction_read_only') = 'on')::int") != 0;
+    const struct reading slot = read_vital(s, x, SQL_STORE_BRAKE_SLOTS, slots_sql);
+    out->slot_bytes = slot.value;
+    dr_copy_text(out->slot, sizeof out->slot, slot.name != NULL ? slot.name : "");
+    out->horizon_age = read_vital(s, x, SQL_STORE_BRAKE_HORIZON, horizon_sql).value;
+    out->lock_waits = read_vital(s, x, SQL_STORE_BRAKE_WAITS, waits_sql).value;
+    if (s->last_table != NULL && can_read(s, x, SQL_STORE_BRAKE_VACUUM)) {
+        read_vacuum(s, x, out);
+    }
+}
+
+/* ---- replicas ---- */
+
+struct standbys {
+    struct sql_store *store;
+    struct sql_store_vitals *out;
+    int64_t written;                         /* the primary's position in its WAL */
+    int64_t lag_s;                           /* of the standby that was asked last */
+    int64_t delay_s[SQL_STORE_REPLICAS_MAX]; /* intended delays of the named standbys, ascending */
+    uint32_t delay_count;
+};
+
+static enum dr_code take_standby(void *arg, const struct dr_value *v, uint32_t count,
+                                 struct dr_err *err)
+{
+    struct standbys *all = arg;
+    all->lag_s = dr_sql_int(&v[0]);
+    if (all->delay_count < SQL_STORE_REPLICAS_MAX) {
+        uint32_t at = all->delay_count++;
+        for (; at > 0 && all->delay_s[at - 1] > dr_sql_int(&v[1]); at--) {
+            all->delay_s[at] = all->delay_s[at - 1];
+        }
+        all->delay_s[at] = dr_sql_int(&v[1]);
+    }
+    return DR_OK;
+}
+
+/* The primary knows neither the delays nor which row is which named standby. Rows come worst first,
+ * and each delay excuses one of them. */
+static enum dr_code take_sender(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
+{
+    struct standbys *all = arg;
+    struct sql_store *s = all->store;
+    s->blind |= dr_sql_int(&v[3]) != 0 ? SQL_STORE_BRAKE_LAG : 0U;
+    for (uint32_t i = 0; i < s->ignored_count; i++) {
+        if (dr_sql_is(&v[0], s->ignored_standby[i]) || dr_sql_is(&v[2], s->ignored_standby[i])) {
+            return DR_OK;
+        }
+    }
+    int64_t lag_s =
+        dr_sql_int(&v[1]) - (all->delay_count > 0 ? all->delay_s[--all->delay_count] : 0);
+    if (lag_s > all->out->lag_s) {
+        all->out->lag_s = lag_s;
+        all->out->is_standby = true;
+        (void)snprintf(all->out->replica, sizeof all->out->replica, "%.*s", (int)v[0].len,
+                       (const char *)v[0].data);
+    }
+    return DR_OK;
+}
+
+static void read_senders(struct standbys *all, struct dr_sql_script *x)
+{
+    dr_sql_each(x, take_sender, all, "%s", senders_sql);
+    accept_blindness(all->store, x, SQL_STORE_BRAKE_LAG);
+}
+
+static enum dr_code ask_replica(struct sql_store_replica *r, struct standbys *all,
+                                struct dr_err *err)
+{
+    if (r->db == NULL) {
+        DR_TRY(dr_sqldb_open_replica(all->store->db, r->url, &r->db, err));
+    }
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(r->db, NULL, err);
+    if (x.is_pg) {
+        dr_sql_bind_int(&x, all->written);
+        return dr_sql_each(&x, take_standby, all, "%s", standby_lag_sql);
+    }
+    all->lag_s = read_slave_lag_s(&x);
+    return x.rc;
+}
+
+static void read_replica(struct sql_store_replica *r, struct standbys *all)
+{
+    struct sql_store_vitals *out = all->out;
+    struct dr_err err = {0};
+    all->lag_s = -1;
+    const enum dr_code rc = ask_replica(r, all, &err);
+    const int64_t lag_s = all->lag_s;
+    bool is_down = rc != DR_OK || lag_s < 0;
+    if (is_down || (!out->is_replica_down && lag_s > out->lag_s)) {
+        (void)dr_url_redact(r->url, out->replica, sizeof out->replica);
+        out->is_replica_down = out->is_replica_down || is_down;
+        dr_copy_text(out->why_down, sizeof out->why_down,
+                     rc != DR_OK ? err.msg : "it is not replicating");
+        out->lag_s = lag_s;
+    }
+}
+
+enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals *out,
+                                   struct dr_err *err)
+{
+    *out = (struct sql_store_vitals){
+        .lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    struct standbys all = {.store = s, .out = out};
+    x.is_repeated = s->clients.are_certain;
+    (s->is_pg ? read_postgres : read_mariadb)(s, &x, out);
+    if (s->is_pg && s->replica_count > 0 && !out->is_read_only) {
+        all.written = dr_sql_number(&x, "SELECT (pg_current_wal_lsn() - '0/0')::bigint");
+    }
+    DR_TRY(x.rc);
+    for (uint32_t i = 0; i < s->replica_count && !out->is_replica_down; i++) {
+        read_replica(&s->replica[i], &all);
+    }
+    if (s->is_pg && !out->is_replica_down && can_read(s, &x, SQL_STORE_BRAKE_LAG)) {
+        read_senders(&all, &x);
+    }
+    return x.rc;
+}
+
+enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *out,
+                              struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    struct sql_store_vitals vitals;
+    *out = (struct dr_health){0};
+    DR_TRY(sql_store_find_node(node, err));
+    DR_TRY(sql_store_read_vitals(s, &vitals, err));
+    sql_store_judge(&vitals, s, out);
+    out->ping_url = dr_sqldb_url(s->db);
+    return out->is_ok && s->may_yield > 0 ? sql_store_read_clients(s, out, err) : DR_OK;
+}
+
+void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings)
+{
+    static const struct {
+        enum sql_store_brake brake;
+        const char *text;
+    } all[] = {
+        {SQL_STORE_BRAKE_LAG, "the lag of standbys"},
+        {SQL_STORE_BRAKE_HISTORY, "InnoDB's history length"},
+        {SQL_STORE_BRAKE_SLOTS, "replication slots"},
+        {SQL_STORE_BRAKE_VACUUM, "running vacuums"},
+        {SQL_STORE_BRAKE_HORIZON, "the age of snapshots"},
+        {SQL_STORE_BRAKE_WAITS, "waiting sessions"},
+    };
+    DR_AUTO(str) struct dr_str names = {0};
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        if ((s->blind & all[i].brake) != 0) {
+            dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", all[i].text);
+        }
+    }
+    if (names.len > 0) {
+        dr_warn(warnings, DR_WARN_HEALTH_UNWATCHED, "grant %s to watch %s",
+                s->is_pg ? "pg_monitor" : "PROCESS", names.data);
+    }
+}

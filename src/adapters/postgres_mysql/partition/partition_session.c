@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The functions of store/partition.h, and what both dialects share. On the store's thread. */
+#include <inttypes.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "adapters/postgres_mysql/partition/partition_private.h"
+#include "sql/text/sqltext.h"
+#include "store/restore.h"
+
+/* ---- statements ---- */
+
+struct dr_sql_rows partition_ask(struct dr_partition *p, const char *sql, const char *a,
+                                 const char *b)
+{
+    const char *const param[] = {a, b};
+    for (size_t i = 0; i < 2 && param[i] != NULL; i++) {
+        dr_sql_bind_text(&p->x, param[i]);
+    }
+    return dr_sql_query(&p->x, "%s", sql);
+}
+
+uint64_t partition_number(const struct dr_sql_rows *rows, size_t column)
+{
+    uint64_t n = 0;
+    return dr_parse_u64(dr_sql_cell(rows, 0, column), &n) ? n : 0;
+}
+
+bool partition_ignore_error(struct dr_partition *p, struct dr_err *why)
+{
+    /* DR_IO stands for every error that the driver has no code for. */
+    if (dr_sql_ok(&p->x) || (dr_code_retry(p->x.rc) != DR_RETRY_NEVER && p->x.rc != DR_IO)) {
+        return false;
+    }
+    if (why != NULL && why->code == DR_OK) {
+        *why = *p->x.err;
+    }
+    return dr_sql_ignore_error(&p->x, p->x.rc);
+}
+
+uint64_t partition_count(struct dr_partition *p, uint64_t *unexpected_rows_out)
+{
+    uint64_t rows = 0;
+    const char *from;
+    for (size_t i = 0; (from = p->dialect->source(p, i)) != NULL; i++) {
+        struct dr_sql_script *x = &p->x;
+        dr_str_add(&x->text, "SELECT count(*)");
+        if (unexpected_rows_out != NULL) {
+            x->zone = p->spec.zone;
+            dr_str_add(&x->text, ", count(CASE WHEN ");
+            dr_sql_add_where(&x->text, p->spec.where);
+            dr_str_addf(&x->text, " AND %s THEN NULL ELSE 1 END)",
+                        p->restorable == NULL ? "TRUE" : p->restorable);
+        }
+        const struct dr_sql_rows counted =
+            dr_sql_query(x, " FROM %s AS %s", from, dr_sql_name(x, p->table->name));
+        x->zone = NULL;
+        rows += partition_number(&counted, 0);
+        if (unexpected_rows_out != NULL) {
+            *unexpected_rows_out += partition_number(&counted, 1);
+        }
+    }
+    return rows;
+}
+
+/* ---- the table ---- */
+
+void partition_init(struct dr_partition *p, struct sql_store *s, const char *collection,
+                    struct dr_err *err)
+{
+    *p = (struct dr_partition){.store = s,
+                               .dialect = s->is_pg ? &partition_postgres : &partition_mariadb,
+                               .x = dr_sql_script(s->db, NULL, err),
+                               .collection = collection};
+}
+
+void partition_fini(struct dr_partition *p)
+{
+    dr_sql_table_destroy(p->table);
+    json_decref(p->planned);
+    dr_free(p->twin);
+    dr_sql_script_fini(&p->x);
+}
+
+void partition_load_table(struct dr_partition *p)
+{
+    struct sql_store_walk w = {.table = p->walked};
+    if (!dr_sql_ok(&p->x) || p->table != NULL) {
+        return;
+    }
+    p->x.rc = p->walked != NULL ? DR_OK
+                                : sql_store_table_get(p->store, p->collection, &w.table, p->x.err);
+    if (dr_sql_ok(&p->x)) {
+        p->x.rc = sql_store_select_restorable(p->store, &w, p->x.err);
+    }
+    if (dr_sql_ok(&p->x)) {
+        p->restorable = w.restorable == NULL ? NULL : dr_sql_format(&p->x, "%s", w.restorable);
+        p->x.rc = dr_sql_table_describe(p->store->db, w.table->schema, w.table->name, &p->table,
+                                        p->x.err);
+    }
+}
+
+/* ---- store/partition.h ---- */
+
+static void begin_call(struct dr_partition *p, struct dr_err *err)
+{
+    p->x.rc = DR_OK;
+    p->x.err = err;
+}
+
+static void close_partition(struct dr_partition *p)
+{
+    if (p != NULL) {
+        partition_fini(p);
+        dr_free(p);
+    }
+}
+
+static const char *name_partition(const struct dr_partition *p)
+{
+    return dr_json_get_string(p->planned, "name");
+}
+
+static enum dr_code read_plan(struct dr_partition *p, const struct dr_range *range,
+                              const char *owner, struct dr_err *err)
+{
+    DR_TRY(
+        dr_json_parse("partition", range->partition, strlen(range->partition), &p->planned, err));
+    DR_TRY(dr_purge_spec_parse(range->spec, p->x.info->schema, p->x.dialect, p->x.arena, &p->spec,
+                               err));
+    p->definition = json_object_get(p->planned, "definition");
+    const char *id = dr_sql_format(&p->x, "%s %s", owner, dr_json_get_string(p->definition, "id"));
+    p->staging = dr_sql_format(&p->x, "drover_detached_%016" PRIx64, XXH3_64bits(id, strlen(id)));
+    return DR_OK;
+}
+
+static enum dr_code open_partition(void *impl, const struct dr_range *range, const char *owner,
+                                   struct dr_partition **out, struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    struct dr_partition *p = dr_malloc(sizeof *p);
+    partition_init(p, s, range->collection, err);
+    const enum dr_code rc = read_plan(p, range, owner, err);
+    *out = rc == DR_OK ? p : NULL;
+    close_partition(rc == DR_OK ? NULL : p);
+    return rc;
+}
+
+static enum dr_code find_partition(struct dr_partition *p, enum dr_partition_state *out,
+                                   struct dr_err *err)
+{
+    begin_call(p, err);
+    p->dialect->find(p);
+    *out = p->state;
+    return p->x.rc;
+}
+
+static void check_definition(struct dr_partition *p)
+{
+    const char *obstacle = NULL;
+    json_t *now = p->dialect->define(p, dr_json_get_string(p->definition, "id"), &obstacle);
+    /* That member describes other tables, and plans of earlier versions lack it. */
+    (void)json_object_del(now, "inherited");
+    (void)json_object_set(now, "inherited", json_object_get(p->definition, "inherited"));
+    if (dr_sql_ok(&p->x) && (obstacle != NULL || !json_equal(now, p->definition))) {
+        dr_sql_fail(&p->x, DR_REFUSED, "%s",
+                    obstacle != NULL ? obstacle : "its definition changed after planning");
+    }
+    json_decref(now);
+}
+
+static enum dr_code inspect_partition(struct dr_partition *p, uint64_t *rows_out,
+                                      struct dr_err *err)
+{
+    const bool is_attached = p->state == DR_PARTITION_ATTACHED;
+    const bool must_recheck =
+        dr_json_get_flag(p->planned, "recheck") || (!is_attached && rows_out == NULL);
+    uint64_t unexpected_rows = 0;
+    uint64_t rows = 0;
+    begin_call(p, err);
+    partition_load_table(p);
+    if (dr_sql_ok(&p->x) && is_attached) {
+        check_definition(p);
+    }
+    if (dr_sql_ok(&p->x) && (must_recheck || rows_out != NULL)) {
+        rows = partition_count(p, must_recheck && p->spec.where != NULL ? &unexpected_rows : NULL);
+    }
+    if (rows_out != NULL) {
+        *rows_out = rows;
+    }
+    if (!dr_sql_ok(&p->x) || unexpected_rows == 0) {
+        return p->x.rc;
+    }
+    return is_attached
+               ? dr_fail(err, DR_REFUSED, "%" PRIu64 " of its rows are not selected",
+                         unexpected_rows)
+               : dr_fail(err, DR_REFUSED,
+                         "partition %s got %" PRIu64 " rows that are not selected just before it "
+                         "was detached. All its rows are kept in the table %s; roll the operation "
+                         "back, or without an archive copy them back yourself",
+                         name_partition(p), unexpected_rows, p->dialect->source(p, 0));
+}
+
+static enum dr_code read_partition(struct dr_partition *p, const struct dr_budget *budget,
+                                   const struct dr_cursor *from, struct dr_batch *batch,
+                                   struct dr_err *err)
+{
+    begin_call(p, err);
+    partition_read(p, budget, from, batch);
+    return p->x.rc;
+}
+
+static enum dr_code compare_partition(struct dr_partition *p, const struct dr_cursor *cursor,
+                                      uint64_t rows, bool *is_same_out, struct dr_err *err)
+{
+    begin_call(p, err);
+    *is_same_out = partition_is_same(p, cursor, rows) && dr_sql_ok(&p->x);
+    return p->x.rc;
+}
+
+static enum dr_code explain_wait(struct dr_partition *p, const char *action)
+{
+    if (p->x.rc == DR_BUSY) {
+        dr_wrap(p->x.err, "partition %s cannot be %s while other sessions use %s",
+                name_partition(p), action, p->collection);
+    }
+    return p->x.rc;
+}
+
+static enum dr_code detach_partition(struct dr_partition *p, struct dr_err *err)
+{
+    struct dr_err why = {0};
+    begin_call(p, err);
+    p->dialect->detach(p);
+    return partition_ignore_error(p, &why) ? dr_fail(err, DR_REFUSED, "%s", why.msg)
+                                           : explain_wait(p, "detached");
+}
+
+static enum dr_code drop_partition(struct dr_partition *p, struct dr_err *err)
+{
+    begin_call(p, err);
+    p->dialect->drop(p);
+    return explain_wait(p, "dropped");
+}
+
+static enum dr_code follow_table(struct dr_partition *p, const json_t *fit, struct dr_err *err)
+{
+    struct dr_fit_location old = {.fit = fit};
+    struct dr_sql_table *t = NULL;
+    enum dr_code rc = sql_store_split_name(p->collection, p->x.arena, &old.schema, &old.table, err);
+    const char *name = rc == DR_OK ? dr_fit_table_name(&old) : NULL;
+    const char *schema = old.schema;
+    if (name == NULL) {
+        return rc;
+    }
+    begin_call(p, err);
+    p->x.rc = dr_sql_table_describe(p->store->db, schema, name, &t, err);
+    if (p->x.rc == DR_NOT_FOUND &&
+        sql_store_split_name(name, p->x.arena, &schema, &name, NULL) == DR_OK) {
+        p->x.rc = dr_sql_table_describe(p->store->db, schema, name, &t, err);
+    }
+    if (!partition_ignore_error(p, NULL) && t != NULL) {
+        dr_sql_table_destroy(p->table);
+        p->table = t;
+        p->successor = t->quoted;
+    }
+    return p->x.rc;
+}
+
+static enum dr_code remake_partition(struct dr_partition *p, struct dr_err *difference,
+                                     struct dr_err *err)
+{
+    begin_call(p, err);
+    p->dialect->remake(p, difference);
+    return explain_wait(p, "made again");
+}
+
+const struct dr_partition_ops sql_store_partition_ops = {
+    .open = open_partition,
+    .close = close_partition,
+    .name = name_partition,
+    .find = find_partition,
+    .inspect = inspect_partition,
+    .read = read_partition,
+    .compare = compare_partition,
+    .detach = detach_partition,
+    .drop = drop_partition,
+    .follow = follow_table,
+    .remake = remake_partition,
+};

@@ -1,0 +1,603 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of adapters/postgres_mysql share: facts of a table, queries with parameters, walks
+ * and rows. */
+#pragma once
+
+#include "base/clock.h"
+#include "base/set.h"
+#include "base/str.h"
+#include "sql/db/script.h"
+#include "sql/legal/legal.h"
+#include "sql/rows/batch.h"
+#include "sql/select/purge_spec.h"
+#include "sql/table/guard.h"
+#include "sql/text/sqlclock.h"
+#include "sql/walk/key_list.h"
+#include "sql/walk/survey.h"
+#include "sql/walk/transaction.h"
+#include "sql/walk/undo_check.h"
+#include "store/store.h"
+
+enum {
+    SQL_STORE_TABLES_MAX = 8,
+    SQL_STORE_REPLICAS_MAX = 16,
+    SQL_STORE_FACTS_MS = 30000,   /* triggers and references are looked up again after this */
+    SQL_STORE_KEYS_MAX = 1000,    /* keys of one statement */
+    SQL_STORE_PARAMS_MAX = 30000, /* servers take 65535 */
+    SQL_STORE_BRIEF_MS = 5,       /* waits for a lock */
+    SQL_STORE_PATIENT_MS = 50,
+};
+
+/* How a filter sees a column's values. SQL_STORE_PLAIN is compared as the text that is read of it.
+ */
+enum sql_store_class {
+    SQL_STORE_INT,
+    SQL_STORE_FLOAT,
+    SQL_STORE_DECIMAL,
+    SQL_STORE_TEXT,
+    SQL_STORE_BLOB,
+    SQL_STORE_TIME,
+    SQL_STORE_PLAIN
+};
+
+struct sql_store_column {
+    const char *name;
+    const char *quoted;
+    const char *type;  /* for a cast: PostgreSQL without length, MariaDB the column's whole type */
+    const char *param; /* the placeholder in a comparison: "?" with its casts */
+    const char *rank; /* ENUM, SET, BIT: stands for the number that a value is sorted by, or NULL */
+    const char *read; /* gives the archived value; NULL: there is none */
+    uint32_t archived_at; /* its index in an archived row */
+    enum sql_store_class class;
+    bool is_nullable;
+    bool is_generated;
+    bool is_oid;  /* may point to a large object of PostgreSQL */
+    bool is_bool; /* PostgreSQL's boolean, which is read as an integer */
+    bool is_unsigned;
+    bool is_duration; /* TIME of MariaDB or MySQL. On MySQL no IN of parameters matches one. */
+    bool is_sortable; /* its values compare the way they are sorted, so a walk may follow it */
+};
+
+struct sql_store_index {
+    struct dr_index shown;
+    int column[DR_KEY_PARTS_MAX];
+    bool is_primary;
+    bool has_enum;     /* or SET or BIT */
+    bool is_strict;    /* unique, complete and NOT NULL, so it identifies rows */
+    bool is_loose_key; /* it identifies rows, but cannot be walked: prefixes, descending parts */
+};
+
+/* A foreign key that refers to this table, and what deleting a row here does there. */
+struct sql_store_child {
+    const char *name; /* schema.table */
+    const char *rule; /* "cascade", "set null", "set default", or NULL: it forbids */
+    const char *quoted;
+    const char *columns; /* the child's, quoted */
+    const char *join;    /* compares a row of "drover_child" with one of this table */
+    bool is_self;
+    bool is_readable; /* this user sees all of its rows */
+    bool is_indexed;
+};
+
+struct sql_store_table {
+    struct dr_arena *arena; /* owns everything here, the struct too */
+    const struct dr_sql_table *described;
+    const char *schema;
+    const char *name;
+    const char *shown;  /* schema.name */
+    const char *quoted; /* "schema"."name" */
+    const char *from;   /* for FROM; with ONLY if other tables inherit from it */
+    uint64_t epoch;
+    dr_mono_ms loaded_at;
+    uint32_t column_count;
+    struct sql_store_column *column;
+    uint32_t stored_count;   /* columns that are not computed */
+    const char *schema_text; /* for dr_batch.schema */
+    uint32_t archived_count;
+    uint32_t index_count;
+    struct sql_store_index *index;
+    uint32_t key_count; /* 0: no usable key */
+    int key[DR_KEY_PARTS_MAX];
+    const char *key_index;
+    /* If every key holds an ENUM or is loose, this table has none and `by_enum` is the same table
+     * with one. Operations that allow "no key", and their archives, name such rows by all their
+     * columns. */
+    struct sql_store_table *by_enum;
+    uint32_t child_count;
+    struct sql_store_child *child;
+    bool is_view;
+    bool is_system;
+    bool is_partitioned;
+    bool is_transactional; /* a DELETE can be rolled back */
+    bool was_walked;       /* the last scan reached the end */
+    bool is_restorable_known;
+    bool is_locking_known, may_lock, skips_locks; /* see locks.c */
+    struct dr_sql_condition restorable;           /* read when first needed */
+    struct dr_sql_legal legal;
+    int64_t rows_estimate;
+    uint64_t bytes;
+    uint64_t row_bytes; /* of the rows read last, for the size of the next fetch; 0: not known */
+};
+
+struct sql_store_replica {
+    char *url;
+    struct dr_sqldb *db; /* NULL: not open */
+};
+
+/* How the copy of a shard went last time, for the size of its next batch. */
+struct sql_store_pace {
+    char name[64];
+    uint64_t row_bytes; /* 0: not known */
+    uint64_t rows_s;
+};
+
+/* What the last readings have shown of other clients (clients.c). */
+struct sql_store_clients {
+    dr_mono_ms read_at;   /* 0: never */
+    int64_t activity;     /* the server's counter, less what this process has added to it */
+    int64_t own;          /* that share */
+    unsigned were_active; /* a bit for each reading, the last one lowest */
+    bool are_certain;     /* two of those readings have seen them */
+    bool are_idle;        /* the server has shown that no other session is at work */
+};
+
+struct sql_store {
+    uint64_t restored_bytes_max; /* in one transaction, since a larger one was rejected; or 0 */
+    struct dr_sqldb *db;
+    struct dr_sql_loader *loader; /* made when first needed */
+    const struct dr_sqldb_info *info;
+    bool is_pg;
+    uint64_t lag_s_max;
+    uint64_t history_max;
+    uint64_t slot_bytes_max;
+    uint64_t horizon_age_max;
+    uint64_t flow_percent_max;
+    int64_t flow_paused_ns;  /* Galera's total at the last reading */
+    dr_mono_ms flow_read_at; /* 0: there was none */
+    uint64_t may_yield;      /* 0: never yield to other clients */
+    struct sql_store_clients clients;
+    uint32_t replica_count;
+    struct sql_store_replica replica[SQL_STORE_REPLICAS_MAX];
+    uint32_t ignored_count;
+    char *ignored_standby[SQL_STORE_REPLICAS_MAX];
+    uint32_t takes_skipped; /* batches until sql_store_take tries again */
+    struct sql_store_table *table[SQL_STORE_TABLES_MAX];
+    uint32_t table_next;
+    char *last_table;           /* schema.name that was changed last: its autovacuum is a brake */
+    uint32_t blind;             /* enum sql_store_brake bits that the server does not let us read */
+    unsigned identity_refusals; /* for dr_identity_read_sql */
+    struct sql_store_pace pace;
+    struct dr_legal_holds *holds;  /* NULL until there are any */
+    struct dr_key_list keys;       /* of a listed walk */
+    struct sql_store_ahead *ahead; /* rows of a table without a key (keyless.c), or NULL */
+};
+
+struct sql_store_walk;
+
+/* For statements that hold the walk's expression: they run in the expression's time zone. */
+struct dr_sql_script sql_store_script(const struct sql_store *s, const struct sql_store_walk *w,
+                                      struct dr_err *err);
+void sql_store_add_value(struct dr_sql_script *q, const struct sql_store_column *c,
+                         const struct dr_value *v);
+/* "column < value", with any sign, in the order of the column's index. The value is not NULL. */
+void sql_store_add_compare(struct dr_sql_script *q, const struct sql_store_column *c,
+                           const char *sign, const struct dr_value *v);
+void sql_store_add_equal(struct dr_sql_script *q, const struct sql_store_column *c,
+                         const struct dr_value *v);
+struct dr_value sql_store_text(const char *text);
+void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to);
+
+/* ---- zone.c: the time zone and the moment of an expression ---- */
+/* Whether the statement would show the column in local time without an offset. */
+bool sql_store_is_shifted(const struct dr_sql_script *q, const struct sql_store_column *c);
+/* Adds a column to the result, as a session in UTC would read it. */
+void sql_store_add_read(struct dr_sql_script *q, const struct sql_store_column *c);
+void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_store_column *c,
+                                   const char *sign, const struct dr_value *v);
+/* Fixes the walk's expression at the server's present time. The caller owns *moment_out. */
+enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w, struct dr_arena *a,
+                                  json_t **moment_out, struct dr_err *err);
+
+/* ---- table.c, catalog.c: facts of a table ---- */
+/* "schema.table" in two parts; schema into the arena. */
+enum dr_code sql_store_split_name(const char *collection, struct dr_arena *a, const char **schema,
+                                  const char **table, struct dr_err *err);
+/* Borrowed until the next call. DR_NOT_FOUND when there is no such table. */
+enum dr_code sql_store_table_get(struct sql_store *s, const char *collection,
+                                 struct sql_store_table **out, struct dr_err *err);
+void sql_store_table_forget(struct sql_store *s, const char *collection);
+void sql_store_forget_tables(struct sql_store *s);
+void sql_store_table_destroy(struct sql_store_table *t);
+int sql_store_column_find(const struct sql_store_table *t,
+                          const char *name); /* -1: no such column */
+/* DR_UNSUPPORTED for views and, unless allowed, for tables without a key. */
+enum dr_code sql_store_table_usable(const struct sql_store_table *t, bool allow_no_key,
+                                    struct dr_err *err);
+/* The definition as it is now, not as it was cached. */
+enum dr_code sql_store_epoch_now(struct sql_store *s, const char *collection, uint64_t *out,
+                                 struct dr_err *err);
+/* The result takes over the description and its arena. NULL if a text is not UTF-8. */
+struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct dr_sql_table *from,
+                                               uint64_t epoch);
+
+/* ---- legal.c ---- */
+/* Refuses the walk, or has its transactions watched if they could reach held rows. */
+enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_walk *w,
+                                   bool is_mask, struct dr_err *err);
+extern const struct dr_legal_ops sql_store_legal_ops;
+/* How many rows the walk would select, were they not held. */
+enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_walk *w,
+                                  uint64_t *out, struct dr_err *err);
+/* Whether the walk's selection has a subquery, its holds included. */
+bool sql_store_has_subquery(const struct sql_store_walk *w);
+
+/* ---- filter.c ---- */
+enum dr_code sql_store_filter_check(const struct sql_store_table *t, const struct dr_filter *f,
+                                    struct dr_err *err);
+/* Adds "term AND term". The filter must have passed sql_store_filter_check. */
+void sql_store_add_filter(struct dr_sql_script *q, const struct sql_store_table *t,
+                          const struct dr_filter *f);
+
+/* ---- walk.c: order, scan, count ---- */
+struct sql_store_walk {
+    struct sql_store_table *table;
+    const struct dr_filter *filter;
+    struct dr_purge_spec spec;
+    const char *restorable; /* a further condition, for rows that are archived; or NULL */
+    const struct sql_store_index *index; /* the index to follow; NULL: no order */
+    uint32_t ref_count;                  /* columns rows are ordered by, identity last */
+    int ref[2 * DR_KEY_PARTS_MAX];
+    bool is_by_key;         /* the order is the identity's own, and `index` gives it */
+    bool is_listed;         /* `index` only finds the rows: see sql/walk/key_list.h */
+    bool checks_references; /* rows that a foreign key refers to are left out */
+    bool is_tree;           /* one of those keys is the table's own */
+    bool allows_misfits;    /* as its range */
+    bool may_cascade;       /* a key that changes other rows cannot be checked */
+};
+enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, struct dr_arena *a,
+                                 struct sql_store_walk *out, struct dr_err *err);
+/* The same, but loads the table again if its cached description is not of the range's epoch. */
+enum dr_code sql_store_walk_plan_current(struct sql_store *s, const struct dr_range *r,
+                                         struct dr_arena *a, struct sql_store_walk *out,
+                                         struct dr_err *err);
+/* Chooses order and index as the walk's spec says. */
+enum dr_code sql_store_walk_by_spec(struct sql_store_walk *w, struct dr_err *err);
+/* Lists the rows that this index finds. NULL leaves the choice to the server. */
+void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_index *x);
+/* For a statement that expects few rows: if another index finds them, keeps a walk along the key
+ * from reading the rest of the table. Returns whether it has changed the walk. */
+bool sql_store_walk_sparse(struct sql_store_walk *w);
+/* Adds " WHERE " or " AND ". */
+void sql_store_add_and(struct dr_sql_script *q, bool *is_first);
+/* Adds " WHERE ..." or " AND ...": filter, where and last key. */
+void sql_store_add_choice(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first);
+/* The same, without the rows that are held or could not be put back. */
+void sql_store_add_selection(struct dr_sql_script *q, const struct sql_store_walk *w,
+                             bool *is_first);
+
+void sql_store_add_order(struct dr_sql_script *q, const struct sql_store_walk *w, bool is_down);
+/* " FROM table" with the index that is to be used, where the dialect can say so. */
+void sql_store_add_from(struct dr_sql_script *q, const struct sql_store_walk *w);
+/* The same with the key's index. Where MariaDB reads all of a small table instead, it stops at
+ * every row that somebody else has locked. */
+void sql_store_add_from_key(struct dr_sql_script *q, const struct sql_store_table *t);
+/* MariaDB's DELETE has no FORCE INDEX, but ORDER BY with LIMIT makes it follow the key. */
+void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_table *t,
+                                uint64_t rows);
+/* "count(*) FROM ...", with the selection. `x` is an index that serves it, or NULL. */
+void sql_store_add_count(const struct sql_store *s, struct dr_sql_script *q,
+                         const struct sql_store_walk *w, const struct sql_store_index *x,
+                         bool is_unreferenced);
+enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out,
+                             struct dr_err *err);
+enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
+                            const struct dr_cursor *from, struct dr_batch *batch,
+                            struct dr_err *err);
+enum dr_code sql_store_find_node(const char *node, struct dr_err *err);
+
+/* ---- position.c: where a walk stands ---- */
+/* A position after all rows that begin with these values, or with `is_before` before them. */
+struct sql_store_position {
+    struct dr_value at[2 * DR_KEY_PARTS_MAX + 1];
+    uint32_t count; /* 0: the start */
+    bool is_before;
+};
+/* `from` may be NULL. The values point into it. DR_CORRUPT for a cursor of another walk. */
+enum dr_code sql_store_position_read(const struct sql_store_walk *w, const struct dr_cursor *from,
+                                     struct sql_store_position *out, struct dr_err *err);
+/* False if it is too long for a cursor. */
+bool sql_store_position_write(const struct sql_store_walk *w, const struct sql_store_position *p,
+                              struct dr_cursor *out);
+/* How many index ranges the rows after this position need. */
+uint32_t sql_store_position_ranges(const struct sql_store_position *p);
+/* Adds one of these ranges. If it must be empty, adds nothing and returns false. */
+bool sql_store_add_behind(struct dr_sql_script *q, const struct sql_store_walk *w,
+                          const struct sql_store_position *p, uint32_t number, bool *is_first);
+/* Adds "column < value" or "<=" in the order of the index, which also sorts NULL. */
+void sql_store_add_less(struct dr_sql_script *q, const struct sql_store_column *c,
+                        const struct dr_value *v, bool or_equal);
+
+static inline const struct sql_store_column *sql_store_ref(const struct sql_store_walk *w,
+                                                           uint32_t part)
+{
+    return &w->table->column[w->ref[part]];
+}
+
+/* ---- references.c ---- */
+/* Sets what `c` says about children, and keeps only the heirs that hold selected rows. */
+enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_store_walk *w,
+                                        struct dr_collection *c, struct dr_err *err);
+void sql_store_plan_references(struct sql_store_walk *w);
+void sql_store_add_unreferenced(struct dr_sql_script *q, const struct sql_store_walk *w,
+                                bool *is_first);
+/* How many selected rows other tables refer to. Texts go into `a`. */
+enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
+                                         struct dr_collection *c, struct dr_arena *a,
+                                         struct dr_sql_references *out,
+                                         struct dr_warnings *warnings, struct dr_err *err);
+
+/* ---- rows.c: identities and encoded rows ---- */
+/* A row is encoded as sql/rows/rows.h says. A key is the values of its columns as plain SQL reads
+ * them, or without a usable key the whole row. */
+/* Whether the archived value of the column is what plain SQL reads. */
+bool sql_store_is_archived_plainly(const struct sql_store_column *c);
+void sql_store_add_archived(struct dr_sql_script *q, const struct sql_store_table *t);
+void sql_store_add_stored(struct dr_sql_script *q,
+                          const struct sql_store_table *t); /* "a", "b", "c" */
+void sql_store_add_read_key(struct dr_sql_script *q,
+                            const struct sql_store_table *t); /* for a result */
+void sql_store_add_key_columns(struct dr_sql_script *q, const struct sql_store_table *t);
+enum dr_code sql_store_key_decode(const struct sql_store_table *t, const struct dr_item *item,
+                                  struct dr_value *key, struct dr_err *err);
+/* Whether a list of keys is joined by OR, so that the server compares each row with all of them. */
+bool sql_store_chains_keys(const struct dr_sql_script *q, const struct sql_store_table *t);
+/* "(key is one of the items pick[from] .. pick[upto - 1])". */
+void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t,
+                        const struct dr_value *keys, const uint64_t *pick, uint64_t from,
+                        uint64_t upto);
+
+/* ---- change.c: what erase and probe share ---- */
+enum sql_store_state { SQL_STORE_ABSENT, SQL_STORE_SAME, SQL_STORE_CHANGED, SQL_STORE_LOCKED };
+struct sql_store_change {
+    struct sql_store *store;
+    const struct dr_range *range;
+    const struct dr_batch *batch;
+    struct dr_tally *tally;
+    struct dr_arena *arena;
+    struct sql_store_walk walk;
+    struct sql_store_table *table;
+    struct dr_value *key;        /* key_count values of each item */
+    uint64_t *sorted;            /* the items; duplicates follow the first of their key */
+    struct dr_set keys;          /* each with the number of its first item, plus 1 */
+    enum sql_store_state *state; /* of each item */
+    bool *is_double;             /* the same key occurs earlier in the batch */
+    struct dr_str text;
+    struct dr_str key_text;
+    uint64_t unexpected_rows; /* rows whose key is equal in its collation but not in bytes */
+    bool has_values;
+    bool has_yielded;     /* a DELETE gave way to the lock of another session */
+    bool is_abandoned;    /* the transaction was rolled back, without an error */
+    bool uses_span;       /* it names its rows as one range of the key */
+    const uint64_t *pick; /* its items */
+    uint64_t pick_count;
+};
+enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const struct dr_range *r,
+                                   const struct dr_batch *batch, struct dr_tally *tally,
+                                   struct dr_err *err);
+/* The part of that which needs c->batch and c->table. */
+enum dr_code sql_store_decode_keys(struct sql_store_change *c, struct dr_err *err);
+/* Enough of that for sql_store_find_item, `sorted` and `is_double`; `c` may be zero. */
+void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b);
+void sql_store_change_fini(struct sql_store_change *c);
+
+static inline void dr_auto_change(struct sql_store_change *c)
+{
+    sql_store_change_fini(c);
+}
+
+/* Finds the first item with this key. */
+bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
+                         uint64_t *at_out);
+/* Copies the items of `pick` that are in `state` to `left`, without duplicates; counts them. */
+uint64_t sql_store_pick(const struct sql_store_change *c, enum sql_store_state state,
+                        const uint64_t *pick, uint64_t count, uint64_t *left);
+enum sql_store_look { SQL_STORE_LOOK, SQL_STORE_LOOK_LOCK };
+/* Finds the state of the items listed in `pick`. */
+enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                               enum sql_store_look look, struct dr_err *err);
+enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                             struct dr_tally *tally, struct dr_err *err);
+/* The columns that sql_store_take_look expects. */
+void sql_store_add_looked_columns(struct sql_store_change *c, struct dr_sql_script *q);
+void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q);
+enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32_t count,
+                                 struct dr_err *err);
+uint64_t sql_store_keys_each(const struct sql_store_change *c); /* of one statement */
+/* Gives each duplicate item the state of the first item with its key. */
+void sql_store_settle_doubles(struct sql_store_change *c);
+
+/* ---- locks.c ---- */
+/* Sets t->may_lock and t->skips_locks. */
+enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *t,
+                                   struct dr_err *err);
+const char *sql_store_lock_obstacle(const struct sql_store_table *t); /* NULL: there is none */
+/* A transaction that deletes what SQL_STORE_LOOK_LOCK has seen calls this before its first query.
+ */
+enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr_err *err);
+const char *sql_store_lock_words(const struct sql_store_change *c);
+
+/* ---- erase.c, take.c, keyless.c ---- */
+enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
+                            struct dr_err *err);
+/* Runs `t` on c->table, with `c` as its argument. A phase may return sql_store_abandon_if. */
+enum dr_code sql_store_transact(struct sql_store_change *c, struct dr_sql_transaction *t,
+                                struct dr_err *err);
+enum dr_code sql_store_abandon_if(struct sql_store_change *c, bool condition);
+/* Whether a DELETE may hold the expression, and so run in its time zone. */
+bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
+/* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
+ */
+bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
+/* With a lock_wait_ms, a DELETE that fails with DR_BUSY rather than wait for a row. */
+void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q);
+/* Deletes or masks those of the picked items that are locked and unchanged. */
+enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                   struct dr_err *err);
+enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                             struct dr_tally *tally, struct dr_err *err);
+/* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */
+enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr_range *r,
+                                            const struct dr_batch *batch, struct dr_err *err);
+/* The scan of a table without a key. The walk's rows must have been described. */
+enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *r,
+                                    const struct sql_store_walk *w, const struct dr_budget *budget,
+                                    const struct dr_cursor *from, struct dr_batch *batch,
+                                    struct dr_err *err);
+void sql_store_forget_lists(struct sql_store *s);
+enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err); /* without a commit */
+enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err);
+enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *err);
+
+/* ---- update.c ---- */
+/* Locks the rows of the batch that are still selected. DR_BUSY if one is in use. */
+enum dr_code sql_store_lock_all(struct sql_store_change *c, struct dr_err *err);
+enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *err);
+
+/* ---- restore.c, objects.c ---- */
+/* Decodes the batch for the loader. Release `b` also after a failure. */
+enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
+                                  const struct dr_range *range, const struct dr_batch *batch,
+                                  struct dr_err *err);
+enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
+                               const struct dr_batch *batch, struct dr_tally *tally,
+                               struct dr_err *err);
+/* Masks those of the picked items that are locked and unchanged. */
+enum dr_code sql_store_mask_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                 struct dr_err *err);
+enum dr_code sql_store_mask_keyless(struct sql_store_change *c,
+                                    struct dr_err *err); /* without a commit */
+/* The probe of items that have values. */
+enum dr_code sql_store_probe_rows(struct sql_store *s, const struct dr_range *range,
+                                  const struct dr_batch *batch, struct dr_tally *tally,
+                                  struct dr_err *err);
+/* Sets the schema of a batch that was read with values. */
+enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_table *t,
+                                  struct dr_batch *batch, struct dr_err *err);
+enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_batch *b,
+                                           struct dr_err *err);
+
+/* ---- count.c: what the guards ask. The walk must have no bound but the job's own. ---- */
+/* Sets the numbers of rows. `x` is an index that finds the selected ones, or NULL. Unless they are
+ * found by reading the whole table, its total is only estimated. DR_BUSY or DR_UNREACHABLE after a
+ * timeout. */
+enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_store_walk *w,
+                                      const struct sql_store_index *x, struct dr_collection *c,
+                                      struct dr_err *err);
+/* After a count has failed: sets c->selected and c->rows_total. */
+void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *w,
+                              struct dr_collection *c);
+enum dr_extent sql_store_probe_referenced(struct sql_store *s, const struct sql_store_walk *w);
+
+/* ---- undo_check.c, rehearse.c ---- */
+enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
+                                struct dr_undo_check *check, struct dr_err *err);
+/* Narrows a walk to the rows that could be put back, unless it allows misfits. */
+enum dr_code sql_store_select_restorable(struct sql_store *s, struct sql_store_walk *w,
+                                         struct dr_err *err);
+enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
+                                  struct dr_undo_check *check, struct dr_err *err);
+
+/* ---- survey.c, survey_spec.c, explain.c, create.c ---- */
+enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_filter *filter,
+                              struct dr_survey *survey, struct dr_err *err);
+enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                   struct dr_err *err);
+/* Facts of one table into a zeroed collection. */
+enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, bool may_drop,
+                                struct dr_arena *a, struct dr_collection *out,
+                                struct dr_warnings *warnings, struct dr_err *err);
+struct sql_store_explained {
+    char plan[160];
+    bool uses_index;
+    bool is_narrowed;     /* the conditions give a range of the walked index */
+    bool has_other_index; /* they give a range of another, which the server reads and sorts */
+    int64_t estimate;
+    int64_t cost; /* comparable between the indexes of one table */
+};
+/* What the server would do with the expression alone, if it had to use this index. */
+enum dr_code sql_store_try_index(struct sql_store *s, const struct sql_store_walk *w,
+                                 const struct sql_store_index *x, struct sql_store_explained *out,
+                                 struct dr_err *err);
+/* An index that finds the selected rows in any order. *out stays NULL if there is none. */
+enum dr_code sql_store_find_listing(struct sql_store *s, const struct sql_store_walk *w,
+                                    const struct sql_store_index **out, struct dr_err *err);
+/* How many rows the server would read to find the selected ones in any order, by any indexes.
+ * INT64_MAX if it would go through the table. */
+enum dr_code sql_store_try_unforced(struct sql_store *s, const struct sql_store_walk *w,
+                                    int64_t *out, struct dr_err *err);
+/* Sets c->serving_index for c->filter. */
+enum dr_code sql_store_survey_listing(struct sql_store *s, struct sql_store_table *t,
+                                      struct dr_arena *a, struct dr_collection *c,
+                                      struct dr_err *err);
+enum dr_code sql_store_explain(struct sql_store *s, const struct sql_store_walk *w,
+                               const struct dr_value *at, struct sql_store_explained *out,
+                               struct dr_err *err);
+/* Sets *out to NULL and adds a warning if the table cannot be recreated exactly. */
+enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_table *t,
+                                   struct dr_arena *a, const char **out,
+                                   struct dr_warnings *warnings, struct dr_err *err);
+
+/* ---- partition_*.c ---- */
+extern const struct dr_partition_ops sql_store_partition_ops;
+/* The partitions that the expression covers whole, in `a`. */
+enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
+                                         struct dr_arena *a, struct dr_sql_whole_partitions *out,
+                                         struct dr_err *err);
+
+/* ---- command.c, identity.c ---- */
+
+/* Sets *out to dr_collection.drop_refusal, or to NULL. */
+enum dr_code sql_store_find_drop_refusal(struct sql_store *s, const struct sql_store_table *t,
+                                         struct dr_arena *a, const char **out, struct dr_err *err);
+enum dr_code sql_store_command(void *impl, const char *node, const struct dr_store_command *first,
+                               struct dr_err *err);
+
+/* ---- health.c, brake.c, clients.c ---- */
+enum sql_store_brake {
+    SQL_STORE_BRAKE_LAG = 1 << 0,
+    SQL_STORE_BRAKE_HISTORY = 1 << 1,
+    SQL_STORE_BRAKE_SLOTS = 1 << 2,
+    SQL_STORE_BRAKE_VACUUM = 1 << 3,
+    SQL_STORE_BRAKE_HORIZON = 1 << 4,
+    SQL_STORE_BRAKE_WAITS = 1 << 5,
+    SQL_STORE_BRAKE_FLOW = 1 << 6,
+};
+/* The server's health figures; -1 where one is not available. */
+struct sql_store_vitals {
+    bool is_read_only;
+    bool is_replica_down; /* a replica that cannot be asked, or does not replicate */
+    char replica[96];     /* the worst one, for the message */
+    char why_down[160];
+    bool is_standby; /* found in pg_stat_replication, not named in the URL */
+    int64_t lag_s;
+    int64_t history;
+    int64_t slot_bytes;
+    char slot[96];
+    int64_t horizon_age;
+    int64_t
+        flow_percent; /* of the time since the last reading, for which Galera held back writes */
+    bool is_vacuuming;
+    int64_t lock_waits; /* sessions that wait for a lock for some seconds */
+};
+enum { SQL_STORE_LOCK_WAITS_MAX = 20 };
+/* Pure: may work go on? */
+void sql_store_judge(const struct sql_store_vitals *v, const struct sql_store *limits,
+                     struct dr_health *out);
+enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals *out,
+                                   struct dr_err *err);
+enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *out,
+                              struct dr_err *err);
+enum dr_code sql_store_ping(void *impl, uint64_t *waiters_out, struct dr_err *err);
+/* Sets has_clients in a good reading, which may then expire sooner. */
+enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, struct dr_err *err);
+void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings);

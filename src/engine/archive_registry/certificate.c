@@ -1,0 +1,415 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Stores certificates and shows them. Only workers change them. */
+#include "engine/archive_registry/certificate.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/words.h"
+#include "engine/plan/columns.h"
+#include "engine/queue/documents.h"
+
+enum { WORD_BYTES = 64, LABEL_WIDTH = 22 };
+
+static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
+
+static const char *name_of(int64_t op_id, const char *type, char name[WORD_BYTES])
+{
+    (void)snprintf(name, WORD_BYTES, "certificates/op-%" PRId64 ".%s", op_id, type);
+    return name;
+}
+
+static const char *label_of(const char *key, char word[WORD_BYTES])
+{
+    dr_copy_text(word, WORD_BYTES, key);
+    for (char *at = strchr(word, '_'); at != NULL; at = strchr(at, '_')) {
+        *at = ' ';
+    }
+    return word;
+}
+
+static const char *text_of(const json_t *value, char word[WORD_BYTES])
+{
+    if (json_is_integer(value)) {
+        return dr_human_count((uint64_t)json_integer_value(value), word, WORD_BYTES);
+    }
+    if (json_is_boolean(value)) {
+        return json_is_true(value) ? "yes" : "no";
+    }
+    return json_is_string(value) ? json_string_value(value) : "-";
+}
+
+void dr_html_add_element(struct dr_str *out, const char *tag, const char *text)
+{
+    dr_str_addf(out, "<%s>", tag);
+    for (; *text != '\0'; text++) {
+        if (strchr("<>&", *text) != NULL) {
+            dr_str_addf(out, "&#%d;", *text);
+        } else {
+            dr_str_addc(out, *text);
+        }
+    }
+    dr_str_addf(out, "</%s>", tag);
+}
+
+static void add_row(struct dr_str *out, json_t *row, bool is_head)
+{
+    char word[WORD_BYTES];
+    const char *key;
+    json_t *value;
+    dr_str_add(out, "<tr>");
+    json_object_foreach(row, key, value)
+    {
+        dr_html_add_element(out, is_head ? "th" : "td",
+                            is_head ? label_of(key, word) : text_of(value, word));
+    }
+    dr_str_add(out, "</tr>\n");
+}
+
+/* The page is read by people who do not know drover. */
+static const char *meaning_of(const json_t *facts, const char *key)
+{
+    static const char *const of_people[][2] = {
+        {"final_on", "until then, an encrypted copy allows a rollback"},
+        {"older_archives", "earlier archives of these stores, whose files may still hold the "
+                           "person; drover gives none of that out"},
+        {"older_archives_until", "when the last of them is to be deleted"},
+        {"masked", "items that stay without their personal values"},
+        {"kept", "items that stay unchanged, for the reasons below"},
+        {"held", "items that stay because of a legal hold"},
+        {"shared", "items that stay because they also belong to somebody else"},
+        {"others", "other people whose items were changed or are shared"},
+        {"references_cleared", "other rows that referred to a deleted row"},
+        {"deleted", "rows, documents, keys, objects and points"},
+        {"remaining", "rows that should have been deleted and still exist"},
+    };
+    static const char *const meanings[][2] = {
+        {"archived_for_rollback", "if so, a copy exists until the archive expires"},
+        {"chosen", "rows that matched the selection at the start"},
+        {"kept", "chosen rows that stay, because retained data depends on them"},
+        {"held", "selected rows that stay because of legal holds"},
+        {"no_longer_selected", "chosen rows that stay, because they stopped matching"},
+        {"remaining", "chosen rows that should have been deleted and still exist"},
+        {"orphans", "rows that still refer to a deleted row"},
+        {"selected_later", "rows that began to match after the start; they stay"},
+        {"deleted", "rows in all tables"},
+        {"amended", "rows have been restored from the archive since"},
+    };
+    for (size_t i = 0; i < sizeof of_people / sizeof of_people[0]; i++) {
+        if (json_object_get(facts, "people") != NULL && strcmp(key, of_people[i][0]) == 0) {
+            return of_people[i][1];
+        }
+    }
+    for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
+        if (strcmp(key, meanings[i][0]) == 0) {
+            return meanings[i][1];
+        }
+    }
+    return "";
+}
+
+static void add_table(struct dr_str *out, const json_t *rows)
+{
+    dr_str_add(out, "<table><thead>\n");
+    add_row(out, json_array_get(rows, 0), true);
+    dr_str_add(out, "</thead>\n");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        add_row(out, json_array_get(rows, i), false);
+    }
+    dr_str_add(out, "</table>");
+}
+
+static const char *verdict_of(const json_t *facts)
+{
+    if (dr_json_get_flag(facts, "amended")) {
+        return "AMENDED. The rows counted below were deleted, but those listed under Restores have "
+               "been put back or copied since. They are not gone.";
+    }
+    if (json_is_string(json_object_get(facts, "result"))) {
+        return dr_json_get_text(facts, "result");
+    }
+    return dr_json_get_flag(facts, "verified")
+               ? "Verified. The rows counted below were deleted, and a check afterwards found no "
+                 "remaining rows or orphans."
+               : "NOT VERIFIED. The check afterwards found remaining rows or orphans.";
+}
+
+void dr_certificate_page(const json_t *facts, struct dr_str *out)
+{
+    char word[WORD_BYTES];
+    const char *key;
+    json_t *value;
+    dr_str_add(out, "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\n"
+                    "<title>Certificate of deletion</title>\n<style>\n"
+                    "body{font:10pt/1.5 sans-serif;max-width:52em;margin:2em auto;padding:0 1em}\n"
+                    "p{border:2px solid;padding:.6em 1em}\n"
+                    "dt{float:left;clear:left;font-weight:bold}\n"
+                    "dt::first-letter,th::first-letter{text-transform:uppercase}\n"
+                    "dd{margin:0 0 .4em 13em;overflow-wrap:anywhere}\n"
+                    "span{display:inline-block;min-width:6em}\n"
+                    "small{color:#555}\n"
+                    "table{border-collapse:collapse;width:100%}\n"
+                    "td,th{border-bottom:1px solid #bbb;text-align:right}\n"
+                    "tr>:first-child{text-align:left}\n"
+                    "</style>\n<h1>Certificate of deletion</h1>\n");
+    dr_html_add_element(out, "p", verdict_of(facts));
+    dr_str_add(out, "\n<dl>\n");
+    json_object_foreach((json_t *)facts, key, value)
+    {
+        if (strcmp(key, "result") == 0) { /* it stands above */
+            continue;
+        }
+        dr_html_add_element(out, "dt", label_of(key, word));
+        dr_str_add(out, "<dd>");
+        if (json_array_size(value) > 0) {
+            add_table(out, value);
+        } else {
+            dr_html_add_element(out, "span", text_of(value, word));
+            dr_str_addc(out, ' ');
+            dr_html_add_element(out, "small", meaning_of(facts, key));
+        }
+        dr_str_add(out, "</dd>\n");
+    }
+    dr_str_add(out, "</dl></html>\n");
+}
+
+enum dr_code dr_certificate_write(struct dr_queue *q, int64_t op_id, const json_t *facts,
+                                  struct dr_err *err)
+{
+    char name[WORD_BYTES];
+    DR_AUTO(str) struct dr_str page = {0};
+    DR_AUTO(free) char *text = dr_json_text_in_order(facts);
+    dr_certificate_page(facts, &page);
+    if (text == NULL) {
+        return dr_fail_text(err);
+    }
+    if (!dr_queue_is_shared(q)) {
+        DR_TRY(dr_queue_save_document(q, name_of(op_id, "html", name), page.data, err));
+    }
+    return dr_queue_save_document(q, name_of(op_id, "json", name), text,
+                                  err); /* last, because it marks the certificate as complete */
+}
+
+enum dr_code dr_certificate_read(struct dr_queue *q, int64_t op_id, json_t **out,
+                                 struct dr_err *err)
+{
+    char name[WORD_BYTES];
+    return dr_queue_load_document(q, name_of(op_id, "json", name), out, err);
+}
+
+enum dr_code dr_certificate_load(const char *data_dir, int64_t op_id, json_t **out,
+                                 struct dr_err *err)
+{
+    char name[WORD_BYTES];
+    return dr_document_load(data_dir, name_of(op_id, "json", name), out, err);
+}
+
+static bool add_restore(json_t *facts, json_t *entry, bool is_copy)
+{
+    const json_t *operation = json_object_get(entry, "operation");
+    int bad = json_object_set_new(facts, "amended", json_true());
+    bad |= is_copy ? 0 : json_object_set_new(facts, "verified", json_false());
+    if (!is_copy && json_object_get(facts, "result") != NULL) {
+        bad |= json_object_set_new(facts, "result",
+                                   json_string("NOT VERIFIED. Items were restored afterwards."));
+    }
+    if (!json_is_array(json_object_get(facts, "restores"))) {
+        bad |= json_object_set_new(facts, "restores", json_array());
+    }
+    json_t *list = json_object_get(facts, "restores");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (json_equal(json_object_get(json_array_get(list, i), "operation"), operation)) {
+            return (bad | json_array_set(list, i, entry)) == 0;
+        }
+    }
+    return (bad | json_array_append(list, entry)) == 0;
+}
+
+struct restore {
+    json_t *entry;
+    bool is_copy;
+};
+
+static char *amend_text(void *arg, const char *text)
+{
+    const struct restore *r = arg;
+    DR_AUTO(json) json_t *facts = json_loads(text, JSON_ALLOW_NUL, NULL);
+    return add_restore(facts, r->entry, r->is_copy) ? dr_json_text_in_order(facts) : NULL;
+}
+
+enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *entry, bool is_copy,
+                                  struct dr_err *err)
+{
+    char name[WORD_BYTES];
+    DR_AUTO(json) json_t *facts = NULL;
+    if (dr_queue_is_shared(q)) { /* another daemon may be amending it too */
+        return dr_queue_amend_document(q, name_of(op_id, "json", name), amend_text,
+                                       &(struct restore){entry, is_copy}, err);
+    }
+    (void)pthread_mutex_lock(&changing);
+    enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
+    if (rc == DR_OK && facts != NULL) {
+        rc = add_restore(facts, entry, is_copy) ? dr_certificate_write(q, op_id, facts, err)
+                                                : dr_fail_text(err);
+    }
+    (void)pthread_mutex_unlock(&changing);
+    return rc;
+}
+
+enum dr_code dr_certificate_withdraw(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    char name[WORD_BYTES];
+    (void)pthread_mutex_lock(&changing);
+    enum dr_code rc = dr_queue_remove_document(q, name_of(op_id, "json", name), err);
+    if (rc == DR_OK && !dr_queue_is_shared(q)) {
+        rc = dr_queue_remove_document(q, name_of(op_id, "html", name), err);
+    }
+    (void)pthread_mutex_unlock(&changing);
+    return rc;
+}
+
+static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
+{
+    char word[WORD_BYTES];
+    const char *key;
+    json_t *value;
+    size_t count = 0;
+    json_object_foreach(json_array_get(list, row), key, value)
+    {
+        if (count < DR_COLUMNS_MAX) {
+            dr_str_add(&cell[count++], text_of(value, word));
+        }
+    }
+    return true;
+}
+
+/* Whether the row has counts, all of them are 0, and it does not say "not verified". */
+static bool is_zero_row(json_t *row)
+{
+    const char *key;
+    json_t *value;
+    bool has_counts = false, has_items = false;
+    json_object_foreach(row, key, value)
+    {
+        has_counts = has_counts || json_is_integer(value);
+        has_items = has_items || json_integer_value(value) != 0;
+    }
+    return has_counts && !has_items && !json_is_false(json_object_get(row, "verified"));
+}
+
+static void drop_zero_columns(json_t *list)
+{
+    const char *key;
+    json_t *value;
+    DR_AUTO(json) json_t *first = json_copy(json_array_get(list, 0));
+    json_object_foreach(first, key, value)
+    {
+        bool is_zero = json_is_integer(value);
+        for (size_t i = 0; is_zero && i < json_array_size(list); i++) {
+            is_zero = dr_json_get_integer(json_array_get(list, i), key) == 0;
+        }
+        for (size_t i = 0; is_zero && i < json_array_size(list); i++) {
+            (void)json_object_del(json_array_get(list, i), key);
+        }
+    }
+}
+
+static void print_list(json_t *list, struct dr_str *out)
+{
+    struct dr_column column[DR_COLUMNS_MAX];
+    const char *key;
+    json_t *value;
+    size_t count = 0;
+    json_object_foreach(json_array_get(list, 0), key, value)
+    {
+        if (count < DR_COLUMNS_MAX) {
+            column[count++] = (struct dr_column){.head = key, .is_number = json_is_integer(value)};
+        }
+    }
+    dr_print_columns(column, count, json_array_size(list), fill_row, list, out);
+}
+
+json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
+{
+    static const char *const keys[] = {"verified",     "result",          "still_found",
+                                       "not_searched", "partly_searched", "refused"};
+    struct dr_err ignored = {0};
+    json_t *facts = NULL, *verdict = NULL;
+    if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&
+        json_object_get(facts, "people") != NULL) {
+        verdict = json_object();
+    }
+    for (size_t i = 0; verdict != NULL && i < sizeof keys / sizeof keys[0]; i++) {
+        (void)json_object_set(verdict, keys[i], json_object_get(facts, keys[i]));
+    }
+    json_decref(facts);
+    return verdict;
+}
+
+void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)
+{
+    const char *key;
+    json_t *value;
+    dr_str_addf(out, "%s\n", verdict_of(verdict));
+    json_object_foreach(verdict, key, value)
+    {
+        if (json_array_size(value) > 0) {
+            print_list(value, out);
+        }
+    }
+}
+
+/* The plan and the closing line of a verified purge with children say the same. */
+static bool is_routine(const json_t *facts, const char *key)
+{
+    return json_object_get(facts, "chosen") != NULL && dr_json_get_flag(facts, "verified") &&
+           dr_is_listed(key, "operation note database schema selection started ended "
+                             "archived_for_rollback chosen deleted verified");
+}
+
+bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, struct dr_str *out)
+{
+    char word[WORD_BYTES];
+    struct dr_err ignored = {0};
+    const char *key;
+    json_t *value;
+    DR_AUTO(json) json_t *facts = NULL;
+    if (dr_certificate_read(q, op_id, &facts, &ignored) != DR_OK || facts == NULL) {
+        return false;
+    }
+    dr_str_addf(out, "%-*s", LABEL_WIDTH, "certificate");
+    if (dr_queue_is_shared(q)) {
+        dr_str_add(out, "in the state; every daemon's page has it for printing\n");
+    } else {
+        dr_str_addf(out, "%s/%s\n", dr_queue_data_dir(q), name_of(op_id, "html", word));
+    }
+    json_object_foreach(facts, key, value)
+    {
+        if (!with_zeros && is_routine(facts, key)) {
+            continue;
+        }
+        const bool is_totals = dr_is_listed(key, "tables stores places");
+        for (size_t i = json_array_size(value); !with_zeros && is_totals && i-- > 0;) {
+            if (is_zero_row(json_array_get(value, i))) {
+                (void)json_array_remove(value, i);
+            }
+        }
+        if (!with_zeros && is_totals) {
+            drop_zero_columns(value);
+        }
+        if (json_array_size(value) > 0) {
+            print_list(value, out);
+            continue;
+        }
+        if (!with_zeros && !json_is_string(value) && !json_is_boolean(value) &&
+            json_integer_value(value) == 0) { /* also null, and an empty list */
+            continue;
+        }
+        dr_str_addf(out, "%-*s", LABEL_WIDTH, label_of(key, word));
+        dr_print_cell(out, text_of(value, word), 0, false);
+        dr_str_addc(out, '\n');
+    }
+    return true;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes and reads the record of an erasure (erasure/erasure.h). Calls block; any thread. */
+#pragma once
+
+#include "engine/privacy/tombstones/place.h"
+#include "engine/privacy/tombstones/sets.h"
+#include "engine/queue/erasures.h"
+
+struct dr_address_plan;
+
+/* A record before its values are hashed. The sets are named by identifiers, such as "email" or
+ * "users.id". Values are the texts of archive/rows/cell.h. An ObjectId is its 24 digits, and a UUID
+ * has hyphens. */
+struct dr_erasure_record {
+    uint64_t people;
+    dr_wall_ms received_at; /* 0: now */
+    json_t *places;         /* from erasure_places_json; only dr_erasure_draft needs them */
+    struct erasure_sets identifiers;
+    struct erasure_sets shared;  /* others have them too, so they never become identifiers */
+    struct erasure_sets reused;  /* unique values in archives that another's live item has now */
+    struct erasure_sets again;   /* identities whose earlier erasure this one completes */
+    struct erasure_sets unowned; /* ids in archived items that no live or archived person has */
+    struct erasure_sets former;  /* keys, with the time until which they were not the person's */
+    /* By the name of a place: the identities in the people's live items, which do not claim an item
+     * with another key. Also what dr_erasure_add_creation gives, and "KEY\n". */
+    struct erasure_sets bound;
+};
+void dr_erasure_record_fini(struct dr_erasure_record *r);
+#define dr_auto_erasure_record dr_erasure_record_fini
+
+/* Hashes a record for dr_put.erasure. Release *out also after a failure. */
+DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record *erasure,
+                                      struct dr_erasure_draft *out, struct dr_err *err);
+/* The database that the erasure's plan found at `url`. Its identity is empty if that is not known,
+ * or if the operation is not an erasure. */
+DR_MUST enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char *url,
+                                          struct dr_address_plan *out, struct dr_err *err);
+/* Whether the record with that id compares the same columns as each of `places`. */
+DR_MUST enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id,
+                                           struct erasure_place *places, bool *has_out,
+                                           struct dr_err *err);

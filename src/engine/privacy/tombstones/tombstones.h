@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The keyed hashes by which drover knows erased people, and the matching of items against them.
+ * For engine/privacy and engine/expiry. One thread per list of marks. */
+#pragma once
+
+#include "archive/rows/rows.h"
+#include "base/str.h"
+#include "engine/privacy/tombstones/record.h"
+
+enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier */
+
+#define ERASURE_OTHERS "/others" /* the member of the stored hashes with all but `sets` */
+
+/* One erasure, or all that have the same key and places. */
+struct tombstones {
+    struct tombstones *next;
+    struct dr_erasure_draft stored; /* the first of them */
+    struct dr_arena *arena;
+    json_t *texts; /* the stored JSON, from which the places borrow */
+    struct erasure_place *places;
+    struct erasure_sets sets;   /* by identifier: hashes, and when their last erasure was done */
+    struct erasure_sets former; /* until when a key was that of somebody else's item */
+    struct erasure_sets seen;   /* when the last own item with a traced value was archived */
+    struct erasure_sets reused; /* values that were given out again after that */
+    struct erasure_sets shared; /* values that somebody else has too */
+    struct erasure_sets bound;  /* see record.h; also the tokens of lasting.c */
+    struct erasure_sets again, unowned; /* see record.h */
+    struct erasure_place *nearby;       /* copies of those in the store of tombstones_aim */
+    dr_wall_ms until;                   /* the latest of those times */
+    uint64_t added;                     /* hashes that tracing has found */
+    bool is_folded;                     /* the values were hashed after erasure_fold */
+};
+/* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
+DR_MUST enum dr_code tombstones_add(struct dr_queue *q, const struct dr_erasure *e, bool may_merge,
+                                    struct tombstones **list, struct dr_err *err);
+void tombstones_destroy(struct tombstones *list); /* accepts NULL */
+
+static inline void dr_auto_tombstones(struct tombstones **p)
+{
+    tombstones_destroy(*p);
+}
+
+/* Whether `m` has the earlier erasure's first place. Otherwise the same id is somebody else. */
+bool tombstones_cover(const struct tombstones *m, const struct tombstones *earlier);
+/* Whether `m` has erased more of a person of the earlier erasure: `people`, which is m->sets or
+ * m->again, agrees with that on every identity that both have. */
+bool tombstones_agree(const struct tombstones *m, const struct erasure_sets *people,
+                      const struct tombstones *earlier);
+/* Marks for a record that is not stored yet. */
+DR_MUST enum dr_code tombstones_draft(const struct dr_erasure_record *erasure,
+                                      struct erasure_place *places, struct tombstones **out,
+                                      struct dr_err *err);
+/* Forgets what tracing has added to `sets`, and the shared values but for identities. */
+DR_MUST enum dr_code tombstones_reset(struct tombstones *m, struct dr_err *err);
+/* Replaces the stored hashes of one erasure, unless they have changed since they were loaded. */
+DR_MUST enum dr_code tombstones_store(struct dr_queue *q, const struct tombstones *m,
+                                      bool is_traced, struct dr_err *err);
+void tombstones_clear(struct tombstones *m); /* empties all its sets */
+/* An e-mail address has the same hash in any case. */
+char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
+/* The same text for the spellings that `ignore_case` and `as` take for one value. Returns its
+ * length, which is at most `bytes`. */
+size_t erasure_fold(const char *value, size_t bytes, char *out);
+/* Whether any set of the list has the value. */
+bool tombstones_have(const struct tombstones *list, const char *value, size_t bytes);
+/* Adds the hash of a value to a set, unless it is empty or too long. */
+void erasure_sets_add(struct erasure_sets *sets, const char *name, const char *key,
+                      const char *value, size_t bytes, dr_wall_ms until);
+
+/* Where an archive's items come from, and when their operation was planned. */
+struct erasure_origin {
+    const char *url, *database_id;
+    dr_wall_ms at;
+};
+/* Sets `nearby` in each of the list. Returns whether any erasure can concern that archive. */
+bool tombstones_aim(struct tombstones *list, const struct erasure_origin *origin);
+DR_MUST enum dr_code tombstones_aim_at(struct tombstones *list, struct dr_queue *q,
+                                       const struct dr_op *op, bool *is_any_out,
+                                       struct dr_err *err);
+
+/* ---- match.c ---- */
+
+struct erasure_item { /* zeroed but for the first members; release it with erasure_item_fini */
+    const struct dr_archived_row *row;
+    dr_wall_ms at;                /* only erasures that were done after this count */
+    const json_t *fit;            /* the options of an undo, or NULL */
+    bool is_after;                /* an update's row is read with its new values */
+    json_t *fitting;              /* after a fit: {IDENTIFIER: VALUE} */
+    struct erasure_names columns; /* of the place that was tried last */
+    json_t *document;
+    struct dr_str text;
+    /* After a try of a place with "agrees": its key fits, but the other identities do not; or none
+     * of them is on record. Only the first is no fit. */
+    bool is_successor, is_unconfirmed;
+    bool is_late; /* it has matched a traced value, but was archived after the source of that */
+    bool has_failed;
+};
+DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
+bool erasure_place_has_table(const struct erasure_place *place,
+                             const struct dr_archived_table *table);
+/* The item's value in that column, or NULL. */
+const struct dr_value *erasure_item_column(const struct erasure_item *item, const char *name,
+                                           uint32_t *column_out);
+bool erasure_item_fits(struct erasure_item *item, const struct tombstones *tombstones,
+                       const struct erasure_place *place);
+/* Whether the place has people, and the item has the key that one of the erased had at its time. */
+bool erasure_item_has_key(struct erasure_item *item, const struct tombstones *tombstones,
+                          const struct erasure_place *place);
+/* Calls `take` for each value of a column or path until it returns true, and returns that. */
+typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
+bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
+bool erasure_json_value(const json_t *value, erasure_take take, void *arg); /* of a scalar */
+bool erasure_item_has(struct erasure_item *item, const char *path);
+
+/* After a fit of a document: appends the exact paths of the values that the place clears. */
+void erasure_item_locate(struct erasure_item *item, const struct tombstones *tombstones,
+                         const struct erasure_place *place, json_t *paths);
+/* Whether the record has a value of every identifier that the place compares. */
+bool erasure_place_may_fit(const struct erasure_place *place, const struct tombstones *m);
+/* Whether the item has a value at the place that is nobody's of the list. */
+bool erasure_item_names_other(struct erasure_item *item, const struct tombstones *list,
+                              const struct erasure_place *place);
+
+/* Joins the names of place.together, and their members of `values`. False if one is missing. */
+bool erasure_join(const struct erasure_place *place, const json_t *values, struct dr_str *name,
+                  struct dr_str *value);
+
+/* ---- owner.c ---- */
+
+enum erasure_owner {                 /* of several matches, the last of these counts */
+                     ERASURE_OTHER,  /* somebody else's, or shared and kept by the map */
+                     ERASURE_SHARED, /* also somebody else's; the map does not decide, or its parent
+                                        is erased */
+                     ERASURE_THEIRS,
+};
+/* Whose an item is, by one of m->nearby. People of `list` do not count as other owners. */
+enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct tombstones *list,
+                                      const struct tombstones *m,
+                                      const struct erasure_place *place);

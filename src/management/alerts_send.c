@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Puts an alert into the outbox when it begins, lasts or ends, and remembers that. One thread per
+ * alerter. */
+#include <string.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "engine/queue/documents.h"
+#include "management/health.h"
+#include "management/outbox.h"
+
+enum { HOST_BYTES = 128 };
+
+struct memory {
+    const char *name;
+    dr_wall_ms since;    /* firing since; 0: not firing */
+    dr_wall_ms reported; /* when it was last put into the outbox as firing; 0: it is not */
+};
+
+struct dr_alerter {
+    struct dr_alert_rules rules; /* its texts point to the copies below */
+    char *webhook, *command;
+    struct dr_queue *queue;
+    char host[HOST_BYTES];
+    struct dr_log *log;
+    struct memory memory[DR_ALERT_COUNT];
+    struct dr_outbox outbox;
+    bool is_unsaved;
+};
+
+/* --- what was sent --- */
+
+static struct memory *remember(struct dr_alerter *a, const char *name)
+{
+    for (int i = 0; i < DR_ALERT_COUNT; i++) {
+        if (strcmp(a->memory[i].name, name) == 0) {
+            return &a->memory[i];
+        }
+    }
+    return NULL;
+}
+
+static void name_memory(struct dr_alerter *a)
+{
+    struct dr_alert alert[DR_ALERT_COUNT];
+    const struct dr_health_report nothing = {.is_healthy = true};
+    dr_alerts_judge(&a->rules, &nothing, alert);
+    for (int i = 0; i < DR_ALERT_COUNT; i++) {
+        a->memory[i].name = alert[i].name;
+    }
+}
+
+/* Version 1 kept for each hook what it was told last. */
+static dr_wall_ms reported_in_version_1(const json_t *j)
+{
+    static const char *const hooks[] = {"webhook", "command"};
+    for (size_t i = 0; i < sizeof hooks / sizeof hooks[0]; i++) {
+        const json_t *told = json_object_get(j, hooks[i]);
+        if (dr_json_get_flag(told, "firing")) {
+            return dr_json_get_integer(told, "at");
+        }
+    }
+    return 0;
+}
+
+/* If the record is unreadable, the only effect is that an alert may be sent twice. */
+static void load_memory(struct dr_alerter *a)
+{
+    struct dr_err err = {0};
+    DR_AUTO(json) json_t *j = NULL;
+    if (dr_queue_load_document(a->queue, DR_DOCUMENT_ALERTS, &j, &err) != DR_OK) {
+        dr_log_err(a->log, DR_LOG_WARN, "cannot read the record of sent alerts", &err);
+    }
+    for (struct memory *m = a->memory; j != NULL && m < a->memory + DR_ALERT_COUNT; m++) {
+        const json_t *one = json_object_get(json_object_get(j, "alerts"), m->name);
+        const json_t *reported = json_object_get(one, "reported");
+        m->since = dr_json_get_integer(one, "since");
+        m->reported = reported != NULL ? json_integer_value(reported) : reported_in_version_1(one);
+    }
+    if (j != NULL) {
+        dr_outbox_load(&a->outbox, j);
+    }
+}
+
+static void save_memory(struct dr_alerter *a)
+{
+    struct dr_err err = {0};
+    DR_AUTO(json) json_t *j = json_pack("{s:i, s:{}}", "v", 2, "alerts");
+    int bad = dr_outbox_store(&a->outbox, j);
+    for (const struct memory *m = a->memory; m < a->memory + DR_ALERT_COUNT; m++) {
+        bad |= json_object_set_new(json_object_get(j, "alerts"), m->name,
+                                   json_pack("{s:I, s:I}", "since", (json_int_t)m->since,
+                                             "reported", (json_int_t)m->reported));
+    }
+    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(j);
+    enum dr_code rc = text == NULL
+                          ? dr_fail_text(&err)
+                          : dr_queue_save_document(a->queue, DR_DOCUMENT_ALERTS, text, &err);
+    if (rc != DR_OK) {
+        dr_log_err(a->log, DR_LOG_WARN, "cannot save the record of sent alerts", &err);
+    }
+    a->is_unsaved = false;
+}
+
+/* --- sending --- */
+
+static json_t *alert_json(const struct dr_alerter *a, const struct dr_alert *alert, dr_wall_ms now)
+{
+    char at[32];
+    return json_pack("{s:s, s:s, s:f, s:f, s:s, s:s, s:s, s:s}", "alert", alert->name, "state",
+                     alert->is_firing ? "firing" : "resolved", "value", alert->value, "limit",
+                     alert->limit, "text", alert->text, "at", dr_wall_text(now, at, sizeof at),
+                     "host", a->host, "data", dr_queue_data_dir(a->queue));
+}
+
+static bool must_report(const struct dr_alerter *a, const struct memory *m, bool is_firing,
+                        dr_wall_ms now)
+{
+    if ((m->reported != 0) != is_firing) {
+        return true;
+    }
+    return is_firing && a->rules.repeat_ms > 0 &&
+           now - m->reported >= (dr_wall_ms)a->rules.repeat_ms;
+}
+
+static void note(struct dr_alerter *a, struct memory *m, const struct dr_alert *alert,
+                 dr_wall_ms now)
+{
+    if ((m->since != 0) != alert->is_firing) {
+        m->since = alert->is_firing ? now : 0;
+        a->is_unsaved = true;
+        dr_log(a->log, alert->is_firing ? DR_LOG_WARN : DR_LOG_INFO,
+               alert->is_firing ? "alert" : "alert is over", "alert=%s value=%g limit=%g text=%s",
+               alert->name, alert->value, alert->limit, alert->text);
+    }
+    if ((a->webhook != NULL || a->command != NULL) && must_report(a, m, alert->is_firing, now) &&
+        dr_outbox_add(&a->outbox, alert_json(a, alert, now), NULL) == DR_OK) {
+        m->reported = alert->is_firing ? now : 0;
+        a->is_unsaved = true;
+    }
+}
+
+static void note_sent(void *arg)
+{
+    struct dr_alerter *a = arg;
+    a->is_unsaved = true;
+}
+
+void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
+{
+    struct dr_alert alert[DR_ALERT_COUNT];
+    const dr_wall_ms now = dr_wall_now();
+    if (dr_queue_is_shared(a->queue)) {
+        load_memory(a); /* another daemon may have sent some since */
+    }
+    dr_alerts_judge(&a->rules, r, alert);
+    for (int i = 0; i < DR_ALERT_COUNT; i++) {
+        struct memory *m = remember(a, alert[i].name);
+        if (m != NULL && !alert[i].is_unknown) {
+            note(a, m, &alert[i], now);
+        }
+    }
+    dr_outbox_deliver(&a->outbox,
+                      &(struct dr_delivery){.is_urgent = true, .sent = note_sent, .arg = a});
+    if (a->is_unsaved) {
+        save_memory(a);
+    }
+}
+
+/* --- the alerter --- */
+
+static void copy_rules(struct dr_alerter *a, const struct dr_alert_rules *rules)
+{
+    a->rules = *rules;
+    a->webhook = rules->webhook == NULL ? NULL : dr_strdup(rules->webhook);
+    a->command = rules->command == NULL ? NULL : dr_strdup(rules->command);
+    a->rules.webhook = a->webhook;
+    a->rules.command = a->command;
+}
+
+void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, struct dr_log *log,
+                       struct dr_alerter **out)
+{
+    *out = NULL;
+    struct dr_alerter *a = dr_calloc(1, sizeof *a);
+    a->log = log;
+    a->queue = q;
+    if (gethostname(a->host, sizeof a->host - 1) != 0) {
+        dr_copy_text(a->host, sizeof a->host, "?");
+    }
+    copy_rules(a, rules);
+    dr_outbox_init(&a->outbox, a->webhook, a->command, "alert", log);
+    name_memory(a);
+    load_memory(a);
+    *out = a;
+}
+
+void dr_alerter_destroy(struct dr_alerter *a)
+{
+    if (a != NULL) {
+        dr_outbox_fini(&a->outbox);
+        dr_free(a->webhook);
+        dr_free(a->command);
+        dr_free(a);
+    }
+}

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and checks the configuration file. */
+#include "management/config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "archive/keys/keys.h"
+#include "base/host.h"
+#include "base/mem.h"
+#include "base/named.h"
+#include "base/words.h"
+#include "engine/option.h"
+#include "engine/schema/schema.h"
+#include "management/health.h"
+#include "management/notify.h"
+
+enum { THREADS_MAX = 256, HOSTS_MAX = 256, PATH_BYTES = 4096 };
+
+static enum dr_code read_protect(struct dr_config *c, const json_t *list, const char *name,
+                                 struct dr_err *err)
+{
+    size_t i;
+    json_t *item;
+    json_array_foreach((json_t *)list, i, item)
+    {
+        const char *text = json_string_value(item);
+        if (text == NULL || text[0] == '\0') {
+            return dr_fail(err, DR_INPUT, "%s.protect[%zu]: must be a name or a pattern", name, i);
+        }
+        c->rules.protect.pattern[c->rules.protect.count++] = text;
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_config_check_host(const char *where, const char *name, struct dr_err *err)
+{
+    struct dr_host host;
+    if (name != NULL && dr_host_parse(name, strlen(name), &host)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_INPUT,
+                   "%s: must be one host name or address, such as drover.example.com or [fd00::1], "
+                   "without a scheme, path or wildcard",
+                   where);
+}
+
+static enum dr_code check_hosts(const json_t *list, const char *name, struct dr_err *err)
+{
+    char path[PATH_BYTES + 48];
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        (void)snprintf(path, sizeof path, "%s.allowed_hosts[%zu]", name, i);
+        DR_TRY(dr_config_check_host(path, json_string_value(json_array_get(list, i)), err));
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_defaults(const struct dr_config *c, const char *name, struct dr_err *err)
+{
+    char path[PATH_BYTES + 16];
+    struct dr_tuning checked;
+    dr_tuning_default(&checked);
+    (void)snprintf(path, sizeof path, "%s.defaults", name);
+    return dr_tuning_parse(c->rules.defaults, path, &checked, err);
+}
+
+static enum dr_code read_encryption(struct dr_config *c, const json_t *section, const char *name,
+                                    struct dr_err *err)
+{
+    char path[PATH_BYTES + 64];
+    struct dr_jr r;
+    struct dr_public_key key;
+    (void)snprintf(path, sizeof path, "%s.encryption", name);
+    dr_jr_init(&r, section, path, err);
+    (void)dr_jr_string(&r, "key_file", false, &c->key_file);
+    (void)dr_jr_array(&r, "recipients", false, DR_KEYS_MAX - 1, &c->recipients);
+    DR_TRY(dr_jr_finish(&r));
+    for (size_t i = 0; i < json_array_size(c->recipients); i++) {
+        (void)snprintf(path, sizeof path, "%s.encryption.recipients[%zu]", name, i);
+        DR_TRY(dr_public_key_parse(path, json_string_value(json_array_get(c->recipients, i)), &key,
+                                   err));
+    }
+    return DR_OK;
+}
+
+/* The section that a kind's route starts its jobs from. Its other keys are checked with each job.
+ */
+static enum dr_code check_route_section(const json_t *section, const struct dr_form_route *route,
+                                        const char *name, struct dr_err *err)
+{
+    const char *store = dr_json_get_text(section, "store");
+    if (store == NULL || store[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "%s.%s.store: must be the URL or the name of the store", name,
+                       route->config_key);
+    }
+    for (const char *const *key = route->sender_keys; *key != NULL; key++) {
+        if (json_object_get(section, *key) != NULL) {
+            return dr_fail(err, DR_INPUT, "%s.%s.%s: comes from each request, not from here", name,
+                           route->config_key, *key);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code read_route_sections(struct dr_jr *r, const char *name, struct dr_err *err)
+{
+    const struct dr_kind *kind;
+    DR_TRY(r->rc);
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        const struct dr_form_route *route = dr_kind_route(kind);
+        const json_t *section = NULL;
+        if (route != NULL && dr_jr_object(r, route->config_key, false, &section)) {
+            DR_TRY(check_route_section(section, route, name, err));
+        }
+    }
+    return DR_OK;
+}
+
+/* JSON has no comments, so a key that starts with // is one. */
+static void remove_comments(json_t *config)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(config, next, key, value)
+    {
+        if (dr_starts_with(key, "//")) {
+            (void)json_object_del(config, key);
+        }
+    }
+}
+
+/* A relative path is relative to the folder of `file`. */
+static char *beside_file(const char *file, const char *path)
+{
+    const char *slash = strrchr(file, '/');
+    return dr_asprintf("%.*s%s", path[0] == '/' || slash == NULL ? 0 : (int)(slash + 1 - file),
+                       file, path);
+}
+
+static enum dr_code check_schedules(const json_t *config, struct dr_err *err)
+{
+    DR_TRY(dr_scheduler_check(config, err));
+    return dr_notifier_check(config, err);
+}
+
+static enum dr_code read_config(struct dr_config *c, const char *name, struct dr_err *err)
+{
+    struct dr_jr r;
+    const json_t *protect = NULL;
+    const json_t *schedule = NULL; /* only checked here; schedule.c and notify.c read it */
+    const json_t *encryption = NULL;
+    const json_t *stores = NULL;
+    const char *level = NULL;
+    const char *policies = NULL;
+    uint64_t threads = 0;
+    remove_comments(c->json);
+    dr_jr_init(&r, c->json, name, err);
+    (void)dr_jr_array(&r, "protect", false, DR_PROTECT_MAX, &protect);
+    (void)dr_jr_u64(&r, "threads", false, 1, THREADS_MAX, &threads);
+    (void)dr_jr_string(&r, "log_level", false, &level);
+    (void)dr_jr_string(&r, "archive", false, &c->archive);
+    (void)dr_jr_string(&r, "log_file", false, &c->log_file);
+    (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
+    (void)dr_jr_string(&r, "state", false, &c->state);
+    (void)dr_jr_string(&r, "subject_map", false, &c->subject_map);
+    if (dr_jr_string(&r, "policies", false, &policies)) {
+        c->policies = beside_file(name, policies);
+    }
+    (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);
+    (void)dr_jr_bool(&r, "named_stores_only", false, &(bool){false}); /* for access/urls.c */
+    (void)dr_jr_object(&r, "stores", false, &stores);
+    (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
+    (void)dr_jr_object(&r, "encryption", false, &encryption);
+    (void)dr_jr_object(&r, "alerts", false, &schedule);
+    (void)dr_jr_object(&r, dr_jr_spelling(&r, "maintenance", "tend"), false, &schedule);
+    (void)dr_jr_object(&r, "notify", false, &schedule);
+    DR_TRY(read_route_sections(&r, name, err));
+    DR_TRY(dr_jr_finish(&r));
+    if (encryption != NULL) {
+        DR_TRY(read_encryption(c, encryption, name, err));
+    }
+    if (stores != NULL) {
+        DR_TRY(dr_named_configure(stores, name, err));
+    }
+    if (protect != NULL) {
+        DR_TRY(read_protect(c, protect, name, err));
+    }
+    DR_TRY(check_hosts(c->allowed_hosts, name, err));
+    if (level != NULL) {
+        c->is_log_level_given = dr_log_level_parse(level, &c->log_level);
+        if (!c->is_log_level_given) {
+            return dr_fail(err, DR_INPUT,
+                           "%s.log_level: must be error, warn, info or debug, not \"%.40s\"", name,
+                           level);
+        }
+    }
+    if (c->rules.defaults != NULL) {
+        DR_TRY(check_defaults(c, name, err));
+    }
+    c->threads = (uint32_t)threads;
+    const enum dr_code rc = schedule != NULL ? check_schedules(c->json, err) : DR_OK;
+    if (rc == DR_INPUT) {
+        dr_wrap(err, "%s", name);
+    }
+    return rc;
+}
+
+enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err)
+{
+    struct dr_yaml *file = NULL;
+    enum dr_code rc = dr_schema_load(DR_SCHEMA_CONFIG, path, &file, err);
+    if (rc == DR_NOT_FOUND) {
+        return dr_fail(err, DR_NOT_FOUND, "%s: there is no such configuration file", path);
+    }
+    if (rc != DR_OK) {
+        return rc == DR_NOMEM ? rc : DR_INPUT; /* an unreadable file is an input error too */
+    }
+    json_t *root = dr_yaml_root(file);
+    c->json = json_is_null(root) && !dr_yaml_is_json(file) ? json_object() : json_incref(root);
+    rc = read_config(c, path, err);
+    if (rc != DR_OK) {
+        dr_yaml_locate(file, NULL, path, err);
+    }
+    dr_yaml_destroy(file);
+    return rc;
+}
+
+void dr_config_fini(struct dr_config *c)
+{
+    dr_named_clear();
+    json_decref(c->json);
+    dr_free(c->policies);
+    memset(c, 0, sizeof *c);
+}

@@ -1,0 +1,392 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds what maps leave out: tables that look personal, and columns that may name a person. Any
+ * thread.
+ *
+ * A check that passes must go on passing while the map and the schema stay the same. So a new way
+ * to find something gives a warning, unless "fail_on" asks for its type. */
+#include <sys/stat.h>
+
+#include "base/json_build.h"
+#include "base/named.h"
+#include "base/url.h"
+#include "base/words.h"
+#include "engine/privacy/subject/store.h"
+#include "management/draft/draft_private.h"
+#include "obs/log.h"
+
+enum { URL_BYTES = 4096 };
+
+struct check {
+    const struct dr_coverage_query *query;
+    json_t *seen; /* [url, database] of what has been checked */
+    json_t *findings, *warnings;
+    json_int_t tables, covered, excused;
+    struct dr_str *text, *warning_text;
+};
+
+/* The store that is being looked at. */
+struct site {
+    const char *name, *url, *database;
+    json_t *outline;
+};
+
+static bool is_same_store(const char *a, const char *b)
+{
+    char x[URL_BYTES], y[URL_BYTES];
+    (void)snprintf(x, sizeof x, "%.*s", (int)dr_named_url_bytes(a), a);
+    (void)snprintf(y, sizeof y, "%.*s", (int)dr_named_url_bytes(b), b);
+    if (dr_url_is_file(x) && dr_url_is_same_engine(x, y)) {
+        struct stat first, second;
+        return stat(dr_url_file(x), &first) == 0 && stat(dr_url_file(y), &second) == 0 &&
+               first.st_dev == second.st_dev && first.st_ino == second.st_ino;
+    }
+    return strcmp(x, y) == 0 || dr_url_is_same_location(x, y);
+}
+
+static bool has_type(const json_t *types, const char *type)
+{
+    return dr_json_lists(types, type) || dr_json_lists(types, "all");
+}
+
+/* The keys that say whose a row is came together with these types, and so imply them. */
+static bool map_fails_on(const struct dr_subject_map *m, const char *type)
+{
+    bool has_roles = false;
+    for (uint32_t i = 0; m->fail_on == NULL && i < m->place_count; i++) {
+        const struct dr_subject_place *p = m->place[i];
+        has_roles |= p->people != NULL || p->owners != NULL || p->mentions != NULL;
+    }
+    return has_roles ? dr_is_listed(type, "unmapped unsearched polymorphic key_value json")
+                     : has_type(m->fail_on, type);
+}
+
+/* Takes `columns`. Returns the text that the finding's line belongs in. */
+static struct dr_str *add_finding(struct check *c, const char *type, bool always_fails,
+                                  const char *store, const char *database, const char *table,
+                                  json_t *columns, const char *place)
+{
+    bool fails = always_fails || has_type(c->query->fail_on, type);
+    for (size_t i = 0; !fails && i < c->query->map_count; i++) {
+        fails = map_fails_on(c->query->map[i], type);
+    }
+    dr_json_push(fails ? &c->findings : &c->warnings,
+                 json_pack("{s:s, s:s, s:s?, s:s?, s:o, s:s?}", "type", type, "store", store,
+                           "database", database, "table", table, "columns", columns, "place",
+                           place));
+    return fails ? c->text : c->warning_text;
+}
+
+/* The table of a place in this store, or NULL. */
+static json_t *table_of(const struct site *s, const struct dr_subject_place *p)
+{
+    return p->table != NULL && is_same_store(p->url, s->url)
+               ? draft_find_table(s->outline, p->database, p->table)
+               : NULL;
+}
+
+static void mark_relations(struct check *c, const struct site *s, const struct dr_subject_place *p)
+{
+    json_t *own = table_of(s, p);
+    for (size_t i = 0; own != NULL && i < json_array_size(p->relations); i++) {
+        const json_t *relation = json_array_get(p->relations, i);
+        const char *name = dr_json_get_text(relation, "table");
+        const json_t *table = name != NULL ? draft_find_table(s->outline, p->database, name) : own;
+        json_t *link = json_pack("{s:O, s:s?, s:O}", "columns", json_object_get(relation, "column"),
+                                 "database", p->database, "table", json_object_get(relation, "of"));
+        if (table != NULL && json_array_append((json_t *)links_of(table), link) == 0) {
+            (void)draft_add_child(s->outline, table, link);
+        }
+        json_decref(link);
+    }
+}
+
+static void mark_roles(struct check *c, const struct site *s, const struct dr_subject_place *p)
+{
+    const json_t *links = links_of(table_of(s, p));
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        json_t *link = json_array_get(links, i);
+        bool is_owner = false,
+             is_mention = p->owners != NULL || dr_json_get_flag(link, "is_mention");
+        for (size_t k = 0; k < json_array_size(columns_of(link)); k++) {
+            is_owner = is_owner || draft_is_among(p->owners, json_array_get(columns_of(link), k));
+            is_mention =
+                is_mention || draft_is_among(p->mentions, json_array_get(columns_of(link), k));
+        }
+        if (!dr_json_get_flag(link, "is_owner")) { /* in another place */
+            set_mark(link, "is_owner", is_owner);
+            set_mark(link, "is_mention", is_mention && !is_owner);
+        }
+    }
+}
+
+/* Marks what the lookups compare. Returns whether every row has a person that they find it by. */
+static bool mark_lookups(const json_t *table, const struct dr_subject_place *p)
+{
+    bool is_owned = p->root == NULL && (p->people != NULL ? json_is_true(p->people)
+                                                          : dr_guess_contains_people(p->table));
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        bool is_total = true;
+        for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
+            char name[URL_BYTES];
+            const struct dr_subject_term *t = &p->lookup[i].term[k];
+            dr_copy_text(name, sizeof name, t->field != NULL ? t->field : "");
+            if (draft_column(table, name) == NULL) { /* a JSON path */
+                name[strcspn(name, ".")] = '\0';
+            }
+            json_t *column = draft_column(table, name);
+            set_mark(t->is_constant ? NULL : column, "is_searched", true);
+            is_total = is_total && !t->is_constant && draft_is_required(table, name) &&
+                       !dr_guess_is_email(table, column);
+        }
+        is_owned = is_owned || is_total;
+    }
+    return is_owned;
+}
+
+/* MongoDB makes a collection at its first write, so it may well be absent. */
+static void mark_place(struct check *c, const struct site *s, const struct dr_subject_place *p)
+{
+    const bool has_all_schemas =
+        s->database[0] == '\0' && dr_sql_has_schemas(draft_store(s->outline)->sql);
+    const char *here = s->database[0] != '\0' ? s->database : database_of(s->outline);
+    const char *home = p->database != NULL ? p->database : database_of(s->outline);
+    json_t *table = table_of(s, p);
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &p->lookup[i];
+        const json_t *source = l->source != NULL ? table_of(s, l->source) : NULL;
+        set_mark(draft_column(source, l->term[0].piece[0].text), "is_source", true);
+    }
+    if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
+                                              (p->mentions == NULL || p->owners != NULL)))) {
+        json_decref(draft_reach(s->outline, table, mark_lookups(table, p)));
+    } else if (table == NULL && p->traits->is_sql && is_same_store(p->url, s->url) &&
+               (has_all_schemas || strcmp(home, here) == 0)) {
+        add_finding(c, "missing", true, s->name, home, p->table, json_array(), p->where);
+        dr_str_addf(c->text, "%s: there is no table ", p->where);
+        draft_add_name(c->text, p->table);
+        dr_str_addf(c->text, " in %s\n", s->name);
+    }
+}
+
+static void for_each_place(struct check *c, const struct site *s,
+                           void (*mark)(struct check *, const struct site *,
+                                        const struct dr_subject_place *))
+{
+    for (size_t i = 0; i < c->query->map_count; i++) {
+        for (uint32_t k = 0; k < c->query->map[i]->place_count; k++) {
+            mark(c, s, c->query->map[i]->place[k]);
+        }
+    }
+}
+
+/* Whether `name`, a key of "not_personal", means this store. */
+static bool names_store(const struct dr_subject_map *m, const char *name, const struct site *s)
+{
+    DR_AUTO(free) char *record = NULL;
+    bool is_it = strcmp(name, s->name) == 0;
+    for (uint32_t i = 0; !is_it && i < m->place_count; i++) {
+        is_it = strcmp(m->place[i]->store, name) == 0 && is_same_store(m->place[i]->url, s->url);
+    }
+    const char *own = dr_json_get_text(json_object_get(m->json, "stores"), name);
+    name = own != NULL ? own : name;
+    if (!is_it && dr_named_record(name, &record, NULL) == DR_OK) {
+        is_it = is_same_store(record != NULL ? record : name, s->url);
+    }
+    return is_it;
+}
+
+/* What TABLE or TABLE.COLUMN names, or NULL. MongoDB's fields have dots of their own. */
+static json_t *find_excused(const struct site *s, const char *given)
+{
+    char name[URL_BYTES];
+    const json_t *first = json_array_get(json_object_get(s->outline, "tables"), 0);
+    const char *database = draft_store(s->outline)->sql == NULL ? database_of(first) : NULL;
+    dr_copy_text(name, sizeof name, given);
+    for (char *end = name + strlen(name); end != NULL; end = strrchr(name, '.')) {
+        const char *rest = given + (end - name);
+        *end = '\0';
+        json_t *table = draft_find_table(s->outline, NULL, name);
+        table = table != NULL ? table : draft_find_table(s->outline, database, name);
+        if (table != NULL) {
+            return *rest == '\0' ? table : draft_column(table, rest + 1);
+        }
+    }
+    return NULL;
+}
+
+static void mark_excuses(const struct site *s, const struct dr_subject_map *m)
+{
+    const char *store, *name;
+    json_t *reasons, *reason;
+    json_object_foreach((json_t *)m->not_personal, store, reasons)
+    {
+        json_object_foreach(names_store(m, store, s) ? reasons : NULL, name, reason)
+        {
+            set_mark(find_excused(s, name), "is_excused", true);
+        }
+    }
+}
+
+/* False for a materialized view, and for a table whose only sign is a column like "id_user". */
+static bool is_plainly_personal(const json_t *table, const json_t *names)
+{
+    bool is_plain = false;
+    for (size_t i = 0; !is_plain && i < json_array_size(names); i++) {
+        const json_t *column = draft_column(table, json_string_value(json_array_get(names, i)));
+        is_plain = strncasecmp(name_of(column), "id", 2) != 0 || !dr_guess_names_a_person(column);
+    }
+    return is_plain && !dr_json_get_flag(table, "is_view");
+}
+
+static void judge(struct check *c, const struct site *s, const json_t *table)
+{
+    DR_AUTO(json) json_t *columns = draft_personal_columns(table);
+    c->tables++;
+    if (dr_json_get_flag(table, "is_placed")) {
+        c->covered++;
+    } else if (dr_json_get_flag(table, "is_excused")) {
+        c->excused++;
+    } else if (columns == NULL || json_array_size(columns) > 0) {
+        struct dr_str *text =
+            add_finding(c, "unmapped", is_plainly_personal(table, columns), s->name,
+                        database_of(table), name_of(table), json_incref(columns), NULL);
+        dr_str_addf(text, "%s: ", s->name);
+        draft_add_table(text, s->outline, table);
+        draft_add_names(text,
+                        dr_json_get_flag(table, "is_view") ? " is a materialized view, and has "
+                                                           : " is in no map, but has ",
+                        columns);
+        dr_str_addc(text, '\n');
+    }
+    for (size_t i = 0;
+         !dr_json_get_flag(table, "is_excused") && i < json_array_size(columns_of(table)); i++) {
+        const json_t *column = json_array_get(columns_of(table), i);
+        const struct draft_doubt *doubt = draft_doubt_about(s->outline, table, column);
+        if (doubt != NULL) {
+            struct dr_str *text =
+                add_finding(c, doubt->type, false, s->name, database_of(table), name_of(table),
+                            json_pack("[s]", name_of(column)), NULL);
+            dr_str_addf(text, "%s: ", s->name);
+            draft_add_column(text, s->outline, table, name_of(column));
+            dr_str_addf(text, " %s\n", doubt->text);
+        }
+    }
+}
+
+/* Whether this database of this store has been checked. Notes that it has. */
+static bool is_repeat(struct check *c, const char *url, const char *database)
+{
+    for (size_t i = 0; i < json_array_size(c->seen); i++) {
+        const json_t *seen = json_array_get(c->seen, i);
+        if (strcmp(json_string_value(json_array_get(seen, 1)), database) == 0 &&
+            is_same_store(json_string_value(json_array_get(seen, 0)), url)) {
+            return true;
+        }
+    }
+    dr_json_push(&c->seen, json_pack("[ss]", url, database));
+    return false;
+}
+
+/* `database` "": all that the URL leads to. */
+static enum dr_code check_store(struct check *c, const char *name, const char *url,
+                                const char *database, struct dr_err *err)
+{
+    struct site s = {.name = name, .url = url, .database = database};
+    if (is_repeat(c, url, database)) {
+        return DR_OK;
+    }
+    const struct dr_draft_source source = {url, database};
+    const enum dr_code rc = draft_read(&source, false, &s.outline, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "%s", name);
+    } else if (database[0] != '\0' || !is_repeat(c, url, database_of(s.outline)) ||
+               database_of(s.outline)[0] == '\0') {
+        const json_t *tables = json_object_get(s.outline, "tables");
+        for_each_place(c, &s, mark_relations);
+        for_each_place(c, &s, mark_roles);
+        for_each_place(c, &s, mark_place);
+        for (size_t i = 0; i < c->query->map_count; i++) {
+            mark_excuses(&s, c->query->map[i]);
+        }
+        for (size_t i = 0; i < json_array_size(tables); i++) {
+            judge(c, &s, json_array_get(tables, i));
+        }
+    }
+    json_decref(s.outline);
+    return rc;
+}
+
+static enum dr_code check_place(struct check *c, const struct dr_subject_place *p,
+                                struct dr_err *err)
+{
+    if (p->review != NULL) {
+        add_finding(c, "review", true, p->store, p->database, p->table, json_array(), p->where);
+        dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", p->where, p->review);
+    }
+    if (p->traits->has_outline && !p->traits->is_sql) {
+        return check_store(c, p->store, p->url, p->database, err);
+    }
+    if (!p->traits->is_sql) {
+        return DR_OK;
+    }
+    DR_TRY(check_store(c, p->store, p->url, "", err));
+    return p->database != NULL && dr_store_describe(p->url)->identity.is_server_wide
+               ? check_store(c, p->store, p->url, p->database, err)
+               : DR_OK;
+}
+
+static enum dr_code check_source(struct check *c, const struct dr_draft_source *source,
+                                 struct dr_err *err)
+{
+    char shown[URL_BYTES];
+    DR_AUTO(free) char *record = NULL;
+    DR_TRY(dr_named_record(source->url, &record, err));
+    return check_store(c, dr_url_redact(source->url, shown, sizeof shown),
+                       record != NULL ? record : source->url,
+                       source->database != NULL ? source->database : "", err);
+}
+
+static enum dr_code check_all(struct check *c, struct dr_err *err)
+{
+    const struct dr_coverage_query *q = c->query;
+    for (size_t i = 0; i < q->map_count; i++) {
+        for (uint32_t k = 0; k < q->map[i]->place_count; k++) {
+            DR_TRY(check_place(c, q->map[i]->place[k], err));
+        }
+    }
+    for (size_t i = 0; i < q->source_count; i++) {
+        DR_TRY(check_source(c, &q->source[i], err));
+    }
+    return c->tables == 0 && json_array_size(c->findings) == 0
+               ? dr_fail(err, DR_NOT_FOUND,
+                         "there is nothing to check: no SQL or MongoDB store of the maps has a "
+                         "table; name one with --url")
+               : DR_OK;
+}
+
+enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,
+                                 struct dr_str *text_out, struct dr_str *warnings_out,
+                                 struct dr_err *err)
+{
+    struct check c = {.query = query,
+                      .seen = json_array(),
+                      .findings = json_array(),
+                      .warnings = json_array(),
+                      .text = text_out,
+                      .warning_text = warnings_out};
+    enum dr_code rc = check_all(&c, err);
+    *out = NULL;
+    if (rc == DR_OK) {
+        dr_str_addf(text_out,
+                    "tables: %lld, in a map: %lld, marked as not personal: %lld, findings: %zu\n",
+                    (long long)c.tables, (long long)c.covered, (long long)c.excused,
+                    json_array_size(c.findings));
+        *out = json_pack("{s:I, s:I, s:I, s:O, s:O}", "tables", c.tables, "covered", c.covered,
+                         "not_personal", c.excused, "findings", c.findings, "warnings", c.warnings);
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
+    }
+    json_decref(c.findings);
+    json_decref(c.warnings);
+    json_decref(c.seen);
+    return rc;
+}

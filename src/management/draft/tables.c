@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds tables and their children in an outline, and judges by names what looks personal. Any
+ * thread. */
+#include "management/draft/draft_private.h"
+
+/* These say who a row is. */
+static const char identifying[] =
+    "mail username user_name login nickname first_name firstname last_name lastname full_name "
+    "fullname given_name family_name surname display_name phone mobile birth birthday birthdate "
+    "dob born";
+
+const struct dr_store_description *draft_store(const json_t *outline)
+{
+    return dr_store_describe_name(dr_json_get_text(outline, "engine"));
+}
+
+static json_t *find_exactly(const json_t *outline, const char *database, size_t database_bytes,
+                            const char *name)
+{
+    const json_t *tables = json_object_get(outline, "tables");
+    const struct dr_sql_traits *sql = draft_store(outline)->sql;
+    const bool ignores_case = sql != NULL && sql->ignores_case;
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        json_t *t = json_array_get(tables, i);
+        if ((ignores_case ? strcasecmp(name_of(t), name) : strcmp(name_of(t), name)) == 0 &&
+            strlen(database_of(t)) == database_bytes &&
+            memcmp(database_of(t), database, database_bytes) == 0) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+json_t *draft_find_table(const json_t *outline, const char *database, const char *name)
+{
+    const char *where = database != NULL ? database : database_of(outline);
+    const char *dot = strchr(name, '.');
+    json_t *table = find_exactly(outline, where, strlen(where), name);
+    return table != NULL || database != NULL || dot == NULL
+               ? table
+               : find_exactly(outline, name, (size_t)(dot - name), dot + 1);
+}
+
+json_t *draft_child(const json_t *outline, const json_t *entry)
+{
+    return json_array_get(json_object_get(outline, "tables"),
+                          (size_t)dr_json_get_integer(entry, "child"));
+}
+
+json_t *draft_parent(const json_t *outline, const json_t *link)
+{
+    return draft_find_table(outline, database_of(link), dr_json_get_text(link, "table"));
+}
+
+bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
+{
+    json_t *parent = draft_parent(outline, link);
+    json_int_t index = 0;
+    while (json_array_get(json_object_get(outline, "tables"), (size_t)index) != table) {
+        index++;
+    }
+    if (json_object_set_new(link, "is_mention", json_boolean(dr_json_get_flag(link, "is_reset"))) !=
+            0 ||
+        (parent != NULL && json_object_get(parent, "children") == NULL &&
+         json_object_set_new(parent, "children", json_array()) != 0)) {
+        return false;
+    }
+    return parent == NULL ||
+           json_array_append_new(json_object_get(parent, "children"),
+                                 json_pack("{s:I, s:O}", "child", index, "link", link)) == 0;
+}
+
+enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
+                        json_t **outline_out, struct dr_err *err)
+{
+    DR_TRY(dr_outline_read(source->url, source->database, is_measured, outline_out, err));
+    const json_t *tables = json_object_get(*outline_out, "tables");
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *table = json_array_get(tables, i), *links = links_of(table);
+        for (size_t k = 0; k < json_array_size(links); k++) {
+            if (!draft_add_child(*outline_out, table, json_array_get(links, k))) {
+                return dr_fail_text(err);
+            }
+        }
+    }
+    return DR_OK;
+}
+
+bool draft_is_ours(const json_t *table)
+{
+    return dr_glob_match("drover_*", name_of(table));
+}
+
+json_t *draft_column(const json_t *table, const char *name)
+{
+    json_t *found = NULL;
+    for (size_t i = 0; name != NULL && i < json_array_size(columns_of(table)); i++) {
+        json_t *column = json_array_get(columns_of(table), i);
+        if (found == NULL ? strcasecmp(name_of(column), name) == 0
+                          : strcmp(name_of(column), name) == 0) {
+            found = column;
+        }
+    }
+    return found;
+}
+
+bool draft_is_among(const json_t *list, const json_t *item)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *other = json_array_get(list, i);
+        if (other == item || (json_is_string(item) && json_equal(other, item))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *draft_link_column(const json_t *link)
+{
+    const json_t *last = json_array_get(columns_of(link), json_array_size(columns_of(link)) - 1);
+    return last != NULL ? json_string_value(last) : "";
+}
+
+bool draft_is_required(const json_t *table, const char *column)
+{
+    const json_t *c = draft_column(table, column);
+    return c != NULL && (!dr_json_get_flag(c, "is_nullable") ||
+                         draft_is_among(json_object_get(table, "key"), json_object_get(c, "name")));
+}
+
+static json_t *mark_reached(const json_t *outline, json_t *root, bool is_owned)
+{
+    json_t *queue = json_pack("[O]", root);
+    for (size_t i = 0; i < json_array_size(queue); i++) {
+        const json_t *children = json_object_get(json_array_get(queue, i), "children");
+        set_mark(json_array_get(queue, i), is_owned ? "is_owned" : "is_placed", true);
+        for (size_t k = 0; k < json_array_size(children); k++) {
+            const json_t *link = json_object_get(json_array_get(children, k), "link");
+            json_t *child = draft_child(outline, json_array_get(children, k));
+            if (!dr_json_get_flag(link, "is_mention") && !draft_is_among(queue, child) &&
+                (!is_owned || draft_is_required(child, draft_link_column(link)))) {
+                (void)json_array_append(queue, child);
+            }
+        }
+    }
+    return queue;
+}
+
+json_t *draft_reach(const json_t *outline, json_t *root, bool is_owned)
+{
+    json_decref(is_owned ? mark_reached(outline, root, true) : NULL);
+    return mark_reached(outline, root, false);
+}
+
+static bool looks_personal(const json_t *table, const json_t *column)
+{
+    if (dr_guess_has_class(column, "flag") || dr_json_get_flag(column, "is_excused")) {
+        return false;
+    }
+    return dr_guess_names_a_person(column)
+               ? !dr_json_get_flag(dr_guess_link(table, column), "is_mention")
+               : dr_guess_is_personal(name_of(table), column);
+}
+
+/* Logs and the like name people too. */
+bool draft_contains_users(const json_t *table)
+{
+    char buf[DR_GUESS_WORD_BYTES];
+    const char *word = dr_guess_singular(name_of(table), buf);
+    const bool is_log = dr_outline_has_word(
+        word, "log auditlog event history audit attempt session token reset code request message "
+              "mail email notification outbox queue job order invoice payment comment visit call "
+              "sms invitation run execution task instance build deployment");
+    const json_t *columns = json_object_get(table, "columns");
+    const json_t *children = json_object_get(table, "children");
+    bool holds = dr_guess_contains_people(name_of(table)) ||
+                 dr_outline_has_word(word, "account profile admin staff author");
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        const json_t *column = json_array_get(columns, i);
+        const char *name = name_of(column);
+        holds =
+            holds ||
+            (!dr_guess_has_class(column, "flag") &&
+             (dr_outline_has_word(name, "password passwd passwort pwd pass pw passhash pwhash") ||
+              (!is_log && !dr_outline_has_word(name, "by starter creator actor triggering") &&
+               (dr_guess_is_email(table, column) || dr_outline_has_word(name, identifying)))));
+    }
+    for (size_t i = 0; i < json_array_size(children); i++) {
+        const json_t *link = json_object_get(json_array_get(children, i), "link");
+        const char *name = json_string_value(json_array_get(json_object_get(link, "columns"), 0));
+        holds = holds || (name != NULL &&
+                          dr_outline_has_word(name, DR_GUESS_PEOPLE " userid uid owner author by"));
+    }
+    return holds;
+}
+
+json_t *draft_personal_columns(const json_t *table)
+{
+    const json_t *columns = columns_of(table);
+    json_t *names = json_array();
+    for (size_t i = 0; i < json_array_size(columns) && !draft_is_ours(table); i++) {
+        const json_t *column = json_array_get(columns, i);
+        if (looks_personal(table, column)) {
+            dr_json_push(&names, json_string(name_of(column)));
+        }
+    }
+    return names;
+}

@@ -1,0 +1,571 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks the archives: every size, a share of the bytes, expiry, owners and free space. Runs on the
+ * caller's thread.
+ *
+ * The bytes are read in rotation. DIR/archive-check.json says where the next check goes on, and
+ * which frames were damaged. Those are read at every check until they are whole again. An archive
+ * in a bucket is judged by the census, and opened only in its turn or if it was damaged. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "archive/remote/remote.h"
+#include "base/file.h"
+#include "base/json_build.h"
+#include "base/set.h"
+#include "engine/archive_registry/inventory.h"
+#include "engine/archive_view/census.h"
+#include "engine/encryption/encryption.h"
+#include "engine/expiry/expiry.h"
+#include "engine/import/import.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/operation/steer.h"
+#include "engine/queue/documents.h"
+#include "management/health_private.h"
+
+enum {
+    DETAILS_MAX = 1000,
+    REMEMBERED_MAX = 100,
+    SEGMENT_COST_BYTES = 64 * 1024,     /* opening one counts as reading this much */
+    BUCKET_COST_BYTES = 1024 * 1024,    /* the same in a bucket */
+    BRIEF_COST_BYTES = 8 * 1024 * 1024, /* the same while somebody waits */
+    BRIEF_FRAMES_MAX = 32,              /* opening a segment costs a request for each frame */
+    SHARE_BYTES_MAX = 1024 * 1024 * 1024,
+    SPACE_WARNING_BYTES = 256 * 1024 * 1024,
+    WHEN_BYTES = 32,
+};
+
+static const dr_wall_ms rotation_ms = 7LL * DR_DAY_MS;
+static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
+
+enum topic { DAMAGED, OVERDUE, ORPHANED, OUTDATED, LOCKED, UNREACHABLE, TOPICS };
+
+static const struct {
+    const char *type;
+    bool is_issue;
+    const char *advice;
+} topics[TOPICS] = {
+    [DAMAGED] = {"damaged_archives", true,
+                 "drover archive verify OPERATION lists the files; restore them from a backup. "
+                 "drover health --recover writes a lost manifest again"},
+    [OVERDUE] = {"overdue_archives", false,
+                 "check that the clock is right, then drover archive expire --due removes them"},
+    [ORPHANED] = {"orphaned_archives", false,
+                  "the state does not know these, so drover never removes them; "
+                  "drover archive import PATH makes them known again, or delete them yourself"},
+    [OUTDATED] = {"outdated_queue", false,
+                  "queue.db is older than these archives; drover run OPERATION or drover rollback "
+                  "OPERATION brings it up to date"},
+    [LOCKED] = {"locked_archives", false,
+                "without their key these cannot be rolled back, and only their checksums were "
+                "checked; name the key file with --key-file"},
+    [UNREACHABLE] =
+        {"unreachable_archives", true,
+         "the bucket does not answer or refuses access, so its archives were not checked; "
+         "purges and rollbacks need it too"},
+};
+
+/* Operations are read newest first, and their steps and frames in order. */
+struct position {
+    json_int_t op_id; /* 0: the beginning */
+    json_int_t step_id, frame;
+};
+
+struct look {
+    struct dr_queue *queue;
+    dr_wall_ms now;
+    struct dr_archive_objects folders; /* `items` is set once an operation has claimed one */
+    struct dr_census census;
+    struct dr_set reported_urls; /* those that are reported as unreachable */
+    bool is_brief;               /* there are archives in a bucket, and somebody waits */
+    json_int_t share_at;         /* when a check last read its whole share; 0: never */
+    json_t *details[TOPICS];
+    uint64_t count[TOPICS];
+    json_t *was_damaged, *is_damaged; /* "OP/STEP": a frame's number; step 0: any of its files */
+    struct position from, next;
+    uint64_t budget_bytes, total_bytes;
+};
+
+static void add_detail(struct look *l, enum topic topic, json_t *detail)
+{
+    if (l->count[topic]++ < DETAILS_MAX) {
+        dr_json_push(&l->details[topic], detail);
+    } else {
+        json_decref(detail);
+    }
+}
+
+static json_t *describe_folder(const struct dr_archive_location *location)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    return json_pack("{s:I, s:o?}", "operation", (json_int_t)location->op_id, "path",
+                     json_string(dr_archive_folder_path(location, path, sizeof path)));
+}
+
+/* --- damage ----------------------------------------------------------------------------------- */
+
+/* The first thing that is wrong with an operation's archive. */
+struct harm {
+    uint64_t segments;
+    int64_t step_id;
+    struct dr_err error;
+};
+
+static bool is_turn_of(const struct look *l, int64_t op_id, int64_t step_id)
+{
+    return l->next.op_id == 0 && (l->from.op_id == 0 || op_id < l->from.op_id ||
+                                  (op_id == l->from.op_id && step_id >= l->from.step_id));
+}
+
+static enum dr_code read_share(struct look *l, const struct dr_inventory *v,
+                               const struct dr_archive_object *expected,
+                               struct dr_archive_portion *portion, struct dr_err *why)
+{
+    struct dr_archive_summary summary = {0};
+    const bool is_resumed = v->location.op_id == l->from.op_id && expected->id == l->from.step_id;
+    *portion = (struct dr_archive_portion){.frame = is_resumed ? (uint64_t)l->from.frame : 0,
+                                           .bytes = l->budget_bytes};
+    enum dr_code rc =
+        portion->bytes == 0 ? DR_OK : dr_inventory_check(v, expected, portion, &summary, why);
+    if (rc == DR_OK && (l->budget_bytes == 0 || portion->frame < summary.frames)) {
+        l->next = (struct position){v->location.op_id, expected->id, (json_int_t)portion->frame};
+    }
+    const uint64_t cost = !dr_remote_is_repository(&v->location.repository) ? SEGMENT_COST_BYTES
+                          : l->is_brief                                     ? BRIEF_COST_BYTES
+                                                                            : BUCKET_COST_BYTES;
+    l->budget_bytes = portion->bytes > cost ? portion->bytes - cost : 0;
+    return rc;
+}
+
+static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
+                                  const struct dr_archive_object *expected, struct harm *harm,
+                                  struct dr_err *err)
+{
+    char key[2 * WHEN_BYTES];
+    struct dr_archive_summary summary;
+    struct dr_err why = {0};
+    (void)snprintf(key, sizeof key, "%" PRId64 "/%" PRId64, v->location.op_id, expected->id);
+    const json_t *remembered = json_object_get(l->was_damaged, key);
+    const struct dr_archive_object *found = dr_archive_objects_find(&v->found, expected->id);
+    struct dr_archive_portion portion = {.frame = (uint64_t)json_integer_value(remembered),
+                                         .bytes = 1};
+    const bool is_cut = found == NULL || found->bytes < expected->bytes;
+    const bool is_resized = is_cut || (found->bytes > expected->bytes && expected->has_checksum);
+    enum dr_code rc = remembered != NULL || is_resized
+                          ? dr_inventory_check(v, expected, &portion, &summary, &why)
+                          : DR_OK;
+    if (!dr_remote_is_repository(&v->location.repository)) {
+        l->total_bytes += (found == NULL ? 0 : found->bytes) + SEGMENT_COST_BYTES;
+    }
+    if (rc == DR_OK && is_turn_of(l, v->location.op_id, expected->id)) {
+        rc = read_share(l, v, expected, &portion, &why);
+    }
+    if (!dr_inventory_is_damage(&v->location.repository, rc)) {
+        return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    }
+    if (harm->segments++ == 0) {
+        harm->step_id = expected->id;
+        harm->error = why;
+    }
+    if (!is_cut && json_object_size(l->is_damaged) < REMEMBERED_MAX) {
+        dr_json_put(&l->is_damaged, key, json_integer((json_int_t)portion.damaged_frame));
+    }
+    return DR_OK;
+}
+
+/* Somebody may have removed it on purpose during this check. */
+static bool is_still_kept(const struct look *l, int64_t op_id)
+{
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(l->queue, op_id, &op, NULL);
+    return rc == DR_OK ? !op.is_archive_expired : rc != DR_NOT_FOUND;
+}
+
+static void add_harm(struct look *l, const struct dr_archive_location *location,
+                     const struct harm *harm)
+{
+    json_t *detail = describe_folder(location);
+    json_t *error = json_string(harm->error.msg);
+    dr_json_put(&detail, "segments", json_integer((json_int_t)harm->segments));
+    dr_json_put(&detail, "step", harm->step_id == 0 ? json_null() : json_integer(harm->step_id));
+    dr_json_put(&detail, "error", error != NULL ? error : json_null());
+    add_detail(l, DAMAGED, detail);
+}
+
+static void tell_harm(struct look *l, const struct dr_archive_location *location,
+                      const struct harm *harm)
+{
+    char key[WHEN_BYTES];
+    if (harm->error.code == DR_OK || !is_still_kept(l, location->op_id)) {
+        return;
+    }
+    add_harm(l, location, harm);
+    if (dr_remote_is_repository(&location->repository) &&
+        json_object_size(l->is_damaged) < REMEMBERED_MAX) {
+        (void)snprintf(key, sizeof key, "%" PRId64 "/0", location->op_id);
+        dr_json_put(&l->is_damaged, key, json_integer(0));
+    }
+}
+
+static enum dr_code check_contents(struct look *l, const struct dr_op *op,
+                                   const struct dr_inventory *v, struct dr_err *err)
+{
+    struct harm harm = {.error = v->manifest_error};
+    if (dr_encryption_check(l->queue, op, NULL) == DR_REFUSED) {
+        add_detail(l, LOCKED, describe_folder(&v->location));
+    }
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
+        rc = check_segment(l, v, &v->expected.at[i], &harm, err);
+    }
+    tell_harm(l, &v->location, &harm);
+    return rc;
+}
+
+/* --- owners and expiry ------------------------------------------------------------------------ */
+
+static bool has_own_segment(const struct dr_inventory *v)
+{
+    struct dr_archive_location location = v->location;
+    for (size_t i = 0; i < v->expected.count; i++) {
+        location.step_id = v->expected.at[i].id;
+        if (dr_archive_objects_find(&v->found, location.step_id) != NULL &&
+            dr_archive_check_owner(&location, NULL) != DR_CONFLICT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_expire(const struct look *l, const struct dr_op *op)
+{
+    return dr_registry_is_due(op, l->now) &&
+           dr_legal_hold_guard_archive(l->queue, op, NULL) != DR_REFUSED;
+}
+
+static void tell_overdue(struct look *l, const struct dr_op *op,
+                         const struct dr_archive_location *location)
+{
+    char when[WHEN_BYTES];
+    json_t *detail = describe_folder(location);
+    dr_json_put(&detail, "until", json_string(dr_wall_text(op->archive_until, when, sizeof when)));
+    add_detail(l, OVERDUE, detail);
+}
+
+static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
+                                  const struct dr_inventory *v, struct dr_err *err)
+{
+    const bool is_kept = op->archive_until != 0 && !op->is_archive_expired;
+    const bool is_due = may_expire(l, op);
+    const bool is_late =
+        op->is_archive_expired || (is_due && dr_registry_is_due(op, l->now - grace_ms));
+    if (v->unknown_segments > 0 || (!is_kept && v->found.count > 0 && !has_own_segment(v))) {
+        add_detail(l, ORPHANED, describe_folder(&v->location));
+    }
+    if (is_kept && v->is_queue_behind) {
+        add_detail(l, OUTDATED, describe_folder(&v->location));
+    } else if (is_late && has_own_segment(v)) {
+        tell_overdue(l, op, &v->location);
+    }
+    return is_kept && !is_due ? check_contents(l, op, v, err) : DR_OK;
+}
+
+static enum dr_code open_archive(struct look *l, const struct dr_op *op, struct dr_err *err)
+{
+    DR_AUTO(inventory) struct dr_inventory v = {0};
+    struct harm harm = {0};
+    enum dr_code rc = dr_inventory_take(l->queue, op, &v, &harm.error);
+    if (rc == DR_OK) {
+        rc = judge_archive(l, op, &v, &harm.error);
+    } else if (dr_inventory_is_damage(&v.location.repository, rc)) {
+        tell_harm(l, &v.location, &harm);
+        rc = DR_OK;
+    }
+    if (rc != DR_OK && rc != DR_NOMEM && op->origin.archive_url[0] != '\0') {
+        dr_census_note_failure(&l->census, op->origin.archive_url, &harm.error);
+        return DR_OK;
+    }
+    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", harm.error.msg);
+}
+
+/* --- buckets ---------------------------------------------------------------------------------- */
+
+/* Whether reading has found damage in the archive before. `keeps` carries that to the next check.
+ */
+static bool recall_damage(struct look *l, int64_t op_id, bool keeps)
+{
+    const char *key = NULL;
+    json_t *frame = NULL;
+    bool is_found = false;
+    json_object_foreach(l->was_damaged, key, frame)
+    {
+        const bool is_own = strtoll(key, NULL, 10) == op_id;
+        is_found |= is_own;
+        if (is_own && keeps) {
+            dr_json_put(&l->is_damaged, key, json_incref(frame));
+        }
+    }
+    return is_found;
+}
+
+/* Ends this check's reading if nothing is left of its share. A brief check leaves large segments to
+ * the scheduled ones, if those take place. */
+static bool takes_turn(struct look *l, int64_t op_id, const struct dr_census_entry *e)
+{
+    if (e->expected.count == 0 || !is_turn_of(l, op_id, INT64_MAX)) {
+        return false;
+    }
+    const bool is_large = e->frames > BRIEF_FRAMES_MAX * e->expected.count;
+    if (l->budget_bytes == 0 || (l->is_brief && is_large && l->now - l->share_at < DR_DAY_MS)) {
+        l->next = op_id == l->from.op_id ? l->from : (struct position){.op_id = op_id};
+    }
+    return l->next.op_id == 0;
+}
+
+static void tell_losses(struct look *l, const struct dr_census_entry *e)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    struct harm harm = {.segments = e->lacks_key ? e->expected.count : e->lost_segments,
+                        .step_id = e->lost_step};
+    (void)dr_fail(&harm.error, DR_CORRUPT, "%s: %s",
+                  dr_archive_folder_path(&e->folder.location, path, sizeof path),
+                  e->lost_segments > 0 ? "a segment is missing or too short"
+                  : e->lacks_key       ? "the key is missing or damaged"
+                                       : "the manifest is missing");
+    add_harm(l, &e->folder.location, &harm);
+}
+
+static enum dr_code judge_listed(struct look *l, const struct dr_op *op,
+                                 const struct dr_census_entry *e, struct dr_err *err)
+{
+    const struct dr_remote_folder *f = &e->folder;
+    const bool may_be_outdated = op->count[DR_S_CREATED] + op->count[DR_S_CANCELLED] > 0 &&
+                                 op->count[DR_S_LEASED] == 0 &&
+                                 f->segments.count > e->expected.count;
+    if (may_expire(l, op)) {
+        if (dr_registry_is_due(op, l->now - grace_ms) &&
+            (f->is_listed ? f->segments.count : e->expected.count) > 0) {
+            tell_overdue(l, op, &f->location);
+        }
+        return DR_OK;
+    }
+    l->total_bytes += e->bytes + e->expected.count * BUCKET_COST_BYTES;
+    if (dr_census_losses(e) > 0) {
+        (void)recall_damage(l, op->id, true);
+        tell_losses(l, e);
+    } else if (takes_turn(l, op->id, e) || recall_damage(l, op->id, false) || may_be_outdated) {
+        return open_archive(l, op, err);
+    }
+    if (e->is_locked) {
+        add_detail(l, LOCKED, describe_folder(&f->location));
+    }
+    return DR_OK;
+}
+
+static enum dr_code look_in_bucket(struct look *l, const struct dr_op *op, struct dr_err *err)
+{
+    const char *url = op->origin.archive_url;
+    const struct dr_census_entry *e = dr_census_find(&l->census, op->id);
+    enum dr_code rc = DR_OK;
+    if (json_object_get(l->census.unreachable, url) == NULL) {
+        rc = e != NULL && !op->is_archive_expired ? judge_listed(l, op, e, err) : DR_OK;
+    } else if (e != NULL && dr_census_losses(e) > 0 && !op->is_archive_expired &&
+               !may_expire(l, op)) {
+        tell_losses(l, e); /* it was listed before the failure */
+    }
+    json_t *why = json_object_get(l->census.unreachable, url);
+    if (why != NULL) {
+        (void)recall_damage(l, op->id, true);
+    }
+    if (why != NULL && dr_set_add_text(&l->reported_urls, url)) {
+        const struct dr_archive_location location = dr_registry_location(l->queue, op);
+        json_t *detail = describe_folder(&location);
+        dr_json_put(&detail, "error", json_incref(why));
+        add_detail(l, UNREACHABLE, detail);
+    }
+    return rc;
+}
+
+/* --- all archives ----------------------------------------------------------------------------- */
+
+static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct look *l = arg;
+    const struct dr_archive_object *folder = dr_archive_objects_find(&l->folders, op->id);
+    if (dr_registry_is_left_in_bucket(op, l->now - grace_ms)) {
+        const struct dr_archive_location location = dr_registry_location(l->queue, op);
+        add_detail(l, OVERDUE, describe_folder(&location));
+    }
+    if (folder != NULL) {
+        l->folders.at[folder - l->folders.at].items = 1;
+    } else if (op->archive_until == 0 || op->is_archive_expired || op->started_at == 0) {
+        return DR_OK;
+    }
+    return op->origin.archive_url[0] != '\0' ? look_in_bucket(l, op, err)
+                                             : open_archive(l, op, err);
+}
+
+static enum dr_code expect_key(void *has_key, const struct dr_repository_entry *entry,
+                               struct dr_err *err)
+{
+    *(bool *)has_key = true;
+    return strcmp(strrchr(entry->name, '/'), "/key") == 0 ? DR_OK : DR_EXISTS;
+}
+
+/* A plan is being stored, or was not. Its key has sealed nothing. */
+static bool contains_only_key(const struct dr_archive_location *location)
+{
+    char folder[DR_REPOSITORY_NAME_BYTES];
+    bool has_key = false;
+    (void)snprintf(folder, sizeof folder, "op-%" PRId64 "/", location->op_id);
+    return location->repository.ops->list(&location->repository, folder, expect_key, &has_key,
+                                          NULL) == DR_OK &&
+           has_key;
+}
+
+static void tell_orphan(struct look *l, int64_t op_id)
+{
+    static const char *const shown[] = {"kind", "target", "store", "created_at", "expires_at"};
+    const struct dr_archive_location location = {.repository = dr_registry_repository(l->queue),
+                                                 .op_id = op_id};
+    struct dr_manifest manifest;
+    if (contains_only_key(&location)) {
+        return;
+    }
+    json_t *detail = describe_folder(&location);
+    enum dr_code rc = dr_manifest_load(&location, &manifest, NULL);
+    for (size_t i = 0; (rc == DR_OK || rc == DR_CONFLICT) && i < sizeof shown / sizeof *shown;
+         i++) {
+        json_t *value = json_object_get(manifest.facts, shown[i]);
+        dr_json_put(&detail, shown[i], value == NULL ? json_null() : json_incref(value));
+    }
+    dr_manifest_fini(&manifest);
+    add_detail(l, ORPHANED, detail);
+}
+
+static enum dr_code tell_lost(void *look, const struct dr_archive_location *location,
+                              struct dr_err *err)
+{
+    add_detail(look, ORPHANED, describe_folder(location));
+    return DR_OK;
+}
+
+/* The folders are listed first, so that none is newer than the list of operations. */
+static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
+{
+    const struct dr_repository repository = dr_registry_repository(l->queue);
+    enum dr_code rc = dr_archive_list_folders(&repository, &l->folders, err);
+    if (dr_inventory_is_damage(&repository, rc)) { /* each operation with an archive will say so */
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    DR_TRY(rc);
+    DR_TRY(dr_each_op(l->queue, look_at_op, l, err));
+    for (size_t i = 0; i < l->folders.count; i++) {
+        if (l->folders.at[i].items == 0) {
+            tell_orphan(l, l->folders.at[i].id);
+        }
+    }
+    return dr_registry_each_lost(l->queue, l->census.unreachable, tell_lost, l, err);
+}
+
+/* --- the rotation ----------------------------------------------------------------------------- */
+
+#define STATE_FORMAT "{s:I, s:I, s:I, s:I, s:I, s:O}"
+
+/* The share grows with the time since the last check, so that a rotation takes about a week. */
+static void load_state(struct look *l)
+{
+    DR_AUTO(json) json_t *state = NULL;
+    json_int_t bytes = 0;
+    if (dr_queue_load_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, &state, NULL) == DR_OK &&
+        json_unpack(state, STATE_FORMAT, "at", &l->share_at, "bytes", &bytes, "operation",
+                    &l->from.op_id, "step", &l->from.step_id, "frame", &l->from.frame, "damaged",
+                    &l->was_damaged) == 0 &&
+        !l->is_brief && l->share_at != 0) {
+        const double share =
+            (double)bytes * ((double)l->now - (double)l->share_at) / (double)rotation_ms;
+        if (share > (double)l->budget_bytes) {
+            l->budget_bytes = share < SHARE_BYTES_MAX ? (uint64_t)share : SHARE_BYTES_MAX;
+        }
+    }
+}
+
+/* A folder that is full or read-only is still checked, always from the same position. */
+static void save_state(const struct look *l)
+{
+    if (l->from.op_id == 0 && l->next.op_id == 0 && (l->is_brief || l->census.count == 0) &&
+        json_object_size(l->was_damaged) + json_object_size(l->is_damaged) == 0) {
+        return;
+    }
+    DR_AUTO(json)
+    json_t *state =
+        json_pack(STATE_FORMAT, "at", l->is_brief ? l->share_at : (json_int_t)l->now, "bytes",
+                  (json_int_t)l->total_bytes, "operation", l->next.op_id, "step", l->next.step_id,
+                  "frame", l->next.frame, "damaged", l->is_damaged);
+    DR_AUTO(free) char *text = state == NULL ? NULL : dr_json_text(state);
+    enum dr_code ignored =
+        text == NULL ? DR_NOMEM
+                     : dr_queue_save_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, text, NULL);
+    (void)ignored;
+}
+
+/* --- all of it -------------------------------------------------------------------------------- */
+
+static enum dr_code look_at_space(struct dr_queue *q, struct dr_health_report *r,
+                                  struct dr_err *err)
+{
+    const struct dr_repository repository = dr_registry_repository(q);
+    uint64_t bytes = 0;
+    uint64_t other = 0;
+    if (dr_disk_free(dr_queue_data_dir(q), &bytes, NULL) != DR_OK) {
+        bytes = UINT64_MAX;
+    }
+    if (repository.ops->space != NULL &&
+        repository.ops->space(&repository, &other, NULL) == DR_OK && other < bytes) {
+        bytes = other;
+    }
+    return dr_finding_add(r, "low_disk_space", bytes < DR_REGISTRY_FREE_BYTES_MIN,
+                          bytes < SPACE_WARNING_BYTES,
+                          json_pack("[{s:o?, s:I}]", "path", json_string(dr_queue_data_dir(q)),
+                                    "free_bytes", (json_int_t)bytes),
+                          "free space in the data folder, or operations will wait for it; drover "
+                          "archive list shows the archives' sizes",
+                          err);
+}
+
+static void dr_auto_look(struct look *l)
+{
+    for (int t = 0; t < TOPICS; t++) {
+        json_decref(l->details[t]);
+    }
+    dr_census_fini(&l->census);
+    dr_set_fini(&l->reported_urls);
+    json_decref(l->was_damaged);
+    json_decref(l->is_damaged);
+    dr_free(l->folders.at);
+}
+
+enum dr_code dr_findings_of_archives(struct dr_queue *q, const struct dr_health_rules *rules,
+                                     struct dr_health_report *r, struct dr_err *err)
+{
+    DR_AUTO(look)
+    struct look l = {.queue = q,
+                     .now = r->at,
+                     .is_damaged = json_object(),
+                     .budget_bytes = rules->archive_bytes};
+    for (int t = 0; t < TOPICS; t++) {
+        l.details[t] = json_array();
+    }
+    DR_TRY(dr_census_take(q, &l.census, err));
+    l.is_brief = l.census.count > 0 && !rules->is_scheduled;
+    load_state(&l);
+    DR_TRY(look_at_archives(&l, err));
+    save_state(&l);
+    for (int t = 0; t < TOPICS; t++) {
+        DR_TRY(dr_finding_add(r, topics[t].type, topics[t].is_issue, l.count[t],
+                              json_incref(l.details[t]), topics[t].advice, err));
+    }
+    return look_at_space(q, r, err);
+}

@@ -1,0 +1,390 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes a run from its claim to its operation. The claim runs in the runner's thread and the rest
+ * in a thread of its own. Each write checks that the run still belongs to this try, so a planner
+ * that was given up can start nothing.
+ *
+ *     queued -> planning -> nothing_due | failed | superseded
+ *        ^         |-> waiting -> rejected | superseded, or approved: queued
+ *        |         '-> running: the operation is stored on hold, tied to the run, then started
+ *        '-- the policy was edited meanwhile, or the shared state was lost for a moment */
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "base/instant.h"
+#include "engine/encryption/encryption.h"
+#include "engine/job/job.h"
+#include "engine/operation/error_source.h"
+#include "engine/plan/warnings.h"
+#include "management/policy/policy_private.h"
+
+enum { TRIES_MAX = 5 };
+
+static const char *const place_names[] = {DR_ERROR_SOURCE_NAMES};
+
+struct policy_attempt *dr_policy_attempt_create(const struct dr_policy *p, const char *holder)
+{
+    struct policy_attempt *t = dr_calloc(1, sizeof *t);
+    t->arena = dr_arena_create(DR_URL_BYTES);
+    t->zone = *p->zone;
+    t->policy = *p;
+    t->policy.zone = &t->zone;
+    t->policy.keys = json_deep_copy(p->keys);
+    t->policy.name = dr_arena_strdup(t->arena, p->name);
+    t->policy.text = dr_arena_strdup(t->arena, p->text);
+    t->policy.job = dr_arena_strdup(t->arena, p->job);
+    t->holder = dr_arena_strdup(t->arena, holder);
+    if (t->policy.keys == NULL) {
+        dr_policy_attempt_destroy(t);
+        return NULL;
+    }
+    return t;
+}
+
+void dr_policy_attempt_destroy(struct policy_attempt *t)
+{
+    if (t != NULL) {
+        json_decref(t->policy.keys);
+        dr_arena_destroy(t->arena);
+        dr_free(t);
+    }
+}
+
+/* --- the claim -------------------------------------------------------------------------------- */
+
+static void fail_run(struct dr_policy_change *c, enum dr_code code,
+                     enum dr_error_source error_source, const char *reason)
+{
+    dr_policy_end_run(c, DR_RUN_FAILED, reason);
+    c->run.code = dr_code_name(code);
+    c->run.cause = place_names[error_source];
+    c->policy.waiting_since = 0;
+}
+
+enum dr_code dr_policy_failure(const json_t *run, enum dr_error_source *error_source_out)
+{
+    const char *error_source = dr_json_get_text(run, "cause");
+    const char *code = dr_json_get_text(run, "code");
+    enum dr_code rc = DR_USAGE;
+    *error_source_out = DR_AT_NOTHING;
+    for (size_t i = 0; error_source != NULL && i < sizeof place_names / sizeof place_names[0];
+         i++) {
+        *error_source_out =
+            strcmp(error_source, place_names[i]) == 0 ? (enum dr_error_source)i : *error_source_out;
+    }
+    while (rc < DR_INTERNAL && (code == NULL || strcmp(code, dr_code_name(rc)) != 0)) {
+        rc++;
+    }
+    return rc;
+}
+
+static enum dr_code claim(void *arg, struct dr_policy_change *c, struct dr_err *err)
+{
+    struct policy_attempt *t = arg;
+    struct dr_policy_run *run = &c->run;
+    const bool is_queued = run->id != 0 && run->status == DR_RUN_QUEUED;
+    const bool is_planning = run->id != 0 && run->status == DR_RUN_PLANNING;
+    t->run_id = t->tries = 0;
+    if (c->policy.lineage == 0 || c->policy.is_removed || c->policy.halt[0] != '\0' || c->is_busy ||
+        (is_planning && run->tries != t->abandoned_tries)) {
+        return DR_OK;
+    }
+    if (!is_queued && !is_planning) {
+        if (t->due_at <= c->policy.due_upto) {
+            return DR_OK;
+        }
+        dr_policy_queue_run(c, t->due_at, "schedule");
+        run = &c->new_run;
+    }
+    /* A run that starts now also serves the times that were missed. */
+    c->policy.due_upto = t->due_at > c->policy.due_upto ? t->due_at : c->policy.due_upto;
+    c->is_changed = true;
+    run->status = DR_RUN_PLANNING;
+    run->policy = t->policy.name;
+    run->text = t->policy.text;
+    run->holder = t->holder;
+    run->seen_at = c->now;
+    if (strcmp(run->job, t->policy.job) != 0) { /* an approval was for another job */
+        run->allowed = 0;
+        run->approved_by = "";
+    }
+    run->job = t->policy.job;
+    t->run_id = run->id;
+    t->lineage = run->lineage;
+    t->tries = ++run->tries;
+    t->is_hopeless = is_planning && run->tries > TRIES_MAX;
+    return DR_OK;
+}
+
+enum dr_code dr_policy_attempt_claim(struct dr_queue *q, struct policy_attempt *t,
+                                     struct dr_err *err)
+{
+    enum dr_code rc = dr_policy_change(q, t->policy.name, &t->run_id, claim, t, err);
+    t->run_id = rc == DR_OK ? t->run_id : 0;
+    if (t->run_id != 0) {
+        dr_fault_point("policy.claimed");
+    }
+    if (t->run_id != 0 && t->tries > 1) {
+        dr_policy_discard_try(q, t->run_id, t->lineage, t->tries - 1);
+    }
+    return rc;
+}
+
+/* --- recording the outcome -------------------------------------------------------------------- */
+
+struct outcome {
+    const struct policy_attempt *attempt;
+    enum dr_error_source error_source;
+    const struct dr_err *failure;
+    bool is_nothing_due, is_counted;
+    int64_t held, op_id;
+    dr_wall_ms cutoff, oldest_overdue;
+    struct policy_verdict verdict;
+    int64_t overdue_s;
+    /* Set inside the transaction: */
+    bool may_start;
+    enum dr_run_status status;
+    char reason[DR_REASON_BYTES]; /* the plan's warnings if nothing is due */
+};
+
+static bool is_mine(const struct policy_attempt *t, const struct dr_policy_change *c)
+{
+    return c->run.id != 0 && c->run.status == DR_RUN_PLANNING && c->run.tries == t->tries &&
+           strcmp(c->run.holder, t->holder) == 0;
+}
+
+/* An item that is still there after a complete run stays overdue. Plans leave out those that are
+ * kept on purpose. */
+static void note_overdue(const struct outcome *o, struct dr_policy_change *c)
+{
+    struct dr_policy_row *row = &c->policy;
+    const bool is_same_item = o->oldest_overdue != 0 && o->oldest_overdue == row->oldest_overdue;
+    const bool is_left_over = is_same_item && row->success_at > row->measured_at;
+    /* With "keep_newest" the plan cannot tell, so it counts from the first plan that saw it. */
+    const dr_wall_ms seen_at =
+        is_same_item && row->overdue_since != 0 ? row->overdue_since : c->now;
+    const dr_wall_ms since = o->overdue_s > 0 ? c->now - o->overdue_s * DR_SECOND_MS : seen_at;
+    row->oldest_overdue = o->oldest_overdue;
+    row->overdue_since = o->oldest_overdue == 0 || o->is_nothing_due ? 0 : since;
+    row->measured_at = c->now;
+    c->run.cause = is_left_over ? POLICY_LEFT_OVER : "";
+}
+
+static void record_plan(struct outcome *o, struct dr_policy_change *c)
+{
+    struct dr_policy_run *run = &c->run;
+    const char *cause = o->verdict.cause;
+    if (cause == NULL && !o->is_nothing_due && o->op_id == 0) {
+        o->may_start = true; /* asked again when the operation is stored */
+        return;
+    }
+    run->planned = o->verdict.count.due;
+    run->held = o->held;
+    run->cutoff = o->cutoff;
+    run->oldest_overdue = o->oldest_overdue;
+    run->reason = "";
+    note_overdue(o, c);
+    c->is_changed = true;
+    if (cause != NULL) {
+        run->status = DR_RUN_WAITING;
+        run->cause = cause;
+        run->reason = o->verdict.reason;
+        c->policy.waiting_since = c->policy.waiting_since != 0 ? c->policy.waiting_since : c->now;
+        return;
+    }
+    c->policy.accepted = o->verdict.accepted;
+    c->policy.waiting_since = 0;
+    if (o->is_nothing_due) {
+        dr_policy_end_run(c, DR_RUN_NOTHING_DUE, o->reason);
+        run->is_success = true;
+        c->policy.success_at = c->now;
+    } else {
+        run->status = DR_RUN_RUNNING;
+        run->op_id = o->op_id;
+        o->may_start = true;
+    }
+}
+
+/* The shared state ends the session of a writer that stalls, and then the plan is used up. */
+static bool is_worth_repeating(const struct outcome *o)
+{
+    return o->error_source == DR_AT_DATA && o->attempt->tries < TRIES_MAX &&
+           (o->failure->code == DR_UNREACHABLE || o->failure->code == DR_UNKNOWN);
+}
+
+static enum dr_code record(void *arg, struct dr_policy_change *c, struct dr_err *err)
+{
+    struct outcome *o = arg;
+    o->may_start = false;
+    o->status = DR_RUN_SUPERSEDED;
+    if (!is_mine(o->attempt, c)) {
+        return DR_OK;
+    }
+    if (o->failure != NULL && !is_worth_repeating(o)) {
+        fail_run(c, o->failure->code, o->error_source, dr_encryption_conceal(o->failure->msg));
+    } else if (c->policy.halt[0] != '\0') {
+        dr_policy_end_run(c, DR_RUN_SUPERSEDED, "the policy was paused or suspended");
+    } else if (o->failure != NULL || c->is_busy || strcmp(c->policy.job, c->run.job) != 0 ||
+               strcmp(c->policy.accepted, o->verdict.compared) != 0) {
+        c->run.status = DR_RUN_QUEUED;
+        c->is_changed = true;
+    } else {
+        record_plan(o, c);
+    }
+    o->status = c->run.status;
+    return DR_OK;
+}
+
+static enum dr_code write_outcome(struct dr_queue *q, struct outcome *o, struct dr_err *err)
+{
+    int64_t run_id = o->attempt->run_id;
+    return dr_policy_change(q, NULL, &run_id, record, o, err);
+}
+
+enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_attempt *t,
+                                    enum dr_error_source error_source, const struct dr_err *why,
+                                    struct dr_err *err)
+{
+    struct outcome o = {.attempt = t, .error_source = error_source, .failure = why};
+    return write_outcome(q, &o, err);
+}
+
+static enum dr_code renew(void *arg, struct dr_policy_change *c, struct dr_err *err)
+{
+    c->is_changed = is_mine(arg, c);
+    c->run.seen_at = c->now;
+    return DR_OK;
+}
+
+enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_attempt *t,
+                                     struct dr_err *err)
+{
+    int64_t run_id = t->run_id;
+    return dr_policy_change(q, NULL, &run_id, renew, (void *)t, err);
+}
+
+/* --- planning --------------------------------------------------------------------------------- */
+
+static dr_wall_ms time_in(const json_t *summary, const char *key)
+{
+    const char *text = dr_json_get_text(summary, key);
+    dr_wall_ms at = 0;
+    return text != NULL && dr_parse_instant(text, &at) ? at + (at == 0) : 0; /* 0 means none */
+}
+
+/* No operation will show them. */
+static void keep_warnings(const json_t *summary, struct outcome *o)
+{
+    DR_AUTO(str) struct dr_str lines = {0};
+    dr_plan_print_warnings(summary, DR_WARNINGS_UNATTENDED, "", &lines);
+    (void)snprintf(o->reason, sizeof o->reason, "%s", dr_str_text(&lines));
+    for (char *end = o->reason; (end = strchr(end, '\n')) != NULL;) {
+        *end = end[1] == '\0' ? '\0' : ' ';
+    }
+}
+
+static enum dr_code judge(struct dr_queue *q, struct dr_prepared *p, struct outcome *o,
+                          struct dr_err *err)
+{
+    struct dr_policy_rows rows = {0};
+    o->error_source = DR_AT_DATA;
+    DR_TRY(dr_queue_policy_of_run(q, o->attempt->run_id, o->verdict.arena, &rows, err));
+    if (rows.count == 0) {
+        return dr_policy_fail_unknown(o->attempt->policy.name, err);
+    }
+    return dr_policy_judge(q, &o->attempt->policy, rows.at, p, &o->verdict, err);
+}
+
+static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prepared *p,
+                         struct outcome *o, struct dr_err *err)
+{
+    const struct policy_attempt *t = o->attempt;
+    json_t *job = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
+    if (t->is_hopeless) {
+        return dr_fail(err, DR_INTERNAL, "drover ended %d times while it planned this run",
+                       TRIES_MAX);
+    }
+    DR_TRY(dr_policy_job(&t->policy, &job, err));
+    if (t->policy.job[0] == '\0') { /* it could not be compared with the last */
+        json_decref(job);
+        return dr_fail(err, DR_INPUT,
+                       "the URL of a store was not known when the policy file was read");
+    }
+    DR_TRY(dr_policy_prepare(c->rules, c->context, job, false, p, &o->error_source, err));
+    DR_TRY(judge(c->queue, p, o, err));
+    DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
+    o->is_nothing_due = dr_job_is_nothing_due(p);
+    o->is_counted = dr_json_get_flag(summary, "estimate_known");
+    o->held = dr_json_get_integer(summary, "held");
+    o->cutoff = time_in(summary, "cutoff");
+    o->oldest_overdue = time_in(summary, "oldest_overdue");
+    o->overdue_s = dr_json_get_integer(summary, "overdue_seconds");
+    if (o->is_nothing_due) {
+        keep_warnings(summary, o);
+    }
+    return DR_OK;
+}
+
+/* A plan that could not count has passed the limit unseen, so its run pauses there. */
+static void limit_uncounted(struct dr_tuning *tuning, const struct outcome *o)
+{
+    const uint64_t most = (uint64_t)o->verdict.pause_at;
+    if (!o->is_counted && most > 0 && (tuning->max_items == 0 || tuning->max_items > most)) {
+        tuning->max_items = most;
+    }
+}
+
+static enum dr_code start(struct dr_queue *q, const struct dr_prepared *p, struct outcome *o,
+                          struct dr_err *failure, struct dr_err *err)
+{
+    const struct policy_attempt *t = o->attempt;
+    char key[DR_NAME_BYTES];
+    char by[DR_NAME_BYTES];
+    dr_policy_try_key(t->run_id, t->lineage, t->tries, key);
+    (void)snprintf(by, sizeof by, "policy %s", t->policy.name);
+    const struct dr_job_put put = {.desired_state = DR_DESIRED_UNAPPROVED, .by = by, .key = key};
+    if ((failure->code = dr_job_store(q, p, &put, &o->op_id, NULL, &o->error_source, failure)) !=
+        DR_OK) {
+        o->failure = failure;
+    }
+    dr_fault_point("policy.stored");
+    DR_TRY(dr_policy_check_restored(q, err)); /* storing has compared the bucket's mark */
+    DR_TRY(write_outcome(q, o, err));
+    dr_fault_point("policy.tied");
+    if (!o->may_start) {
+        dr_policy_discard_try(q, t->run_id, t->lineage, t->tries);
+    }
+    return DR_OK; /* settling starts it */
+}
+
+enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
+                                   const struct policy_attempt *t, struct dr_err *err)
+{
+    struct dr_prepared p = {0};
+    struct dr_err failure = {0};
+    struct outcome o = {.attempt = t,
+                        .verdict = {.rules = c->rules, .context = c->context, .arena = t->arena}};
+    if ((failure.code = plan(c, &p, &o, &failure)) != DR_OK) {
+        o.failure = &failure;
+    }
+    dr_fault_point("policy.planned");
+    enum dr_code rc = write_outcome(c->queue, &o, err);
+    if (rc == DR_OK && o.may_start) {
+        assert(p.request != NULL);
+        limit_uncounted(&p.request->tuning, &o);
+        rc = start(c->queue, &p, &o, &failure, err);
+    }
+    dr_prepared_fini(&p);
+    DR_TRY(rc);
+    const bool is_bad = o.status == DR_RUN_FAILED || o.status == DR_RUN_WAITING;
+    dr_log(c->log, is_bad && c->set == NULL ? DR_LOG_WARN : DR_LOG_INFO, "policy",
+           "name=%s run=%lld status=%s planned=%lld operation=%lld reason=%s", t->policy.name,
+           (long long)t->run_id, dr_run_status_name(o.status), (long long)o.verdict.count.due,
+           (long long)o.op_id,
+           o.failure != NULL         ? dr_encryption_conceal(failure.msg)
+           : o.verdict.cause != NULL ? o.verdict.reason
+                                     : o.reason);
+    return DR_OK;
+}

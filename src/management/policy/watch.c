@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a daemon's policies in step with their file. The runner's thread. */
+#include <sys/stat.h>
+
+#include "base/hash.h"
+#include "management/policy/policy_private.h"
+
+/* It follows links, so it changes when Kubernetes swaps the folder of a ConfigMap. */
+static uint64_t signature_of(const char *path)
+{
+    struct stat s;
+    if (path == NULL || stat(path, &s) != 0) {
+        return 0;
+    }
+    const int64_t facts[] = {(int64_t)s.st_dev, (int64_t)s.st_ino, s.st_size,
+                             s.st_mtim.tv_sec,  s.st_mtim.tv_nsec, s.st_ctim.tv_sec,
+                             s.st_ctim.tv_nsec};
+    return dr_fnv1a_numbers(DR_FNV_START, facts, sizeof facts / sizeof facts[0]) | 1;
+}
+
+bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_config *c)
+{
+    struct dr_policy_set *set = NULL;
+    struct dr_err why = {0};
+    char *path =
+        c->path != NULL ? dr_strdup(c->path) : dr_policy_default_path(dr_queue_data_dir(c->queue));
+    dr_free(w->path);
+    w->path = path;
+    const uint64_t before = w->seen;
+    w->seen = signature_of(path);
+    if (w->has_looked && (w->seen != before || w->seen == w->loaded)) {
+        return false;
+    }
+    const enum dr_code rc = dr_policy_load(path, c->rules, NULL, &set, &why);
+    if (rc == DR_NOMEM || signature_of(path) != w->seen) { /* it is still being written */
+        dr_policy_set_destroy(set);
+        return false;
+    }
+    w->has_looked = true;
+    w->loaded = w->seen;
+    w->wrong = why;
+    w->is_missing = rc == DR_NOT_FOUND && c->path == NULL;
+    if (rc == DR_OK) {
+        dr_policy_set_destroy(w->set);
+        w->set = set;
+        dr_log(c->log, DR_LOG_INFO, "policies loaded", "file=%s count=%zu", set->path, set->count);
+    } else if (!w->is_missing || w->set != NULL) {
+        dr_log_err(c->log, DR_LOG_ERROR, "the policy file is wrong; the old policies stay", &why);
+    }
+    return true;
+}
+
+/* Those that the same file had when it was last good. */
+static enum dr_code recall(struct policy_watch *w, struct dr_queue *q, bool *has_any_out,
+                           struct dr_err *err)
+{
+    struct dr_policy_rows rows = {0};
+    DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
+    const char *path = dr_policy_whole_path(set->arena, w->path);
+    DR_TRY(dr_queue_policies(q, NULL, 0, set->arena, &rows, err));
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct dr_policy_row *row = &rows.at[i];
+        *has_any_out = *has_any_out || (!row->is_removed && dr_queue_is_shared(q));
+        if (!row->is_removed && strcmp(row->source, path) == 0) {
+            DR_TRY(dr_policy_set_add_row(set, row, err));
+        }
+    }
+    if (set->count > 0) {
+        w->set = set;
+        set = NULL;
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_policy_watch_publish(struct policy_watch *w,
+                                     const struct dr_policy_runner_config *c, struct dr_err *err)
+{
+    struct dr_queue *q = c->queue;
+    bool has_any = false;
+    if (w->wrong.code == DR_OK) {
+        const struct dr_policy_sight sight = {.new_upto = dr_policy_minute_before(dr_queue_now(q))};
+        return w->set == NULL ? DR_OK : dr_policy_sync(q, w->set, &sight, err);
+    }
+    DR_TRY(w->set != NULL ? DR_OK : recall(w, q, &has_any, err));
+    const bool is_needed = !w->is_missing || has_any || (w->set != NULL && w->set->count > 0);
+    return is_needed ? dr_policy_note_wrong_file(q, w->path, w->wrong.msg, err) : DR_OK;
+}
+
+void dr_policy_watch_fini(struct policy_watch *w)
+{
+    dr_policy_set_destroy(w->set);
+    dr_free(w->path);
+}
