@@ -2,7 +2,6 @@
 /* Serves an archive's tables and rows, and searches and imports archives. Keys and filters are
  * users' data, so they come in the body, which no log holds. Runs in the connection's thread. */
 #include <stdio.h>
-#include <string.h>
 
 #include "api/archives_private.h"
 #include "archive/remote/remote.h"

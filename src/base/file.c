@@ -3,7 +3,6 @@
  * before each operation. No state; any thread. */
 #include "base/file.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>

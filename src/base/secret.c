@@ -16,7 +16,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/url.h"
 #include "base/url_rules.h"
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))

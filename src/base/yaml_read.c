@@ -6,7 +6,6 @@
 
 #include "base/mem.h"
 #include "base/set.h"
-#include "base/str.h"
 #include "base/words.h"
 #include "base/yaml_private.h"
 

@@ -2,7 +2,6 @@
 /* Opens the catalog of sharded tables when a job or operation needs it. Only the owner of the data
  * folder may do so; others can read the files that mirror it. */
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "cli/cli_private.h"

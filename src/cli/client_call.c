@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What an action asks of the client for which a daemon runs it: roles, a record of the rows that it
  * gets, and a confirmation. A connection's thread. */
-#include <string.h>
-
 #include "cli/served.h"
 
 enum dr_code dr_cli_need(struct dr_cli *c, enum dr_api_role role, const char *what,

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the completion scripts. Their logic is in completion_*.txt; this file adds the words of
  * the command table. Pure. */
-#include <stdio.h>
 #include <string.h>
 #include <text/cli/completion_bash.txt.h>
 #include <text/cli/completion_fish.txt.h>

@@ -2,7 +2,6 @@
 /* The commands pause, resume, stop and tune. They store a request for the owner of the data folder.
  */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "cli/cli_private.h"

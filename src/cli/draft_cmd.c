@@ -5,7 +5,6 @@
 
 #include <string.h>
 
-#include "base/json_build.h"
 #include "base/text.h"
 #include "base/words.h"
 #include "engine/schema/schema.h"

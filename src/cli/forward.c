@@ -4,7 +4,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/backoff.h"
 #include "base/json_build.h"
 #include "cli/remote_private.h"
 #include "management/report.h"

@@ -6,7 +6,6 @@
 #include "cli/job_private.h"
 #include "cli/look_cmd.h"
 #include "cli/served.h"
-#include "engine/encryption/encryption.h"
 #include "engine/job/refusals.h"
 #include "engine/job/sample.h"
 

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a job from a file or from options, and parses it. Touches no store. Main thread, or that of
  * a client's connection. */
-#include <string.h>
-
 #include "cli/job_private.h"
 #include "cli/names.h"
 #include "cli/reword.h"

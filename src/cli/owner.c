@@ -18,7 +18,6 @@
 #include "engine/queue/archives.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/neighbours.h"
-#include "engine/request/paths.h"
 #include "engine/worker/admit.h"
 #include "management/health.h"
 #include "management/mirror.h"

@@ -2,7 +2,6 @@
 /* The commands rollback and stop --rollback. If the data folder has no owner, the rollback runs in
  * this process. Main thread. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/backoff.h"
 #include "base/mem.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Hands a job to a daemon's API, where it is planned and run, and follows it there. Main thread. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/json_build.h"
 #include "base/named.h"

@@ -2,8 +2,6 @@
 /* Runs a client's command in the daemon; see served.h. Runs in the connection's thread. */
 #include "cli/served.h"
 
-#include <string.h>
-
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli/policy_cmd.h"

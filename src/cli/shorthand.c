@@ -5,7 +5,6 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "base/json_build.h"
 #include "cli/look_cmd.h"
 #include "cli/remote_private.h"
 

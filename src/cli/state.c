@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses and opens shared state. Main thread. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 
 #include "cli/names.h"
 #include "cli/remote_private.h"
-#include "tables/catalog/record.h"
 #include "tables/catalog/table.h"
 
 /* The length of a list, which a daemon may send as just a number. */

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks the queue for stuck and failed operations and dead workers. tables/health checks the
  * nodes, health_archives.c the archives, and health_findings.c formats the report. */
-#include <stdio.h>
-#include <string.h>
-
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/archive_registry/generation.h"

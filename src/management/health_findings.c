@@ -2,7 +2,6 @@
 /* Findings: how one is kept, what the nodes are worth reporting, and how a report looks as JSON and
  * as text. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"

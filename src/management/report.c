@@ -11,12 +11,9 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/json_build.h"
 #include "base/mem.h"
-#include "base/words.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/archive_registry/inventory.h"
-#include "engine/job/job.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"

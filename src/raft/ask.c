@@ -5,7 +5,6 @@
  * place in the log. So it is reported as applied even if it was committed after this peer lost
  * leadership, and as dropped (safe to repeat) as soon as another entry has taken its place. */
 #include <assert.h>
-#include <errno.h>
 #include <string.h>
 #include <time.h>
 

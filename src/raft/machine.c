@@ -2,7 +2,6 @@
 /* Passes libraft's state machine calls on to struct dr_fsm; a failure stops the node. Runs on the
  * node's thread, except for write_snapshot. */
 #include <assert.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "base/str.h"

@@ -6,7 +6,6 @@
  *
  * Numbers are little-endian. libraft reads entries back only if their lengths are multiples of 8,
  * hence the padding and the separate length. Pure. */
-#include <assert.h>
 #include <string.h>
 
 #include "base/bytes.h"

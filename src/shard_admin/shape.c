@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads what a shard consists of, so that a move can bring all of it. */
-#include <string.h>
-
 #include "shard_admin/front_private.h"
 
 #include <text/shard_admin/sql/mariadb_attachments.sql.h>

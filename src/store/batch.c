@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Batches and surveys: the containers adapters fill. */
-#include <string.h>
-
 #include "base/array.h"
-#include "base/json_build.h"
 #include "store/store.h"
 
 enum { BLOCK_BYTES = 256 * 1024 };

@@ -7,7 +7,6 @@
 #include <strings.h>
 
 #include "base/json_scan.h"
-#include "base/str.h"
 #include "base/words.h"
 #include "store/description.h"
 #include "store/handle.h"

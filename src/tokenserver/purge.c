@@ -3,9 +3,6 @@
  * and work.c has the loop of a run. One thread. */
 #include "tokenserver/purge.h"
 
-#include <assert.h>
-#include <string.h>
-
 #include "base/mem.h"
 #include "tokenserver/purge_private.h"
 #include "tokenserver/token_private.h"

@@ -3,7 +3,6 @@
  * retried. */
 #include <assert.h>
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/fault.h"

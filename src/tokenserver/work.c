@@ -3,9 +3,6 @@
  * README.md has a diagram. A slow or broken node must not delay the others. It gets only its share
  * of the requests. When its queue is long or it is suspended, the main walk skips it, and it
  * continues with its own walk once its queue is short again. */
-#include <assert.h>
-#include <string.h>
-
 #include "base/mem.h"
 #include "tokenserver/purge_private.h"
 

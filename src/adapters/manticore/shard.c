@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands of several statements: replacing a wrapper, and dropping a copy of a shard after
  * checking that another one is good. */
-#include <string.h>
-
 #include "adapters/manticore/manticore_private.h"
 
 static enum dr_code need_wrapper(const struct manticore_store *s,

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Legal holds (store/legal_hold.h) as a part of every range's query. A hold records its
  * collection's UUID as "oid", by which it follows a renaming. Runs on the handle's thread. */
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

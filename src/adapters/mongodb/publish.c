@@ -3,7 +3,6 @@
  * completed ones are read back, so that a new job can skip those shards. */
 #include <netdb.h>
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands in the dialects of MariaDB and PostgreSQL. Each looks at the catalog first: DDL commits
  * by itself and its answer can be lost, so a step that stopped half-way is simply run again. */
-#include <inttypes.h>
 #include <string.h>
 #include <text/adapters/postgres_mysql/survey/undroppable_postgres.sql.h>
 

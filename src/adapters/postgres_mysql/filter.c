@@ -11,8 +11,6 @@
 #include <string.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
-#include "base/json.h"
-#include "base/words.h"
 
 static const char nothing[] = "1 = 0";
 

@@ -7,7 +7,6 @@
 #include <time.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
-#include "base/json_build.h"
 #include "base/words.h"
 #include "data/warning.h"
 #include "sql/select/select.h"

@@ -5,9 +5,6 @@
 #include "adapters/redis/redis_private.h"
 
 #include <ctype.h>
-#include <string.h>
-
-#include "base/json_build.h"
 
 enum { BATCH_KEYS = 2048, CENSUS_MS_MAX = 10 * 1000, TOP = 5, SHOWN_BYTES = 200 };
 enum { PREFIXES_MAX = 10000, PREFIX_PARTS_MAX = 3 };

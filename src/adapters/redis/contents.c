@@ -2,8 +2,6 @@
 /* Compares an archived dump with a key by contents. Equal values can have different dumps: hash
  * tables have no order, and encodings change with version and settings. Only the server can read a
  * dump, so a script restores it under a temporary name, which no other client ever sees. */
-#include <string.h>
-
 #include "adapters/redis/redis_private.h"
 #include "base/backoff.h"
 

@@ -8,8 +8,6 @@
  * left alone. Big keys are compared in pieces (erase_big.c). Keys without values are erased by name
  * (unlink.c). */
 #include <assert.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "adapters/redis/erase_private.h"
 #include "base/fault.h"

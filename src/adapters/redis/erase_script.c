@@ -2,7 +2,6 @@
 /* Erases keys that still hold what was read, by a script that compares and unlinks atomically.
  * Unlike WATCH and MULTI it takes one round trip, passes twemproxy, and runs on a full server. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "adapters/redis/erase_private.h"

@@ -6,7 +6,6 @@
 #include "adapters/redis/erase_private.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "adapters/redis/restore_private.h"
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reading by generated keys, what both ways of reading do with candidates, and counting. */
-#include <assert.h>
 #include <string.h>
 
 #include "adapters/redis/big_private.h"

@@ -4,7 +4,6 @@
  * A replaced primary accepts writes for several more seconds and then discards them, so a change
  * counts only if the sentinels still name that server afterwards. All of them are asked, because
  * only the one that leads a failover knows of it from the start. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "adapters/redis/redis_private.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Emptying a big collection in steps that hold the server for well under a millisecond each. A few
  * elements are left, so that the UNLINK behind it still finds a key to erase. */
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

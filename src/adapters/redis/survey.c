@@ -2,7 +2,6 @@
 /* The survey: which servers there are, how many keys each holds, whether they know SCAN, and which
  * services are marked for deletion. One server that is down does not keep the others from it. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -2,7 +2,6 @@
 /* Addresses: the store's URL and the names of nodes. Messages never show what was given as user and
  * password. */
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -7,7 +7,6 @@
  * the walk begins again and visits all primaries, because nobody can tell which keys have moved
  * behind the cursor. A walk ends only while no slot is being moved. */
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

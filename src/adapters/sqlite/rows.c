@@ -2,8 +2,6 @@
 /* Converts values to and from SQLite, steps cached statements, and encodes identities and rows. A
  * row is encoded as sql/rows/rows.h says; its identity is the rowid, or the primary key of a table
  * WITHOUT ROWID. */
-#include <string.h>
-
 #include "adapters/sqlite/sqlite_private.h"
 
 /* ---- values ---- */

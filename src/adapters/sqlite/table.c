@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
-#include "sql/text/sqltext.h"
 
 char *sqlite_quote(struct dr_arena *a, const char *name)
 {

@@ -2,8 +2,6 @@
 /* The batch of an update: a scan for its keys, and then the transaction of an erase. */
 #include "sql/rows/update.h"
 
-#include <inttypes.h>
-
 #include "adapters/sqlite/sqlite_private.h"
 #include "store/mask.h"
 #include "store/relational.h"

@@ -7,7 +7,6 @@
  * a = 1 AND b > 2, then a > 1. A walk runs them in turn, because an OR would make SQLite read
  * everything between the first and the last. */
 #include <assert.h>
-#include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
 

@@ -2,8 +2,6 @@
 /* Appends to a segment in a bucket: each sync uploads one piece. One thread per appender. */
 #include "archive/remote/remote_private.h"
 
-#include <string.h>
-
 #include "archive/writer/writer.h"
 #include "base/backoff.h"
 #include "base/fault.h"

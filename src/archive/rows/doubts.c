@@ -8,8 +8,6 @@
  * thread. */
 #include "archive/rows/rows_private.h"
 
-#include <string.h>
-
 #include "base/array.h"
 
 enum { WINDOW_DOUBTS = 400 * 1000 };

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <unistr.h>
 
-#include "base/append.h"
 #include "base/hex.h"
 
 enum { KEY_PARTS_MAX = 32, MEANINGS_MAX = 4096, HINTS_MAX = 10000 };

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Operations on whole collections and on aliases. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -10,7 +10,6 @@
  * collection. Under auto, shard_number follows from the shard's id, so that repeating is harmless.
  */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/str.h"

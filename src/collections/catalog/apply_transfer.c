@@ -2,7 +2,6 @@
 /* Operations on transfers and replicas: who holds a copy of a shard, and in which state. No
  * operation leaves a shard without a replica, or takes the last whole copy of it off the record. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/str.h"

@@ -4,7 +4,6 @@
  * [id, key's place or -1, peer, "state", ...], since there may be a hundred thousand. Rings are not
  * written: they follow from the ids. */
 #include <inttypes.h>
-#include <string.h>
 
 #include <xxhash.h>
 

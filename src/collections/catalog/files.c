@@ -8,7 +8,6 @@
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -17,7 +16,6 @@
 #include "base/json.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "base/str.h"
 #include "collections/catalog/files_private.h"
 
 enum { FILES_FORMAT = 1, FILE_BYTES_MAX = DR_JSON_BYTES_MAX };

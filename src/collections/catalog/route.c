@@ -5,7 +5,6 @@
  * During a resharding a write goes to the owner in both rings until its write commit; a read goes
  * to the old ring until the read commit and to the new one from then on. The shard that is not
  * readable yet (up), or not any more (down), is left out of reads. */
-#include <stdio.h>
 #include <string.h>
 
 #include "collections/catalog/catalog_private.h"

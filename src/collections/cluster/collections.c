@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The verbs about collections, shard keys and aliases: from a request to an entry, and from the
  * outcome to the reply that clients expect. */
-#include <assert.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The JSON of collections as clients of Qdrant read it. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/json_build.h"

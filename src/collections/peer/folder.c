@@ -4,7 +4,6 @@
  * The file is always written before the entry, so an intact folder is never behind its record. A
  * folder that is behind takes a new id, and registering a new id makes the peer's replicas Dead.
  * Runs on the keeper, except for the question, the answer and the addresses. */
-#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 

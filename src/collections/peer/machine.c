@@ -4,9 +4,7 @@
  * An entry counts as applied when its files are on disk: apply makes the new state, writes what
  * changed, and then shows the state to readers. A failed write leaves the old state in place and
  * the entry unapplied. Readers take a reference under a brief lock. */
-#include <assert.h>
 #include <pthread.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "collections/peer/machine.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Membership: announcing this peer, joining, admitting and removing others, and leadership. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"

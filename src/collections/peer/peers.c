@@ -4,7 +4,6 @@
  * The result is {"class", "message", "result"}, so the error class is never guessed from an HTTP
  * status. A net/http handle serves one thread at a time. Callers borrow one, and the next caller
  * reuses its open connections. */
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

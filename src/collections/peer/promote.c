@@ -3,7 +3,6 @@
  * Quorum and reachability are checked here; the checks that make it safe are repeated when the
  * entry is applied. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/fault.h"

@@ -7,7 +7,6 @@
  * shown for collections without a record. So a failure to read or write the file is logged and
  * stops nothing. */
 #include <errno.h>
-#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -6,7 +6,6 @@
  *
  * A replica only pulls, and the higher version wins as in every write, so a comparison is safe at
  * any moment. A peer that is dead without knowing it cannot spread its rows. Any thread. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/json_build.h"

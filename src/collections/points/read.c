@@ -3,7 +3,6 @@
  *
  * An id counts for the shard that the ring gives it to; what a resharding left behind elsewhere is
  * not seen. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/backoff.h"

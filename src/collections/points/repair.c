@@ -2,7 +2,6 @@
 /* The repairer: the thread that compares this peer's active replicas with those of the others. It
  * does so once before the peer serves reads, and then whenever another peer has taken writes. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/backoff.h"
 #include "collections/points/points.h"

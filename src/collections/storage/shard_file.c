@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps each shard's rows in an SQLite file, DIR/shards/COLLECTION-UUID/ID.db. Each file has one
  * connection, used under the shard's lock. */
-#include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/fault.h"

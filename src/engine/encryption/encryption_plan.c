@@ -3,8 +3,6 @@
  * is deleted. No state; any thread. */
 #include "engine/encryption/encryption.h"
 
-#include <string.h>
-
 #include "engine/plan/builder.h"
 
 static enum dr_code handles_rows(const struct dr_plan *plan, bool *is_out, struct dr_err *err)

@@ -5,8 +5,6 @@
  * may have none. The biggest groups are cut at the end. */
 #include "engine/job/sample.h"
 
-#include <string.h>
-
 #include "base/json_build.h"
 #include "base/set.h"
 #include "engine/archive_view/view.h"

@@ -3,7 +3,6 @@
  * can do. */
 #include "engine/operation/explain.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"

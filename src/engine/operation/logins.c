@@ -6,7 +6,6 @@
 
 #include "base/named.h"
 #include "base/secret.h"
-#include "base/url.h"
 #include "base/url_rules.h"
 #include "engine/option.h"
 

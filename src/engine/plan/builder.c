@@ -6,7 +6,6 @@
 
 #include <assert.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 void *dr_plan_alloc(struct dr_plan *p, size_t bytes)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list "collections" that several kinds of jobs have. No state. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/set.h"
 #include "engine/request/parse.h"

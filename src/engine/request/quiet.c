@@ -4,8 +4,6 @@
  * occurrence and ends at the last. */
 #include "engine/request/tuning_private.h"
 
-#include <inttypes.h>
-#include <string.h>
 #include <time.h>
 
 enum {

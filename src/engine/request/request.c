@@ -9,7 +9,6 @@
 
 #include "base/secret.h"
 #include "base/spool.h"
-#include "base/str.h"
 #include "data/mongosh.h"
 #include "data/warning.h"
 #include "engine/key.h"

@@ -3,7 +3,6 @@
  * that a batch is usually acknowledged when its turn comes. Runs on the step's thread. With a
  * second connection, a second thread reads and sends while the first erases. */
 #include <pthread.h>
-#include <string.h>
 
 #include "archive/remote/remote.h"
 #include "archive/writer/writer.h"

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "base/url.h"
-#include "base/words.h"
 #include "engine/operation/steer.h"
 #include "engine/step/step_private.h"
 #include "sql/db/sqldb_spare.h"

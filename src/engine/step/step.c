@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses how a lease's step is done or undone. */
-#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 

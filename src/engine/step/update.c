@@ -12,7 +12,6 @@
 
 #include "base/fault.h"
 #include "base/hex.h"
-#include "base/json_build.h"
 #include "base/json_scan.h"
 #include "engine/queue/outcome.h"
 #include "engine/step/step_private.h"

@@ -2,7 +2,6 @@
 /* Reads from the lists of conflicts which items nothing may refer to. No state; any thread. */
 #include "engine/undo/lost.h"
 
-#include "base/json_build.h"
 #include "engine/operation/steer.h"
 #include "engine/undo/conflicts.h"
 

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/json_build.h"
 #include "base/url.h"
 #include "engine/kind.h"
 #include "engine/operation/steer.h"

@@ -3,8 +3,6 @@
  *
  * The keeper refreshes it five times a second from the queue; workers ask it before every batch.
  * One mutex, held only for arithmetic. */
-#include <assert.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

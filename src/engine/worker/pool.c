@@ -2,9 +2,7 @@
 /* Starts and stops the pool's threads, and runs the keeper, which renews leases and reads desired
  * states.
  */
-#include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One worker thread: lease a step, ask the brakes, do one batch, save, repeat. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"

@@ -12,7 +12,6 @@
 #include "engine/archive_registry/certificate.h"
 #include "engine/encryption/encryption.h"
 #include "engine/expiry/erasures.h"
-#include "engine/privacy/erasure/erasure.h"
 #include "engine/step/step.h"
 
 enum { RESTARTS_MAX = 8, SKIPPING_MS_MAX = 200, WHEN_BYTES = 40 };

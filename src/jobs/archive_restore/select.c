@@ -12,7 +12,6 @@
 #include "engine/archive_registry/inventory.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/sample.h"
-#include "engine/operation/steer.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/sieve.h"
 #include "sql/rows/update.h"

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prepares a replay: walks through every place of the map, and takes the values whose hashes are on
  * record as the people and identifiers of the job. Only reads. Runs on the planning thread. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/url.h"
 #include "data/warning.h"
-#include "engine/job/sample.h"
 #include "engine/privacy/erasure/recall.h"
 #include "engine/queue/erasures.h"
 #include "jobs/subject_erase/kind_private.h"

@@ -13,7 +13,6 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/retired.h"
 #include "engine/plan/warnings.h"
-#include "engine/privacy/erasure/erasure.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_spare.h"

@@ -5,8 +5,6 @@
 #include <strings.h>
 
 #include "base/array.h"
-#include "base/named.h"
-#include "base/url.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
 

@@ -2,7 +2,6 @@
 /* Takes values out of items, and fills templates with them. Every value is a text. NULL and empty
  * values are left out, so they select nothing. */
 #include <ctype.h>
-#include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>

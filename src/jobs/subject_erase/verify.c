@@ -18,7 +18,6 @@
 #include "base/json_write.h"
 #include "base/unicode.h"
 #include "base/words.h"
-#include "engine/job/sample.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/verify_private.h"
 #include "sql/table/outline.h"

@@ -5,9 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/instant.h"
 #include "base/words.h"
-#include "base/zone.h"
 #include "data/warning.h"
 #include "sql/age/age.h"
 #include "sql/db/script.h"

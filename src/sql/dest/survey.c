@@ -12,7 +12,6 @@
 #include "sql/db/identity.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/dest/dest_private.h"
-#include "sql/walk/undo_check.h"
 
 enum { SHOWN_BYTES = 256 };
 

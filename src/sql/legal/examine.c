@@ -2,7 +2,6 @@
 /* Checks a new hold, and records what it means at this moment, so that no later session or change
  * gives it another meaning. Runs on the connection's thread. */
 #include <string.h>
-#include <strings.h>
 #include <text/sql/legal/postgres_kin.sql.h>
 
 #include "sql/db/script.h"

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Counts the rows of a hold wherever they are now: for the engine, and around each transaction that
  * could reach them. Runs on the connection's thread. */
-#include <inttypes.h>
-#include <string.h>
-
 #include "base/array.h"
 #include "base/words.h"
 #include "sql/legal/legal_private.h"

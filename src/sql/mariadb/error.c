@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Maps the error numbers of MariaDB, MySQL and the client library to drover's codes. */
-#include <assert.h>
 #include <errmsg.h>
 #include <stdio.h>
 #include <string.h>

@@ -3,10 +3,8 @@
  *
  * Dates and times are taken as their parts and written here, with exactly the column's digits; the
  * library's own conversion drops a fraction that is zero. */
-#include <assert.h>
 #include <math.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "sql/mariadb/mariadb_private.h"
 

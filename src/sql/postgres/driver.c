@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <poll.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "sql/postgres/postgres_private.h"
 

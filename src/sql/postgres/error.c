@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Maps PostgreSQL's SQLSTATEs to drover's codes. */
-#include <assert.h>
 #include <ctype.h>
 #include <fnmatch.h>
 #include <stdio.h>

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Statements: sent with text parameters (bytea binary), read row by row, so that memory holds one
  * row. All waiting is done here, with a limit, because libpq itself would wait for ever. */
-#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "sql/postgres/postgres_private.h"

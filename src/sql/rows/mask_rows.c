@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads and writes the masked columns of some rows, by their key. What is written is read back
  * under a savepoint; a refusal halves the rows until the one to blame is found. */
-#include <string.h>
-
 #include "data/value.h"
 #include "sql/rows/mask_private.h"
 

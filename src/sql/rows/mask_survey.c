@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"

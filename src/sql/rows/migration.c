@@ -9,7 +9,6 @@
 #include <text/sql/rows/postgres_old_type.sql.h>
 #include <text/sql/rows/postgres_reused_labels.sql.h>
 
-#include "base/text.h"
 #include "base/words.h"
 #include "sql/rows/rows_private.h"
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One call of the loader: its memory, its statements, and the reasons that it gives. */
-#include <stdio.h>
 #include <string.h>
 
 #include "data/value.h"

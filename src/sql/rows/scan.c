@@ -2,7 +2,6 @@
 /* Reads the rows that have the identity of some items: their key, or else all their values. Rows
  * without a key take one pass over the table, however many they are. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/words.h"
 #include "data/value.h"

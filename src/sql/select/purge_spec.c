@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/json.h"
-#include "base/json_build.h"
 #include "base/json_scan.h"
 #include "sql/select/select.h"
 #include "sql/text/sqltext.h"

@@ -9,7 +9,6 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
-#include "base/words.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table.h"
 #include "sql/text/traits.h"

@@ -2,10 +2,8 @@
 /* Reads the triggers and rules of a table. */
 #include <ctype.h>
 #include <fnmatch.h>
-#include <string.h>
 
 #include "base/array.h"
-#include "base/words.h"
 #include "sql/table/table_private.h"
 #include "sql/text/sqlscan.h"
 

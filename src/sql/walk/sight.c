@@ -7,7 +7,6 @@
 #include <text/sql/walk/sight_policies.sql.h>
 #include <text/sql/walk/sight_tables.sql.h>
 
-#include "base/words.h"
 #include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/str.h"
 #include "base/url.h"
 #include "shard_admin/shard.h"
 #include "tables/catalog/table_private.h"

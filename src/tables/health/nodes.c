@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "base/clock.h"
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "base/text.h"

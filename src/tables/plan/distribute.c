@@ -6,12 +6,10 @@
  *                  drop the plain table
  *   undistribute   begin, make the parked plain table, transfer, swap, hold,
  *                  drop the front and the shards, forget the table */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/json_build.h"
 #include "shard_admin/plain.h"
-#include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
 
 enum {

@@ -12,7 +12,6 @@
  * over. */
 #include <inttypes.h>
 
-#include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
 
 enum { STAGE_WORK = 1, STAGE_GRACE_PERIOD, STAGE_RETIRE, STAGE_END };

@@ -5,7 +5,6 @@
 #include "tables/rehearse/rehearse.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"

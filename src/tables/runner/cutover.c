@@ -9,7 +9,6 @@
  *
  * A large shard was compared beforehand (verify.c). Under the fence only its first row is checked,
  * which detects a TRUNCATE that left no log entry. */
-#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The runner and its handle, which keeps each node's URL and its open store. URLs
  * come from the catalog's records and are never shown. One thread at a time. */
-#include <assert.h>
-#include <inttypes.h>
 #include <string.h>
 
 #include "engine/operation/steer.h"

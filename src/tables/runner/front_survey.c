@@ -3,7 +3,6 @@
  * wrong, and collects the plan's warnings. */
 #include <string.h>
 
-#include "base/json_build.h"
 #include "data/warning.h"
 #include "shard_admin/plain.h"
 #include "tables/runner/fleet_private.h"

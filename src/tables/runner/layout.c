@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Works on whole layouts: copies rows from one to another, applies the logs, and compares both. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "shard_admin/layout.h"

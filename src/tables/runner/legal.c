@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps the jobs that destroy rows, drop and exec, away from a table under a legal hold. Moves lose
  * no rows, and are not concerned. Runs on the runner's thread. */
-#include <string.h>
-
 #include "engine/legal/legal_hold.h"
 #include "sql/text/sqlscan.h"
 #include "store/sharded.h"

@@ -5,9 +5,6 @@
  *
  * Only new copies get the log here. On a holder in use, a copied row could overwrite a newer write.
  */
-#include <inttypes.h>
-#include <string.h>
-
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "shard_admin/rows.h"

@@ -5,8 +5,6 @@
  * The index tells where the span ends. Both ends are keys of one type inside the range, so a
  * comparison of values selects exactly that part of the index. A document that is inserted into
  * the span at that moment is deleted with it, which is why the budget must allow a few more. */
-#include <string.h>
-
 #include "adapters/mongodb/documents/number_private.h"
 #include "adapters/mongodb/survey/survey_private.h"
 #include "adapters/mongodb/walk/walk_private.h"

@@ -4,7 +4,6 @@
  * gone. */
 #include <netdb.h>
 
-#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 

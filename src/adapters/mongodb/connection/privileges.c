@@ -3,7 +3,6 @@
  * thread. */
 #include <netdb.h>
 
-#include <stdio.h>
 #include <string.h>
 
 #include "adapters/mongodb/change/mask_private.h"

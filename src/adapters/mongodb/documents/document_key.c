@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The canonical key of an _id, and what a value may mean when a person types it. Pure. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "adapters/mongodb/documents/document_private.h"

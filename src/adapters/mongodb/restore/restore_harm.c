@@ -3,7 +3,6 @@
  * delete again, and those that would push others out of a capped collection. Runs on the handle's
  * thread. */
 #include <stdio.h>
-#include <string.h>
 
 #include "adapters/mongodb/restore/restore_private.h"
 

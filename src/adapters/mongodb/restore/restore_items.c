@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list of documents that a restore still has to decide on. Runs on the handle's thread. */
-#include <string.h>
-
 #include "adapters/mongodb/restore/restore_private.h"
 #include "base/hex.h"
 

@@ -2,7 +2,6 @@
 /* Turns "tenant_field" and "tenant" into a query. A command line has only text, and collections may
  * disagree about the type, so the query lists every value that is written as this text. Reads only,
  * on the handle's thread. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/change/erase_private.h"
 #include "adapters/mongodb/documents/number_private.h"
 #include "adapters/mongodb/survey/explain_private.h"
 #include "adapters/mongodb/survey/survey_private.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "adapters/mongodb/survey/explain_private.h"
-#include "adapters/mongodb/survey/survey_private.h"
 #include "adapters/mongodb/walk/walk_private.h"
 
 enum { PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33 };

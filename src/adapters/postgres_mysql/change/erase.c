@@ -10,7 +10,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
-#include <strings.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
 #include "base/backoff.h"

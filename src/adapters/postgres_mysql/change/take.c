@@ -8,7 +8,6 @@
  *
  * Where rows are locked, and after any other failure, the caller scans. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
 #include "base/fault.h"

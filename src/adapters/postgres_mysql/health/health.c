@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a server's health. A reading that this user may not take becomes a warning of the survey
  * and is not tried again. An unreachable replica is a reason to wait. */
-#include <assert.h>
 #include <stdio.h>
-#include <string.h>
 #include <text/adapters/postgres_mysql/health/standby_lag.sql.h>
 
 #include "adapters/postgres_mysql/sql_private.h"

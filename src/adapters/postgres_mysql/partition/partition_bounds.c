@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the partitions that a purge covers whole: turns their bounds into values of the column, and
  * lets sql/text/sqlcover.h prove the expression for them. Runs on the planning thread. */
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
 
 #include "adapters/postgres_mysql/partition/partition_private.h"
 #include "base/array.h"
-#include "base/json_build.h"
 #include "base/words.h"
 #include "sql/text/sqlcover.h"
 #include "sql/text/sqlscan.h"

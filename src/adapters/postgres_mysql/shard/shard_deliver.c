@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the lines of a parcel to one table, inside the caller's transaction. */
-#include <string.h>
-
 #include "adapters/postgres_mysql/shard/shard_packet_private.h"
 
 /* Both servers plan a long list of composite keys badly. */

@@ -2,8 +2,6 @@
 /* Applies the change log. It takes some entries, then reads the current rows for their keys and
  * replaces the targets' rows. Entries are deleted only after the targets have committed. Repeating
  * a batch is harmless. */
-#include <string.h>
-
 #include "adapters/postgres_mysql/shard/shard_private.h"
 
 enum { ROUNDS_MAX = 40, LEFT_EXACT_MAX = 100000, ENTRIES_MAX = 50000 };

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the rows of a range and the keys in its log, to find out whether copies are only late. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "adapters/postgres_mysql/shard/shard_private.h"
 #include "shard_admin/rows.h"

@@ -4,8 +4,6 @@
  *
  * Every node is locked for this source before the source is read. If a worker that was presumed
  * dead overlaps with its replacement, the later writer has therefore read the newer rows. */
-#include <string.h>
-
 #include "adapters/postgres_mysql/shard/shard_packet_private.h"
 #include "base/fault.h"
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Asks EXPLAIN whether a walk follows its index. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Surveys a database (in PostgreSQL, a schema): its tables, indexes, triggers and references. */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 

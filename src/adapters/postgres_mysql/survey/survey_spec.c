@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Surveys a purge by expression: its table, the key to walk, the current last key (later rows are
  * not purged), and whether the statements follow an index. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "adapters/postgres_mysql/sql_private.h"

@@ -2,8 +2,6 @@
 /* Checks that the rows of a range could be put back: before a plan promises it, and after a walk
  * that has left out the rows that could not. */
 #include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
 #include "data/warning.h"

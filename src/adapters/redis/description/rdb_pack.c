@@ -2,7 +2,6 @@
 /* The numbers and strings of Redis's RDB format, and its three packed lists. Pure. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "adapters/redis/description/rdb_private.h"
 #include "base/bytes.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/date.h"
-#include "base/json_build.h"
 #include "base/words.h"
 #include "engine/privacy/erasure/erasure_private.h"
 #include "engine/queue/later.h"

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/json_build.h"
 #include "base/set.h"
 #include "base/words.h"
 #include "engine/operation/stored.h"

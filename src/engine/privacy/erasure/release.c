@@ -2,7 +2,6 @@
 /* Takes a restored person off the record of an erasure. Their identifiers become shared values, so
  * that a combination with one of them, such as a tenant, still names the others. Also finds
  * the people whom a rollback could not restore. Any thread. */
-#include "base/json_build.h"
 #include "base/words.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure_private.h"

@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "archive/rows/cell.h"
-#include "base/json_build.h"
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
 #include "engine/privacy/subject/store.h"

@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <text/engine/queue/db/sql/daemon_turns.sql.h>
 #include <text/engine/queue/db/sql/daemon_unable.sql.h>
 #include <unistd.h>

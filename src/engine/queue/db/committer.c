@@ -6,9 +6,6 @@
  * commit, every job in it failed; if the connection was lost and nothing stored, the jobs run
  * again. The grouping needs no timer: while one commit waits for the disk, the next group gathers.
  */
-#include <assert.h>
-#include <string.h>
-
 #include "base/fault.h"
 #include "engine/queue/db/queue_private.h"
 

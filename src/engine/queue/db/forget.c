@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Removes old records: the audit and the rollback history of operations that
  * are gone, and workers that were last seen long ago. */
-#include <string.h>
-
 #include "engine/queue/db/queue_private.h"
 
 enum { SLICE_ROWS = 10000 };

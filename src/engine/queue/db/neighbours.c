@@ -17,7 +17,6 @@
 
 #include "base/backoff.h"
 #include "base/file.h"
-#include "base/str.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/db/queue_private.h"
 

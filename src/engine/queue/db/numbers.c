@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What health and alerts ask: who works on the queue, how deep it is, what failed. Reads touch the
  * operations that are not over and short tables of their own, never the steps. */
-#include <string.h>
-
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
 

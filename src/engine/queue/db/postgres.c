@@ -2,7 +2,6 @@
 /* The queue in PostgreSQL: opening, migrating, and the committer's transactions. Each takes one
  * advisory lock, so there is one writer at a time, as with SQLite. Nothing outlasts a transaction,
  * which lets it run through a pooler. */
-#include <inttypes.h>
 #include <string.h>
 #include <text/engine/queue/db/sql/daemon_offers.sql.h>
 #include <text/engine/queue/db/sql/daemon_running.sql.h>

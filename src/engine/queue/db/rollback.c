@@ -3,7 +3,6 @@
  * history. Everything that writes runs inside a committer job. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/fault.h"
 #include "base/str.h"

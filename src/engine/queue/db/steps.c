@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Moves steps, one or many, and updates the numbers that depend on them: counts by status, open
  * stages, the end. Everything here runs inside a committer job. */
-#include <assert.h>
 #include <stdio.h>
 #include <text/engine/queue/db/sql/count_stages.sql.h>
 #include <text/engine/queue/db/sql/count_steps.sql.h>

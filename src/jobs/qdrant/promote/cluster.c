@@ -9,7 +9,6 @@
 #include "adapters/qdrant/collection.h"
 #include "base/backoff.h"
 #include "base/json_build.h"
-#include "base/secret.h"
 #include "base/set.h"
 
 enum { TRIES_MAX = 10, RETRY_MS = 300, URL_BYTES = 512, PLACE_BYTES = 64 };

@@ -3,8 +3,6 @@
  * counts as done. Worker threads. */
 #include "jobs/qdrant/reshard/reshard_private.h"
 
-#include <inttypes.h>
-
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/legal/legal_hold.h"

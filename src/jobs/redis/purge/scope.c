@@ -2,9 +2,7 @@
 /* Says what a plan selects, and what the survey has found of it. Pure. */
 #include "jobs/redis/purge/kind.h"
 
-#include "base/json_build.h"
 #include "engine/plan/builder.h"
-#include "engine/plan/columns.h"
 
 enum { TEXT_BYTES = 40 };
 

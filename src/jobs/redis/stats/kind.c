@@ -2,11 +2,9 @@
 /* Describes the kind "redis.purge-stats" and the command `drover redis purge-stats`. */
 #include "jobs/redis/stats/kind.h"
 
-#include <string.h>
 #include <text/jobs/redis/stats/schema.yaml.h>
 
 #include "base/date.h"
-#include "base/str.h"
 #include "engine/option_shared.h"
 #include "jobs/redis/purge/servers.h"
 

@@ -8,8 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/str.h"
-#include "base/url.h"
 #include "base/words.h"
 #include "engine/request/parse.h"
 #include "jobs/redis/purge/servers.h"

@@ -7,7 +7,6 @@
 #include "jobs/sql/family/run_private.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 enum { CYCLE_ROWS_MAX = 1000000, TRIES_PER_LIMIT = 16 };
 

@@ -7,7 +7,6 @@
 #include <strings.h>
 #include <text/jobs/sql/family/postgres_columns.sql.h>
 
-#include "base/words.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "sql/text/sqltext.h"

@@ -13,7 +13,6 @@
 
 #include "base/fault.h"
 #include "base/hash.h"
-#include "base/json_build.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"

@@ -3,7 +3,6 @@
  * back from their archived bytes and compares, in a transaction that is rolled back. */
 #include "jobs/sql/family/run_private.h"
 
-#include "base/json_build.h"
 #include "base/redact.h"
 #include "data/consent.h"
 #include "data/warning.h"

@@ -4,9 +4,6 @@
  * thread. */
 #include "engine/request/age.h"
 
-#include <string.h>
-
-#include "base/url.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/select/purge_spec.h"

@@ -2,14 +2,12 @@
 /* The keys of a purge that its plan fixes: those of a list, and those of an expression that the
  * purge itself could change. Used by the purge with children too. Planning thread. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/json_build.h"
 #include "base/url.h"
 #include "data/warning.h"
 #include "engine/plan/builder.h"
-#include "engine/request/slices.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/select/purge_spec.h"

@@ -6,7 +6,6 @@
  *   drop      rename, hold until a date, drop: only the last has no undo
  *
  * Pure: reads request and survey, allocates from the plan's arena. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/clock.h"
