@@ -109,6 +109,8 @@ DR_MUST enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct
 /* --- context.c -------------------------------------------------------------------------------- */
 /* Open the data folder's queue once; `must_exist` for commands that only read or steer. */
 DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err);
+/* Leaves c->queue NULL when there is no data folder yet. */
+DR_MUST enum dr_code dr_cli_queue_if_any(struct dr_cli *c, struct dr_err *err);
 /* Create the log with `level` unless the operator named one. */
 DR_MUST enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err);
 /* Prints the warnings that arose while it ran, or only while it was rolled back. */
@@ -240,6 +242,7 @@ DR_MUST enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct d
 /* --- follow.c --------------------------------------------------------------------------------- */
 /* From here on, Ctrl-C finishes the current batch before exiting. */
 void dr_cli_become_graceful(struct dr_cli *c);
+bool dr_cli_is_stop_asked(void *arg); /* takes the struct dr_cli, for dr_wait_ms */
 /* Run the pool as owner until the operation ends (0: until nothing is left, or for ever), showing
  * progress. DR_STOPPED when the operator interrupted it. */
 DR_MUST enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever,

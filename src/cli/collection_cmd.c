@@ -141,10 +141,8 @@ enum dr_code dr_cli_collection_create(struct dr_cli *c, int *exit_out, struct dr
 static void print_shards(const json_t *list, const char *peer_label, long long own_peer)
 {
     char key[KEY_TEXT_BYTES];
-    json_t *shard;
-    size_t i;
-    json_array_foreach(list, i, shard)
-    {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *shard = json_array_get(list, i);
         const json_t *k = json_object_get(shard, "shard_key");
         bool is_local = json_object_get(shard, "peer_id") == NULL;
         (void)printf("  shard %-6lld %s %-16lld %-20s %s\n", dr_json_get_integer(shard, "shard_id"),
@@ -246,12 +244,10 @@ enum dr_code dr_cli_collection_promote(struct dr_cli *c, int *exit_out, struct d
 static void print_routes(const json_t *list)
 {
     char key[KEY_TEXT_BYTES];
-    json_t *route;
     json_t *replica;
-    size_t i;
     size_t k;
-    json_array_foreach(list, i, route)
-    {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *route = json_array_get(list, i);
         const json_t *shard_key = json_object_get(route, "shard_key");
         (void)printf(
             "%s: shard %lld%s%s\n", print_key(json_object_get(route, "id"), key, sizeof key),

@@ -52,6 +52,16 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
     return rc;
 }
 
+enum dr_code dr_cli_queue_if_any(struct dr_cli *c, struct dr_err *err)
+{
+    const enum dr_code rc = dr_cli_queue(c, true, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
 enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err)
 {
     if (c->log != NULL) {

@@ -78,13 +78,10 @@ static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struc
 static enum dr_code plan_draft(const struct dr_job_rules *rules, json_t *keys, struct dr_err *err)
 {
     json_t *job = NULL;
-    struct dr_prepared prepared = {0};
+    DR_AUTO(prepared) struct dr_prepared prepared = {0};
     enum dr_error_source error_source;
     DR_TRY(dr_policy_job(&(struct dr_policy){.keys = keys}, &job, err));
-    const enum dr_code rc =
-        dr_policy_prepare(rules, NULL, job, true, &prepared, &error_source, err);
-    dr_prepared_fini(&prepared);
-    return rc;
+    return dr_policy_prepare(rules, NULL, job, true, &prepared, &error_source, err);
 }
 
 static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)

@@ -340,7 +340,7 @@ enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, int64_t op_id,
     return work(c, op_id, false, choice, err);
 }
 
-static bool is_asked(void *arg)
+bool dr_cli_is_stop_asked(void *arg)
 {
     const struct dr_cli *c = arg;
     return atomic_load(&c->stop->is_asked);
@@ -372,7 +372,8 @@ enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_
         on_tick(&w);
         json_decref(*op_json);
         *op_json = NULL;
-        rc = dr_wait_ms(ms, is_asked, c) ? DR_STOPPED : dr_cli_fetch_op(c, op_id, op_json, err);
+        rc = dr_wait_ms(ms, dr_cli_is_stop_asked, c) ? DR_STOPPED
+                                                     : dr_cli_fetch_op(c, op_id, op_json, err);
     }
     finish_line(&w);
     return rc == DR_STOPPED ? fail_unwatched(op_id, err) : rc;
@@ -402,7 +403,7 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
                                op_id);
         }
         on_tick(&w);
-    } while (!dr_wait_ms(POLL_MS, is_asked, c) &&
+    } while (!dr_wait_ms(POLL_MS, dr_cli_is_stop_asked, c) &&
              (!waits_in_pause || dr_queue_is_attended(c->queue, op_id, holder, sizeof holder)));
     finish_line(&w);
     if (atomic_load(&c->stop->is_asked)) {

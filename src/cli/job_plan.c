@@ -141,17 +141,19 @@ enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepared *p,
     return dr_job_store(c->queue, p, &put, op_id_out, NULL, &c->error_source, err);
 }
 
-static enum dr_code show_prepared(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)
+enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
+    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_TRY(dr_cli_prepare(c, job, name, &p, err));
     int64_t op_id = 0;
     uint64_t steps_max = dr_args_u64(c->args, "steps", STEPS_SHOWN_DEFAULT);
     DR_AUTO(json) json_t *sample = NULL;
-    DR_TRY(take_sample(c, p, &sample, err));
-    if (dr_args_has(c->args, "save") && !dr_job_is_nothing_due(p)) {
+    DR_TRY(take_sample(c, &p, &sample, err));
+    if (dr_args_has(c->args, "save") && !dr_job_is_nothing_due(&p)) {
         DR_TRY(dr_cli_queue(c, false, err));
-        DR_TRY(dr_cli_store_plan(c, p, DR_DESIRED_UNAPPROVED, &op_id, err));
+        DR_TRY(dr_cli_store_plan(c, &p, DR_DESIRED_UNAPPROVED, &op_id, err));
     }
-    DR_TRY(print_plan(c, p, op_id, steps_max, sample, err));
+    DR_TRY(print_plan(c, &p, op_id, steps_max, sample, err));
     if (op_id != 0) {
         if (!c->is_json) {
             (void)printf("stored as operation %lld\n", (long long)op_id);
@@ -159,17 +161,6 @@ static enum dr_code show_prepared(struct dr_cli *c, const struct dr_prepared *p,
         dr_cli_say(c, "it runs only when somebody approves it: drover run %lld", (long long)op_id);
     }
     return DR_OK;
-}
-
-enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
-{
-    struct dr_prepared p;
-    enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
-    if (rc == DR_OK) {
-        rc = show_prepared(c, &p, err);
-    }
-    dr_prepared_fini(&p);
-    return rc;
 }
 
 static enum dr_code print_and_report(struct dr_cli *c, const struct dr_prepared *p,
@@ -197,15 +188,13 @@ static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, 
 enum dr_code dr_cli_try_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                             struct dr_err *err)
 {
-    struct dr_prepared p;
+    DR_AUTO(prepared) struct dr_prepared p = {0};
     dr_mono_ms begin = dr_mono_now();
-    enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
-    if (rc == DR_OK && dr_args_has(c->args, "rehearse") && !dr_job_is_nothing_due(&p)) {
-        rc = dr_cli_rehearse(c, &p, exit_out, err);
-    } else if (rc == DR_OK) {
-        rc = show_dry_run(c, &p, begin, err);
-        *exit_out = dr_plan_is_incomplete(p.plan) ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
+    DR_TRY(dr_cli_prepare(c, job, name, &p, err));
+    if (dr_args_has(c->args, "rehearse") && !dr_job_is_nothing_due(&p)) {
+        return dr_cli_rehearse(c, &p, exit_out, err);
     }
-    dr_prepared_fini(&p);
+    const enum dr_code rc = show_dry_run(c, &p, begin, err);
+    *exit_out = dr_plan_is_incomplete(p.plan) ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
     return rc;
 }

@@ -17,17 +17,6 @@ static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mo
     return dr_cli_say_nothing_due(c, result, err);
 }
 
-/* Leaves c->queue NULL when there is no data folder yet. */
-static enum dr_code open_existing_queue(struct dr_cli *c, struct dr_err *err)
-{
-    enum dr_code rc = dr_cli_queue(c, true, err);
-    if (rc == DR_NOT_FOUND) {
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    return rc;
-}
-
 /* Before the survey: a repeat must find its operation even after that has erased everything. */
 static enum dr_code find_repeat(struct dr_cli *c, const json_t *job, int64_t *op_id_out,
                                 struct dr_err *err)
@@ -36,7 +25,7 @@ static enum dr_code find_repeat(struct dr_cli *c, const json_t *job, int64_t *op
     if (key == NULL) {
         return DR_OK;
     }
-    DR_TRY(open_existing_queue(c, err));
+    DR_TRY(dr_cli_queue_if_any(c, err));
     if (c->queue != NULL) {
         DR_TRY(dr_job_find(c->queue, key, job, op_id_out, err));
     }

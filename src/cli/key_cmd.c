@@ -196,17 +196,6 @@ enum dr_code dr_cli_key_show(struct dr_cli *c, int *exit_out, struct dr_err *err
 
 /* ---- list ---- */
 
-/* A data folder that has never run anything has no archives. */
-static enum dr_code open_queue_if_any(struct dr_cli *c, struct dr_err *err)
-{
-    const enum dr_code rc = dr_cli_queue(c, true, err);
-    if (rc == DR_NOT_FOUND) {
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    return rc;
-}
-
 /* Takes the key's entry out of `counts`. `key` is NULL where only its id is known. */
 static void add_row(json_t **rows, json_t *counts, const char *id, const struct dr_public_key *key,
                     const char *role)
@@ -257,7 +246,7 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
     DR_AUTO(json) json_t *counts = NULL;
     DR_AUTO(json) json_t *rows = json_array();
     struct dr_err why = {0};
-    DR_TRY(open_queue_if_any(c, err));
+    DR_TRY(dr_cli_queue_if_any(c, err));
     if (c->queue != NULL) {
         DR_TRY(dr_registry_count_keys(c->queue, &counts, err));
     }
@@ -319,7 +308,7 @@ enum dr_code dr_cli_key_rotate(struct dr_cli *c, int *exit_out, struct dr_err *e
     if (removed == NULL) {
         return dr_fail_text(err);
     }
-    DR_TRY(open_queue_if_any(c, err));
+    DR_TRY(dr_cli_queue_if_any(c, err));
     DR_TRY(dr_key_file_extend(path, &key, err));
     dr_cli_say(c, "The new key %s is in %s. Update every copy of that file.", key.id, path);
     DR_TRY(is_noted_file(path) ? write_note(c, noted("key_file"), &key, err) : DR_OK);
@@ -372,7 +361,8 @@ enum dr_code dr_cli_key_reseal(struct dr_cli *c, int *exit_out, struct dr_err *e
     struct dr_resealing r = {0};
     DR_AUTO(json) json_t *removed = json_array();
     DR_TRY(read_added(c, &r.added, err));
-    DR_TRY(dr_args_has(c->args, "revoke") ? dr_cli_queue(c, true, err) : open_queue_if_any(c, err));
+    DR_TRY(dr_args_has(c->args, "revoke") ? dr_cli_queue(c, true, err)
+                                          : dr_cli_queue_if_any(c, err));
     DR_TRY(read_revoked(c, &r.added, &removed, err));
     r.removed = removed;
     return reseal(c, &r, err);

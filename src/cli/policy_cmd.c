@@ -273,9 +273,8 @@ static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *
     json_t *summary = NULL;
     json_t *error = json_null();
     DR_AUTO(free) char *objection = NULL;
-    struct dr_prepared p = {0};
+    DR_AUTO(prepared) struct dr_prepared p = {0};
     const enum dr_code rc = plan_policy(c, policy, &p, &summary, &objection, &why);
-    dr_prepared_fini(&p);
     if (rc != DR_OK) {
         *exit_out = *exit_out != DR_EXIT_DONE ? *exit_out : (int)dr_exit_of(rc, c->error_source);
         error = json_pack("{s:s, s:o}", "code", dr_code_name(rc), "message",
@@ -322,9 +321,7 @@ enum dr_code dr_cli_policy_plan(struct dr_cli *c, int *exit_out, struct dr_err *
             return dr_policy_fail_unknown(c->word[i], err);
         }
     }
-    const enum dr_code rc = dr_cli_queue(c, true, err);
-    DR_TRY(rc == DR_NOT_FOUND ? DR_OK : rc); /* nothing has run yet */
-    dr_err_clear(err);
+    DR_TRY(dr_cli_queue_if_any(c, err));
     json_t *list = json_array();
     for (size_t i = 0; list != NULL && i < (c->word_count > 0 ? c->word_count : set->count); i++) {
         const struct dr_policy *p =

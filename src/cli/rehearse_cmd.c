@@ -19,16 +19,14 @@ static void print_rehearsal(const struct dr_rehearsal *r, int64_t op_id)
 {
     char forward[32];
     char undo[32];
-    size_t i;
-    json_t *one;
     (void)printf(
         "rehearsal (operation %lld): %llu steps done in %s, %llu undone in %s, %llu of them "
         "left something different\n",
         (long long)op_id, (unsigned long long)r->steps,
         dr_human_ms(r->forward_us / 1000, forward, sizeof forward), (unsigned long long)r->undone,
         dr_human_ms(r->undo_us / 1000, undo, sizeof undo), (unsigned long long)r->differing);
-    json_array_foreach(r->differences, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(r->differences); i++) {
+        const json_t *one = json_array_get(r->differences, i);
         (void)printf("  step %lld: %s\n", dr_json_get_integer(one, "step"),
                      dr_json_get_text(one, "title"));
         print_lines(one, "missing", "missing:");

@@ -91,12 +91,6 @@ struct exchange {
     bool may_pass;    /* the last failure is worth waiting out */
 };
 
-static bool is_asked(void *arg)
-{
-    const struct dr_cli *c = arg;
-    return atomic_load(&c->stop->is_asked);
-}
-
 static bool take_piece(void *arg, const char *data, size_t bytes)
 {
     struct exchange *x = arg;
@@ -109,7 +103,7 @@ static enum dr_code wait_for(struct dr_cli *c, struct dr_http *h, struct dr_http
 {
     bool has = false;
     while (!has) { /* the request's own timeout ends it */
-        if (is_asked(c)) {
+        if (dr_cli_is_stop_asked(c)) {
             return dr_fail(err, DR_STOPPED, "interrupted");
         }
         DR_TRY(dr_http_wait(h, WAIT_MS, answer, &has, err));
@@ -304,7 +298,7 @@ static enum dr_code attempt_patiently(struct exchange *x, json_t **out, struct d
     }
     for (uint64_t ms = AGAIN_MS_MIN; x->may_pass && (uint64_t)(dr_mono_now() - begin) < wait_ms;
          ms = ms < AGAIN_MS_MAX / 2 ? 2 * ms : AGAIN_MS_MAX) {
-        (void)dr_wait_ms(ms, is_asked, c);
+        (void)dr_wait_ms(ms, dr_cli_is_stop_asked, c);
         json_decref(*out);
         *out = NULL;
         dr_err_clear(err);

@@ -39,7 +39,7 @@ static bool names_a_store(json_t *job)
  * stands for. */
 static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
-    struct dr_prepared p;
+    DR_AUTO(prepared) struct dr_prepared p = {0};
     const char *key = dr_cli_idempotency_key(c);
     if (dr_args_has(c->args, "rehearse")) {
         return dr_fail(err, DR_USAGE,
@@ -58,9 +58,7 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
     if (c->server != NULL && names_a_store(job)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_cli_parse_job(c, job, name, &p, err);
-    dr_prepared_fini(&p);
-    return rc;
+    return dr_cli_parse_job(c, job, name, &p, err);
 }
 
 static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r,
@@ -79,13 +77,9 @@ static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r
 /* For a daemon of an older version, which shows no plan: the question shows what the job says. */
 static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
-    struct dr_prepared p;
-    enum dr_code rc = dr_cli_parse_job(c, job, name, &p, err);
-    if (rc == DR_OK) {
-        rc = confirm_request(c, p.request, err);
-    }
-    dr_prepared_fini(&p);
-    return rc;
+    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_TRY(dr_cli_parse_job(c, job, name, &p, err));
+    return confirm_request(c, p.request, err);
 }
 
 /* Release *output_out in any case. */

@@ -60,10 +60,8 @@ static void print_table(const json_t *t)
 
 static const json_t *find(const json_t *list, const char *name)
 {
-    size_t i;
-    json_t *one;
-    json_array_foreach((json_t *)list, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *one = json_array_get(list, i);
         if (strcmp(dr_json_get_string(one, "name"), name) == 0) {
             return one;
         }
@@ -99,8 +97,6 @@ static enum dr_code read_tables(struct dr_cli *c, json_t **out, struct dr_err *e
 
 static enum dr_code show(struct dr_cli *c, const json_t *list, struct dr_err *err)
 {
-    size_t i;
-    json_t *one;
     if (c->word_count > 0) {
         const json_t *t = find(list, c->word[0]);
         if (t == NULL) {
@@ -123,9 +119,8 @@ static enum dr_code show(struct dr_cli *c, const json_t *list, struct dr_err *er
     }
     (void)printf("%-24s %-10s %-10s %6s %3s %5s  %s\n", "TABLE", "STATE", "ENGINE", "SHARDS", "RF",
                  "NODES", "HELD BY");
-    json_array_foreach((json_t *)list, i, one)
-    {
-        print_line(one);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        print_line(json_array_get(list, i));
     }
     return DR_OK;
 }
@@ -191,8 +186,6 @@ static const char *holder_text(const json_t *holder)
 enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *answer = NULL;
-    size_t i;
-    json_t *one;
     DR_AUTO(json) json_t *ids = NULL;
     DR_TRY(dr_cli_ids(c, &ids, err));
     DR_TRY(c->server != NULL ? route_there(c, ids, &answer, err)
@@ -200,8 +193,8 @@ enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *
     if (c->is_json) {
         return dr_cli_put_json(json_incref(answer), err);
     }
-    json_array_foreach(answer, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(answer); i++) {
+        const json_t *one = json_array_get(answer, i);
         size_t k;
         json_t *holder;
         const json_t *id = json_object_get(one, "id");

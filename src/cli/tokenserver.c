@@ -227,8 +227,7 @@ static enum dr_code look_at_holds(struct hold_watch *w)
     if (w->why.code != DR_OK || dr_mono_now() < w->next_look) {
         return w->why.code;
     }
-    enum dr_code rc = dr_cli_queue(c, true, &err);
-    rc = rc == DR_NOT_FOUND ? DR_OK : rc;
+    enum dr_code rc = dr_cli_queue_if_any(c, &err);
     if (rc == DR_OK) {
         rc = dr_legal_hold_version(c->queue, &version, &err);
     }

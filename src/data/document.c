@@ -16,13 +16,12 @@ const char *dr_document_attached_name(const char *name, struct dr_arena *a)
 bool dr_document_is_attached(const char *schema)
 {
     const char *encoding = NULL, *name = NULL;
+    DR_AUTO(json)
     json_t *j =
         schema == NULL || strstr(schema, ".chunks\"") == NULL ? NULL : json_loads(schema, 0, NULL);
-    const bool is_attached =
-        json_unpack(j, "{s:s, s:[{s:s}]}", "encoding", &encoding, "tables", "table", &name) == 0 &&
-        strcmp(encoding, "bson") == 0 && dr_glob_match("?*.chunks", name);
-    json_decref(j);
-    return is_attached;
+    return json_unpack(j, "{s:s, s:[{s:s}]}", "encoding", &encoding, "tables", "table", &name) ==
+               0 &&
+           strcmp(encoding, "bson") == 0 && dr_glob_match("?*.chunks", name);
 }
 
 static const struct dr_document_ops *(*find_ops)(struct dr_err *err);

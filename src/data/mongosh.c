@@ -267,13 +267,12 @@ static json_t *parse_call(struct parser *p)
         p->at = start;
         return fail(p, "a filter has no variables; put text in quotes");
     }
-    json_t *arguments = has_arguments ? parse_members(p, ')') : made(p, json_array());
+    DR_AUTO(json) json_t *arguments = has_arguments ? parse_members(p, ')') : made(p, json_array());
     json_t *value = NULL;
     call.arguments = arguments;
     if (arguments != NULL && mongosh_evaluate(&call, &value, p->err) != DR_OK) {
         p->at = start;
     }
-    json_decref(arguments);
     return value;
 }
 

@@ -90,10 +90,8 @@ static uint64_t longest_idle_ms(const struct dr_health_report *r)
         if (strcmp(f->type, "stuck_operations") != 0 && strcmp(f->type, "owner_missing") != 0) {
             continue;
         }
-        size_t n;
-        json_t *one;
-        json_array_foreach(f->details, n, one)
-        {
+        for (size_t n = 0; n < json_array_size(f->details); n++) {
+            const json_t *one = json_array_get(f->details, n);
             json_int_t ms = dr_json_get_integer(one, "idle_ms");
             longest = ms > 0 && (uint64_t)ms > longest ? (uint64_t)ms : longest;
         }

@@ -20,10 +20,8 @@ enum { THREADS_MAX = 256, HOSTS_MAX = 256, PATH_BYTES = 4096 };
 static enum dr_code read_protect(struct dr_config *c, const json_t *list, const char *name,
                                  struct dr_err *err)
 {
-    size_t i;
-    json_t *item;
-    json_array_foreach((json_t *)list, i, item)
-    {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
         const char *text = json_string_value(item);
         if (text == NULL || text[0] == '\0') {
             return dr_fail(err, DR_INPUT, "%s.protect[%zu]: must be a name or a pattern", name, i);

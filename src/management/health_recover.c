@@ -112,11 +112,9 @@ static enum dr_code heal_op(struct recovery *v, int64_t op_id, struct dr_err *er
 
 static enum dr_code heal_ops(struct recovery *v, const struct dr_finding *f, struct dr_err *err)
 {
-    size_t i;
-    json_t *one;
     DR_TRY(act(v, "quarantined steps with temporary errors were queued again", err));
-    json_array_foreach(f->details, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(f->details); i++) {
+        const json_t *one = json_array_get(f->details, i);
         DR_TRY(heal_op(v, dr_json_get_integer(one, "operation"), err));
     }
     return DR_OK;

@@ -75,9 +75,8 @@ static void deliver(struct dr_outbox *o, int i, const struct dr_delivery *d)
     while (json_array_size(h->unsent) > 0 && dr_mono_now() < until &&
            (d->may_send == NULL || d->may_send(d->arg))) {
         struct dr_err err = {0};
-        char *text = dr_json_text(json_array_get(h->unsent, 0));
+        DR_AUTO(free) char *text = dr_json_text(json_array_get(h->unsent, 0));
         enum dr_code rc = text == NULL ? dr_fail_text(&err) : ways[i].send(h->target, text, &err);
-        dr_free(text);
         if (rc != DR_OK) {
             dr_log(o->log, DR_LOG_WARN, "a message could not be sent and is kept",
                    "by=%s what=%s why=%s", ways[i].name, o->what, err.msg);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/html.h"
 #include "base/words.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
@@ -41,19 +42,6 @@ static const char *text_of(const json_t *value, char word[WORD_BYTES])
     return json_is_string(value) ? json_string_value(value) : "-";
 }
 
-void dr_html_add_element(struct dr_str *out, const char *tag, const char *text)
-{
-    dr_str_addf(out, "<%s>", tag);
-    for (; *text != '\0'; text++) {
-        if (strchr("<>&", *text) != NULL) {
-            dr_str_addf(out, "&#%d;", *text);
-        } else {
-            dr_str_addc(out, *text);
-        }
-    }
-    dr_str_addf(out, "</%s>", tag);
-}
-
 static void add_row(struct dr_str *out, json_t *row, bool is_head)
 {
     char word[WORD_BYTES];
@@ -62,8 +50,8 @@ static void add_row(struct dr_str *out, json_t *row, bool is_head)
     dr_str_add(out, "<tr>");
     json_object_foreach(row, key, value)
     {
-        dr_html_add_element(out, is_head ? "th" : "td",
-                            is_head ? label_of(key, word) : text_of(value, word));
+        dr_html_add(out, is_head ? "th" : "td",
+                    is_head ? label_of(key, word) : text_of(value, word));
     }
     dr_str_add(out, "</tr>\n");
 }
@@ -154,21 +142,21 @@ void dr_certificate_page(const json_t *facts, struct dr_str *out)
                     "td,th{border-bottom:1px solid #bbb;text-align:right}\n"
                     "tr>:first-child{text-align:left}\n"
                     "</style>\n<h1>Certificate of deletion</h1>\n");
-    dr_html_add_element(out, "p", verdict_of(facts));
+    dr_html_add(out, "p", verdict_of(facts));
     dr_str_add(out, "\n<dl>\n");
     json_object_foreach((json_t *)facts, key, value)
     {
         if (strcmp(key, "result") == 0) { /* it stands above */
             continue;
         }
-        dr_html_add_element(out, "dt", label_of(key, word));
+        dr_html_add(out, "dt", label_of(key, word));
         dr_str_add(out, "<dd>");
         if (json_array_size(value) > 0) {
             add_table(out, value);
         } else {
-            dr_html_add_element(out, "span", text_of(value, word));
+            dr_html_add(out, "span", text_of(value, word));
             dr_str_addc(out, ' ');
-            dr_html_add_element(out, "small", meaning_of(facts, key));
+            dr_html_add(out, "small", meaning_of(facts, key));
         }
         dr_str_add(out, "</dd>\n");
     }

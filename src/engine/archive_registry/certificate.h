@@ -26,8 +26,6 @@ DR_MUST enum dr_code dr_certificate_withdraw(struct dr_queue *q, int64_t op_id, 
  * certificate no longer says "verified". Durable. */
 DR_MUST enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *entry,
                                           bool is_copy, struct dr_err *err);
-/* Appends <tag>text</tag>, with the text escaped. */
-void dr_html_add_element(struct dr_str *out, const char *tag, const char *text);
 /* An HTML page to print. It has no script and loads nothing. */
 void dr_certificate_page(const json_t *facts, struct dr_str *out);
 /* The facts and the path of the page, for a terminal. False if there is no certificate. */

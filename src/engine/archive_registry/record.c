@@ -66,11 +66,8 @@ static bool hide_secrets(json_t *j) // NOLINT(misc-no-recursion)
     }
     const size_t bytes = json_string_length(j);
     const size_t room = 2 * bytes + HIDING_ROOM_BYTES;
-    char *text = dr_malloc(room);
-    is_fine = text != NULL &&
-              json_string_set(j, dr_secret_hide(json_string_value(j), bytes, text, room)) == 0;
-    dr_free(text);
-    return is_fine;
+    DR_AUTO(free) char *text = dr_malloc(room);
+    return json_string_set(j, dr_secret_hide(json_string_value(j), bytes, text, room)) == 0;
 }
 
 /* JSON's null for a text that is missing or cannot be parsed. NULL if a text is not UTF-8. */

@@ -7,18 +7,8 @@
 
 static enum dr_code handles_rows(const struct dr_plan *plan, bool *is_out, struct dr_err *err)
 {
-    struct dr_plan_iter *steps = NULL;
-    struct dr_plan_step step;
-    bool has_step = true;
     *is_out = plan->request->source_op != 0 || plan->request->erasure != NULL;
-    dr_plan_begin(plan, &steps);
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && has_step && !*is_out) {
-        rc = dr_plan_next(steps, &step, &has_step, err);
-        *is_out = rc == DR_OK && has_step && step.kind == DR_STEP_ERASE;
-    }
-    dr_plan_end(steps);
-    return rc;
+    return *is_out ? DR_OK : dr_plan_has_erase_step(plan, is_out, err);
 }
 
 /* Among the newest operations, the last whose archive is encrypted and kept. Its id is 0 if there

@@ -193,23 +193,25 @@ static enum dr_code confirm_store(const struct call *c, const json_t *job,
     return dr_address_compare(&plan, &p->identity, err);
 }
 
-static enum dr_code plan_child(const struct call *c, const json_t *job, enum purpose purpose,
-                               struct dr_prepared *p, json_t **summary_out, struct dr_err *err)
+/* DR_OK if nothing is due. mark.pass counts the children since the step last failed. */
+static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
+                                json_t **summary_out, struct dr_err *err)
 {
+    DR_AUTO(prepared) struct dr_prepared p = {0};
     DR_AUTO(json) json_t *tuning = NULL;
     DR_AUTO(free) char *text = NULL;
     DR_TRY(dr_queue_texts(c->queue, c->lease->op_id, NULL, NULL, &text, err));
     DR_TRY(text && *text ? dr_json_parse("tuning", text, strlen(text), &tuning, err) : DR_OK);
     const uint64_t limit = dr_json_get_count(tuning, "max_items");
     (void)json_object_del(tuning, "max_items");
-    DR_TRY(prepare(c->context, job, tuning, c->lease->op_id, purpose, p, err));
-    if (json_is_integer(json_object_get(job, "max_items")) && p->request != NULL &&
-        p->request->max_items == 0) {
-        p->request->tuning.max_items = limit; /* jobs with "max_items": 0 share their parent's */
+    DR_TRY(prepare(c->context, job, tuning, c->lease->op_id, purpose, &p, err));
+    if (json_is_integer(json_object_get(job, "max_items")) && p.request != NULL &&
+        p.request->max_items == 0) {
+        p.request->tuning.max_items = limit; /* jobs with "max_items": 0 share their parent's */
     }
-    DR_TRY(confirm_store(c, job, p, err));
-    if (dr_job_is_nothing_due(p)) {
-        return summary_out == NULL ? DR_OK : dr_plan_to_json(p->plan, false, summary_out, err);
+    DR_TRY(confirm_store(c, job, &p, err));
+    if (dr_job_is_nothing_due(&p)) {
+        return summary_out == NULL ? DR_OK : dr_plan_to_json(p.plan, false, summary_out, err);
     }
     if (c->lease->checkpoint.pass >= DR_CHILD_ROUNDS_MAX) {
         c->lease->checkpoint.pass = 0;
@@ -218,17 +220,7 @@ static enum dr_code plan_child(const struct call *c, const json_t *job, enum pur
             "new items were found in each of %d rounds; stop what writes them, then retry",
             DR_CHILD_ROUNDS_MAX);
     }
-    return store_child(c, p, err);
-}
-
-/* DR_OK if nothing is due. mark.pass counts the children since the step last failed. */
-static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
-                                json_t **summary_out, struct dr_err *err)
-{
-    struct dr_prepared p = {0};
-    const enum dr_code rc = plan_child(c, job, purpose, &p, summary_out, err);
-    dr_prepared_fini(&p);
-    return rc;
+    return store_child(c, &p, err);
 }
 
 /* Children stop and resume with their parent, so the desired state has changed since the step was

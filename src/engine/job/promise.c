@@ -67,19 +67,12 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
 /* A runner that erases keeps its journal in the archive, even if it keeps no rows there. */
 static enum dr_code needs_archive(const struct dr_plan *p, bool *is_out, struct dr_err *err)
 {
-    struct dr_plan_iter *steps = NULL;
-    struct dr_plan_step step;
     *is_out = (!dr_plan_is_irreversible(p) && p->request->archive_days > 0) ||
               p->request->erasure != NULL;
-    bool has_step = !*is_out && p->request->kind->runner != NULL;
-    dr_plan_begin(p, &steps);
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && has_step && !*is_out) {
-        rc = dr_plan_next(steps, &step, &has_step, err);
-        *is_out = rc == DR_OK && has_step && step.kind == DR_STEP_ERASE;
+    if (*is_out || p->request->kind->runner == NULL) {
+        return DR_OK;
     }
-    dr_plan_end(steps);
-    return rc;
+    return dr_plan_has_erase_step(p, is_out, err);
 }
 
 enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char *url,

@@ -105,7 +105,7 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
         dr_session_close(&p->session);
     }
     for (bool is_refused = true; is_refused;) {
-        struct dr_prepared next = {0};
+        DR_AUTO(prepared) struct dr_prepared next = {0};
         enum dr_error_source error_source = DR_AT_NOTHING;
         const bool is_lifted = give_consent(rules, job, why.consent, &next);
         const unsigned consent = is_lifted ? why.consent : DR_CONSENT_NONE;
@@ -120,7 +120,6 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
             is_refused = dr_job_plan(rules, context, &next, &error_source, &why) != DR_OK ||
                          needs_children(&next, &why);
         }
-        dr_prepared_fini(&next);
     }
     return dr_json_get_text(json_array_get(list, 0), "key") == NULL ? NULL : json_incref(list);
 }

@@ -314,35 +314,30 @@ static enum dr_code tell_trouble(struct telling *t, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code tell_all(struct telling *t, struct dr_err *err)
-{
-    DR_TRY(dr_steer_read_tuning(t->q, t->op->id, &t->tuning, err));
-    bool is_over = dr_op_status_is_final(t->op->status) || dr_op_is_incomplete(t->op);
-    tell_state(t);
-    tell_worker(t);
-    dr_show_family(t->q, t->op, t->out);
-    const bool is_cut = dr_show_is_interrupted(t->q, t->op);
-    DR_TRY(tell_steps(t, DR_S_LEASED, is_cut ? "Interrupted in" : "Now:", NOW_SHOWN, false, err));
-    DR_TRY(tell_steps(t, DR_S_UNDOING, is_cut ? "Interrupted while undoing" : "Now undoing",
-                      NOW_SHOWN, false, err));
-    if (!is_over) {
-        tell_limits(t);
-        tell_disk(t);
-        DR_TRY(dr_each_op(t->q, tell_if_goes_first, t, err));
-    }
-    DR_TRY(tell_trouble(t, err));
-    if (!is_over && t->op->desired_state != DR_DESIRED_ROLLBACK) {
-        DR_TRY(tell_steps(t, DR_S_CREATED, "Next:", NEXT_SHOWN, false, err));
-    }
-    tell_undo(t);
-    return DR_OK;
-}
-
 enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out,
                            struct dr_err *err)
 {
     struct telling t = {.q = q, .op = op, .out = out, .now = dr_wall_now()};
-    return tell_all(&t, err);
+    DR_TRY(dr_steer_read_tuning(q, op->id, &t.tuning, err));
+    bool is_over = dr_op_status_is_final(op->status) || dr_op_is_incomplete(op);
+    tell_state(&t);
+    tell_worker(&t);
+    dr_show_family(q, op, out);
+    const bool is_cut = dr_show_is_interrupted(q, op);
+    DR_TRY(tell_steps(&t, DR_S_LEASED, is_cut ? "Interrupted in" : "Now:", NOW_SHOWN, false, err));
+    DR_TRY(tell_steps(&t, DR_S_UNDOING, is_cut ? "Interrupted while undoing" : "Now undoing",
+                      NOW_SHOWN, false, err));
+    if (!is_over) {
+        tell_limits(&t);
+        tell_disk(&t);
+        DR_TRY(dr_each_op(q, tell_if_goes_first, &t, err));
+    }
+    DR_TRY(tell_trouble(&t, err));
+    if (!is_over && op->desired_state != DR_DESIRED_ROLLBACK) {
+        DR_TRY(tell_steps(&t, DR_S_CREATED, "Next:", NEXT_SHOWN, false, err));
+    }
+    tell_undo(&t);
+    return DR_OK;
 }
 
 static json_t *lines_of(const struct dr_str *text)

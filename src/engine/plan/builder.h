@@ -128,6 +128,8 @@ DR_MUST enum dr_code dr_plan_guard_collection(const struct dr_plan *p,
 DR_MUST enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_err *err);
 /* Whether every selected row may have children. `referenced` is the survey's count of such rows. */
 bool dr_plan_may_keep_all(const struct dr_collection *c, uint64_t referenced);
+DR_MUST enum dr_code dr_plan_has_erase_step(const struct dr_plan *plan, bool *is_out,
+                                            struct dr_err *err);
 /* Whether the job may select every item of the collection. */
 bool dr_plan_may_take_all(const struct dr_plan *p, const struct dr_collection *c);
 /* Refuses a filter that does not fit the collection, or may match every `item` ("row"). */

@@ -83,6 +83,22 @@ void dr_plan_end(struct dr_plan_iter *it)
     }
 }
 
+enum dr_code dr_plan_has_erase_step(const struct dr_plan *plan, bool *is_out, struct dr_err *err)
+{
+    struct dr_plan_iter *steps = NULL;
+    struct dr_plan_step step;
+    bool has_step = true;
+    *is_out = false;
+    dr_plan_begin(plan, &steps);
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && has_step && !*is_out) {
+        rc = dr_plan_next(steps, &step, &has_step, err);
+        *is_out = rc == DR_OK && has_step && step.kind == DR_STEP_ERASE;
+    }
+    dr_plan_end(steps);
+    return rc;
+}
+
 static uint64_t mix_text(uint64_t hash, const char *text)
 {
     return text == NULL ? XXH3_64bits_withSeed("", 0, ~hash)

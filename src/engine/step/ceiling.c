@@ -54,7 +54,7 @@ enum dr_code dr_step_batch_within_ceiling(struct dr_step_run *run, const struct 
         return rc;
     }
     if (own.items_max > 1) {
-        const uint64_t read = run->ops == dr_step_ops_erase() ? run->env->batch->count : 0;
+        const uint64_t read = run->ops == &dr_step_ops_erase ? run->env->batch->count : 0;
         set_ceiling(l, (read > 1 && read < own.items_max ? read : own.items_max) / 2);
         return dr_fail(err, DR_STOPPED, "the batch was too large");
     }

@@ -42,8 +42,4 @@ static enum dr_code batch_copy(struct dr_step_run *run, const struct dr_budget *
     return DR_OK;
 }
 
-const struct step_ops *dr_step_ops_copy(void)
-{
-    static const struct step_ops ops = {.name = "copy", .begin = begin_copy, .batch = batch_copy};
-    return &ops;
-}
+const struct step_ops dr_step_ops_copy = {.name = "copy", .begin = begin_copy, .batch = batch_copy};

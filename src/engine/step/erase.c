@@ -24,7 +24,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     struct dr_lease *l = run->lease;
     DR_TRY(dr_step_parse(run, err));
     if (run->spec.range.partition != NULL) {
-        run->ops = dr_step_ops_partition();
+        run->ops = &dr_step_ops_partition;
         return run->ops->begin(run, err);
     }
     if (l->checkpoint.cursor_len > DR_CURSOR_BYTES_MAX) {
@@ -42,7 +42,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     dr_step_offer_parts(run);
     l->needs_probe = false;
     if (run->is_update) {
-        run->ops = dr_step_ops_update();
+        run->ops = &dr_step_ops_update;
         return run->writer != NULL ? DR_OK : dr_fail(err, DR_REFUSED, "an update needs an archive");
     }
     run->cursor.len = (uint32_t)l->checkpoint.cursor_len;
@@ -313,9 +313,5 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     return advance(run, report, err);
 }
 
-const struct step_ops *dr_step_ops_erase(void)
-{
-    static const struct step_ops ops = {
-        .name = "erase", .begin = begin_erase, .batch = batch_erase};
-    return &ops;
-}
+const struct step_ops dr_step_ops_erase = {
+    .name = "erase", .begin = begin_erase, .batch = batch_erase};

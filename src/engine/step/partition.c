@@ -384,12 +384,8 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
     return rc;
 }
 
-const struct step_ops *dr_step_ops_partition(void)
-{
-    static const struct step_ops ops = {
-        .name = "partition", .begin = begin_partition, .batch = batch_partition};
-    return &ops;
-}
+const struct step_ops dr_step_ops_partition = {
+    .name = "partition", .begin = begin_partition, .batch = batch_partition};
 
 /* ---- back ---- */
 

@@ -574,9 +574,5 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
     return rc;
 }
 
-const struct step_ops *dr_step_ops_restore(void)
-{
-    static const struct step_ops ops = {
-        .name = "restore", .begin = begin_restore, .batch = batch_restore};
-    return &ops;
-}
+const struct step_ops dr_step_ops_restore = {
+    .name = "restore", .begin = begin_restore, .batch = batch_restore};

@@ -170,15 +170,7 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
     return DR_OK;
 }
 
-const struct step_ops *dr_step_ops_verify(void)
-{
-    static const struct step_ops ops = {
-        .name = "verify", .begin = begin_verify, .batch = batch_verify};
-    return &ops;
-}
+const struct step_ops dr_step_ops_verify = {
+    .name = "verify", .begin = begin_verify, .batch = batch_verify};
 
-const struct step_ops *dr_step_ops_command(void)
-{
-    static const struct step_ops ops = {.name = "command", .batch = batch_command};
-    return &ops;
-}
+const struct step_ops dr_step_ops_command = {.name = "command", .batch = batch_command};

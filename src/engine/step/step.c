@@ -62,7 +62,7 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_ops 
     }
     /* Stores have commands in JSON as well; none of them has the key "do". */
     if (!dr_json_scan_has_key(l->rollback_query, "do")) {
-        *out = is_batched_by_runner(l) ? dr_step_ops_copy() : dr_step_ops_command();
+        *out = is_batched_by_runner(l) ? &dr_step_ops_copy : &dr_step_ops_command;
         return DR_OK;
     }
     DR_TRY(dr_json_parse("rollback", l->rollback_query, strlen(l->rollback_query), &j, err));
@@ -70,7 +70,7 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_ops 
     (void)dr_jr_string(&r, "do", true, &what);
     DR_TRY(dr_jr_finish(&r));
     if (strcmp(what, "restore") == 0) {
-        *out = dr_step_ops_restore();
+        *out = &dr_step_ops_restore;
     } else if (strcmp(what, "nothing") == 0) {
         *out = &ops_nothing;
     } else if (strcmp(what, "lost") == 0) {
@@ -105,16 +105,16 @@ static enum dr_code choose_ops(const struct dr_lease *l, const struct step_ops *
     }
     switch (is_batched_by_runner(l) ? DR_STEP_COPY : l->kind) {
     case DR_STEP_ERASE:
-        *out = dr_step_ops_erase();
+        *out = &dr_step_ops_erase;
         return DR_OK;
     case DR_STEP_VERIFY:
-        *out = dr_step_ops_verify();
+        *out = &dr_step_ops_verify;
         return DR_OK;
     case DR_STEP_COMMAND:
-        *out = dr_step_ops_command();
+        *out = &dr_step_ops_command;
         return DR_OK;
     case DR_STEP_COPY:
-        *out = dr_step_ops_copy();
+        *out = &dr_step_ops_copy;
         return DR_OK;
     case DR_STEP_KIND_COUNT:
         break;
@@ -191,7 +191,7 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
                ? dr_step_batch_within_ceiling(run, budget, report, err)
                : run->ops->batch(run, budget, report, err));
     enum dr_code rc = DR_OK;
-    if (report->is_done && run->ops == dr_step_ops_erase() && run->spec.with_archive) {
+    if (report->is_done && run->ops == &dr_step_ops_erase && run->spec.with_archive) {
         rc = check_left(run, err);
         report->is_done = rc == DR_OK;
     }
@@ -203,7 +203,7 @@ void dr_step_end(struct dr_step_run *run)
     if (run == NULL) {
         return;
     }
-    if (run->ops == dr_step_ops_copy()) {
+    if (run->ops == &dr_step_ops_copy) {
         dr_session_end_step(&run->env->session);
     }
     dr_relay_end(run);

@@ -136,11 +136,11 @@ bool dr_step_is_key_store(const struct dr_step_run *run);
 /* Copies the run's cursor to the checkpoint, or clears it at the end of the range. */
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end);
 
-const struct step_ops *dr_step_ops_erase(void);
-const struct step_ops *dr_step_ops_restore(void);
-const struct step_ops *dr_step_ops_verify(void);
-const struct step_ops *dr_step_ops_command(void);
-const struct step_ops *dr_step_ops_copy(void);
+extern const struct step_ops dr_step_ops_erase;
+extern const struct step_ops dr_step_ops_restore;
+extern const struct step_ops dr_step_ops_verify;
+extern const struct step_ops dr_step_ops_command;
+extern const struct step_ops dr_step_ops_copy;
 
 /* May this range be worked on, although the plan's epoch may be over? Sets range->epoch to the
  * layout's epoch now. DR_CONFLICT when the node no longer holds all of the range. */
@@ -175,7 +175,7 @@ bool dr_step_leave_slice(struct dr_step_run *run);
 
 /* --- partition.c: a range that is a whole partition --- */
 
-const struct step_ops *dr_step_ops_partition(void); /* for a run whose command is parsed */
+extern const struct step_ops dr_step_ops_partition; /* for a run whose command is parsed */
 /* Call before the restore opens its reader. */
 DR_MUST enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *err);
 
@@ -226,7 +226,7 @@ DR_MUST enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err
 
 /* --- update.c --- */
 
-const struct step_ops *dr_step_ops_update(void); /* for a run whose writer is open */
+extern const struct step_ops dr_step_ops_update; /* for a run whose writer is open */
 /* Settles the frames in doubt, and sets the count and the position from the committed ones. */
 DR_MUST enum dr_code dr_step_resume_update(struct dr_step_run *run, struct dr_err *err);
 /* Sets the checkpoint from all frames, except those known to be uncommitted. */

@@ -279,8 +279,4 @@ static enum dr_code batch_update(struct dr_step_run *run, const struct dr_budget
     return DR_OK;
 }
 
-const struct step_ops *dr_step_ops_update(void)
-{
-    static const struct step_ops ops = {.name = "update", .batch = batch_update};
-    return &ops;
-}
+const struct step_ops dr_step_ops_update = {.name = "update", .batch = batch_update};

@@ -57,8 +57,7 @@ char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line
     DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, line_label, text);
     dr_json_put(&stored, "sealed", json_string(sealed));
     dr_free(text);
-    text = stored == NULL ? NULL : dr_json_text_in_order(stored);
-    return text;
+    return stored == NULL ? NULL : dr_json_text_in_order(stored);
 }
 
 json_t *dr_conflicts_line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes)

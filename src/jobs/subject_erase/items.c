@@ -225,16 +225,11 @@ static enum dr_code sample_job(json_t *job, bool with_values, dr_sample_visit *v
                                struct dr_err *err)
 {
     static const struct dr_job_rules no_rules = {0};
-    struct dr_prepared p = {0};
+    DR_AUTO(prepared) struct dr_prepared p = {0};
     enum dr_error_source error_source = DR_AT_NOTHING;
-    enum dr_code rc = job == NULL
-                          ? dr_fail_text(err)
-                          : dr_job_prepare(&no_rules, NULL, job, "job", &p, &error_source, err);
-    if (rc == DR_OK) {
-        rc = dr_sample_each(&p, with_values, visit, arg, err);
-    }
-    dr_prepared_fini(&p);
-    return rc;
+    DR_TRY(job == NULL ? dr_fail_text(err)
+                       : dr_job_prepare(&no_rules, NULL, job, "job", &p, &error_source, err));
+    return dr_sample_each(&p, with_values, visit, arg, err);
 }
 
 enum dr_code subject_items_scan(const struct dr_store_subject *traits, const char *url,

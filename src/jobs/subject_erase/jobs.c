@@ -273,10 +273,9 @@ static void add_by_keys(struct writer *w)
     for (uint32_t i = 0; i < t->key.count; i++) {
         column[i] = t->column[t->key.at[i]].name;
     }
-    json_t *tuples = subject_rows_tuples(w->search, w->site, 0, column, t->key.count);
+    DR_AUTO(json) json_t *tuples = subject_rows_tuples(w->search, w->site, 0, column, t->key.count);
     add_jobs(w, (struct dr_subject_selection){
                     .column = column, .column_count = t->key.count, .tuples = tuples});
-    json_decref(tuples);
 }
 
 /* Whether the store would find other items by the values than the search has accepted. */

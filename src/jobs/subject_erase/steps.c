@@ -90,7 +90,7 @@ static void take_summary(struct preparer *p, struct subject_site *site, const st
 static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *job)
 {
     struct subject_search *s = p->search;
-    struct dr_prepared child = {0};
+    DR_AUTO(prepared) struct dr_prepared child = {0};
     DR_AUTO(json) json_t *summary = NULL;
     uint64_t estimated = 0;
     if (p->request->irreversible) {
@@ -108,7 +108,6 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
             estimated += estimated == 0; /* so that the job keeps its place in the order */
         }
     }
-    dr_prepared_fini(&child);
     return estimated;
 }
 

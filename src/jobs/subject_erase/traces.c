@@ -49,12 +49,11 @@ static const char *last_column(const struct dr_sql_foreign_key *k)
 bool subject_is_excused(const json_t *reasons, const char *schema, const char *table,
                         const char *column)
 {
+    DR_AUTO(free)
     char *name = dr_asprintf("%s.%s%s%s", schema, table, column != NULL ? "." : "",
                              column != NULL ? column : "");
-    const bool has_reason = json_object_get(reasons, name) != NULL ||
-                            json_object_get(reasons, name + strlen(schema) + 1) != NULL;
-    dr_free(name);
-    return has_reason;
+    return json_object_get(reasons, name) != NULL ||
+           json_object_get(reasons, name + strlen(schema) + 1) != NULL;
 }
 
 static bool is_excused(const struct subject_search *s, const struct subject_site *site,

@@ -74,19 +74,17 @@ static enum dr_code check_value(const struct dr_command_call *c, const struct dr
 static enum dr_code check_map(const struct dr_command_call *c, const json_t *job,
                               const json_t *given, struct dr_err *err)
 {
-    struct dr_subject_map *map = NULL;
+    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
     const char *name = dr_json_get_text(job, "map_name");
     DR_AUTO(free)
     char *text =
         json_is_string(given) ? dr_strdup(json_string_value(given)) : dr_json_text_in_order(given);
-    enum dr_code rc = text == NULL
-                          ? dr_fail_text(err)
-                          : dr_subject_map_parse(name != NULL ? name : "map", text, &map, err);
-    for (uint32_t i = 0; rc == DR_OK && i < map->place_count; i++) {
-        rc = access_check_url(c, map->place[i]->url, DR_ROLE_NONE, err);
+    DR_TRY(text == NULL ? dr_fail_text(err) : DR_OK);
+    DR_TRY(dr_subject_map_parse(name != NULL ? name : "map", text, &map, err));
+    for (uint32_t i = 0; i < map->place_count; i++) {
+        DR_TRY(access_check_url(c, map->place[i]->url, DR_ROLE_NONE, err));
     }
-    dr_subject_map_destroy(map);
-    return rc;
+    return DR_OK;
 }
 
 /* The marks of `kind`, which may be NULL, come before those of `scope`. */

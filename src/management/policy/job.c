@@ -147,10 +147,8 @@ enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_er
 
 static enum dr_code parse(const struct dr_job_rules *rules, json_t *job, struct dr_err *err)
 {
-    struct dr_prepared prepared;
-    enum dr_code rc = dr_job_parse(rules, json_incref(job), "policy", &prepared, err);
-    dr_prepared_fini(&prepared);
-    return rc;
+    DR_AUTO(prepared) struct dr_prepared prepared = {0};
+    return dr_job_parse(rules, json_incref(job), "policy", &prepared, err);
 }
 
 /* CI often has no configuration, or not its variables. A name that the configuration lacks while it

@@ -39,10 +39,9 @@ static struct policy_count count_plan(const struct policy_verdict *v, const stru
     } else if (sampled == NULL || p->request->is_dry_run) {
         count.due = sampled != NULL ? json_integer_value(sampled) : -1;
     } else {
-        struct dr_prepared dry = {0};
+        DR_AUTO(prepared) struct dr_prepared dry = {0};
         count =
             plan_variant(v, p, json_deep_copy(p->job), true, &dry) ? count_plan(v, &dry) : unknown;
-        dr_prepared_fini(&dry);
     }
     return count;
 }
@@ -51,7 +50,7 @@ struct policy_count dr_policy_count_with(const struct policy_verdict *v,
                                          const struct dr_prepared *p, const char *key,
                                          json_t *value)
 {
-    struct dr_prepared dry = {0};
+    DR_AUTO(prepared) struct dr_prepared dry = {0};
     DR_AUTO(json) json_t *job = json_deep_copy(p->job);
     for (void *at = json_object_iter(p->job); at != NULL; at = json_object_iter_next(p->job, at)) {
         if ((dr_kind_key_traits(json_object_iter_key(at)) & DR_KEY_METHOD) != 0) {
@@ -65,11 +64,8 @@ struct policy_count dr_policy_count_with(const struct policy_verdict *v,
                                               "allow_scan", true, "whole_collection", true,
                                               "irreversible", json_object_get(job, "set") == NULL,
                                               "max_items", 0, "tuning", "max_items", 0));
-    const struct policy_count count =
-        plan_variant(v, p, bad == 0 ? json_incref(job) : NULL, true, &dry) ? count_plan(v, &dry)
-                                                                           : unknown;
-    dr_prepared_fini(&dry);
-    return count;
+    return plan_variant(v, p, bad == 0 ? json_incref(job) : NULL, true, &dry) ? count_plan(v, &dry)
+                                                                              : unknown;
 }
 
 /* How many items only the new selection has, held ones included; -1 if the store cannot tell.
@@ -94,7 +90,7 @@ static int64_t count_added(const struct policy_verdict *v, const struct policy_e
 static int64_t ask_store(struct policy_verdict *v, const struct policy_edit *e,
                          const json_t *approved, struct dr_prepared *p)
 {
-    struct dr_prepared both = {0};
+    DR_AUTO(prepared) struct dr_prepared both = {0};
     int64_t added = -1;
     json_t *job = dr_policy_take_back(p->job, approved, e);
     if (e->condition != NULL) {
@@ -110,7 +106,6 @@ static int64_t ask_store(struct policy_verdict *v, const struct policy_edit *e,
             v->count = count;
         }
     }
-    dr_prepared_fini(&both);
     return added;
 }
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "engine/archive_registry/certificate.h"
+#include "base/html.h"
 #include "engine/plan/columns.h"
 #include "engine/privacy/subject/subject.h"
 
@@ -97,7 +97,7 @@ static void add_fields(const json_t *object, struct dr_str *out)
     json_object_foreach((json_t *)object, key, value)
     {
         dr_str_add(out, "<tr>");
-        dr_html_add_element(out, "th", key);
+        dr_html_add(out, "th", key);
         dr_str_add(out, "<td>");
         add_value(value, out);
         dr_str_add(out, "</td></tr>");
@@ -110,7 +110,7 @@ static void add_value(const json_t *value, struct dr_str *out)
     if (json_is_string(value)) {
         const char *end = json_string_value(value) + json_string_length(value);
         for (const char *at = json_string_value(value); at < end; at += strlen(at) + 1) {
-            dr_html_add_element(out, "span", at); /* a text may hold NUL */
+            dr_html_add(out, "span", at); /* a text may hold NUL */
         }
     } else if (json_is_object(value)) {
         if (!add_wrapped(value, out)) {
@@ -133,7 +133,7 @@ static void add_value(const json_t *value, struct dr_str *out)
 static void add_place(const json_t *place, struct dr_str *out)
 {
     const json_t *items = json_object_get(place, "items");
-    dr_html_add_element(out, "h2", dr_json_get_string(place, "place"));
+    dr_html_add(out, "h2", dr_json_get_string(place, "place"));
     dr_str_add(out, "\n<p>");
     if (!dr_json_get_flag(place, "searched")) {
         dr_str_add(out, "Not searched.");
@@ -143,7 +143,7 @@ static void add_place(const json_t *place, struct dr_str *out)
     }
     if (*dr_json_get_string(place, "reason") != '\0' && dr_json_get_count(place, "count") > 0) {
         dr_str_add(out, " Retained after an erasure: ");
-        dr_html_add_element(out, "span", dr_json_get_string(place, "reason"));
+        dr_html_add(out, "span", dr_json_get_string(place, "reason"));
     }
     dr_str_add(out, "</p>\n");
     for (size_t i = 0; i < json_array_size(items); i++) {
@@ -165,7 +165,7 @@ void dr_subject_print_page(const json_t *report, struct dr_str *out)
                     "td,th{text-align:left;vertical-align:top;padding:.1em .6em;"
                     "white-space:pre-wrap;overflow-wrap:anywhere}\n"
                     "</style>\n<h1>Personal data</h1>\n<p>What was stored on ");
-    dr_html_add_element(out, "span", dr_json_get_string(report, "created_at"));
+    dr_html_add(out, "span", dr_json_get_string(report, "created_at"));
     dr_str_add(out, " about:</p>\n");
     add_value(json_object_get(report, "about"), out);
     for (size_t i = 0; i < json_array_size(places); i++) {

@@ -134,10 +134,8 @@ enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run
     static const char of_all[] = SELECT_RUN "WHERE ?1=0" REST;
 #undef REST
     struct reading r = {.arena = a, .runs = out};
-    enum dr_code rc =
-        dr_q_each(&q->r, take_run, &r, err, f->lineage != 0 ? of_one : of_all, "iiii", f->lineage,
-                  f->before != 0 ? f->before : INT64_MAX, f->since, f->limit);
-    return rc;
+    return dr_q_each(&q->r, take_run, &r, err, f->lineage != 0 ? of_one : of_all, "iiii",
+                     f->lineage, f->before != 0 ? f->before : INT64_MAX, f->since, f->limit);
 }
 
 enum dr_code dr_queue_policy_run_of_op(struct dr_queue *q, int64_t op_id, struct dr_arena *a,

@@ -218,17 +218,7 @@ struct group {
 
 static bool is_reference(const struct family_table *t, const struct family_column *c)
 {
-    bool is_referring = family_columns_have(&t->handle, c);
-    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
-        is_referring |= family_columns_have(&l->from, c);
-    }
-    for (uint32_t i = 0; i < t->described->foreign_key_count; i++) {
-        const struct dr_sql_columns *key = &t->described->foreign_key[i].columns;
-        for (uint32_t k = 0; k < key->count; k++) {
-            is_referring |= &t->column[key->at[k]] == c;
-        }
-    }
-    return is_referring;
+    return family_columns_have(&t->handle, c) || family_is_reference(t, c);
 }
 
 /* A changed reference is left out: its row may be gone by then, and resets have their own undo. */

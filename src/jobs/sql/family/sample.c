@@ -53,7 +53,7 @@ static void add_table(struct family_model *m, struct family_table *t, uint64_t c
     if (!family_ok(db)) {
         return;
     }
-    json_t *schema = dr_sql_schema_json(db->server, json_pack("[O]", layout->entry));
+    DR_AUTO(json) json_t *schema = dr_sql_schema_json(db->server, json_pack("[O]", layout->entry));
     DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     db->x.rc = text == NULL ? dr_fail_text(&db->err) : dr_batch_create(&r.batch, &db->err);
     read_chosen(m, t, layout->reads, count, &r);
@@ -63,7 +63,6 @@ static void add_table(struct family_model *m, struct family_table *t, uint64_t c
     }
     dr_batch_destroy(r.batch);
     dr_str_fini(&r.encoded);
-    json_decref(schema);
 }
 
 static void add_tables(struct family_model *m, struct dr_sample *sample)

@@ -186,11 +186,5 @@ enum dr_code dr_sql_family_resolve_linked(struct dr_request *r, const struct dr_
 
 bool dr_sql_family_is_linked(const struct dr_plan *p, const struct dr_collection *c)
 {
-    const json_t *linked = json_object_get(p->extra, DR_LINKED_TABLES);
-    for (size_t i = 0; c->table != NULL && i < json_array_size(linked); i++) {
-        if (strcmp(json_string_value(json_array_get(linked, i)), c->table) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return c->table != NULL && dr_json_lists(json_object_get(p->extra, DR_LINKED_TABLES), c->table);
 }

@@ -191,7 +191,7 @@ static enum dr_code make_job(struct run *run, json_t *job, struct dr_err *err)
 
 static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *err)
 {
-    struct dr_prepared p = {0};
+    DR_AUTO(prepared) struct dr_prepared p = {0};
     const enum dr_code rc = dr_child_preview(run->context, job, &p, err);
     for (const struct dr_warning *w =
              rc != DR_OK ? NULL : dr_warnings_first(dr_plan_warnings(p.plan, run->x.arena));
@@ -203,7 +203,6 @@ static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *e
     }
     (void)json_object_set_new(run->current, "rows",
                               json_integer(rc == DR_OK ? (json_int_t)p.plan->estimated : 0));
-    dr_prepared_fini(&p);
     return rc;
 }
 
