@@ -262,17 +262,15 @@ static json_t *repeated_json(const ProtobufCMessage *m, const ProtobufCFieldDesc
     json_t *list = is_object ? json_object() : json_array();
     for (size_t i = 0; list != NULL && i < count; i++) {
         const char *at = items + i * size_of(f->type);
-        bool is_added;
         if (is_object) {
             const void *entry;
             memcpy(&entry, at, sizeof entry);
-            is_added = add_entry(list, entry);
+            if (!add_entry(list, entry)) {
+                json_decref(list);
+                return NULL;
+            }
         } else {
-            is_added = json_array_append_new(list, value_json(f, at)) == 0;
-        }
-        if (!is_added) {
-            json_decref(list);
-            list = NULL;
+            dr_json_push(&list, value_json(f, at));
         }
     }
     return list;
@@ -356,7 +354,7 @@ static bool put_value(const ProtobufCFieldDescriptor *f, const json_t *j, void *
     if (f->type == PROTOBUF_C_TYPE_STRING && json_is_string(j)) {
         char *text = dr_strdup(json_string_value(j));
         memcpy(at, &text, sizeof text);
-        return text != NULL;
+        return true;
     }
     union scalar v = {.u64 = 0};
     *is_left_out = !take_scalar(f, j, &v);
@@ -435,19 +433,17 @@ static bool put_field(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f, co
 
 ProtobufCMessage *dr_pb_from_json(const ProtobufCMessageDescriptor *d, const json_t *j)
 {
-    json_t *shaped = dr_shape_from_json(d, j);
-    ProtobufCMessage *m = shaped == NULL ? NULL : dr_malloc(d->sizeof_message);
-    bool is_put = m != NULL;
-    if (m != NULL) {
-        protobuf_c_message_init(d, m);
+    DR_AUTO(json) json_t *shaped = dr_shape_from_json(d, j);
+    if (shaped == NULL) {
+        return NULL;
     }
-    for (unsigned i = 0; is_put && i < d->n_fields; i++) {
-        is_put = put_field(m, &d->fields[i], json_object_get(shaped, d->fields[i].name));
-    }
-    json_decref(shaped);
-    if (!is_put && m != NULL) {
-        protobuf_c_message_free_unpacked(m, dr_pb_allocator());
-        m = NULL;
+    ProtobufCMessage *m = dr_malloc(d->sizeof_message);
+    protobuf_c_message_init(d, m);
+    for (unsigned i = 0; i < d->n_fields; i++) {
+        if (!put_field(m, &d->fields[i], json_object_get(shaped, d->fields[i].name))) {
+            protobuf_c_message_free_unpacked(m, dr_pb_allocator());
+            return NULL;
+        }
     }
     return m;
 }

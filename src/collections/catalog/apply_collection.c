@@ -228,7 +228,7 @@ enum dr_code dr_apply_update_collection(struct dr_apply *a)
     struct dr_catalog_draft d;
     const char *method = NULL;
     const json_t *metadata = NULL;
-    json_t *merged = NULL;
+    DR_AUTO(json) json_t *merged = NULL;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
         return DR_OK;
@@ -256,7 +256,6 @@ enum dr_code dr_apply_update_collection(struct dr_apply *a)
     if (rc == DR_OK && a->result->code == DR_OK && !is_same) {
         rc = dr_apply_finish(a, &d, c);
     }
-    json_decref(merged);
     return rc;
 }
 

@@ -185,8 +185,6 @@ DR_MUST enum dr_code dr_entry_place(const struct dr_catalog *c, json_t *entry, u
 /* One peer as dr_entry_place would choose it. */
 DR_MUST enum dr_code dr_entry_pick_peer(const struct dr_catalog *c, uint64_t seed,
                                         uint64_t *peer_out, struct dr_err *err);
-/* A field of a request; NULL when absent or null. */
-const json_t *dr_entry_field(const json_t *body, const char *field);
 /* A whole number of a request from min to max; *out stays when it is absent. */
 DR_MUST enum dr_code dr_entry_number(const json_t *body, const char *field, uint64_t min,
                                      uint64_t max, uint64_t *out, struct dr_err *err);

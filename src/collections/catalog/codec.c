@@ -133,7 +133,7 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
 {
     *text_out = NULL;
     *bytes_out = 0;
-    struct dr_str s = {0};
+    DR_AUTO(str) struct dr_str s = {0};
     dr_str_add(&s, "{\"aliases\":[");
     for (uint32_t i = 0; i < c->aliases->count; i++) {
         dr_str_add(&s, i == 0 ? "[" : ",[");
@@ -164,7 +164,6 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
     }
     dr_str_addf(&s, ",\"v\":%u}", format);
     if (s.len > DR_SNAPSHOT_BYTES_MAX) {
-        dr_str_fini(&s);
         return dr_fail(err, DR_REFUSED,
                        "the catalog's text has more than %d bytes, the most that "
                        "a snapshot may: delete collections",

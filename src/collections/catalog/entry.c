@@ -30,10 +30,9 @@ enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const char *o
 
 static enum dr_code try_entry(const struct dr_catalog *c, const char *text, struct dr_err *err)
 {
-    struct dr_catalog *after = NULL;
+    DR_AUTO(catalog) struct dr_catalog *after = NULL;
     struct dr_apply_result result;
     DR_TRY(dr_catalog_apply(c, dr_catalog_index(c) + 1, text, strlen(text), &after, &result, err));
-    dr_catalog_unref(after);
     json_decref(result.value);
     return result.code == DR_OK ? DR_OK : dr_fail(err, result.code, "%s", result.message);
 }
@@ -56,16 +55,10 @@ enum dr_code dr_entry_end(const struct dr_catalog *c, const json_t *entry, char 
     return DR_OK;
 }
 
-const json_t *dr_entry_field(const json_t *body, const char *field)
-{
-    const json_t *value = json_object_get(body, field);
-    return value == NULL || json_is_null(value) ? NULL : value;
-}
-
 enum dr_code dr_entry_number(const json_t *body, const char *field, uint64_t min, uint64_t max,
                              uint64_t *out, struct dr_err *err)
 {
-    const json_t *value = dr_entry_field(body, field);
+    const json_t *value = dr_json_get_present(body, field);
     if (value == NULL) {
         return DR_OK;
     }
@@ -126,8 +119,8 @@ static const char *const create_fields[] = {
 static enum dr_code fill_create(const struct dr_catalog *c, json_t *entry, const json_t *body,
                                 uint64_t seed, struct dr_err *err)
 {
-    const json_t *method_value = dr_entry_field(body, "sharding_method");
-    const json_t *vectors = dr_entry_field(body, "vectors");
+    const json_t *method_value = dr_json_get_present(body, "sharding_method");
+    const json_t *vectors = dr_json_get_present(body, "vectors");
     enum dr_sharding_method method = DR_SHARDING_AUTO;
     uint64_t replicas = 1;
     uint64_t writes = 1;
@@ -204,7 +197,7 @@ static const char *const update_params[] = {"replication_factor", "write_consist
 
 static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err *err)
 {
-    const json_t *params = dr_entry_field(body, "params");
+    const json_t *params = dr_json_get_present(body, "params");
     static const char *const numbers[] = {"replication_factor", "write_consistency_factor"};
     DR_TRY(dr_entry_check_body(params, err));
     for (unsigned i = 0; i < 2; i++) {
@@ -214,9 +207,9 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
             DR_TRY(dr_json_set(entry, numbers[i], json_integer((json_int_t)number), err));
         }
     }
-    const json_t *method = dr_entry_field(params, "sharding_method");
+    const json_t *method = dr_json_get_present(params, "sharding_method");
     if (method == NULL) {
-        method = dr_entry_field(body, "sharding_method");
+        method = dr_json_get_present(body, "sharding_method");
     }
     if (method != NULL) {
         if (!json_is_string(method)) {
@@ -224,8 +217,8 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
         }
         DR_TRY(dr_json_set(entry, "method", json_incref((json_t *)method), err));
     }
-    if (dr_entry_field(params, "shard_number") != NULL ||
-        dr_entry_field(body, "shard_number") != NULL) {
+    if (dr_json_get_present(params, "shard_number") != NULL ||
+        dr_json_get_present(body, "shard_number") != NULL) {
         return dr_fail(err, DR_REFUSED,
                        "shard_number: cannot be changed here; reshard the collection, or create "
                        "another shard key");
@@ -255,15 +248,14 @@ static enum dr_code add_action(const struct dr_catalog *c, json_t *actions, cons
                                struct dr_err *err)
 {
     const json_t *create = json_object_get(action, "create_alias");
-    json_t *copy = json_deep_copy(action);
     if (json_object_size(action) != 1 ||
         (create == NULL && json_object_get(action, "delete_alias") == NULL &&
          json_object_get(action, "rename_alias") == NULL)) {
-        json_decref(copy);
         return dr_fail(err, DR_INPUT,
                        "actions: each is one of create_alias, delete_alias, "
                        "rename_alias");
     }
+    json_t *copy = json_deep_copy(action);
     DR_TRY(dr_json_add(actions, copy, err));
     if (create == NULL) {
         return DR_OK;
@@ -284,7 +276,7 @@ enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, ch
                               struct dr_err *err)
 {
     *out = NULL;
-    const json_t *given = dr_entry_field(body, "actions");
+    const json_t *given = dr_json_get_present(body, "actions");
     if (!json_is_array(given) || json_array_size(given) > DR_ALIAS_ACTIONS_MAX) {
         return dr_fail(err, DR_INPUT, "actions: expected a list of at most %d",
                        DR_ALIAS_ACTIONS_MAX);

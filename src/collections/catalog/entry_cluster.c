@@ -25,7 +25,7 @@ static enum dr_code copy_key(json_t *entry, const char *field, const json_t *op,
                              const char *op_field, bool is_required, struct dr_err *err)
 {
     struct dr_shard_key key;
-    const json_t *value = dr_entry_field(op, op_field);
+    const json_t *value = dr_json_get_present(op, op_field);
     if (value == NULL) {
         return is_required ? dr_fail(err, DR_INPUT, "%s: is missing", op_field) : DR_OK;
     }
@@ -37,7 +37,7 @@ static enum dr_code copy_key(json_t *entry, const char *field, const json_t *op,
 static enum dr_code read_pool(const json_t *body, uint64_t *pool, uint32_t *count_out,
                               bool *is_given_out, struct dr_err *err)
 {
-    const json_t *list = dr_entry_field(body, "placement");
+    const json_t *list = dr_json_get_present(body, "placement");
     *count_out = 0;
     *is_given_out = list != NULL;
     if (list == NULL) {
@@ -66,7 +66,7 @@ static enum dr_code fill_create_key(const struct dr_catalog *c,
     bool is_pool_given = false;
     uint64_t shards = info->shard_number;
     uint64_t replicas = info->replication_factor;
-    const json_t *state = dr_entry_field(body, "initial_state");
+    const json_t *state = dr_json_get_present(body, "initial_state");
     DR_TRY(copy_key(entry, "key", body, "shard_key", true, err));
     if (state != NULL && !json_is_string(state)) {
         return dr_fail(err, DR_INPUT, "initial_state: expected \"Active\" or \"Partial\"");
@@ -104,7 +104,7 @@ enum dr_code dr_entry_drop_key(const struct dr_catalog *c, const char *name, con
     DR_AUTO(json) json_t *entry = NULL;
     *out = NULL;
     DR_TRY(dr_entry_begin_collection(c, "drop_key", name, &info, &entry, err));
-    const json_t *confirm = dr_entry_field(body, "confirm");
+    const json_t *confirm = dr_json_get_present(body, "confirm");
     DR_TRY(copy_key(entry, "key", body, "shard_key", true, err));
     if (confirm != NULL) {
         if (!json_is_boolean(confirm)) {
@@ -178,7 +178,7 @@ static enum dr_code fill_transfer(const struct cluster_call *k, bool has_method,
     if (!has_method) {
         return DR_OK;
     }
-    const json_t *method = dr_entry_field(k->op, "method");
+    const json_t *method = dr_json_get_present(k->op, "method");
     if (method != NULL && !json_is_string(method)) {
         return dr_fail(err, DR_INPUT, "method: expected the name of a transfer method");
     }
@@ -232,7 +232,7 @@ void dr_uuid_from_bits(uint64_t a, uint64_t b, char text[DR_UUID_TEXT_BYTES])
 /* A version 4 UUID from the seed: the proposer drew that at random. */
 static enum dr_code set_uuid(const struct cluster_call *k, struct dr_err *err)
 {
-    const json_t *given = dr_entry_field(k->op, "uuid");
+    const json_t *given = dr_json_get_present(k->op, "uuid");
     char text[DR_UUID_TEXT_BYTES];
     if (given != NULL) {
         return json_is_string(given)

@@ -137,7 +137,7 @@ enum dr_code dr_files_load_json(const char *path, json_t **out, struct dr_err *e
     if (access(path, F_OK) != 0 && errno == ENOENT) {
         return DR_OK;
     }
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     DR_TRY(dr_file_load(path, FILE_BYTES_MAX, &text, &bytes, err));
     enum dr_code rc = dr_json_parse(path, text, bytes, out, err);
@@ -145,7 +145,6 @@ enum dr_code dr_files_load_json(const char *path, json_t **out, struct dr_err *e
         rc = dr_fail(err, DR_CORRUPT,
                      "%s: not JSON; it is rebuilt from the log when this peer starts", path);
     }
-    dr_free(text);
     return rc;
 }
 

@@ -256,17 +256,8 @@ const struct dr_peer *dr_catalog_peer_at(const struct dr_catalog *c, uint32_t i)
 
 const struct dr_peer *dr_catalog_peer(const struct dr_catalog *c, uint64_t id)
 {
-    uint32_t from = 0;
-    uint32_t upto = c->peers->count;
-    while (from < upto) {
-        uint32_t middle = from + (upto - from) / 2;
-        if (c->peers->peer[middle].id < id) {
-            from = middle + 1;
-        } else {
-            upto = middle;
-        }
-    }
-    return from < c->peers->count && c->peers->peer[from].id == id ? &c->peers->peer[from] : NULL;
+    const struct dr_peer key = {.id = id};
+    return bsearch(&key, c->peers->peer, c->peers->count, sizeof key, compare_peers);
 }
 
 /* False for a catalog without peers too. */

@@ -156,7 +156,6 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
                           const char *collection, const json_t *body,
                           struct dr_cluster_reply *reply)
 {
-    json_t *result = NULL;
     if (!start_lookup(c, who, reply)) {
         return;
     }
@@ -165,13 +164,12 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
     if (info == NULL) {
         return;
     }
-    result = json_object(); /* auto: the field is absent */
+    json_t *result = json_object(); /* auto: the field is absent */
     if (info->method == DR_SHARDING_CUSTOM) {
         json_t *keys = json_array();
         for (uint32_t i = 0; keys != NULL && i < info->key_ring_count; i++) {
             json_t *key = dr_shard_key_to_json(&info->key_ring[i].key);
-            json_t *one = key == NULL ? NULL : json_pack("{s:o}", "key", key);
-            dr_json_push(&keys, one);
+            dr_json_push(&keys, json_pack("{s:o}", "key", key));
         }
         dr_json_put(&result, "shard_keys", keys);
     }
@@ -203,7 +201,6 @@ static json_t *translate_drop(const struct dr_catalog *cat, const char *collecti
     const json_t *given = json_object_get(body, "shard_key");
     const json_t *confirm = json_object_get(body, "confirm_drop_promoted");
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
-    json_t *copy = json_pack("{s:O*, s:O*}", "shard_key", given, "confirm", confirm);
     if (info != NULL && info->has_default_key && info->key_ring_count > 1 &&
         !json_is_true(confirm) && dr_shard_key_from_json(given, "shard_key", &key, err) == DR_OK &&
         dr_shard_key_compare(&info->default_key, &key) == 0) {
@@ -212,10 +209,9 @@ static json_t *translate_drop(const struct dr_catalog *cat, const char *collecti
             "%s is the key collection %s was promoted with: dropping it deletes all points that "
             "were there before; pass \"confirm_drop_promoted\": true if you want that",
             dr_shard_key_print(&key, print, sizeof print), info->name);
-        json_decref(copy);
         return NULL;
     }
-    return copy;
+    return json_pack("{s:O*, s:O*}", "shard_key", given, "confirm", confirm);
 }
 
 void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *who,

@@ -35,7 +35,7 @@ void dr_gauges_update(struct dr_cluster *c)
     if (!c->is_distributed) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     uint64_t value[GAUGE_COUNT] = {
         [LEADER] = dr_member_leader(c), [MEMBERS] = dr_catalog_peer_count(cat)};
     for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
@@ -43,7 +43,6 @@ void dr_gauges_update(struct dr_cluster *c)
         value[DEAD] += count_dead(info);
         value[TRANSFERS] += info->transfer_count;
     }
-    dr_catalog_unref(cat);
     for (unsigned i = 0; i < GAUGE_COUNT; i++) {
         dr_metric_set(dr_metrics_get(c->metrics, &families[i], NULL), (double)value[i]);
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "base/json_build.h"
 #include "collections/peer/peer.h"
 
 static const struct dr_metric_family promotions_total = {
@@ -146,10 +147,7 @@ static void give_result(struct dr_cluster *c, const char *collection, bool is_pr
             json_pack("{s:b, s:I, s:I, s:s}", "promoted", (int)is_promoted, "shards",
                       (json_int_t)(ring == NULL ? 0 : ring->shard_count), "shard_number",
                       (json_int_t)info->shard_number, "shard_number_means", "shards per key");
-        if (!dr_shape_set(j, "default_shard_key", dr_shard_key_to_json(&info->default_key))) {
-            json_decref(j);
-            j = NULL;
-        }
+        dr_json_put(&j, "default_shard_key", dr_shard_key_to_json(&info->default_key));
         dr_reply_give(reply, j);
     } else if (info != NULL) {
         dr_reply_fail(reply, DR_CLASS_BAD_REQUEST,

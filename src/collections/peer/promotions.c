@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/json_build.h"
 #include "collections/peer/peer.h"
 
 #define RECORD_NAME "promotions.json"
@@ -98,28 +99,21 @@ static json_t *render_one(const struct promotion *p)
                           p->who, "phase", phase_names[p->phase], "started", (json_int_t)p->started,
                           "ended", (json_int_t)p->ended, "promoted", (int)p->is_promoted, "index",
                           (json_int_t)p->index, "error", p->error);
-    if (j != NULL && !dr_shape_set(j, "key", dr_shard_key_to_json(&p->key))) {
-        json_decref(j);
-        j = NULL;
-    }
+    dr_json_put(&j, "key", dr_shard_key_to_json(&p->key));
     return j;
 }
 
 static char *render_all(struct dr_cluster *c)
 {
     DR_AUTO(json) json_t *list = json_array();
-    bool is_whole = true;
     (void)pthread_mutex_lock(&c->lock);
     const struct promotion *p = find_before(c, UINT64_MAX);
-    for (; is_whole && p != NULL; p = find_before(c, p->number)) {
-        is_whole = json_array_append_new(list, render_one(p)) == 0;
+    for (; p != NULL; p = find_before(c, p->number)) {
+        dr_json_push(&list, render_one(p));
     }
     (void)pthread_mutex_unlock(&c->lock);
-    json_t *j =
-        is_whole ? json_pack("{s:i, s:O}", "v", (int)RECORD_FORMAT, "promotions", list) : NULL;
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    json_decref(j);
-    return text;
+    DR_AUTO(json) json_t *j = json_pack("{s:i, s:O}", "v", (int)RECORD_FORMAT, "promotions", list);
+    return dr_json_text(j);
 }
 
 /* The lock keeps an older text from overwriting a newer one. */
@@ -298,24 +292,15 @@ void dr_promotions_close(struct dr_cluster *c, uint64_t number, enum promotion_p
 static json_t *shape_record(const struct promotion *p)
 {
     char started[32];
-    char ended[32];
     json_t *j = json_pack("{s:I, s:s, s:s, s:s, s:s, s:b}", "id", (json_int_t)p->number,
                           "collection", p->collection, "phase", phase_names[p->phase], "by", p->who,
                           "started", dr_wall_text(p->started, started, sizeof started), "promoted",
                           (int)p->is_promoted);
-    if (j == NULL) {
-        return NULL;
-    }
-    bool is_whole =
-        dr_shape_set(j, "default_shard_key", dr_shard_key_to_json(&p->key)) &&
-        dr_shape_set(j, "ended",
-                     p->ended == 0 ? json_null()
-                                   : json_string(dr_wall_text(p->ended, ended, sizeof ended))) &&
-        dr_shape_set(j, "error", p->error[0] == '\0' ? json_null() : json_string(p->error)) &&
-        (p->index == 0 || dr_shape_set(j, "index", json_integer((json_int_t)p->index)));
-    if (!is_whole) {
-        json_decref(j);
-        return NULL;
+    dr_json_put(&j, "default_shard_key", dr_shard_key_to_json(&p->key));
+    dr_json_put(&j, "ended", dr_json_time(p->ended));
+    dr_json_put(&j, "error", p->error[0] == '\0' ? json_null() : json_string(p->error));
+    if (p->index != 0) {
+        dr_json_put(&j, "index", json_integer((json_int_t)p->index));
     }
     return j;
 }
@@ -354,11 +339,6 @@ static bool has_done(const struct dr_cluster *c, const struct dr_collection_info
     return has;
 }
 
-static bool add(json_t *list, json_t *one)
-{
-    return one != NULL && json_array_append_new(list, one) == 0;
-}
-
 /* Newest first; then promoted collections that no record here is about. */
 void dr_cluster_promotions(struct dr_cluster *c, const struct dr_cluster_caller *who,
                            const char *collection, const json_t *body,
@@ -369,21 +349,20 @@ void dr_cluster_promotions(struct dr_cluster *c, const struct dr_cluster_caller 
     const struct dr_collection_info *info =
         collection == NULL ? NULL : dr_catalog_find(cat, collection);
     json_t *list = json_array();
-    bool is_whole = true;
     (void)pthread_mutex_lock(&c->lock);
     const struct promotion *p = find_before(c, UINT64_MAX);
-    for (; is_whole && p != NULL; p = find_before(c, p->number)) {
-        is_whole = !is_wanted(p, collection, info) || add(list, shape_record(p));
+    for (; p != NULL; p = find_before(c, p->number)) {
+        if (is_wanted(p, collection, info)) {
+            dr_json_push(&list, shape_record(p));
+        }
     }
-    for (uint32_t i = 0; is_whole && i < dr_catalog_collection_count(cat); i++) {
+    for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
         const struct dr_collection_info *one = dr_catalog_collection_at(cat, i);
         bool is_due = one->has_default_key && (collection == NULL || one == info);
-        is_whole = !is_due || has_done(c, one) || add(list, shape_known(one));
+        if (is_due && !has_done(c, one)) {
+            dr_json_push(&list, shape_known(one));
+        }
     }
     (void)pthread_mutex_unlock(&c->lock);
-    if (!is_whole) {
-        json_decref(list);
-        list = NULL;
-    }
     dr_reply_give(reply, json_pack("{s:o}", "promotions", list));
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/json_build.h"
 #include "collections/peer/peer.h"
 
 enum { RETRY_MS = 30, RETRY_MS_MAX = 200, ANSWER_GRACE_MS = 500 };
@@ -248,9 +249,8 @@ static enum dr_code ask_leader(struct dr_cluster *c, uint64_t leader_id, const c
                        leader_id);
     }
     call.body = json_copy((json_t *)body);
-    if (call.body == NULL ||
-        !dr_shape_set(call.body, "timeout_ms", json_integer((json_int_t)timeout_ms))) {
-        json_decref(call.body);
+    dr_json_put(&call.body, "timeout_ms", json_integer((json_int_t)timeout_ms));
+    if (call.body == NULL) {
         return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, (uint64_t)timeout_ms + ANSWER_GRACE_MS);

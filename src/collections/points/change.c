@@ -74,24 +74,17 @@ static enum dr_code batch_vector(const json_t *vectors, size_t i, json_t **out, 
         *out = json_incref(json_array_get(vectors, i));
         return *out == NULL ? dr_fail(err, DR_INPUT, "batch.vectors: shorter than ids") : DR_OK;
     }
-    json_t *named = json_object();
+    DR_AUTO(json) json_t *named = json_object();
     json_t *from = (json_t *)vectors; /* jansson's iterator only reads through it */
-    enum dr_code rc = DR_OK;
-    for (void *at = json_object_iter(from); rc == DR_OK && at != NULL;
-         at = json_object_iter_next(from, at)) {
+    for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at)) {
         json_t *one = json_array_get(json_object_iter_value(at), i);
         if (one == NULL) {
-            rc = dr_fail(err, DR_INPUT, "batch.vectors.%.64s: shorter than ids",
-                         json_object_iter_key(at));
-        } else if (json_object_set(named, json_object_iter_key(at), one) != 0) {
-            rc = dr_fail_text(err);
+            return dr_fail(err, DR_INPUT, "batch.vectors.%.64s: shorter than ids",
+                           json_object_iter_key(at));
         }
+        DR_TRY(dr_json_set(named, json_object_iter_key(at), json_incref(one), err));
     }
-    if (rc != DR_OK) {
-        json_decref(named);
-        return rc;
-    }
-    *out = named;
+    *out = json_incref(named);
     return DR_OK;
 }
 

@@ -59,10 +59,7 @@ static json_t *make_ids(const struct read_plan *p, const struct point_target *t)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < t->count; i++) {
-        if (json_array_append(list, json_array_get(p->ids, t->at[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, json_incref(json_array_get(p->ids, t->at[i])));
     }
     return list;
 }
@@ -199,7 +196,7 @@ enum dr_code dr_points_gather(struct read_plan *p, struct dr_err *err)
             rc = DR_STALE;
         }
     }
-    for (uint32_t i = 0; p->shard != NULL && i < p->r->target_count; i++) {
+    for (uint32_t i = 0; i < p->r->target_count; i++) {
         json_decref(p->shard[i].answers);
     }
     dr_free(p->shard);

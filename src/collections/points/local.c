@@ -80,22 +80,19 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
 {
     struct point_key from;
     struct dr_point_id id;
-    enum dr_code rc = DR_OK;
-    const json_t *offset = json_object_get(h->body, "offset");
+    const json_t *offset = dr_json_get_present(h->body, "offset");
+    if (offset != NULL) {
+        DR_TRY(dr_point_id_from_json(offset, "offset", &id, err));
+        dr_point_key_make(&id, &from);
+    }
     struct page_taker t = {.points = json_array(),
                            .ring = dr_points_read_ring(h->info, h->shard),
                            .shard_id = h->shard->id,
                            .limit = dr_json_get_count(h->body, "limit"),
                            .bytes_max = h->bytes_max};
-    bool has_offset = offset != NULL && !json_is_null(offset);
-    if (has_offset) {
-        rc = dr_point_id_from_json(offset, "offset", &id, err);
-    }
-    if (rc == DR_OK && has_offset) {
-        dr_point_key_make(&id, &from);
-    }
-    if (rc == DR_OK && h->file != NULL && t.ring != NULL) {
-        rc = dr_shard_walk(h->file, has_offset ? &from : NULL, take_page_row, &t, err);
+    enum dr_code rc = DR_OK;
+    if (h->file != NULL && t.ring != NULL) {
+        rc = dr_shard_walk(h->file, offset != NULL ? &from : NULL, take_page_row, &t, err);
     }
     if (rc == DR_OK && t.has_failed) {
         rc = dr_fail(err, DR_CORRUPT, "a stored point is damaged");

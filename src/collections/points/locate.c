@@ -26,8 +26,7 @@ static json_t *shape_replicas(const struct point_route *r, const struct dr_shard
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < s->replica_count; i++) {
-        json_t *one = shape_replica(r, s, &s->replica[i]);
-        dr_json_push(&list, one);
+        dr_json_push(&list, shape_replica(r, s, &s->replica[i]));
     }
     return list;
 }

@@ -69,10 +69,8 @@ static json_t *pick_vectors(json_t *from, const json_t *include)
     for (void *at = json_object_iter(from); to != NULL && at != NULL;
          at = json_object_iter_next(from, at)) {
         const char *name = json_object_iter_key(at);
-        if ((include == NULL || dr_json_lists(include, name)) &&
-            json_object_set(to, name, json_object_iter_value(at)) != 0) {
-            json_decref(to);
-            to = NULL;
+        if (include == NULL || dr_json_lists(include, name)) {
+            dr_json_put(&to, name, json_incref(json_object_iter_value(at)));
         }
     }
     return to;
@@ -81,7 +79,7 @@ static json_t *pick_vectors(json_t *from, const json_t *include)
 static json_t *make_record(const struct read_verb *v, const json_t *item)
 {
     struct dr_err err = {0};
-    json_t *doc = NULL;
+    DR_AUTO(json) json_t *doc = NULL;
     const char *text = dr_json_get_text(item, "doc");
     const struct dr_shard *s =
         dr_collection_shard(v->r->info, (uint32_t)dr_json_get_integer(item, "shard_id"));
@@ -105,7 +103,6 @@ static json_t *make_record(const struct read_verb *v, const json_t *item)
     if (s != NULL && s->has_key) {
         dr_json_put(&record, "shard_key", dr_shard_key_to_json(&s->key));
     }
-    json_decref(doc);
     return record;
 }
 
@@ -138,13 +135,11 @@ static enum dr_code note_points(struct read_verb *v, const json_t *points, uint3
         json_int_t version = json_integer_value(json_array_get(one, 2));
         bool is_new = known == NULL || (dr_json_get_integer(known, "shard_id") == shard_id &&
                                         dr_json_get_integer(known, "version") < version);
-        bool is_set =
-            !is_new || dr_shape_set(v->found, name,
-                                    json_pack("{s:I, s:O, s:O, s:I}", "version", version, "id",
-                                              json_array_get(one, 0), "doc", json_array_get(one, 1),
-                                              "shard_id", (json_int_t)shard_id));
-        if (!is_set) {
-            return dr_fail_text(err);
+        if (is_new) {
+            json_t *item =
+                json_pack("{s:I, s:O, s:O, s:I}", "version", version, "id", json_array_get(one, 0),
+                          "doc", json_array_get(one, 1), "shard_id", (json_int_t)shard_id);
+            DR_TRY(dr_json_set(v->found, name, item, err));
         }
     }
     return DR_OK;

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/json_build.h"
 #include "collections/points/points.h"
 
 enum {
@@ -217,12 +218,10 @@ enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_in
     json_t *fields =
         json_pack("{s:I, s:I, s:I}", "shard_id", (json_int_t)t->shard_id, "from_peer_id",
                   (json_int_t)t->from, "to_peer_id", (json_int_t)t->to);
-    DR_AUTO(json) json_t *body = NULL;
-    if (t->has_to_shard && !dr_shape_set(fields, "to_shard_id", json_integer(t->to_shard_id))) {
-        json_decref(fields);
-        fields = NULL;
+    if (t->has_to_shard) {
+        dr_json_put(&fields, "to_shard_id", json_integer(t->to_shard_id));
     }
-    body = fields == NULL ? NULL : json_pack("{s:o}", op, fields);
+    DR_AUTO(json) json_t *body = json_pack("{s:o}", op, fields);
     if (body == NULL) {
         return dr_fail_text(err);
     }

@@ -39,7 +39,7 @@ static enum dr_code read_changes(struct batch *b, struct dr_err *err)
 
 static void run_changes(const struct batch *b, struct dr_cluster_reply *reply)
 {
-    json_t *results = json_array();
+    DR_AUTO(json) json_t *results = json_array();
     for (size_t i = 0; i < b->count; i++) {
         const struct point_change *change = &b->change[i];
         if (change->edit != NULL) {
@@ -50,12 +50,11 @@ static void run_changes(const struct batch *b, struct dr_cluster_reply *reply)
                             reply);
         }
         if (reply->class != DR_CLASS_OK) {
-            json_decref(results);
             return;
         }
         dr_json_push(&results, json_incref(reply->result));
     }
-    dr_reply_give(reply, results);
+    dr_reply_give(reply, json_incref(results));
 }
 
 static void run_as_leader(const struct batch *b, struct dr_cluster_reply *reply)

@@ -5,6 +5,7 @@
  * because a thousand shards were ahead of it. A peer with shard files gets many parts in one call,
  * which share one sync. A database gets one per call, to commit them in parallel. */
 #include "base/json_build.h"
+#include "base/url.h"
 #include "collections/points/write_private.h"
 
 enum { WAVE_CALLS = 32 };
@@ -51,8 +52,8 @@ static bool fill_packet(struct write_round *round, uint32_t from, uint64_t peer_
                         struct packet *out)
 {
     const struct dr_peer *peer = dr_catalog_peer(round->r->cat, peer_id);
-    bool takes_many = peer != NULL && peer->format >= DR_CATALOG_FORMAT_FOLDERS &&
-                      dr_shards_are_files(peer->store);
+    bool takes_many =
+        peer != NULL && peer->format >= DR_CATALOG_FORMAT_FOLDERS && dr_url_is_file(peer->store);
     uint32_t count_max = takes_many ? WRITE_PARTS_MAX : 1;
     size_t bytes = 0;
     out->peer_id = peer_id;

@@ -46,16 +46,11 @@ void dr_shard_table_name(const char *uuid, uint32_t shard_id, char buf[SHARD_TAB
     (void)snprintf(buf, SHARD_TABLE_BYTES, "drover_shard_%s_%u", hex, shard_id);
 }
 
-bool dr_shards_are_files(const char *store)
-{
-    return dr_url_is_file(store);
-}
-
 void dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
                       char **table_out)
 {
     char name[SHARD_TABLE_BYTES];
-    if (dr_shards_are_files(store)) {
+    if (dr_url_is_file(store)) {
         *store_out = dr_asprintf("%s/%s/%u.db", store, uuid, shard_id);
         *table_out = dr_strdup("points");
     } else {

@@ -100,7 +100,6 @@ void dr_shards_give(struct shard_set *s, struct shard_rows *r); /* accepts NULL 
 /* Remove the table for good; nobody may need it any more. False: it is in use right now, or the
  * store does not answer. */
 bool dr_shards_remove(struct shard_set *s, const char *uuid, uint32_t shard_id);
-bool dr_shards_are_files(const char *store); /* as a peer has announced it */
 /* Where a shard is in the store that a peer has announced: what an application opens, and the table
  * in it. Both dr_free. */
 void dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "base/words.h"
 #include "engine/operation/steer.h"
@@ -85,12 +86,13 @@ enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err)
 static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
     uint32_t count = 0;
-    json_t *map = json_object();
+    *out = NULL;
+    DR_AUTO(json) json_t *map = json_object();
     DR_AUTO(free) struct dr_cleanup *c = dr_calloc(CLEANUPS_MAX, sizeof *c);
-    enum dr_code rc = dr_queue_cleanups(q, false, c, CLEANUPS_MAX, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(dr_queue_cleanups(q, false, c, CLEANUPS_MAX, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         struct dr_err ignored = {0};
-        json_t *j = NULL;
+        DR_AUTO(json) json_t *j = NULL;
         char key[NAME_BYTES * 2];
         if (c[i].command[0] != '{' ||
             dr_json_parse("cleanup", c[i].command, strlen(c[i].command), &j, &ignored) != DR_OK) {
@@ -98,15 +100,10 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
         }
         (void)snprintf(key, sizeof key, "%.128s %.128s", c[i].node,
                        dr_json_get_string(json_object_get(j, "shard"), "name"));
-        rc = dr_json_set(map, key, json_true(), err);
-        json_decref(j);
+        DR_TRY(dr_json_set(map, key, json_true(), err));
     }
-    if (rc != DR_OK) {
-        json_decref(map);
-        map = NULL;
-    }
-    *out = map;
-    return rc;
+    *out = json_incref(map);
+    return DR_OK;
 }
 
 /* --- orphans -----------------------------------------------------------------------------------
@@ -219,14 +216,11 @@ static enum dr_code add_orphan(struct dr_seen *s, const json_t *node, const json
                                const char *why, bool is_copy, struct dr_err *err)
 {
     json_t *j = json_copy((json_t *)record);
-    if (j == NULL || json_object_set_new(j, "kind", json_string("shard")) != 0 ||
-        json_object_set_new(j, "node", json_string(dr_json_get_string(node, "name"))) != 0 ||
-        json_object_set_new(j, "url", json_string(dr_json_get_string(node, "url"))) != 0 ||
-        json_object_set_new(j, "why", json_string(why)) != 0 ||
-        json_object_set_new(j, "is_copy", json_boolean(is_copy)) != 0) {
-        json_decref(j);
-        return dr_fail_text(err);
-    }
+    dr_json_put(&j, "kind", json_string("shard"));
+    dr_json_put(&j, "node", json_string(dr_json_get_string(node, "name")));
+    dr_json_put(&j, "url", json_string(dr_json_get_string(node, "url")));
+    dr_json_put(&j, "why", json_string(why));
+    dr_json_put(&j, "is_copy", json_boolean(is_copy));
     return dr_json_add(s->orphans, j, err);
 }
 

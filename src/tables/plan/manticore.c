@@ -295,9 +295,8 @@ static void add_spread(struct table_plan_planner *p, const struct group *g,
 /* Shards that come from several sets of nodes leave them first, because each has its own undo. */
 static void add_move(struct table_plan_planner *p, const struct group *g)
 {
-    json_t *origins = manticore_plan_groups(p, g->shards, manticore_plan_same_origin);
+    DR_AUTO(json) json_t *origins = manticore_plan_groups(p, g->shards, manticore_plan_same_origin);
     const bool is_mixed = json_array_size(origins) > 1;
-    json_decref(origins);
     for_each_in(p, g->shards, manticore_plan_same_holders, add_serve_from_source);
     if (is_mixed) {
         for_each_in(p, g->shards, manticore_plan_same_origin, add_detach);

@@ -123,7 +123,7 @@ static void count_way_back(struct table_plan_planner *p, const json_t *shards, s
 /* `shards` all go to one set of nodes. */
 static void count_set(struct table_plan_planner *p, const json_t *shards, struct added *added)
 {
-    json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_transfer);
+    DR_AUTO(json) json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_transfer);
     for (size_t g = 0; g < json_array_size(groups); g++) {
         const json_t *group = json_array_get(groups, g);
         const struct manticore_plan_move m =
@@ -137,7 +137,6 @@ static void count_set(struct table_plan_planner *p, const json_t *shards, struct
         }
         count_way_back(p, group, added);
     }
-    json_decref(groups);
 }
 
 static enum dr_code check_node_ports(struct table_plan_planner *p, uint32_t node,
@@ -168,13 +167,11 @@ static enum dr_code check_node_ports(struct table_plan_planner *p, uint32_t node
 static enum dr_code check_ports(struct table_plan_planner *p, struct dr_err *err)
 {
     struct added *added = dr_plan_alloc(p->plan, ((size_t)p->node_count + 1) * sizeof *added);
-    json_t *shards = manticore_plan_job_shards(p);
-    json_t *sets = manticore_plan_groups(p, shards, manticore_plan_same_members);
+    DR_AUTO(json) json_t *shards = manticore_plan_job_shards(p);
+    DR_AUTO(json) json_t *sets = manticore_plan_groups(p, shards, manticore_plan_same_members);
     for (size_t i = 0; i < json_array_size(sets); i++) {
         count_set(p, json_array_get(sets, i), added);
     }
-    json_decref(sets);
-    json_decref(shards);
     for (uint32_t n = 0; n < p->node_count; n++) {
         DR_TRY(check_node_ports(p, n, &added[n], err));
     }
@@ -192,7 +189,7 @@ static void warn_of_updates(struct table_plan_planner *p)
         return;
     }
     DR_AUTO(json) json_t *shards = manticore_plan_job_shards(p);
-    json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_transfer);
+    DR_AUTO(json) json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_transfer);
     for (size_t g = 0; g < json_array_size(groups); g++) {
         const json_t *group = json_array_get(groups, g);
         const struct manticore_plan_move m =
@@ -203,7 +200,6 @@ static void warn_of_updates(struct table_plan_planner *p)
             has_large = has_large || !fits;
         }
     }
-    json_decref(groups);
     if (has_large) {
         dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION,
                 "%s has run UPDATE statements, and one that sets a string, JSON or "

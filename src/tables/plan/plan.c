@@ -320,13 +320,9 @@ static enum dr_code make_facts(struct table_plan_planner *p, struct dr_err *err)
     json_t *shards = json_array();
     for (uint32_t s = 0; shards != NULL && s < p->to.shard_count; s++) {
         json_t *from = is_move(p) ? table_plan_holders_json(p, &p->from, s) : json_array();
-        if (json_array_append_new(shards,
-                                  json_pack("{s:i,s:o,s:o,s:O*}", "shard", (int)s, "from", from,
-                                            "to", table_plan_holders_json(p, &p->to, s),
-                                            "not_moved", left_behind(p, s))) != 0) {
-            json_decref(shards);
-            shards = NULL;
-        }
+        dr_json_push(&shards, json_pack("{s:i,s:o,s:o,s:O*}", "shard", (int)s, "from", from, "to",
+                                        table_plan_holders_json(p, &p->to, s), "not_moved",
+                                        left_behind(p, s)));
     }
     uint64_t moves = is_move(p) ? dr_placement_moves(&p->from, &p->to) : 0;
     p->plan->facts = json_pack("{s:s,s:i,s:I,s:o}", "engine", p->engine, "rf", (int)p->rf,

@@ -161,7 +161,7 @@ static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct d
         return jr->rc;
     }
     t->remove = dr_arena_alloc(r->arena, (json_array_size(array) + 1) * sizeof *t->remove);
-    for (size_t i = 0; t->remove != NULL && i < json_array_size(array); i++) {
+    for (size_t i = 0; i < json_array_size(array); i++) {
         const char *text = json_string_value(json_array_get(array, i));
         if (text == NULL || text[0] == '\0') {
             return dr_fail(err, DR_INPUT, "%s.remove[%zu]: expected a node's name or URL", jr->path,

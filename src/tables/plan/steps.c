@@ -106,12 +106,11 @@ const char *table_plan_encode(struct table_plan_planner *p, uint32_t shard,
 
 const char *table_plan_entry(struct table_plan_planner *p, const char *op, json_t *fields)
 {
+    DR_AUTO(json)
     json_t *entry = json_pack("{s:i,s:s,s:s,s:s,s:s}", "v", 1, "op", op, "name", p->table, "uuid",
                               p->uuid, "operation", p->operation);
     p->plan->has_failed |= json_object_update_new(entry, fields) != 0;
-    const char *text = table_plan_command(p, 0, .verb = DR_TC_CATALOG, .entry = entry);
-    json_decref(entry);
-    return text;
+    return table_plan_command(p, 0, .verb = DR_TC_CATALOG, .entry = entry);
 }
 
 /* --- steps --- */

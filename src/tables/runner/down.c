@@ -36,7 +36,7 @@ static struct dr_table_names living_holders(const json_t *record, const char *sh
 
 bool fleet_meets_down(struct fleet *f, const struct dr_table_command *c, const char *node)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     struct dr_err ignored = {0}; /* the command itself meets the same failure */
     bool takes_back_in = c->verb == DR_TC_CLEAN || c->verb == DR_TC_FRONT || c->verb == DR_TC_ADOPT;
     bool looks_itself =
@@ -45,12 +45,9 @@ bool fleet_meets_down(struct fleet *f, const struct dr_table_command *c, const c
         fleet_read_record(f, c->shard.table, &record, &ignored) != DR_OK) {
         return false;
     }
-    bool meets = dr_record_is_down(record, node) ||
-                 (c->source != NULL && dr_record_is_down(record, c->source)) ||
-                 has_down(record, &c->from) || has_down(record, &c->to) ||
-                 has_down(record, &c->drop);
-    json_decref(record);
-    return meets;
+    return dr_record_is_down(record, node) ||
+           (c->source != NULL && dr_record_is_down(record, c->source)) ||
+           has_down(record, &c->from) || has_down(record, &c->to) || has_down(record, &c->drop);
 }
 
 static enum dr_code retire(struct fleet *f, const json_t *record, struct dr_table_command c,
@@ -122,7 +119,7 @@ enum dr_code fleet_run_without_down(struct fleet *f, const struct dr_table_comma
 /* Such a step does not name its table, so every table that is held by an operation must agree. */
 bool fleet_creation_meets_down(struct fleet *f, const char *node)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     struct dr_err ignored = {0}; /* the command itself meets the same failure */
     size_t stored = 0;
     size_t meeting = 0;
@@ -138,7 +135,6 @@ bool fleet_creation_meets_down(struct fleet *f, const char *node)
                        strcmp(state, "making") == 0 && dr_record_is_down(record, node);
         }
     }
-    json_decref(all);
     return stored > 0 && meeting == stored;
 }
 

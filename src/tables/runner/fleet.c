@@ -110,7 +110,7 @@ enum dr_code fleet_read_record(struct fleet *f, const char *table, json_t **out,
 static enum dr_code find_table_of(struct fleet *f, const char *node, char **table_out,
                                   struct dr_err *err)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     size_t i;
     const json_t *one;
     *table_out = NULL;
@@ -119,13 +119,10 @@ static enum dr_code find_table_of(struct fleet *f, const char *node, char **tabl
     {
         if (dr_record_node_url(one, node) != NULL) {
             *table_out = dr_strdup(dr_json_get_string(one, "name"));
-            break;
+            return DR_OK;
         }
     }
-    json_decref(all);
-    return *table_out == NULL
-               ? dr_fail(err, DR_NOT_FOUND, "no table in the catalog has a node \"%s\"", node)
-               : DR_OK;
+    return dr_fail(err, DR_NOT_FOUND, "no table in the catalog has a node \"%s\"", node);
 }
 
 static enum dr_code open_by_record(struct fleet *f, const char *table, const char *node,
@@ -237,7 +234,7 @@ static enum dr_code open_fleet(const struct dr_context *context, struct dr_store
 /* The steps of such a node end without it, so its health must not hold them back. */
 static bool is_down_or_forgotten(struct fleet *f, const char *node)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     struct dr_err ignored = {0};
     bool is_down = false;
     bool is_known = false;
@@ -248,7 +245,6 @@ static bool is_down_or_forgotten(struct fleet *f, const char *node)
         is_down = is_down || dr_record_is_down(json_array_get(all, i), node);
         is_known = is_known || dr_record_node_url(json_array_get(all, i), node) != NULL;
     }
-    json_decref(all);
     return is_down || !is_known;
 }
 
