@@ -133,7 +133,7 @@ static void read_fields(struct dr_jr *r, struct dr_arena *a, struct dr_store_com
 static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struct dr_arena *a,
                               struct dr_store_command *c, struct dr_err *err)
 {
-    json_t *line = NULL;
+    DR_AUTO(json) json_t *line = NULL;
     struct dr_jr r;
     size_t bytes = strcspn(*at, "\n");
     DR_TRY(dr_json_parse("command", *at, bytes, &line, err));
@@ -144,9 +144,7 @@ static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struc
     } else {
         read_fields(&r, a, c);
     }
-    enum dr_code rc = dr_jr_finish(&r);
-    json_decref(line);
-    return rc;
+    return dr_jr_finish(&r);
 }
 
 static bool is_name(const char *name)

@@ -105,15 +105,12 @@ static enum dr_code open_url(const char *url, struct dr_store **out, struct dr_e
         return refuse_scheme(store, scheme, err);
     }
     const struct dr_store_ops *ops = store->ops();
+    void *impl = NULL;
+    DR_TRY(ops->open(url, &impl, err));
     struct dr_store *s = dr_calloc(1, sizeof *s);
     s->ops = ops;
     s->shown_url = dr_strdup(dr_url_redact(url, shown, sizeof shown));
-    enum dr_code rc = ops->open(url, &s->impl, err);
-    if (rc != DR_OK) {
-        dr_free(s->shown_url);
-        dr_free(s);
-        return rc;
-    }
+    s->impl = impl;
     *out = s;
     return DR_OK;
 }

@@ -140,10 +140,8 @@ enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *range,
 {
     assert(from != &batch->after); /* resetting the batch would clear it */
     dr_batch_reset(batch);
-    enum dr_code rc = check_range(s, range, err);
-    if (rc == DR_OK) {
-        rc = s->ops->scan(s->impl, range, budget, from, batch, err);
-    }
+    DR_TRY(check_range(s, range, err));
+    const enum dr_code rc = s->ops->scan(s->impl, range, budget, from, batch, err);
     if (rc != DR_OK) {
         dr_batch_reset(batch); /* discard a partial batch */
         return rc;

@@ -27,13 +27,11 @@ static enum dr_code fail_rows(const struct manticore_store *s, struct dr_err *er
 static enum dr_code survey(void *impl, const char *database, const struct dr_filter *filter,
                            struct dr_survey *out, struct dr_err *err)
 {
-    (void)database, (void)filter, (void)out;
     return fail_rows(impl, err);
 }
 
 static enum dr_code epoch(void *impl, const char *collection, uint64_t *out, struct dr_err *err)
 {
-    (void)impl, (void)collection, (void)err;
     *out = 0; /* layouts live in the catalog */
     return DR_OK;
 }
@@ -41,21 +39,18 @@ static enum dr_code epoch(void *impl, const char *collection, uint64_t *out, str
 static enum dr_code count(void *impl, const struct dr_range *range, uint64_t *out,
                           struct dr_err *err)
 {
-    (void)range, (void)out;
     return fail_rows(impl, err);
 }
 
 static enum dr_code scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
-    (void)range, (void)budget, (void)from, (void)batch;
     return fail_rows(impl, err);
 }
 
 static enum dr_code change(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                            struct dr_tally *tally, struct dr_err *err)
 {
-    (void)range, (void)batch, (void)tally;
     return fail_rows(impl, err);
 }
 

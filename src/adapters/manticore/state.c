@@ -275,7 +275,6 @@ static enum dr_code note_ports(void *arg, const char *const *cell, const char *c
                                uint32_t count, struct dr_err *err)
 {
     uint32_t *ports = arg;
-    (void)name, (void)err;
     if (count < 2 || cell[0] == NULL || strcmp(cell[0], "searchd.listen") != 0) {
         return DR_OK;
     }

@@ -97,7 +97,6 @@ static enum dr_code add_last_cell(void *arg, const char *const *cell, const char
                                   uint32_t count, struct dr_err *err)
 {
     uint64_t number = 0;
-    (void)name, (void)err;
     if (count > 0 && cell[count - 1] != NULL && dr_parse_u64(cell[count - 1], &number)) {
         *(uint64_t *)arg += number;
     }

@@ -88,18 +88,17 @@ enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns,
                                   struct dr_err *err)
 {
     bson_t in;
-    bson_t left = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t left = BSON_INITIALIZER;
     if (!mongodb_document(query, "files_id", &in)) {
         return dr_fail(err, DR_CORRUPT, "%s: the job does not list the files", files_ns);
     }
     DR_AUTO(bson) bson_t *listed = BCON_NEW("_id", BCON_DOCUMENT(&in));
-    enum dr_code rc = read_ids(s, files_ns, listed, &left, err);
-    if (rc == DR_OK && !bson_empty(&left)) {
+    DR_TRY(read_ids(s, files_ns, listed, &left, err));
+    if (!bson_empty(&left)) {
         BCON_APPEND(query, "$and", "[", "{", "files_id", "{", "$nin", BCON_ARRAY(&left), "}", "}",
                     "]");
     }
-    bson_destroy(&left);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_gridfs_chunks_of(struct mongodb_store *s, const char *files_ns, bson_t *query,
@@ -138,8 +137,7 @@ static bson_t *list_files(const char *field, const struct dr_item *item, uint64_
             (void)bson_append_iter(&ids, key, -1, &id);
         }
     }
-    bson_t *query = BCON_NEW(field, "{", "$in", BCON_ARRAY(&ids), "}");
-    return query;
+    return BCON_NEW(field, "{", "$in", BCON_ARRAY(&ids), "}");
 }
 
 static enum dr_code aim_at_chunks(struct mongodb_store *s, const char *ns, struct dr_arena *a,

@@ -128,7 +128,7 @@ static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, co
                                 struct dr_err *err)
 {
     struct mongodb_coll *c = &s->coll;
-    bson_t *newest = NULL;
+    DR_AUTO(bson) bson_t *newest = NULL;
     DR_TRY(take_key(c, key, err));
     DR_TRY(find_chunks(s, entry, &newest, err));
     c->is_there = true;
@@ -154,7 +154,6 @@ static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, co
         c->kind = MONGODB_PLAIN;
         c->epoch = dr_fnv1a_text(h, c->primary) >> 1;
     }
-    bson_destroy(newest);
     return DR_OK;
 }
 

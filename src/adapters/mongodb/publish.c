@@ -58,21 +58,18 @@ static enum dr_code connect_place(struct mongodb_store *s, const char *store, st
 static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct location *p,
                                struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     *p = (struct location){0};
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     const char *database = dr_json_get_text(job, "status_database");
     const char *tenant = dr_json_get_text(job, "database");
     if (database == NULL || tenant == NULL) {
-        json_decref(job);
         return DR_OK;
     }
     dr_copy_text(p->database, sizeof p->database, database);
     dr_copy_text(p->tenant, sizeof p->tenant, tenant);
     (void)snprintf(p->collection, sizeof p->collection, "%s_decomm_status_tracking", p->tenant);
-    enum dr_code rc = connect_place(s, dr_json_get_text(job, "status_store"), p, err);
-    json_decref(job);
-    return rc;
+    return connect_place(s, dr_json_get_text(job, "status_store"), p, err);
 }
 
 static void append_text(bson_t *to, const char *field, const json_t *value)

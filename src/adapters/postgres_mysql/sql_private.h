@@ -214,7 +214,7 @@ int sql_store_column_find(const struct sql_store_table *t,
 enum dr_code sql_store_table_usable(const struct sql_store_table *t, bool allow_no_key,
                                     struct dr_err *err);
 /* The definition as it is now, not as it was cached. */
-enum dr_code sql_store_epoch_now(struct sql_store *s, const char *collection, uint64_t *out,
+enum dr_code sql_store_epoch_now(void *impl, const char *collection, uint64_t *out,
                                  struct dr_err *err);
 /* The result takes over the description and its arena. NULL if a text is not UTF-8. */
 struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct dr_sql_table *from,

@@ -140,12 +140,6 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     return DR_OK;
 }
 
-static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
-                               struct dr_err *err)
-{
-    return sql_store_epoch_now(impl, collection, epoch_out, err);
-}
-
 static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
                              struct dr_err *err)
 {
@@ -169,13 +163,14 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
     {                                                                                              \
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
                DR_CAN_WITNESS | DR_CAN_COUNT,                                                      \
-        .open = open_store, .close = close_store, .survey = sql_store_survey, .epoch = read_epoch, \
-        .health = sql_store_health, .count = sql_store_count, .scan = sql_store_scan,              \
-        .erase = sql_store_erase, .take = sql_store_take, .probe = sql_store_probe,                \
-        .restore = sql_store_restore, .run = sql_store_command, .legacy = (legacy_form),           \
-        .survey_spec = sql_store_survey_spec, .shard = (shard_ops), .identify = identify,          \
-        .measure = measure, .check_undo = sql_store_check_undo, .legal = &sql_store_legal_ops,     \
-        .partition = &sql_store_partition_ops, .gauge = gauge, .ping = sql_store_ping,             \
+        .open = open_store, .close = close_store, .survey = sql_store_survey,                      \
+        .epoch = sql_store_epoch_now, .health = sql_store_health, .count = sql_store_count,        \
+        .scan = sql_store_scan, .erase = sql_store_erase, .take = sql_store_take,                  \
+        .probe = sql_store_probe, .restore = sql_store_restore, .run = sql_store_command,          \
+        .legacy = (legacy_form), .survey_spec = sql_store_survey_spec, .shard = (shard_ops),       \
+        .identify = identify, .measure = measure, .check_undo = sql_store_check_undo,              \
+        .legal = &sql_store_legal_ops, .partition = &sql_store_partition_ops, .gauge = gauge,      \
+        .ping = sql_store_ping,                                                                    \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

@@ -34,9 +34,10 @@ int sql_store_column_find(const struct sql_store_table *t, const char *name)
 
 /* ---- epoch ---- */
 
-enum dr_code sql_store_epoch_now(struct sql_store *s, const char *collection, uint64_t *out,
+enum dr_code sql_store_epoch_now(void *impl, const char *collection, uint64_t *out,
                                  struct dr_err *err)
 {
+    struct sql_store *s = impl;
     const char *schema = NULL;
     const char *name = NULL;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);

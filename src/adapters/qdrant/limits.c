@@ -83,13 +83,11 @@ struct qdrant_limits qdrant_limits_of(struct dr_qdrant *q, const char *name)
     const struct entry known = *lock_entry(q, name);
     (void)pthread_mutex_unlock(&lock);
     struct dr_err ignored = {0}; /* the call that follows reports it */
-    json_t *info = NULL;
+    DR_AUTO(json) json_t *info = NULL;
     if (dr_mono_now() < known.fresh_until || dr_qdrant_ask(q, &call, &info, &ignored) != DR_OK) {
         return known.limits;
     }
-    const struct qdrant_limits l = qdrant_note_limits(q, name, info);
-    json_decref(info);
-    return l;
+    return qdrant_note_limits(q, name, info);
 }
 
 static void await_turn(struct dr_qdrant *q, const char *name, bool is_write, uint64_t points)

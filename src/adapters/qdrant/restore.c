@@ -345,10 +345,9 @@ static enum dr_code write_points(struct restore *r, struct qdrant_group g)
         return r->rc;
     }
     const size_t half = g.count / 2;
-    rc = write_points(r, (struct qdrant_group){g.collection, g.key, g.item, half});
-    return rc != DR_OK ? rc
-                       : write_points(r, (struct qdrant_group){g.collection, g.key, g.item + half,
-                                                               g.count - half});
+    DR_TRY(write_points(r, (struct qdrant_group){g.collection, g.key, g.item, half}));
+    return write_points(r,
+                        (struct qdrant_group){g.collection, g.key, g.item + half, g.count - half});
 }
 
 static void see_elsewhere(void *arg, struct dr_item *item, struct dr_json_span today)

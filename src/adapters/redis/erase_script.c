@@ -47,20 +47,9 @@ enum {
 };
 enum { PACKED_BYTES_MAX = 24 }; /* of one key, without its value */
 
-static void add_bytes(struct redis_call *c, const void *word, size_t bytes)
-{
-    c->argv[c->argc] = word;
-    c->bytes[c->argc++] = bytes;
-}
-
-static void add_text(struct redis_call *c, const char *text)
-{
-    add_bytes(c, text, strlen(text));
-}
-
 static void add_number(struct redis_store *s, struct redis_call *c, int64_t number)
 {
-    add_text(c, number < 0 ? "" : dr_arena_printf(s->scratch, "%" PRId64, number));
+    redis_call_text(c, number < 0 ? "" : dr_arena_printf(s->scratch, "%" PRId64, number));
 }
 
 static uint8_t *pack(uint8_t *at, uint8_t tag, uint64_t number)
@@ -98,7 +87,7 @@ static enum dr_code add_values(struct redis_store *s, struct redis_call *c,
             at = pack(pack(at, PACK_UINT32, i + 1), PACK_UINT64, (uint64_t)expires_ms[i]);
         }
     }
-    add_bytes(c, start, (size_t)(at - start));
+    redis_call_push(c, start, (size_t)(at - start));
     return DR_OK;
 }
 
@@ -122,21 +111,21 @@ static enum dr_code make_call(const struct redis_erase_run *run, struct redis_ca
                              .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
                              .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
     DR_TRY(redis_route(s, run->range->node, c->slot, &c->to, err));
-    add_text(c, "EVAL");
-    add_text(c, run->checks_conditions ? conditional_script : script);
+    redis_call_text(c, "EVAL");
+    redis_call_text(c, run->checks_conditions ? conditional_script : script);
     add_number(s, c, (int64_t)count);
     for (size_t i = 0; i < count; i++) {
-        add_bytes(c, item[i].key, item[i].key_len);
+        redis_call_push(c, item[i].key, item[i].key_len);
     }
-    add_text(c, redis_erase_command(s));
-    add_text(c, comparing_command(run, item));
-    add_text(c, item->value == NULL ? "" : expiry);
+    redis_call_text(c, redis_erase_command(s));
+    redis_call_text(c, comparing_command(run, item));
+    redis_call_text(c, item->value == NULL ? "" : expiry);
     add_number(s, c, is_relative ? dr_wall_now() : 0);
     add_number(s, c, is_relative ? REDIS_EXPIRY_SLACK_MS : 0);
     add_number(s, c, c->to->has_no_expiries && count >= INFO_WORTH_KEYS ? (int64_t)s->db : -1);
     DR_TRY(add_values(s, c, item, err));
     if (run->checks_conditions) {
-        add_text(c, redis_conditions_text(s, item->value != NULL));
+        redis_call_text(c, redis_conditions_text(s, item->value != NULL));
     }
     return DR_OK;
 }

@@ -12,11 +12,20 @@
 
 /* ---- calls ---- */
 
+void redis_call_push(struct redis_call *call, const void *word, size_t bytes)
+{
+    call->argv[call->argc] = word;
+    call->bytes[call->argc++] = bytes;
+}
+
+void redis_call_text(struct redis_call *call, const char *text)
+{
+    redis_call_push(call, text, strlen(text));
+}
+
 void redis_call_add(struct redis_store *s, struct redis_call *call, const void *word, size_t bytes)
 {
-    const char *copy = dr_arena_memdup(s->scratch, word, bytes);
-    call->argv[call->argc] = copy;
-    call->bytes[call->argc++] = bytes;
+    redis_call_push(call, dr_arena_memdup(s->scratch, word, bytes), bytes);
 }
 
 void redis_call_make(struct redis_store *s, struct redis_call *call, const char *name,

@@ -90,20 +90,18 @@ static enum dr_code ask_hello(struct redis_node *n, struct dr_err *err)
 static enum dr_code ask_info(struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"INFO"};
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     DR_TRY(redis_ask(n, &reply, err, 1, words));
-    enum dr_code rc = DR_OK;
     if (reply->type != REDIS_REPLY_STRING) {
-        rc = redis_is_unavailable(reply) ? ask_hello(n, err)
-                                         : redis_fail_reply(n, reply, "INFO", err);
-    } else if (strstr(reply->str, "_mode:sentinel") != NULL) {
-        rc = dr_fail(err, DR_INPUT, "redis %s: is a sentinel; add ?sentinel=NAME to the URL",
-                     n->name);
-    } else {
-        note_info(n, reply->str);
+        return redis_is_unavailable(reply) ? ask_hello(n, err)
+                                           : redis_fail_reply(n, reply, "INFO", err);
     }
-    freeReplyObject(reply);
-    return rc;
+    if (strstr(reply->str, "_mode:sentinel") != NULL) {
+        return dr_fail(err, DR_INPUT, "redis %s: is a sentinel; add ?sentinel=NAME to the URL",
+                       n->name);
+    }
+    note_info(n, reply->str);
+    return DR_OK;
 }
 
 enum dr_code redis_node_ping(struct redis_node *n, int64_t *spent_us_out, struct dr_err *err)

@@ -15,8 +15,7 @@ enum {
     REPLICAS_MAX = 64,
 };
 
-static void say(struct dr_health *out, enum dr_brake brake, const struct redis_node *n,
-                const char *fmt, ...) DR_PRINTF(4, 5);
+DR_PRINTF(4, 5)
 static void say(struct dr_health *out, enum dr_brake brake, const struct redis_node *n,
                 const char *fmt, ...)
 {

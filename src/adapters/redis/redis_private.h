@@ -374,6 +374,9 @@ void redis_calls_free(struct redis_call *call, size_t count);
 void redis_call_make(struct redis_store *s, struct redis_call *call, const char *name,
                      const struct dr_item *item, size_t key_count);
 void redis_call_add(struct redis_store *s, struct redis_call *call, const void *word, size_t bytes);
+/* These add a word without copying it. */
+void redis_call_push(struct redis_call *call, const void *word, size_t bytes);
+void redis_call_text(struct redis_call *call, const char *text);
 /* A command on one key. `words` ends with NULL; the words are borrowed. */
 void redis_call_words(struct redis_store *s, struct redis_call *call, const struct dr_item *item,
                       const char *const *words);

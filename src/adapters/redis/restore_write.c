@@ -15,17 +15,6 @@ struct writing {
     size_t count;
 };
 
-static void push_word(struct redis_call *c, const void *word, size_t bytes)
-{
-    c->argv[c->argc] = word;
-    c->bytes[c->argc++] = bytes;
-}
-
-static void push_text(struct redis_call *c, const char *text)
-{
-    push_word(c, text, strlen(text));
-}
-
 /* `expires_ms` is absolute, or negative for none. Servers before 7.0 get the remaining time. */
 static void make_single(struct redis_store *s, const struct redis_entry *e, int64_t expires_ms,
                         bool overwrite, struct redis_call *c)
@@ -37,17 +26,17 @@ static void make_single(struct redis_store *s, const struct redis_entry *e, int6
         expires_ms < 0 ? "0" : dr_arena_printf(s->scratch, "%" PRId64, ms > 0 ? ms : 1);
     redis_call_make(s, c, v->is_plain ? "SET" : "RESTORE", e->item, 1);
     if (!v->is_plain) {
-        push_text(c, time);
+        redis_call_text(c, time);
     }
-    push_word(c, v->payload, v->payload_bytes);
+    redis_call_push(c, v->payload, v->payload_bytes);
     if (v->is_plain && expires_ms >= 0) {
-        push_text(c, is_relative ? "PX" : "PXAT");
-        push_text(c, time);
+        redis_call_text(c, is_relative ? "PX" : "PXAT");
+        redis_call_text(c, time);
     } else if (expires_ms >= 0 && !is_relative) {
-        push_text(c, "ABSTTL");
+        redis_call_text(c, "ABSTTL");
     }
     if (v->is_plain != overwrite) {
-        push_text(c, v->is_plain ? "NX" : "REPLACE");
+        redis_call_text(c, v->is_plain ? "NX" : "REPLACE");
     }
 }
 
@@ -59,10 +48,10 @@ static void make_many(struct redis_store *s, struct redis_entry *const *entry, s
                              .slot = redis_slot_of(s, entry[0]->item->key, entry[0]->item->key_len),
                              .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
                              .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
-    push_text(c, "MSETNX");
+    redis_call_text(c, "MSETNX");
     for (size_t i = 0; i < count; i++) {
-        push_word(c, entry[i]->item->key, entry[i]->item->key_len);
-        push_word(c, entry[i]->value.payload, entry[i]->value.payload_bytes);
+        redis_call_push(c, entry[i]->item->key, entry[i]->item->key_len);
+        redis_call_push(c, entry[i]->value.payload, entry[i]->value.payload_bytes);
     }
 }
 
@@ -236,9 +225,9 @@ static enum dr_code make_trial(struct redis_store *s, const struct redis_entry *
         return DR_OK;
     }
     redis_call_make(s, c, "RESTORE", &name, 1);
-    push_text(c, "1");
-    push_word(c, e->value.payload, e->value.payload_bytes);
-    push_text(c, "ABSTTL");
+    redis_call_text(c, "1");
+    redis_call_push(c, e->value.payload, e->value.payload_bytes);
+    redis_call_text(c, "ABSTTL");
     return DR_OK;
 }
 

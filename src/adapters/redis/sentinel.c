@@ -19,7 +19,7 @@ static enum dr_code ask_one(struct redis_store *s, struct redis_node *sentinel,
                             struct primary *newest, struct dr_err *err)
 {
     const char *words[] = {"SENTINEL", "MASTER", s->option[REDIS_SENTINEL]};
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     uint64_t port = 0;
     uint64_t epoch = 0;
     DR_TRY(redis_ask(sentinel, &reply, err, 3, words));
@@ -38,7 +38,6 @@ static enum dr_code ask_one(struct redis_store *s, struct redis_node *sentinel,
         newest->port = port;
         newest->epoch = epoch;
     }
-    freeReplyObject(reply);
     return rc;
 }
 

@@ -114,7 +114,7 @@ static enum dr_code receive_unlink(struct stream *st, struct round *r, struct dr
 /* Turns the MGET's arguments into those of the next UNLINK. */
 static enum dr_code receive_mget(struct stream *st, struct round *r, struct dr_err *err)
 {
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     DR_TRY(redis_receive(st->node, false, &reply, err));
     redis_pace_note(st->run->s, st->pace, st->node, r->mget.keys, dr_mono_us() - r->sent_us);
     st->is_refused =
@@ -130,7 +130,6 @@ static enum dr_code receive_mget(struct stream *st, struct round *r, struct dr_e
             u->bytes[u->keys] = u->bytes[i + 1];
         }
     }
-    freeReplyObject(reply);
     return DR_OK;
 }
 

@@ -309,15 +309,14 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
 
 static const char *describe_census(const struct objects_store *s, const struct census *c)
 {
+    DR_AUTO(json)
     json_t *json =
         json_pack("{s:I, s:I, s:b, s:b, s:I, s:s, s:I}", "bytes", (json_int_t)c->bytes, "versions",
                   (json_int_t)c->versions, "versioned", objects_has_versions(s), "suspended",
                   s->versioning == DR_S3_VERSIONING_SUSPENDED, "oldest_ms", (json_int_t)c->oldest,
                   "planned_on", dr_s3_endpoint(s->s3), "of_archives", (json_int_t)c->spared);
-    DR_AUTO(free) char *text = json == NULL ? NULL : dr_json_text(json);
-    const char *kept = text == NULL ? NULL : dr_arena_strdup(c->arena, text);
-    json_decref(json);
-    return kept;
+    DR_AUTO(free) char *text = dr_json_text(json);
+    return text == NULL ? NULL : dr_arena_strdup(c->arena, text);
 }
 
 enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *survey,

@@ -150,13 +150,12 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
 enum dr_code sharded_spec(struct sharded_store *s, const struct sharded_copy *c, const char *spec,
                           const char **out, struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     DR_TRY(dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err));
     const int bad = json_object_update_new(
         job, json_pack("{s:s, s:s}", "database", c->schema, "table", c->table));
     DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(job);
     *out = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    json_decref(job);
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 

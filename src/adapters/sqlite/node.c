@@ -331,9 +331,9 @@ static enum dr_code read_plain_epoch(struct sqlite_store *s, const char *collect
     return DR_OK;
 }
 
-enum dr_code sqlite_epoch(struct sqlite_store *s, const char *collection, uint64_t *out,
-                          struct dr_err *err)
+enum dr_code sqlite_epoch(void *impl, const char *collection, uint64_t *out, struct dr_err *err)
 {
+    struct sqlite_store *s = impl;
     const char *dot = strchr(collection, '.');
     if (s->is_plain) {
         return read_plain_epoch(s, collection, out, err);

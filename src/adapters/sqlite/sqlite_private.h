@@ -157,8 +157,7 @@ enum dr_code sqlite_node_version(struct sqlite_node *n, const char *table, uint6
 enum dr_code sqlite_table_name(const struct sqlite_store *s, const char *collection,
                                const char **out, struct dr_err *err);
 /* The epoch of a collection's layout. A plain file has no layout that could change: always 1. */
-enum dr_code sqlite_epoch(struct sqlite_store *s, const char *collection, uint64_t *out,
-                          struct dr_err *err);
+enum dr_code sqlite_epoch(void *impl, const char *collection, uint64_t *out, struct dr_err *err);
 
 /* ---- table.c: facts of a table ---- */
 /* Borrowed until the next call for this node. DR_NOT_FOUND when there is no such table. */

@@ -73,12 +73,6 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     return DR_OK;
 }
 
-static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
-                               struct dr_err *err)
-{
-    return sqlite_epoch(impl, collection, epoch_out, err);
-}
-
 static uint64_t bytes_of_wal(const char *path)
 {
     DR_AUTO(free) char *wal = dr_asprintf("%s-wal", path);
@@ -207,7 +201,7 @@ static const struct dr_store_ops ops = {
     .open = open_store,
     .close = close_store,
     .survey = sqlite_survey,
-    .epoch = read_epoch,
+    .epoch = sqlite_epoch,
     .health = read_health,
     .gauge = gauge,
     .count = sqlite_count,

@@ -172,8 +172,7 @@ enum dr_code remote_remove_or_hide(struct dr_s3 *s3, const char *const *keys, si
     for (size_t i = 0; i < count; i++) {
         current[i].name = keys[i];
     }
-    rc = dr_s3_delete(s3, current, count, err);
-    return rc;
+    return dr_s3_delete(s3, current, count, err);
 }
 
 struct removal {

@@ -108,8 +108,7 @@ static void forget_far(struct dr_view *v, size_t index, bool is_whole)
         }
         if (is_whole && d->bytes > HEAD_BYTES && distance(d->index, index) > WHOLE_AHEAD) {
             (void)remote_finish(&d->request, NULL);
-            uint8_t *head = dr_realloc(d->data, HEAD_BYTES);
-            d->data = head;
+            d->data = dr_realloc(d->data, HEAD_BYTES);
             d->bytes = HEAD_BYTES;
         }
         link = &d->next;

@@ -166,18 +166,13 @@ static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, 
     return DR_OK;
 }
 
-static void make_room(struct dr_bare_archives *list, size_t count)
-{
-    list->at = dr_arena_alloc(list->arena, count * sizeof *list->at);
-}
-
 static enum dr_code add_repository(struct dr_bare_archives *list, const char *path,
                                    struct dr_err *err)
 {
     DR_AUTO(objects) struct dr_archive_objects folders = {0};
     const struct dr_repository root = dr_repository_single(path);
     DR_TRY(dr_archive_list_folders(&root, &folders, err));
-    make_room(list, folders.count + 1);
+    list->at = dr_arena_alloc(list->arena, (folders.count + 1) * sizeof *list->at);
     for (size_t i = 0; i < folders.count; i++) {
         const int64_t id = folders.at[i].id;
         DR_TRY(add_folder(list, dr_arena_printf(list->arena, "%s/op-%" PRId64, path, id), id, err));

@@ -181,16 +181,12 @@ static enum dr_code check_url(const char *url, struct dr_err *err)
     CURLUcode code = curl_url_set(parsed, CURLUPART_URL, url, CURLU_NON_SUPPORT_SCHEME);
     if (code == CURLUE_OUT_OF_MEMORY) {
         rc = dr_fail_nomem(err);
-        goto out;
-    }
-    if (code != CURLUE_OK || curl_url_get(parsed, CURLUPART_SCHEME, &scheme, 0) != CURLUE_OK) {
+    } else if (code != CURLUE_OK ||
+               curl_url_get(parsed, CURLUPART_SCHEME, &scheme, 0) != CURLUE_OK) {
         rc = dr_fail(err, DR_INPUT, "\"%.200s\" is no URL: %s", url, curl_url_strerror(code));
-        goto out;
-    }
-    if (strcmp(scheme, "http") != 0 && strcmp(scheme, "https") != 0) {
+    } else if (strcmp(scheme, "http") != 0 && strcmp(scheme, "https") != 0) {
         rc = dr_fail(err, DR_INPUT, "\"%.200s\" is neither an http nor an https URL", url);
     }
-out:
     curl_free(scheme);
     curl_url_cleanup(parsed);
     return rc;

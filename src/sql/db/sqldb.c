@@ -211,13 +211,9 @@ static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_
 enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err *err)
 {
     *out = NULL;
-    struct dr_sqldb_url parsed;
-    enum dr_code rc = dr_sqldb_url_parse(url, &parsed, err);
-    if (rc == DR_OK) {
-        rc = open_as(parsed.dialect, url, out, err);
-    }
-    dr_sqldb_url_fini(&parsed);
-    DR_TRY(rc);
+    DR_AUTO(sqldb_url) struct dr_sqldb_url parsed = {0};
+    DR_TRY(dr_sqldb_url_parse(url, &parsed, err));
+    DR_TRY(open_as(parsed.dialect, url, out, err));
     if ((*out)->database[0] == '\0') {
         dr_sqldb_close(*out);
         *out = NULL;
@@ -231,31 +227,26 @@ enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err
 enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *url,
                                    struct dr_sqldb **out, struct dr_err *err)
 {
-    struct dr_sqldb_url parsed;
+    DR_AUTO(sqldb_url) struct dr_sqldb_url parsed = {0};
     DR_AUTO(str) struct dr_str options = {0};
     *out = NULL;
-    char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = NULL;
     DR_TRY(dr_named_resolve(url, &resolved, err));
     url = resolved != NULL ? resolved : url;
-    enum dr_code rc = dr_sqldb_url_parse(url, &parsed, err);
+    DR_TRY(dr_sqldb_url_parse(url, &parsed, err));
     if (parsed.dialect == DR_SQL_POSTGRES && parsed.database == NULL &&
         parsed.client_group == NULL) {
         dr_sqldb_url_add(&options, "dbname", primary->info.database);
     }
-    DR_AUTO(secret) char *whole = rc == DR_OK ? dr_sqldb_url_join(url, &options) : NULL;
-    if (rc == DR_OK) {
-        rc = open_as(parsed.dialect, whole, out, err);
-    }
-    dr_text_wipe(resolved);
-    dr_sqldb_url_fini(&parsed);
-    return rc;
+    DR_AUTO(secret) char *whole = dr_sqldb_url_join(url, &options);
+    return open_as(parsed.dialect, whole, out, err);
 }
 
 enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *err)
 {
     const bool has_keywords = dr_sqldb_url_is_keywords(url);
     const struct dr_sqldb_driver *driver = NULL;
-    struct dr_sqldb_url parsed = {.dialect = DR_SQL_POSTGRES};
+    DR_AUTO(sqldb_url) struct dr_sqldb_url parsed = {.dialect = DR_SQL_POSTGRES};
     DR_AUTO(str) struct dr_str options = {0};
     *out = NULL;
     enum dr_code rc = has_keywords ? DR_OK : dr_sqldb_url_read(url, &parsed, NULL);
@@ -268,7 +259,6 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
     if (rc == DR_OK && (options.len > 0)) {
         *out = dr_sqldb_url_join(has_keywords ? "postgres://" : url, &options);
     }
-    dr_sqldb_url_fini(&parsed);
     char *more = NULL;
     if (*out != NULL && has_keywords) {
         rc = dr_sqldb_complete_url(*out, &more, NULL);

@@ -136,10 +136,8 @@ static bool shares_server(const char *a, const char *b)
 static enum dr_code identify(const char *url, struct dr_store_identity *out, struct dr_err *err)
 {
     struct dr_store *store = NULL;
-    enum dr_code rc = dr_store_open(url, &store, err);
-    if (rc == DR_OK) {
-        rc = dr_store_identify(store, NULL, out, err);
-    }
+    DR_TRY(dr_store_open(url, &store, err));
+    const enum dr_code rc = dr_store_identify(store, NULL, out, err);
     dr_store_close(store);
     return rc;
 }

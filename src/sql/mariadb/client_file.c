@@ -395,11 +395,7 @@ enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str *option
 
 enum dr_code mariadb_link_complete(const char *url, struct dr_str *options, struct dr_err *err)
 {
-    struct dr_sqldb_url u;
-    enum dr_code rc = dr_sqldb_url_read(url, &u, err);
-    if (rc == DR_OK) {
-        rc = mariadb_link_fill_url(&u, options, err);
-    }
-    dr_sqldb_url_fini(&u);
-    return rc;
+    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {0};
+    DR_TRY(dr_sqldb_url_read(url, &u, err));
+    return mariadb_link_fill_url(&u, options, err);
 }

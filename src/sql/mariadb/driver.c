@@ -197,32 +197,25 @@ static void close_conn(void *impl)
 static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info *info,
                               struct dr_err *err)
 {
-    struct dr_sqldb_url u;
-    struct mariadb_link_conn *c = NULL;
+    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {0};
     *impl = NULL;
-    enum dr_code rc = dr_sqldb_url_parse(url, &u, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    c = dr_calloc(1, sizeof *c);
-    rc = log_in(c, &u, err);
+    DR_TRY(dr_sqldb_url_parse(url, &u, err));
+    struct mariadb_link_conn *c = dr_calloc(1, sizeof *c);
+    enum dr_code rc = log_in(c, &u, err);
     if (rc == DR_OK) {
         info->is_mysql = mariadb_connection(c->mysql) == 0;
         info->version = (uint32_t)mysql_get_server_version(c->mysql);
         rc = set_session(c, &u, info, err);
     }
     if (rc != DR_OK) {
-        goto out;
+        close_conn(c);
+        return rc;
     }
     info->dialect = DR_SQL_MARIADB;
     info->database = c->database;
     info->schema = c->database;
     *impl = c;
-    c = NULL;
-out:
-    close_conn(c);
-    dr_sqldb_url_fini(&u);
-    return rc;
+    return DR_OK;
 }
 
 /* Data on an idle connection means that the server is closing it. With TLS it may also be a session

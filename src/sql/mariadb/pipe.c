@@ -381,7 +381,6 @@ enum dr_code mariadb_link_pipe(void *source, void *const *target, const char *co
     }
     DR_TRY(set_results(f.source, true, err));
     out->warnings_max = pipe->has_generated ? UINT32_MAX : 0;
-    dr_str_init(&f.text);
     enum dr_code rc = DR_OK;
     if (mysql_real_query(f.source->mysql, pipe->select, (unsigned long)strlen(pipe->select)) != 0 ||
         (f.result = mysql_use_result(f.source->mysql)) == NULL) {

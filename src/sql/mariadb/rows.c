@@ -235,8 +235,7 @@ enum dr_code mariadb_link_read_rows(struct mariadb_link_conn *c, MYSQL_STMT *stm
     bool is_end = false;
     bool must_bind = true;
     if (meta == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
+        return dr_fail_nomem(err);
     }
     prepare_columns(meta, column, bind, count);
     while (rc == DR_OK) {
@@ -249,12 +248,9 @@ enum dr_code mariadb_link_read_rows(struct mariadb_link_conn *c, MYSQL_STMT *stm
         }
         rc = row(arg, value, count, err);
     }
-out:
-    for (unsigned i = 0; column != NULL && i < count; i++) {
+    for (unsigned i = 0; i < count; i++) {
         dr_free(column[i].data);
     }
-    if (meta != NULL) {
-        mysql_free_result(meta);
-    }
+    mysql_free_result(meta);
     return rc;
 }

@@ -47,7 +47,7 @@ struct target {
     char *default_host; /* the socket's folder, if nothing names a host */
 };
 
-static void target_fini(struct target *t)
+static void dr_auto_target(struct target *t)
 {
     if (t->text.data != NULL) {
         explicit_bzero(t->text.data, t->text.len);
@@ -218,13 +218,9 @@ static enum dr_code connect_target(struct pg_conn *c, struct target *t,
 
 enum dr_code postgres_connect(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
 {
-    struct target t = {0};
-    enum dr_code rc = resolve(u, &t, err);
-    if (rc == DR_OK) {
-        rc = connect_target(c, &t, u, err);
-    }
-    target_fini(&t);
-    return rc;
+    DR_AUTO(target) struct target t = {0};
+    DR_TRY(resolve(u, &t, err));
+    return connect_target(c, &t, u, err);
 }
 
 void postgres_export_login(void *impl, struct dr_str *out)
@@ -302,30 +298,21 @@ static enum dr_code add_keywords(const char *text, struct dr_str *options, struc
     return DR_OK;
 }
 
-static enum dr_code complete(const char *url, struct dr_sqldb_url *u, struct target *t,
-                             struct dr_str *options, struct dr_err *err)
-{
-    enum dr_sql_tls tls = DR_SQL_TLS_OFF;
-    DR_TRY(dr_sqldb_url_read(url, u, err));
-    DR_TRY(resolve(u, t, err));
-    PQconninfoOption *mode = (PQconninfoOption *)find(t->filled, "sslmode");
-    if (u->tls >= DR_SQL_TLS_REQUIRE && mode->val != NULL && dr_sql_tls_parse(mode->val, &tls) &&
-        tls < u->tls) {
-        mode->val[0] = '\0'; /* as an option it would override the URL's ssl=true */
-    }
-    add_filled(t, options);
-    return DR_OK;
-}
-
 enum dr_code postgres_complete(const char *url, struct dr_str *options, struct dr_err *err)
 {
-    struct dr_sqldb_url u = {0};
-    struct target t = {0};
+    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {0};
+    DR_AUTO(target) struct target t = {0};
     if (dr_sqldb_url_is_keywords(url)) {
         return add_keywords(url, options, err);
     }
-    const enum dr_code rc = complete(url, &u, &t, options, err);
-    target_fini(&t);
-    dr_sqldb_url_fini(&u);
-    return rc;
+    enum dr_sql_tls tls = DR_SQL_TLS_OFF;
+    DR_TRY(dr_sqldb_url_read(url, &u, err));
+    DR_TRY(resolve(&u, &t, err));
+    PQconninfoOption *mode = (PQconninfoOption *)find(t.filled, "sslmode");
+    if (u.tls >= DR_SQL_TLS_REQUIRE && mode->val != NULL && dr_sql_tls_parse(mode->val, &tls) &&
+        tls < u.tls) {
+        mode->val[0] = '\0'; /* as an option it would override the URL's ssl=true */
+    }
+    add_filled(&t, options);
+    return DR_OK;
 }

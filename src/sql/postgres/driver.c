@@ -141,24 +141,21 @@ static void close_conn(void *impl)
 static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info *info,
                               struct dr_err *err)
 {
-    struct dr_sqldb_url u;
-    struct pg_conn *c = NULL;
+    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {0};
     *impl = NULL;
-    enum dr_code rc = dr_sqldb_url_parse(url, &u, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    c = dr_calloc(1, sizeof *c);
+    DR_TRY(dr_sqldb_url_parse(url, &u, err));
+    struct pg_conn *c = dr_calloc(1, sizeof *c);
     c->read_ms = (int64_t)u.read_s * 1000;
     c->is_pooled = u.is_pooled;
-    rc = postgres_connect(c, &u, err);
+    enum dr_code rc = postgres_connect(c, &u, err);
     if (rc == DR_OK) {
         const char *zone = PQparameterStatus(c->pq, "TimeZone");
         dr_copy_text(info->zone, sizeof info->zone, zone != NULL ? zone : "");
         rc = set_session(c, &u, err);
     }
     if (rc != DR_OK) {
-        goto out;
+        close_conn(c);
+        return rc;
     }
     info->dialect = DR_SQL_POSTGRES;
     info->is_mysql = false;
@@ -168,11 +165,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     info->is_read_only = c->is_read_only;
     info->is_pooled = c->is_pooled;
     *impl = c;
-    c = NULL;
-out:
-    close_conn(c);
-    dr_sqldb_url_fini(&u);
-    return rc;
+    return DR_OK;
 }
 
 /* An idle connection may receive changed settings, or a shutdown notice some time before it is

@@ -16,10 +16,8 @@ static enum dr_code begin_copy(struct pg_conn *c, const char *sql, ExecStatusTyp
     if (PQsendQuery(c->pq, sql) == 0) {
         return postgres_fail_conn(c, err);
     }
-    enum dr_code rc = postgres_flush_sent(c, err);
-    if (rc == DR_OK) {
-        rc = postgres_next_result(c, &result, err);
-    }
+    DR_TRY(postgres_flush_sent(c, err));
+    enum dr_code rc = postgres_next_result(c, &result, err);
     if (rc == DR_OK && PQresultStatus(result) != wanted) {
         rc = result == NULL ? postgres_fail_conn(c, err) : postgres_fail_result(c, result, err);
     }

@@ -245,9 +245,6 @@ static enum dr_code give_row(const PGresult *result, struct reading *r, struct d
         r->value = dr_calloc((size_t)r->count + 1, sizeof *r->value);
         r->owned = dr_calloc((size_t)r->count + 1, sizeof *r->owned);
     }
-    if (r->owned == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (int i = 0; rc == DR_OK && i < r->count; i++) {
         rc = read_value(result, i, &r->value[i], &r->owned[i], err);
@@ -256,10 +253,8 @@ static enum dr_code give_row(const PGresult *result, struct reading *r, struct d
         rc = r->row(r->arg, r->value, (uint32_t)r->count, err);
     }
     for (int i = 0; i < r->count; i++) {
-        if (r->owned[i] != NULL) {
-            dr_free(r->owned[i]);
-            r->owned[i] = NULL;
-        }
+        dr_free(r->owned[i]);
+        r->owned[i] = NULL;
     }
     return rc;
 }

@@ -45,11 +45,10 @@ static struct sql_known *describe(struct sql_run *r, const char *schema, const c
         r->x.rc = dr_sql_table_describe(r->x.db, schema, name, &t, &r->err);
         r->x.rc = r->x.rc == DR_NOT_FOUND ? DR_OK : r->x.rc;
     }
-    struct sql_known *k = t == NULL ? NULL : dr_arena_alloc(t->arena, sizeof *k);
-    if (t == NULL || !sql_rows_have(r, k != NULL)) {
-        dr_sql_table_destroy(t);
+    if (t == NULL) {
         return NULL;
     }
+    struct sql_known *k = dr_arena_alloc(t->arena, sizeof *k);
     *k = (struct sql_known){.next = r->loader->known, .table = t};
     r->loader->known = k;
     r->loader->known_count++;

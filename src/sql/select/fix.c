@@ -398,13 +398,10 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
     DR_TRY(selection_list_read(l, x->selection, err));
     bool is_indexed = x->selection->allows_scan;
     const char *names = "";
-    for (uint32_t k = 0; names != NULL && k < l->parts; k++) {
+    for (uint32_t k = 0; k < l->parts; k++) {
         x->verdict.is_watched[l->column[k] - x->table->column] = true;
         is_indexed = is_indexed || selection_leads_index(x->table, l->column[k]);
         names = dr_arena_printf(x->arena, "%s%s%s", names, k > 0 ? ", " : "", l->column[k]->name);
-    }
-    if (names == NULL) {
-        return dr_fail_nomem(err);
     }
     if (!is_indexed) {
         enum { SHORT_LIST_MAX = 1000 };

@@ -399,10 +399,9 @@ static enum dr_code ask_adapter(const char *url, const char *database, json_t *o
                                 struct dr_err *err)
 {
     struct dr_store *store = NULL;
-    enum dr_code rc = dr_store_open(url, &store, err);
-    if (rc == DR_OK) {
-        rc = store->ops->outline(store->impl, database, json_object_get(outline, "tables"), err);
-    }
+    DR_TRY(dr_store_open(url, &store, err));
+    const enum dr_code rc =
+        store->ops->outline(store->impl, database, json_object_get(outline, "tables"), err);
     dr_store_close(store);
     return rc;
 }

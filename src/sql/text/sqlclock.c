@@ -331,7 +331,6 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
                               struct dr_arena *a, const char **out, struct dr_err *err)
 {
     struct rewrite r = {.clock = clock, .where = where, .before = {where, 0}};
-    dr_str_init(&r.out);
     r.call = dr_calloc(DEPTH_MAX, sizeof *r.call);
     enum dr_code rc = DR_OK;
     for (r.token = dr_sql_token_after(r.before);

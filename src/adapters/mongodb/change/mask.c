@@ -114,7 +114,7 @@ static enum dr_code send_waiting(struct masking *m, struct dr_err *err)
 {
     const struct mongodb_coll *c = &m->s->coll;
     double matched = 0;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     if (m->waiting_count == 0) {
         return DR_OK;
     }
@@ -133,7 +133,6 @@ static enum dr_code send_waiting(struct masking *m, struct dr_err *err)
     if (rc != DR_OK) {
         mongodb_doubt_writes();
     }
-    bson_destroy(&reply);
     bson_reinit(m->updates);
     m->waiting_count = 0;
     return rc;

@@ -79,7 +79,7 @@ enum dr_code mongodb_check_concern(struct mongodb_store *s, struct mongodb_shard
                                    struct dr_err *err)
 {
     struct dr_err unreadable;
-    bson_t config;
+    DR_AUTO(document) bson_t config = BSON_INITIALIZER;
     int32_t w = mongoc_write_concern_get_w(given_concern(s));
     const char *mode = mongoc_write_concern_get_wtag(given_concern(s));
     if (w <= 1 && mode == NULL) {
@@ -90,13 +90,11 @@ enum dr_code mongodb_check_concern(struct mongodb_store *s, struct mongodb_shard
                        "mongodb: the write concern can never be met: the server is not a member "
                        "of a replica set; use \"majority\" or 1");
     }
-    enum dr_code rc = DR_OK;
     DR_AUTO(bson) bson_t *command = BCON_NEW("replSetGetConfig", BCON_INT32(1));
     if (mongodb_run_on_shard(s, shard, "admin", command, &config, &unreadable) == DR_OK) {
-        rc = check_config(shard, &config, w, mode, err);
+        return check_config(shard, &config, w, mode, err);
     }
-    bson_destroy(&config);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- before a read is trusted ---- */

@@ -399,17 +399,15 @@ static enum dr_code learn_version(struct mongodb_store *s, struct dr_err *err)
 static enum dr_code refuse_shard(struct mongodb_store *s, struct dr_err *err)
 {
     struct dr_err own;
-    bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = NULL;
     DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8("shardIdentity"));
     enum dr_code rc = mongodb_find_one(s, "admin", "system.version", query, NULL, &found, &own);
     if (rc != DR_OK && rc != DR_DENIED) {
-        dr_fail(err, rc, "%s", own.msg);
-        return rc;
+        return dr_fail(err, rc, "%s", own.msg);
     }
     if (found == NULL) {
         return DR_OK; /* a plain replica set, or the login may not check */
     }
-    bson_destroy(found);
     return dr_fail(err, DR_REFUSED,
                    "mongodb: the URL names a shard of a cluster, where orphaned documents show; "
                    "give the address of a router (mongos)");

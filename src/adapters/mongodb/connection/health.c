@@ -26,8 +26,7 @@ enum {
     STATE_SECONDARY = 2,
 };
 
-static void say(struct dr_health *out, enum dr_brake brake, const struct mongodb_shard *shard,
-                const char *fmt, ...) DR_PRINTF(4, 5);
+DR_PRINTF(4, 5)
 static void say(struct dr_health *out, enum dr_brake brake, const struct mongodb_shard *shard,
                 const char *fmt, ...)
 {

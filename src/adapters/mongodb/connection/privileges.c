@@ -66,13 +66,11 @@ static bool may_here(const struct mongodb_store *s, const bson_t *login, const c
 static bool is_enforced(struct mongodb_store *s, const bson_t *login)
 {
     struct dr_err denied;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     if (may(login, "hostInfo", NULL, NULL)) {
         return true;
     }
-    bool is_allowed = mongodb_ask(s, "hostInfo", &reply, &denied) == DR_OK;
-    bson_destroy(&reply);
-    return !is_allowed;
+    return mongodb_ask(s, "hostInfo", &reply, &denied) != DR_OK;
 }
 
 /* The reply of connectionStatus, which the caller destroys; NULL without a login. */

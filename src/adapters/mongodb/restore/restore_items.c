@@ -109,10 +109,10 @@ void mongodb_restorer_append(const struct mongodb_restorer *r, const bool *only,
  * that only from 5.1, and without the collection's collation. */
 static bson_t *make_pipeline(const struct mongodb_restorer *r, const bson_t *filter)
 {
-    bson_t literal = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t literal = BSON_INITIALIZER;
     mongodb_restorer_append(r, r->is_picked, "$literal", &literal);
     /* clang-format off */
-    bson_t *pipeline = BCON_NEW("pipeline", "[",
+    return BCON_NEW("pipeline", "[",
         "{", "$match", "{", "_id", "{", "$in", "[", "]", "}", "}", "}",
         "{", "$facet", "{", "none", "[", "{", "$limit", BCON_INT32(1), "}", "]", "}", "}",
         "{", "$project", "{", "one", BCON_DOCUMENT(&literal), "}", "}",
@@ -121,8 +121,6 @@ static bson_t *make_pipeline(const struct mongodb_restorer *r, const bson_t *fil
         "{", "$match", BCON_DOCUMENT(filter), "}",
         "{", "$project", "{", "_id", BCON_INT32(1), "}", "}", "]");
     /* clang-format on */
-    bson_destroy(&literal);
-    return pipeline;
 }
 
 static bool has_id_of(const struct mongodb_restorer *r, uint32_t k, const bson_t *other)

@@ -224,21 +224,21 @@ static enum dr_code ask(const struct question *q, uint32_t from, uint32_t upto, 
                         struct dr_err *err)
 {
     struct mongodb_store *s = q->r->s;
-    bson_t clauses = BSON_INITIALIZER, reply;
-    enum dr_code rc = DR_OK;
+    DR_AUTO(document) bson_t clauses = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     *has_fault_out = false;
     append_clauses(q, from, upto, &clauses);
-    if (!bson_empty(&clauses)) {
-        DR_AUTO(bson) bson_t *command = make_find(q, &clauses);
-        rc = mongodb_run(s, s->coll.database, command, false, true, &reply, s->coll.ns, err);
-        *has_fault_out = q->geometry != NULL ? mongodb_reply_code(&reply) == BAD_VALUE
-                                             : bson_has_field(&reply, "cursor.firstBatch.0");
-        if (rc == DR_OK && !*has_fault_out && !mongodb_is_true(&reply, "ok")) {
-            rc = mongodb_fail(s, NULL, &reply, false, s->coll.ns, err);
-        }
-        bson_destroy(&reply);
+    if (bson_empty(&clauses)) {
+        return DR_OK;
     }
-    bson_destroy(&clauses);
+    DR_AUTO(bson) bson_t *command = make_find(q, &clauses);
+    enum dr_code rc =
+        mongodb_run(s, s->coll.database, command, false, true, &reply, s->coll.ns, err);
+    *has_fault_out = q->geometry != NULL ? mongodb_reply_code(&reply) == BAD_VALUE
+                                         : bson_has_field(&reply, "cursor.firstBatch.0");
+    if (rc == DR_OK && !*has_fault_out && !mongodb_is_true(&reply, "ok")) {
+        rc = mongodb_fail(s, NULL, &reply, false, s->coll.ns, err);
+    }
     return rc;
 }
 

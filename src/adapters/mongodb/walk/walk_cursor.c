@@ -18,9 +18,7 @@ _Static_assert(HEAD_BYTES + 4 + KEY_BYTES_MAX + 5 + 8 * MONGODB_IDS_MAX <= DR_CU
 
 void mongodb_position_fini(struct mongodb_position *p)
 {
-    if (p->key != NULL) {
-        bson_destroy(p->key);
-    }
+    bson_destroy(p->key);
     p->key = NULL;
     p->kind = MONGODB_AT_START;
     p->id_count = 0;

@@ -9,10 +9,8 @@ enum { PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33 };
 
 void mongodb_clear_doc(bson_t **doc)
 {
-    if (*doc != NULL) {
-        bson_destroy(*doc);
-        *doc = NULL;
-    }
+    bson_destroy(*doc);
+    *doc = NULL;
 }
 
 /* ---- which index ---- */
@@ -200,18 +198,16 @@ static bson_t *earlier_of(bson_t *a, bson_t *b)
 static enum dr_code bound_doc(const struct mongodb_walk *w, const struct dr_bound *bound,
                               bson_t **out, struct dr_err *err)
 {
-    bson_t doc = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
     *out = NULL;
     if (bound->parts == 0) {
         return DR_OK;
     }
     if (!mongodb_bound_to(bound, &w->s->coll, &doc)) {
-        bson_destroy(&doc);
         return dr_fail(err, DR_INPUT, "%s: a bound of the range cannot be put into BSON",
                        w->range->collection);
     }
     *out = bson_copy(&doc);
-    bson_destroy(&doc);
     return DR_OK;
 }
 

@@ -40,11 +40,6 @@ struct reading {
     bool is_full;
 };
 
-static uint64_t hash_bytes(const void *data, size_t bytes)
-{
-    return XXH3_64bits(data, bytes);
-}
-
 /* ---- the way through the rows ---- */
 
 /* Whether its values are compared in the order of its index. */
@@ -189,7 +184,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     dr_values_encode(r->key_count > 0 ? key : v, r->key_count > 0 ? r->key_count : count, &r->key);
     r->rows++;
     r->bytes += r->key.len + r->row.len;
-    r->digest += r->is_by_page ? 0 : hash_bytes(r->row.data, r->row.len);
+    r->digest += r->is_by_page ? 0 : XXH3_64bits(r->row.data, r->row.len);
     return dr_batch_add(r->batch, r->key.data, r->key.len, r->row.data, r->row.len, err);
 }
 
@@ -274,7 +269,7 @@ static enum dr_code take_hash(void *arg, const struct dr_value *v, uint32_t coun
     dr_str_clear(&h->row);
     dr_values_encode(v, count, &h->row);
     DR_ARRAY_GROW(h->at, h->count, h->room);
-    h->at[h->count++] = hash_bytes(h->row.data, h->row.len);
+    h->at[h->count++] = XXH3_64bits(h->row.data, h->row.len);
     return DR_OK;
 }
 
@@ -308,7 +303,7 @@ static void count_twins(struct dr_partition *p)
 
 static struct partition_twin *find_twin(const struct dr_partition *p, const struct dr_item *item)
 {
-    const uint64_t hash = hash_bytes(item->key, item->key_len);
+    const uint64_t hash = XXH3_64bits(item->key, item->key_len);
     return bsearch(&hash, p->twin, p->twin_count, sizeof *p->twin, dr_compare_uint64);
 }
 
@@ -413,7 +408,7 @@ static enum dr_code sum_row(void *arg, const struct dr_value *v, uint32_t count,
     dr_str_clear(&r->row);
     dr_values_encode(v, count, &r->row);
     r->rows++;
-    r->digest += hash_bytes(r->row.data, r->row.len);
+    r->digest += XXH3_64bits(r->row.data, r->row.len);
     return DR_OK;
 }
 
