@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests of test_remote_commands.py: a role gets what src/management/access/rules.txt says. Every address is a port of the
-test."""
+"""Tests of test_remote_commands.py: a role gets what src/management/access/rules.txt says. Every address is a port
+of the test."""
 import contextlib
 import json
 import pathlib

@@ -8,7 +8,7 @@
  *
  * A kind makes its operation an erasure by setting request->erasure before the plan. The record is
  * then stored in the transaction of the operation. That operation and its children are *private*
- * (engine/encryption/encryption.h). marks/record.h describes its content. */
+ * (engine/encryption/encryption.h). tombstones/record.h describes its content. */
 #pragma once
 
 #include "engine/privacy/tombstones/record.h"
