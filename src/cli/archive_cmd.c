@@ -45,7 +45,8 @@ static void note_damage(struct segments *s, const struct dr_err *why)
     }
 }
 
-/* Sets *is_lost_out if the data key is gone or damaged, which makes every segment unreadable. */
+/* For list and verify. Sets *is_lost_out if the data key is gone or damaged, which makes every
+ * segment unreadable. A refused key is not an error: s->locked gets the reason. */
 static enum dr_code check_key(struct segments *s, const struct dr_op *op, bool *is_lost_out,
                               struct dr_err *err)
 {

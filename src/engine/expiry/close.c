@@ -70,7 +70,7 @@ static enum dr_code guard_older(void *arg, const struct dr_op *op, struct dr_err
     struct dr_err why = {0};
     bool is_concerned = false;
     if (erasure_may_have_items(op)) {
-        DR_TRY(tombstones_aim_at(v->tombstones, v->queue, op, &is_concerned, err));
+        DR_TRY(tombstones_select_for(v->tombstones, v->queue, op, &is_concerned, err));
     }
     const enum dr_code rc = is_concerned ? dr_legal_hold_guard_archive(v->queue, op, &why) : DR_OK;
     return rc == DR_OK || !has_erased_table(v, op)

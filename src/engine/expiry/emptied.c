@@ -73,7 +73,7 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
         (op->status != DR_O_DONE && op->status != DR_O_ROLLED_BACK)) {
         return DR_OK;
     }
-    DR_TRY(tombstones_aim_at(s->tombstones, s->queue, op, &is_candidate, err));
+    DR_TRY(tombstones_select_for(s->tombstones, s->queue, op, &is_candidate, err));
     is_candidate = is_candidate && has_only_theirs(s, op);
     if (is_candidate) {
         DR_TRY(dr_each_step(s->queue, op->id, DR_S_COUNT, check_step, &is_candidate, err));

@@ -300,8 +300,8 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
 
 /* ---- the other copy of a reshard ---- */
 
-void subject_items_doubt(struct subject_search *s, const struct subject_site *site,
-                         const char *collection, const char *reason)
+void subject_record_unsearched(struct subject_search *s, const struct subject_site *site,
+                               const char *collection, const char *reason)
 {
     dr_warn(s->warnings, DR_WARN_NOT_SEARCHED, "%s was not searched in full: %s", collection,
             reason);
@@ -327,9 +327,9 @@ static void search_copy(struct subject_search *s, const struct subject_site *sit
     if (s->rc != DR_NOMEM && (!subject_ok(s) || blind.count > 0)) {
         s->rc = DR_OK;
         dr_err_clear(&s->err);
-        subject_items_doubt(s, site, p->table,
-                            "it is a reshard's other copy and could not be read; finish the "
-                            "reshard or roll it back, and erase again");
+        subject_record_unsearched(s, site, p->table,
+                                  "it is a reshard's other copy and could not be read; finish the "
+                                  "reshard or roll it back, and erase again");
     }
     if (ids.count > 0) {
         subject_push(s, s->left_copies,

@@ -277,15 +277,16 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
     }
 }
 
+/* Warns of gaps in the search. Unsearchable paths also enter the certificate's "not_searched". */
 static void warn_about(struct subject_search *s, const struct subject_site *site)
 {
     for (size_t i = 0; i < site->blind_paths->count; i++) {
-        subject_items_doubt(s, site, site->place->table,
-                            dr_arena_printf(s->arena,
-                                            "%s may have values at %s, which could not be "
-                                            "searched; create a payload index on that path",
-                                            dr_nouns_of(site->place->url)->items,
-                                            dr_set_key(site->blind_paths, i, NULL)));
+        subject_record_unsearched(s, site, site->place->table,
+                                  dr_arena_printf(s->arena,
+                                                  "%s may have values at %s, which could not be "
+                                                  "searched; create a payload index on that path",
+                                                  dr_nouns_of(site->place->url)->items,
+                                                  dr_set_key(site->blind_paths, i, NULL)));
     }
     if (site->near_misses > 0) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,

@@ -429,8 +429,8 @@ void subject_items_search_copies(struct subject_search *s, const struct subject_
 /* The JSON texts of the ids that are withheld under a shard key. Release it. */
 struct dr_set subject_items_withheld(const struct subject_site *site);
 /* Warns, and adds the collection to s->unsearched. */
-void subject_items_doubt(struct subject_search *s, const struct subject_site *site,
-                         const char *collection, const char *reason);
+void subject_record_unsearched(struct subject_search *s, const struct subject_site *site,
+                               const char *collection, const char *reason);
 
 /* ---- jobs.c ---- */
 

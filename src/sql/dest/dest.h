@@ -19,10 +19,10 @@ struct dr_dest_survey {
     /* A NULL schema is filled in: from "schema.table" if `may_split`, or else from the URL. */
     struct dr_dest_table dest;
     bool may_split;
-    bool is_reader;         /* a dry run that cannot write to the source, and need not write here */
-    bool is_missing;        /* out: the table will be created */
-    bool takes_doubles;     /* out: no unique key keeps a row from being written twice */
-    const char *new_ledger; /* out: the name of the ledger if it will be created, or NULL */
+    bool is_read_only_dry_run;    /* it cannot write to the source, and need not write here */
+    bool is_missing;              /* out: the table will be created */
+    bool takes_doubles;           /* out: no unique key keeps a row from being written twice */
+    const char *new_ledger;       /* out: the name of the ledger if it will be created, or NULL */
     struct dr_warnings *warnings; /* out */
     const char *identity;         /* out: the words of a server's database, or NULL */
 };

@@ -98,7 +98,8 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
 {
     char path[PATH_MAX];
     const char *file = dest_file_of(x->s->dest.url, path);
-    enum dr_code rc = file == NULL || x->s->is_reader ? DR_OK : check_folder(x, file, err);
+    enum dr_code rc =
+        file == NULL || x->s->is_read_only_dry_run ? DR_OK : check_folder(x, file, err);
     x->dialect = DR_SQL_SQLITE;
     DR_TRY(rc);
     if (file == NULL || access(file, F_OK) == 0) {
@@ -107,7 +108,7 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
     if (x->db != NULL) {
         x->dialect = dr_sqldb_info(x->db)->dialect;
     }
-    if (x->db != NULL && dr_sqldb_info(x->db)->is_read_only && !x->s->is_reader) {
+    if (x->db != NULL && dr_sqldb_info(x->db)->is_read_only && !x->s->is_read_only_dry_run) {
         return dr_fail(err, DR_REFUSED, "it is read-only");
     }
     if (x->dialect != DR_SQL_SQLITE) {
@@ -486,7 +487,7 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
                                          x->table == NULL ? to->table : DEST_LEDGER, NULL, x->arena,
                                          x->s->warnings, err));
     }
-    if (x->s->is_reader) {
+    if (x->s->is_read_only_dry_run) {
         dr_warn(x->s->warnings, DR_WARN_NOT_CHECKED,
                 "the right to create and write the history table and " DEST_LEDGER
                 " was not checked");

@@ -273,7 +273,7 @@ static enum dr_code mark_part(struct dr_queue *q, struct tombstones *m, const js
         return DR_OK;
     }
     DR_TRY(dr_queue_op(q, dr_json_get_integer(lost, "op"), &part, err));
-    DR_TRY(tombstones_aim_at(m, q, &part, &is_nearby, err));
+    DR_TRY(tombstones_select_for(m, q, &part, &is_nearby, err));
     DR_TRY(dr_archive_view_open_whole(q, &part, &rows, err));
     for (uint32_t t = 0; t < dr_rows_table_count(rows); t++) {
         DR_EACH_PLACE (place, m->nearby) {
@@ -317,7 +317,7 @@ static enum dr_code find_by_disposition(const struct dr_step_env *env, const str
     if (m->sets.first == NULL) {
         return DR_OK;
     }
-    DR_TRY(tombstones_aim_at(m, env->queue, part, &is_nearby, err));
+    DR_TRY(tombstones_select_for(m, env->queue, part, &is_nearby, err));
     DR_TRY(dr_rows_open_for_undo(&env->archive, step, &rows, err));
     dr_rows_name_store(rows, part->store_url);
     const enum dr_code rc = list_orphans(m, rows, &env->undo->orphans[disposition], err);

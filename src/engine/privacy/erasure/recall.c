@@ -306,7 +306,7 @@ void dr_recall_pick(struct dr_recall *r, const struct erasure_place *at, bool is
 {
     const struct erasure_origin origin = {.url = at->store, .database_id = at->database_id};
     DR_AUTO(str) struct dr_str name = {0};
-    (void)tombstones_aim(r->list, &origin);
+    (void)tombstones_select(r->list, &origin);
     for (const struct tombstones *m = r->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (at->table != NULL && dr_is_same_text(place->table, at->table) &&

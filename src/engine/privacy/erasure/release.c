@@ -68,7 +68,7 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
     bool is_nearby = false;
     DR_TRY(tombstones_add(q, e, false, &record, err));
     DR_TRY(tombstones_add(q, e, false, &found, err));
-    DR_TRY(tombstones_aim_at(record, q, part, &is_nearby, err));
+    DR_TRY(tombstones_select_for(record, q, part, &is_nearby, err));
     erasure_sets_fini(&found->sets);
     erasure_sets_fini(&found->bound);
     found->stored.record.op_id = 0; /* so that the other people of the list count as owners */

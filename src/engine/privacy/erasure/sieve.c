@@ -135,8 +135,8 @@ static enum dr_code load_tombstones(struct sieve *s, bool *is_any_out, struct dr
     if (s->op != NULL && s->own.op_id != 0) {
         DR_TRY(erasure_add_stranded(s->queue, &s->own, s->lost, &s->list, err));
     }
-    *is_any_out = s->op == NULL && tombstones_aim(s->list, &s->origin);
-    return s->op != NULL ? tombstones_aim_at(s->list, s->queue, s->op, is_any_out, err) : DR_OK;
+    *is_any_out = s->op == NULL && tombstones_select(s->list, &s->origin);
+    return s->op != NULL ? tombstones_select_for(s->list, s->queue, s->op, is_any_out, err) : DR_OK;
 }
 
 static enum dr_code load_traced_tombstones(struct sieve *s, bool *is_any_out, struct dr_err *err)

@@ -395,7 +395,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     if (!erasure_may_have_items(op)) {
         return DR_OK;
     }
-    DR_TRY(tombstones_aim_at(t->list, t->queue, op, &is_concerned, err));
+    DR_TRY(tombstones_select_for(t->list, t->queue, op, &is_concerned, err));
     if (!is_concerned) {
         return DR_OK;
     }
@@ -540,7 +540,7 @@ static enum dr_code count_archive(void *arg, const struct dr_op *op, struct dr_e
     bool is_concerned = false;
     const enum dr_code rc =
         erasure_may_have_items(op) && op->parent_id != c->tombstones->stored.record.op_id
-            ? tombstones_aim_at(c->tombstones, c->queue, op, &is_concerned, err)
+            ? tombstones_select_for(c->tombstones, c->queue, op, &is_concerned, err)
             : DR_OK;
     c->count += is_concerned;
     c->until = is_concerned && op->archive_until > c->until ? op->archive_until : c->until;

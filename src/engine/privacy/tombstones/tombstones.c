@@ -364,7 +364,7 @@ static bool is_nearby(const struct erasure_place *place, const struct erasure_or
             dr_identity_shares_word(id, origin->database_id));
 }
 
-bool tombstones_aim(struct tombstones *list, const struct erasure_origin *origin)
+bool tombstones_select(struct tombstones *list, const struct erasure_origin *origin)
 {
     bool is_any = false;
     for (struct tombstones *m = list; m != NULL; m = m->next) {
@@ -385,14 +385,14 @@ bool tombstones_aim(struct tombstones *list, const struct erasure_origin *origin
     return is_any;
 }
 
-enum dr_code tombstones_aim_at(struct tombstones *list, struct dr_queue *q, const struct dr_op *op,
-                               bool *is_any_out, struct dr_err *err)
+enum dr_code tombstones_select_for(struct tombstones *list, struct dr_queue *q,
+                                   const struct dr_op *op, bool *is_any_out, struct dr_err *err)
 {
     struct dr_undo_facts facts = {0};
     const enum dr_code rc = list == NULL ? DR_OK : dr_queue_undo_facts(q, op->id, &facts, err);
     const struct erasure_origin origin = {op->store_url, facts.store.database, op->created_at};
     json_decref(facts.fit);
-    *is_any_out = rc == DR_OK && tombstones_aim(list, &origin);
+    *is_any_out = rc == DR_OK && tombstones_select(list, &origin);
     return rc;
 }
 

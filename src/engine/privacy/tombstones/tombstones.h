@@ -25,7 +25,7 @@ struct tombstones {
     struct erasure_sets shared; /* values that somebody else has too */
     struct erasure_sets bound;  /* see record.h; also the tokens of lasting.c */
     struct erasure_sets again, unowned; /* see record.h */
-    struct erasure_place *nearby;       /* copies of those in the store of tombstones_aim */
+    struct erasure_place *nearby;       /* copies of those in the store of tombstones_select */
     dr_wall_ms until;                   /* the latest of those times */
     uint64_t added;                     /* hashes that tracing has found */
     bool is_folded;                     /* the values were hashed after erasure_fold */
@@ -73,10 +73,10 @@ struct erasure_origin {
     dr_wall_ms at;
 };
 /* Sets `nearby` in each of the list. Returns whether any erasure can concern that archive. */
-bool tombstones_aim(struct tombstones *list, const struct erasure_origin *origin);
-DR_MUST enum dr_code tombstones_aim_at(struct tombstones *list, struct dr_queue *q,
-                                       const struct dr_op *op, bool *is_any_out,
-                                       struct dr_err *err);
+bool tombstones_select(struct tombstones *list, const struct erasure_origin *origin);
+DR_MUST enum dr_code tombstones_select_for(struct tombstones *list, struct dr_queue *q,
+                                           const struct dr_op *op, bool *is_any_out,
+                                           struct dr_err *err);
 
 /* ---- match.c ---- */
 

@@ -115,7 +115,7 @@ static void clear_link(struct family_run *r, const struct family_link *l, const 
 
 /* Kept tables come first, since a kept row cancels the whole family. Changes come last, when fewer
  * rows are left to change. */
-static void clear_children(struct family_run *r, const struct family_rows *groups)
+static void apply_link_actions(struct family_run *r, const struct family_rows *groups)
 {
     DR_AUTO(str) struct dr_str buffer = {0};
     for (const struct family_rows *g = groups; g != NULL; g = g->next) {
@@ -220,7 +220,7 @@ static void purge_closure(struct family_run *r, struct family_rows start)
                 start.table->shown);
         }
     }
-    clear_children(r, c.groups);
+    apply_link_actions(r, c.groups);
     if (size > room_of(r) && r->frame.rows > 0) {
         stop(r, FAMILY_FULL);
     }
@@ -234,6 +234,7 @@ static void purge_closure(struct family_run *r, struct family_rows start)
 
 /* ---- other tables ---- */
 
+/* Deletes or resets children, then deletes the rows. A kept child or a full batch stops it. */
 void family_purge_rows(struct family_run *r, struct family_rows locked)
 {
     if (locked.count == 0 || !is_going(r)) {
@@ -243,7 +244,7 @@ void family_purge_rows(struct family_run *r, struct family_rows locked)
         purge_closure(r, locked);
         return;
     }
-    clear_children(r, &locked);
+    apply_link_actions(r, &locked);
     struct family_rows part = family_rows_slice(&locked, 0, room_of(r));
     if (!is_going(r) || (part.count < locked.count && !may_do_part(r))) {
         return;

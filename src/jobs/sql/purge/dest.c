@@ -73,7 +73,7 @@ enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *
 static enum dr_code survey_access(const struct dr_request *r, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
-    DR_TRY(dr_sql_purge_check_reader(r, &p->move.is_reader, err));
+    DR_TRY(dr_sql_purge_check_reader(r, &p->move.is_read_only_dry_run, err));
     return dr_sql_purge_is_move(r) ? dr_dest_survey(&p->move, r->arena, err) : DR_OK;
 }
 

@@ -269,7 +269,7 @@ static bool is_own(const struct parser *p, const char *expression)
 }
 
 /* Whether the expression may read the column of the target that the token `column` names. MySQL
- * assigns from left to right, so a term or value could see a column that is already set. */
+ * assigns from left to right, so callers set it last, move the term to the EXISTS, or refuse. */
 static bool reads(const struct parser *p, const char *expression, long column)
 {
     struct dr_sql_run_reader reader = *p->reader;
