@@ -16,11 +16,7 @@ struct dr_api_selection {
 DR_MUST enum dr_code dr_api_selection_read(struct dr_jr *r, struct dr_api_selection *out,
                                            struct dr_err *err);
 void dr_api_selection_fini(struct dr_api_selection *s);
-
-static inline void dr_auto_api_selection(struct dr_api_selection *p)
-{
-    dr_api_selection_fini(p);
-}
+#define dr_auto_api_selection dr_api_selection_fini
 
 /* Opens the archive of the operation in the path. Reading ends when the daemon stops. */
 DR_MUST enum dr_code dr_api_open_archive(struct dr_call *c, struct dr_rows **out,

@@ -109,7 +109,4 @@ bool dr_jr_is_known(const struct dr_jr *r, const char *key); /* it was asked for
 /* Rejects unknown keys, suggesting the nearest known one. Returns the first error's code. */
 DR_MUST enum dr_code dr_jr_finish(struct dr_jr *r);
 
-static inline void dr_auto_json(json_t **p)
-{
-    json_decref(*p);
-}
+DR_DEFINE_AUTO(json, json_t *, json_decref)

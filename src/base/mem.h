@@ -37,6 +37,12 @@ _Noreturn void dr_mem_exit(void);
  *
  * The variable needs an initialiser, and no goto or case may jump past it. */
 #define DR_AUTO(kind) __attribute__((cleanup(dr_auto_##kind)))
+/* Defines a KIND for pointers. For a struct, define dr_auto_KIND as its `fini` function. */
+#define DR_DEFINE_AUTO(kind, type, destroy)                                                        \
+    static inline void dr_auto_##kind(__typeof__(type) *p)                                         \
+    {                                                                                              \
+        destroy(*p);                                                                               \
+    }
 
 static inline void dr_auto_free(void *address)
 {
@@ -56,11 +62,7 @@ struct dr_arena;
 struct dr_arena *dr_arena_create(size_t block_bytes);
 void dr_arena_reset(struct dr_arena *a);
 void dr_arena_destroy(struct dr_arena *a);
-
-static inline void dr_auto_arena(struct dr_arena **p)
-{
-    dr_arena_destroy(*p);
-}
+DR_DEFINE_AUTO(arena, struct dr_arena *, dr_arena_destroy)
 
 void *dr_arena_alloc(struct dr_arena *a, size_t bytes); /* 16-byte aligned, not zeroed */
 DR_MUST void *dr_arena_try_memdup(struct dr_arena *a, const void *data, size_t bytes);

@@ -18,11 +18,7 @@ struct dr_str {
 
 void dr_str_init(struct dr_str *s);
 void dr_str_fini(struct dr_str *s);
-
-static inline void dr_auto_str(struct dr_str *p)
-{
-    dr_str_fini(p);
-}
+#define dr_auto_str dr_str_fini
 
 void dr_str_clear(struct dr_str *s); /* keeps the memory */
 void dr_str_add(struct dr_str *s, const char *text);

@@ -30,7 +30,4 @@ void dr_text_keep_first_line(char *text);
 /* Overwrites and frees a secret. Accepts NULL. */
 void dr_text_wipe(char *text);
 
-static inline void dr_auto_secret(char **p)
-{
-    dr_text_wipe(*p);
-}
+DR_DEFINE_AUTO(secret, char *, dr_text_wipe)

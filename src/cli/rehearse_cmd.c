@@ -34,10 +34,7 @@ static void print_rehearsal(const struct dr_rehearsal *r, int64_t op_id)
     }
 }
 
-static void dr_auto_rehearsal(struct dr_rehearsal *r)
-{
-    dr_rehearsal_fini(r);
-}
+#define dr_auto_rehearsal dr_rehearsal_fini
 
 enum dr_code dr_cli_rehearse(struct dr_cli *c, const struct dr_prepared *p, int *exit_out,
                              struct dr_err *err)

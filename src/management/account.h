@@ -63,11 +63,7 @@ DR_MUST enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct d
 DR_MUST enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_account **out,
                                         struct dr_err *err);
 void dr_account_destroy(struct dr_account *a); /* accepts NULL */
-
-static inline void dr_auto_account(struct dr_account **p)
-{
-    dr_account_destroy(*p);
-}
+DR_DEFINE_AUTO(account, struct dr_account *, dr_account_destroy)
 
 /* Prints at most `rows_max` rows (0: all), plus all quarantined rows and the totals. */
 void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,

@@ -62,11 +62,7 @@ DR_MUST enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context 
                                     const struct dr_health_rules *rules,
                                     struct dr_health_report *out, struct dr_err *err);
 void dr_health_report_fini(struct dr_health_report *r);
-
-static inline void dr_auto_health_report(struct dr_health_report *p)
-{
-    dr_health_report_fini(p);
-}
+#define dr_auto_health_report dr_health_report_fini
 
 /* {"overall_status": "healthy"|"unhealthy", "timestamp", "checks": {...}, "issues":
  * [{"type","count", "details"}], "warnings": [...], "recommendations": [...]} */

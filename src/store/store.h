@@ -150,11 +150,7 @@ struct dr_survey {
     struct dr_sql_survey *sql; /* of an SQL purge by expression (sql/walk/survey.h), or NULL */
 };
 void dr_survey_destroy(struct dr_survey *s);
-
-static inline void dr_auto_survey(struct dr_survey **p)
-{
-    dr_survey_destroy(*p);
-}
+DR_DEFINE_AUTO(survey, struct dr_survey *, dr_survey_destroy)
 
 /* What a step works on. Borrowed by the calls that take it. */
 struct dr_range {
@@ -252,11 +248,7 @@ struct dr_batch {
 DR_MUST enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err);
 void dr_batch_reset(struct dr_batch *b); /* empty, memory kept */
 void dr_batch_destroy(struct dr_batch *b);
-
-static inline void dr_auto_batch(struct dr_batch **p)
-{
-    dr_batch_destroy(*p);
-}
+DR_DEFINE_AUTO(batch, struct dr_batch *, dr_batch_destroy)
 
 void dr_batch_swap(struct dr_batch *a, struct dr_batch *b); /* both from dr_batch_create */
 /* Append one item, copied into the batch's arena. */

@@ -79,11 +79,7 @@ bool dr_table_is_command(const char *text);
 DR_MUST enum dr_code dr_table_command_decode(const char *text, struct dr_table_command *out,
                                              struct dr_err *err);
 void dr_table_command_fini(struct dr_table_command *c);
-
-static inline void dr_auto_table_command(struct dr_table_command *p)
-{
-    dr_table_command_fini(p);
-}
+#define dr_auto_table_command dr_table_command_fini
 
 const char *dr_table_verb_name(enum dr_table_verb verb);
 

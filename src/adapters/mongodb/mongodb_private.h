@@ -378,13 +378,7 @@ DR_MUST enum dr_code mongodb_identify(void *impl, const char *node, struct dr_st
 DR_MUST enum dr_code mongodb_publish(void *impl, const char *spec, const char *state,
                                      struct dr_err *err);
 
-static inline void dr_auto_bson(bson_t **p)
-{
-    bson_destroy(*p);
-}
+DR_DEFINE_AUTO(bson, bson_t *, bson_destroy)
 
 /* For a document on the stack, which starts as BSON_INITIALIZER. */
-static inline void dr_auto_document(bson_t *p)
-{
-    bson_destroy(p);
-}
+#define dr_auto_document bson_destroy

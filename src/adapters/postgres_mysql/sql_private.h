@@ -389,11 +389,7 @@ enum dr_code sql_store_decode_keys(struct sql_store_change *c, struct dr_err *er
 /* Enough of that for sql_store_find_item, `sorted` and `is_double`; `c` may be zero. */
 void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b);
 void sql_store_change_fini(struct sql_store_change *c);
-
-static inline void dr_auto_change(struct sql_store_change *c)
-{
-    sql_store_change_fini(c);
-}
+#define dr_auto_change sql_store_change_fini
 
 /* Finds the first item with this key. */
 bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,

@@ -52,11 +52,7 @@ DR_MUST enum dr_code dr_qdrant_send_all(struct dr_qdrant *q, const struct dr_qdr
 /* Waits now, so that the next write to that collection need not. */
 void dr_qdrant_await_write(struct dr_qdrant *q, const char *name);
 void dr_qdrant_answer_fini(struct dr_qdrant_answer *a);
-
-static inline void dr_auto_qdrant_answer(struct dr_qdrant_answer *p)
-{
-    dr_qdrant_answer_fini(p);
-}
+#define dr_auto_qdrant_answer dr_qdrant_answer_fini
 
 /* The same with the result as a tree (json_decref). Integers above 2^63 - 1 become strings of their
  * digits. Not for points, whose text should be passed on as it is. */

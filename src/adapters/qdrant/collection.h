@@ -25,11 +25,7 @@ struct dr_qdrant_collection {
 DR_MUST enum dr_code dr_qdrant_describe(struct dr_qdrant *q, const char *name,
                                         struct dr_qdrant_collection *out, struct dr_err *err);
 void dr_qdrant_collection_fini(struct dr_qdrant_collection *c);
-
-static inline void dr_auto_qdrant_collection(struct dr_qdrant_collection *p)
-{
-    dr_qdrant_collection_fini(p);
-}
+#define dr_auto_qdrant_collection dr_qdrant_collection_fini
 
 bool dr_qdrant_has_key(const struct dr_qdrant_collection *c, struct dr_json_span key);
 /* The collection that the alias `name` stands for, or else `name` itself. Free with dr_free. */

@@ -593,7 +593,4 @@ extern const struct dr_legal_ops redis_legal_ops;
 /* For a store with holds: whether a key may be picked. */
 bool redis_legal_admits(const struct redis_store *s, const struct dr_item *item);
 
-static inline void dr_auto_reply(redisReply **p)
-{
-    freeReplyObject(*p);
-}
+DR_DEFINE_AUTO(reply, redisReply *, freeReplyObject)

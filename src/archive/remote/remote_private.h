@@ -48,11 +48,7 @@ struct remote_objects { /* sorted by name */
 DR_MUST enum dr_code remote_list(struct dr_s3 *s3, const char *prefix, bool is_recursive,
                                  struct remote_objects *out, struct dr_err *err);
 void remote_objects_fini(struct remote_objects *list);
-
-static inline void dr_auto_remote_objects(struct remote_objects *p)
-{
-    remote_objects_fini(p);
-}
+#define dr_auto_remote_objects remote_objects_fini
 
 /* --- pieces.c: the names of a segment's objects, and which of them count. Pure. --- */
 

@@ -152,10 +152,7 @@ DR_MUST enum dr_code dr_catalog_create(const struct dr_section *section, struct 
 struct dr_catalog *dr_catalog_ref(const struct dr_catalog *c); /* any thread */
 void dr_catalog_unref(struct dr_catalog *c);                   /* accepts NULL */
 
-static inline void dr_auto_catalog(struct dr_catalog **p)
-{
-    dr_catalog_unref(*p);
-}
+DR_DEFINE_AUTO(catalog, struct dr_catalog *, dr_catalog_unref)
 
 const void *dr_catalog_section(const struct dr_catalog *c); /* its state; lives as long as c */
 uint64_t dr_catalog_index(const struct dr_catalog *c);      /* of the last entry applied */

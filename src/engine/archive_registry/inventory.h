@@ -22,11 +22,7 @@ DR_MUST enum dr_code dr_inventory_take(struct dr_queue *q, const struct dr_op *o
 DR_MUST enum dr_code dr_inventory_take_bare(const struct dr_archive_location *location,
                                             struct dr_inventory *out, struct dr_err *err);
 void dr_inventory_fini(struct dr_inventory *v);
-
-static inline void dr_auto_inventory(struct dr_inventory *p)
-{
-    dr_inventory_fini(p);
-}
+#define dr_auto_inventory dr_inventory_fini
 
 /* Whether a failure of dr_inventory_check is about the segment, and not about this process or
  * its access to a bucket. */

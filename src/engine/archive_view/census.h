@@ -30,11 +30,7 @@ struct dr_census {              /* zeroed it is empty */
  * what was damaged. A bucket that fails is not an error. Release *out in any case. */
 DR_MUST enum dr_code dr_census_take(struct dr_queue *q, struct dr_census *out, struct dr_err *err);
 void dr_census_fini(struct dr_census *c);
-
-static inline void dr_auto_census(struct dr_census *p)
-{
-    dr_census_fini(p);
-}
+#define dr_auto_census dr_census_fini
 
 /* NULL unless the operation had begun, and kept an archive in a bucket. */
 struct dr_census_entry *dr_census_find(const struct dr_census *c, int64_t op_id);

@@ -41,11 +41,7 @@ DR_MUST enum dr_code dr_archive_view_query(const struct dr_rows *rows,
                                            const struct dr_archive_view *look,
                                            struct dr_rows_query *out, struct dr_err *err);
 void dr_archive_view_query_fini(struct dr_rows_query *query);
-
-static inline void dr_auto_look_query(struct dr_rows_query *p)
-{
-    dr_archive_view_query_fini(p);
-}
+#define dr_auto_look_query dr_archive_view_query_fini
 
 /* [{"table", "engine", "root": BOOL, "key": [NAME], "columns": [{"name", "type", "logical"}],
  *   "rows": COUNT}] */

@@ -45,10 +45,7 @@ void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
 /* The same where this process is about to run the job: its worker need not log in again. */
 void dr_prepared_pass_on(struct dr_prepared *p);
 
-static inline void dr_auto_prepared(struct dr_prepared *p)
-{
-    dr_prepared_fini(p);
-}
+#define dr_auto_prepared dr_prepared_fini
 
 /* A plan without steps is a success that is not stored and uses up no idempotency key. */
 bool dr_job_is_nothing_due(const struct dr_prepared *p);

@@ -55,11 +55,7 @@ struct dr_erasure_draft {
     char *places, *hashes; /* JSON; owned */
 };
 void dr_erasure_draft_fini(struct dr_erasure_draft *d);
-
-static inline void dr_auto_erasure_draft(struct dr_erasure_draft *p)
-{
-    dr_erasure_draft_fini(p);
-}
+#define dr_auto_erasure_draft dr_erasure_draft_fini
 
 /* Fills all but out->record. Release it also after a failure. */
 DR_MUST enum dr_code dr_queue_erasure_hashes(struct dr_queue *q, int64_t id,

@@ -39,11 +39,7 @@ DR_MUST enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                                       const struct dr_rollback_request *request,
                                       enum dr_error_source *error_source_out, struct dr_err *err);
 void dr_rollback_fini(struct dr_rollback *r);
-
-static inline void dr_auto_rollback(struct dr_rollback *p)
-{
-    dr_rollback_fini(p);
-}
+#define dr_auto_rollback dr_rollback_fini
 
 /* Stores options and URL, and asks for the rollback or for its next round. Durable. */
 DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by,

@@ -41,11 +41,7 @@ DR_MUST enum dr_code dr_policy_load(const char *path, const struct dr_job_rules 
                                     json_t *mistakes, struct dr_policy_set **out,
                                     struct dr_err *err);
 void dr_policy_set_destroy(struct dr_policy_set *set);
-
-static inline void dr_auto_policy_set(struct dr_policy_set **p)
-{
-    dr_policy_set_destroy(*p);
-}
+DR_DEFINE_AUTO(policy_set, struct dr_policy_set *, dr_policy_set_destroy)
 
 const struct dr_policy *dr_policy_find(const struct dr_policy_set *set, const char *name);
 /* The job, with its kind, for dr_job_prepare. It shares nothing with the policy. */

@@ -148,11 +148,7 @@ void s3_query_add(struct dr_str *query, const char *name, const char *value);
 DR_MUST enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *request,
                              struct s3_reply *reply_out, struct dr_err *err);
 void s3_reply_fini(struct s3_reply *reply);
-
-static inline void dr_auto_s3_reply(struct s3_reply *p)
-{
-    s3_reply_fini(p);
-}
+#define dr_auto_s3_reply s3_reply_fini
 
 /* Runs one HTTP request to its end. The request must have a time limit. */
 DR_MUST enum dr_code s3_exchange(struct dr_http *http, const struct dr_http_request *request,

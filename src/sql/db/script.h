@@ -46,11 +46,7 @@ struct dr_sql_script {
  * fails the script at once. */
 struct dr_sql_script dr_sql_script(struct dr_sqldb *db, struct dr_arena *arena, struct dr_err *err);
 void dr_sql_script_fini(struct dr_sql_script *x); /* releases only memory; accepts a zeroed one */
-
-static inline void dr_auto_script(struct dr_sql_script *x)
-{
-    dr_sql_script_fini(x);
-}
+#define dr_auto_script dr_sql_script_fini
 
 /* ---- failures ---- */
 

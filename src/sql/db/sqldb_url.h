@@ -44,11 +44,7 @@ DR_MUST enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *ou
 DR_MUST enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out,
                                         struct dr_err *err);
 void dr_sqldb_url_fini(struct dr_sqldb_url *u); /* wipes the password */
-
-static inline void dr_auto_sqldb_url(struct dr_sqldb_url *u)
-{
-    dr_sqldb_url_fini(u);
-}
+#define dr_auto_sqldb_url dr_sqldb_url_fini
 
 /* "host:port/database" for messages, into buf; returns buf. */
 char *dr_sqldb_url_show(const struct dr_sqldb_url *u, char *buf, size_t buf_bytes);

@@ -27,11 +27,7 @@ struct dr_sql_batch {
 struct dr_sql_batch dr_sql_batch(struct dr_sql_loader *loader, const struct dr_range *range,
                                  const struct dr_batch *batch);
 void dr_sql_batch_fini(struct dr_sql_batch *b); /* destroys the arena too; accepts a zeroed one */
-
-static inline void dr_auto_sql_batch(struct dr_sql_batch *b)
-{
-    dr_sql_batch_fini(b);
-}
+#define dr_auto_sql_batch dr_sql_batch_fini
 
 /* Fills shape and rows. For format 1, where the batch has no schema, it leaves the rows PENDING and
  * without values, for the caller to decode. DR_INPUT if an item has no value. */

@@ -227,11 +227,7 @@ DR_MUST enum dr_code dr_sql_table_describe(struct dr_sqldb *db, const char *sche
  * MySQL answer each query for all levels at once. A hint: it may miss tables, or name too many. */
 void dr_sql_table_expect_family(struct dr_sqldb *db, const char *schema, const char *name);
 void dr_sql_table_destroy(struct dr_sql_table *t); /* accepts NULL */
-
-static inline void dr_auto_sql_table(struct dr_sql_table **p)
-{
-    dr_sql_table_destroy(*p);
-}
+DR_DEFINE_AUTO(sql_table, struct dr_sql_table *, dr_sql_table_destroy)
 
 /* The column of that name, or NULL. MariaDB and SQLite ignore case. */
 struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const char *name);

@@ -35,11 +35,7 @@ bool mongodb_is_measurement(const struct dr_item *item);
 DR_MUST enum dr_code mongodb_series_create(struct mongodb_store *s, const struct dr_batch *batch,
                                            struct mongodb_series **out, struct dr_err *err);
 void mongodb_series_destroy(struct mongodb_series *t);
-
-static inline void dr_auto_series(struct mongodb_series **p)
-{
-    mongodb_series_destroy(*p);
-}
+DR_DEFINE_AUTO(series, struct mongodb_series *, mongodb_series_destroy)
 
 /* Takes the next slice, which begins at `from` and has t->count items, and looks it up. */
 DR_MUST enum dr_code mongodb_series_open(struct mongodb_series *t, uint64_t from,

@@ -113,11 +113,7 @@ DR_MUST enum dr_code dr_subject_map_parse(const char *name, const char *text,
 DR_MUST enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out,
                                          struct dr_err *err);
 void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */
-
-static inline void dr_auto_subject_map(struct dr_subject_map **p)
-{
-    dr_subject_map_destroy(*p);
-}
+DR_DEFINE_AUTO(subject_map, struct dr_subject_map *, dr_subject_map_destroy)
 
 /* Whether `place` takes values from `source`, directly or through other places. */
 bool dr_subject_place_needs(const struct dr_subject_place *place,

@@ -34,11 +34,7 @@ struct tombstones {
 DR_MUST enum dr_code tombstones_add(struct dr_queue *q, const struct dr_erasure *e, bool may_merge,
                                     struct tombstones **list, struct dr_err *err);
 void tombstones_destroy(struct tombstones *list); /* accepts NULL */
-
-static inline void dr_auto_tombstones(struct tombstones **p)
-{
-    tombstones_destroy(*p);
-}
+DR_DEFINE_AUTO(tombstones, struct tombstones *, tombstones_destroy)
 
 /* Whether `m` has the earlier erasure's first place. Otherwise the same id is somebody else. */
 bool tombstones_cover(const struct tombstones *m, const struct tombstones *earlier);

@@ -23,8 +23,4 @@ DR_MUST enum dr_code dr_mongodb_order_read(const json_t *config, const char *nam
 DR_MUST enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *name,
                                              struct dr_err *err);
 void dr_mongodb_order_fini(struct dr_mongodb_order *o);
-
-static inline void dr_auto_mongodb_order(struct dr_mongodb_order *o)
-{
-    dr_mongodb_order_fini(o);
-}
+#define dr_auto_mongodb_order dr_mongodb_order_fini

@@ -49,11 +49,7 @@ struct dr_keyseq;
 DR_MUST enum dr_code dr_keyseq_create(const json_t *job, const char *path, struct dr_keyseq **out,
                                       struct dr_err *err);
 void dr_keyseq_destroy(struct dr_keyseq *s); /* accepts NULL */
-
-static inline void dr_auto_keyseq(struct dr_keyseq **p)
-{
-    dr_keyseq_destroy(*p);
-}
+DR_DEFINE_AUTO(keyseq, struct dr_keyseq *, dr_keyseq_destroy)
 
 /* Number of keys; saturates at INT64_MAX. 0 when the description lists nothing to generate from (no
  * period, or a dimension without values in every section): then only a scan can find the keys. */
