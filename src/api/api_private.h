@@ -221,8 +221,6 @@ void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const ch
 void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err *err);
 /* Sends the call's response. */
 enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *value);
-/* "job.applications[2]" of "job.applications[2]: must be a text"; "" when no field is named. */
-void dr_api_field_of(const char *message, char *buf, size_t buf_bytes);
 
 /* DR_INPUT when the query's number is wrong. */
 DR_MUST enum dr_code dr_call_query_i64(const struct dr_call *c, const char *key, int64_t min,

@@ -98,7 +98,8 @@ static const char *quoted_key(const char *what, size_t *length_out)
     return what;
 }
 
-void dr_api_field_of(const char *message, char *buf, size_t buf_bytes)
+/* "job.applications[2]" of "job.applications[2]: must be a text"; "" when no field is named. */
+static void field_of(const char *message, char *buf, size_t buf_bytes)
 {
     static const char *const roots[] = {"body", "job", "query"};
     static const char path_letters[] = "abcdefghijklmnopqrstuvwxyz_.[]0123456789";
@@ -138,7 +139,7 @@ void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const ch
         return;
     }
     if (status == MHD_HTTP_BAD_REQUEST) {
-        dr_api_field_of(message, field, sizeof field);
+        field_of(message, field, sizeof field);
     }
     json_t *error = json_pack("{s:s, s:s}", "code", code, "message", message);
     if (error == NULL) { /* the message may quote a name that is not UTF-8 */

@@ -409,8 +409,6 @@ void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q);
 enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32_t count,
                                  struct dr_err *err);
 uint64_t sql_store_keys_each(const struct sql_store_change *c); /* of one statement */
-/* Gives each duplicate item the state of the first item with its key. */
-void sql_store_settle_doubles(struct sql_store_change *c);
 
 /* ---- locks.c ---- */
 /* Sets t->may_lock and t->skips_locks. */

@@ -16,7 +16,6 @@ DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t 
 
 /* --- showing ---------------------------------------------------------------------------------- */
 
-const char *dr_erasure_state_name(enum dr_erasure_state state);
 /* Whether it is still open after its due date. Pure. */
 bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now);
 

@@ -12,7 +12,7 @@
 
 enum { DIGITS = DR_KEYED_HASH_BYTES - 1 };
 
-const char *dr_erasure_state_name(enum dr_erasure_state state)
+static const char *state_name(enum dr_erasure_state state)
 {
     static const char *const names[] = {[DR_ERASURE_OPEN] = "open",
                                         [DR_ERASURE_DONE] = "done",
@@ -55,7 +55,7 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
                  : json_incref(caveat);
     json_t *j = json_object();
     dr_json_put(&j, "operation", e->op_id != 0 ? json_integer(e->op_id) : json_null());
-    dr_json_put(&j, "state", json_string(dr_erasure_state_name(e->state)));
+    dr_json_put(&j, "state", json_string(state_name(e->state)));
     dr_json_put(&j, "status", has_op ? json_string(dr_op_status_name(op.status)) : json_null());
     dr_json_put(&j, "people", json_integer((json_int_t)e->people));
     dr_json_put(&j, "received_at", dr_json_time(e->received_at));

@@ -28,7 +28,8 @@ static bool read_digits(const char **at, unsigned *out)
     return true;
 }
 
-bool dr_tuning_read_time(const char **at, unsigned *minutes_out)
+/* Reads "HH:MM" up to 24:00 and advances *at. */
+static bool read_time(const char **at, unsigned *minutes_out)
 {
     unsigned hours = 0;
     unsigned minutes = 0;
@@ -106,11 +107,11 @@ bool dr_tuning_read_quiet(const char *text, struct dr_quiet *out)
     if ((*at < '0' || *at > '9') && !read_days(&at, &days)) {
         return false;
     }
-    if (!dr_tuning_read_time(&at, &from) || from == DAY_MINUTES || *at != '-') {
+    if (!read_time(&at, &from) || from == DAY_MINUTES || *at != '-') {
         return false;
     }
     at++;
-    if (!dr_tuning_read_time(&at, &upto) || *at != '\0') {
+    if (!read_time(&at, &upto) || *at != '\0') {
         return false;
     }
     /* An end of 00:00 is the end of the day. */

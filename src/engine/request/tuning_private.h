@@ -7,8 +7,6 @@
 #include "base/str.h"
 #include "engine/request/tuning.h"
 
-/* Reads "HH:MM" up to 24:00 and advances *at. */
-bool dr_tuning_read_time(const char **at, unsigned *minutes_out);
 /* "[days ]HH:MM-HH:MM", the whole text. */
 bool dr_tuning_read_quiet(const char *text, struct dr_quiet *out);
 void dr_tuning_print_quiet(const struct dr_quiet *q, struct dr_str *out);

@@ -60,7 +60,8 @@ char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line
     return stored == NULL ? NULL : dr_json_text_in_order(stored);
 }
 
-json_t *dr_conflicts_line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes)
+/* NULL for a blank or torn line. One that cannot be opened has no key, and its reason says so. */
+static json_t *line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes)
 {
     json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
     const char *sealed = dr_json_get_text(line, "sealed");
@@ -87,7 +88,7 @@ static void take_lines(const struct dr_cipher_key *key, json_t *list, const char
 {
     for (const char *end; json_array_size(list) < count_max && (end = strchr(text, '\n')) != NULL;
          text = end + 1) {
-        json_t *line = dr_conflicts_line_parse(key, text, (size_t)(end - text));
+        json_t *line = line_parse(key, text, (size_t)(end - text));
         (void)json_array_append_new(list, line); /* a blank or torn line is skipped */
     }
 }
@@ -188,7 +189,7 @@ enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, 
 
 static void visit_line(const struct dr_conflicts_visit *v, const char *text, size_t bytes)
 {
-    DR_AUTO(json) json_t *line = dr_conflicts_line_parse(v->key, text, bytes);
+    DR_AUTO(json) json_t *line = line_parse(v->key, text, bytes);
     if (line != NULL) {
         v->visit(v->arg, line);
     }

@@ -20,8 +20,6 @@ const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PAT
 /* A line as it is stored, without its end; dr_free it. With a key that is set, all that can show a
  * row's values is sealed. NULL if a text is not UTF-8. */
 char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line);
-/* NULL for a blank or torn line. One that cannot be opened has no key, and its reason says so. */
-json_t *dr_conflicts_line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes);
 struct dr_conflicts_visit {
     const struct dr_cipher_key *key;
     void (*visit)(void *arg, const json_t *line);

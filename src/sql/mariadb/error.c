@@ -267,8 +267,9 @@ static bool quotes_no_rows(unsigned number, const char *state, enum dr_code code
     return is_loss(number) || number == 1290 || (number >= CR_MIN_ERROR && number <= CR_MAX_ERROR);
 }
 
-enum dr_code mariadb_link_fail(struct mariadb_link_conn *c, unsigned number, const char *state,
-                               const char *text, struct dr_err *err)
+/* error.c: what an error number of server or client means; notes a lost connection in `c`. */
+static enum dr_code link_fail(struct mariadb_link_conn *c, unsigned number, const char *state,
+                              const char *text, struct dr_err *err)
 {
     enum dr_code code = code_of(number, state, text);
     c->refusal = refusal_of(number, state, text);
@@ -290,8 +291,8 @@ enum dr_code mariadb_link_fail_conn(struct mariadb_link_conn *c, struct dr_err *
         return dr_fail(err, DR_UNREACHABLE, "%s: the answer ended early without an error",
                        c->shown);
     }
-    return mariadb_link_fail(c, mysql_errno(c->mysql), mysql_sqlstate(c->mysql),
-                             mysql_error(c->mysql), err);
+    return link_fail(c, mysql_errno(c->mysql), mysql_sqlstate(c->mysql), mysql_error(c->mysql),
+                     err);
 }
 
 enum dr_code mariadb_link_fail_stmt(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
@@ -301,6 +302,6 @@ enum dr_code mariadb_link_fail_stmt(struct mariadb_link_conn *c, MYSQL_STMT *stm
     if (mysql_stmt_errno(stmt) == 0) {
         return mariadb_link_fail_conn(c, err);
     }
-    return mariadb_link_fail(c, mysql_stmt_errno(stmt), mysql_stmt_sqlstate(stmt),
-                             mysql_stmt_error(stmt), err);
+    return link_fail(c, mysql_stmt_errno(stmt), mysql_stmt_sqlstate(stmt), mysql_stmt_error(stmt),
+                     err);
 }

@@ -32,9 +32,6 @@ struct mariadb_link_conn {
     struct mariadb_link_statement statement[MARIADB_LINK_STATEMENTS_MAX];
 };
 
-/* error.c: what an error number of server or client means; notes a lost connection in `c`. */
-enum dr_code mariadb_link_fail(struct mariadb_link_conn *c, unsigned number, const char *state,
-                               const char *text, struct dr_err *err);
 enum dr_code mariadb_link_fail_conn(struct mariadb_link_conn *c, struct dr_err *err);
 enum dr_code mariadb_link_fail_stmt(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
                                     struct dr_err *err);

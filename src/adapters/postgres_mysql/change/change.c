@@ -51,7 +51,8 @@ bool sql_store_find_item(const struct sql_store_change *c, const void *key, size
     return slot != 0;
 }
 
-void sql_store_settle_doubles(struct sql_store_change *c)
+/* Gives each duplicate item the state of the first item with its key. */
+static void settle_doubles(struct sql_store_change *c)
 {
     for (uint64_t i = 1; i < c->batch->count; i++) {
         if (c->is_double[c->sorted[i]]) {
@@ -311,7 +312,7 @@ static enum dr_code probe_keys(struct sql_store_change *c, struct dr_err *err)
     uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
     const uint64_t count = sql_store_pick(c, SQL_STORE_ABSENT, c->sorted, c->batch->count, pick);
     DR_TRY(sql_store_look_at(c, pick, count, SQL_STORE_LOOK, err));
-    sql_store_settle_doubles(c);
+    settle_doubles(c);
     for (uint64_t i = 0; i < c->batch->count; i++) {
         c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_ABSENT;
         c->tally->same += c->state[i] == SQL_STORE_SAME;

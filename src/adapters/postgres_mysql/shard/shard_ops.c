@@ -130,8 +130,8 @@ static enum dr_code ensure_inside(struct dr_sql_script *x, const struct dr_shard
     return x->rc;
 }
 
-enum dr_code sql_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
-                              const char *extra, const json_t *definition, struct dr_err *err)
+static enum dr_code shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
+                                 const char *extra, const json_t *definition, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = begin_ddl(impl, err);
     /* Two sessions cannot create drover_shards concurrently. */
@@ -292,8 +292,8 @@ static enum dr_code capture_off(struct dr_sql_script *x, const struct dr_shard_i
     return sql_shard_record_drop(x, &log_id, SQL_SHARD_LOGGED);
 }
 
-enum dr_code sql_shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
-                               struct dr_err *err)
+static enum dr_code shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
+                                  struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = begin_ddl(impl, err);
     (is_on ? capture_on : capture_off)(&x, id);
@@ -381,8 +381,8 @@ static enum dr_code soft_drop_inside(struct dr_sql_script *x, const struct dr_sh
     return sql_shard_record_drop(x, id, from_role);
 }
 
-enum dr_code sql_shard_soft_drop(void *impl, const struct dr_shard_id *id, bool is_on,
-                                 struct dr_err *err)
+static enum dr_code shard_soft_drop(void *impl, const struct dr_shard_id *id, bool is_on,
+                                    struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = begin_ddl(impl, err);
     soft_drop_inside(&x, id, is_on);
@@ -426,8 +426,8 @@ static enum dr_code drop_inside(struct dr_sql_script *x, const struct dr_shard_i
     return sql_shard_record_drop(x, id, role);
 }
 
-enum dr_code sql_shard_drop(void *impl, const struct dr_shard_id *id, bool is_soft_dropped,
-                            struct dr_err *err)
+static enum dr_code shard_drop(void *impl, const struct dr_shard_id *id, bool is_soft_dropped,
+                               struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = begin_ddl(impl, err);
     drop_inside(&x, id, is_soft_dropped);
@@ -457,8 +457,8 @@ static void count_rows(struct dr_sql_script *x, const struct sql_shard_thing *t,
     out->bytes = bytes > 0 ? (uint64_t)bytes : 0;
 }
 
-enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,
-                             struct dr_err *err)
+static enum dr_code shard_facts(void *impl, const struct dr_shard_id *id,
+                                struct dr_shard_facts *out, struct dr_err *err)
 {
     const struct sql_store *s = impl;
     const struct dr_shard_id log_id = log_id_of(id);
@@ -499,10 +499,10 @@ static enum dr_code connect_shards(void *impl, struct dr_sqldb **out, struct dr_
 
 #define OPS                                                                                        \
     {                                                                                              \
-        .ensure = sql_shard_ensure, .drop = sql_shard_drop, .capture = sql_shard_capture,          \
-        .fence = sql_shard_fence, .soft_drop = sql_shard_soft_drop, .copy = sql_shard_copy,        \
+        .ensure = shard_ensure, .drop = shard_drop, .capture = shard_capture,                      \
+        .fence = sql_shard_fence, .soft_drop = shard_soft_drop, .copy = sql_shard_copy,            \
         .follow = sql_shard_follow, .digest = sql_shard_digest, .compare = sql_shard_compare,      \
-        .facts = sql_shard_facts, .records = sql_shard_records, .connect = connect_shards,         \
+        .facts = shard_facts, .records = sql_shard_records, .connect = connect_shards,             \
         .arm_fence = shard_arm_fence, .layout = &shard_layout_ops,                                 \
     }
 

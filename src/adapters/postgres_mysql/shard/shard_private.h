@@ -208,16 +208,8 @@ enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, st
 extern const struct dr_shard_layout_ops shard_layout_ops;
 /* Two tables with the same functions: stores are of one kind when they share the table. */
 extern const struct dr_shard_ops sql_shard_ops_mariadb, sql_shard_ops_postgres;
-enum dr_code sql_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
-                              const char *extra, const json_t *definition, struct dr_err *err);
-enum dr_code sql_shard_drop(void *impl, const struct dr_shard_id *id, bool is_soft_dropped,
-                            struct dr_err *err);
-enum dr_code sql_shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
-                               struct dr_err *err);
 enum dr_code sql_shard_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint32_t wait_ms,
                              struct dr_err *err);
-enum dr_code sql_shard_soft_drop(void *impl, const struct dr_shard_id *id, bool is_on,
-                                 struct dr_err *err);
 enum dr_code sql_shard_copy(void *source, void *const *target, uint32_t target_count,
                             const struct dr_shard_id *id, const struct dr_budget *budget,
                             struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
@@ -260,8 +252,6 @@ enum dr_code shard_list_range(struct dr_sql_script *x, const struct sql_shard_ta
                               const char *log, const struct sql_shard_range *range,
                               uint64_t rows_max, struct dr_shard_rows *out);
 
-enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,
-                             struct dr_err *err);
 /* Text of the cursor's keys, and back. *found_out false: the start. */
 enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct sql_shard_table *t,
                                    const char **text_out, bool *found_out, struct dr_err *err);

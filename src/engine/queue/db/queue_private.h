@@ -166,8 +166,6 @@ void dr_q_conn_open(struct dr_queue *q, struct queue_conn *out);
 /* An operation row of `c`; DR_NOT_FOUND. */
 DR_MUST enum dr_code dr_q_read_op(struct queue_conn *c, int64_t op_id, struct dr_op *out,
                                   struct dr_err *err);
-DR_MUST enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *can_out,
-                                   struct dr_err *err);
 
 /* An operation that a daemon of 0.2 has started has archives of format 1, which cannot name a uid.
  * So it counts as one without. */

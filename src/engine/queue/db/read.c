@@ -98,7 +98,8 @@ static void fill_op(struct queue_statement *st, struct dr_op *op)
     }
 }
 
-enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *can_out, struct dr_err *err)
+static enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *can_out,
+                                  struct dr_err *err)
 {
     int64_t can = 0;
     enum dr_code rc = dr_q_int(c, &can, 0, err, can_move_sql, "i", op_id);

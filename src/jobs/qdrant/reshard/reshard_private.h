@@ -61,7 +61,6 @@ DR_MUST enum dr_code reshard_task_read(json_t *command, struct reshard_task *out
                                        struct dr_err *err);
 /* The value of the task's field, if it can be a shard key. */
 struct dr_json_span reshard_tenant_of(const char *field, struct dr_json_span point);
-bool reshard_is_named(struct dr_json_span key, const char *name);
 /* The point's key in the new collection; absent with automatic sharding. */
 struct dr_json_span reshard_key_of(const struct reshard_task *t, struct dr_json_span point);
 

@@ -57,7 +57,7 @@ struct dr_json_span reshard_tenant_of(const char *field, struct dr_json_span poi
 }
 
 /* Names have no control characters, so Qdrant escapes only quotes and backslashes in them. */
-bool reshard_is_named(struct dr_json_span key, const char *name)
+static bool is_named(struct dr_json_span key, const char *name)
 {
     if (key.at[0] != '"') {
         return dr_json_span_is(key, name);
@@ -82,7 +82,7 @@ struct dr_json_span reshard_key_of(const struct reshard_task *t, struct dr_json_
         t->field == NULL ? reshard_span(NULL) : reshard_tenant_of(t->field, point);
     bool has_key = tenant.at != NULL && t->dedicated == NULL;
     for (size_t i = 0; tenant.at != NULL && !has_key && i < json_array_size(t->dedicated); i++) {
-        has_key = reshard_is_named(tenant, json_string_value(json_array_get(t->dedicated, i)));
+        has_key = is_named(tenant, json_string_value(json_array_get(t->dedicated, i)));
     }
     return has_key ? tenant : reshard_span(t->default_key);
 }

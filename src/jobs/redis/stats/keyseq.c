@@ -255,7 +255,7 @@ uint64_t dr_keyseq_count(const struct dr_keyseq *s)
     return s->count;
 }
 
-uint32_t dr_keyseq_version(const struct dr_keyseq *s)
+static uint32_t sequence_version(const struct dr_keyseq *s)
 {
     return s->version;
 }
@@ -325,7 +325,7 @@ static enum dr_code select_keys(const json_t *job, struct dr_key_selection *out,
         .state = seq,
         .pattern = dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) == 1 ? 0 : UINT32_MAX),
         .first_pattern = dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) > 0 ? 0 : UINT32_MAX),
-        .takes_any_type = dr_keyseq_version(seq) == 1,
+        .takes_any_type = sequence_version(seq) == 1,
         .has = has_key,
         .is_unclear = is_unclear,
         .generate = generate_keys,

@@ -66,7 +66,6 @@ bool dr_keyseq_is_complete(const struct dr_keyseq *s);
 bool dr_keyseq_has_service_totals(const struct dr_keyseq *s);
 /* False if the period is too short to hold any bucket of the layout. */
 bool dr_keyseq_has_buckets(const struct dr_keyseq *s);
-uint32_t dr_keyseq_version(const struct dr_keyseq *s);
 
 /* A position in the sequence. Opens at `offset` in O(sections). */
 struct dr_keyseq_at {

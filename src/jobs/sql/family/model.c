@@ -182,7 +182,8 @@ static void add_link(struct family_db *db, struct family_link link)
     *up = *end;
 }
 
-bool family_is_chosen_child(const struct family_model *m, const struct dr_sql_foreign_key *k)
+/* Whether the job chooses rows of the table, or of the one that it is a partition of. */
+static bool is_chosen_child(const struct family_model *m, const struct dr_sql_foreign_key *k)
 {
     const struct family_table *t = k->root_table != NULL
                                        ? family_table_known(m, k->root_schema, k->root_table)
@@ -198,9 +199,7 @@ static enum family_action action_of(const struct family_model *m, const json_t *
     if (m->is_whole) {
         bool is_reset = k->is_self && k->on_delete == DR_SQL_SET_NULL && family_can_reset(l) &&
                         !dr_sql_table_fires(l->child->described, DR_SQL_ON_UPDATE);
-        return is_reset                       ? FAMILY_SET_NULL
-               : family_is_chosen_child(m, k) ? FAMILY_DELETE
-                                              : FAMILY_KEEP;
+        return is_reset ? FAMILY_SET_NULL : is_chosen_child(m, k) ? FAMILY_DELETE : FAMILY_KEEP;
     }
     if (k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT) {
         return k->on_delete == DR_SQL_SET_NULL ? FAMILY_SET_NULL : FAMILY_SET_DEFAULT;

@@ -212,8 +212,6 @@ struct family_table *family_model_table(struct family_model *m, const char *name
 /* The condition that a column has a value given by the job. */
 const char *family_has_value(struct family_db *db, const struct family_table *t, const char *name,
                              const char *value);
-/* Whether the job chooses rows of the table, or of the one that it is a partition of. */
-bool family_is_chosen_child(const struct family_model *m, const struct dr_sql_foreign_key *k);
 void family_model_order(struct family_model *m);
 /* Whether the link's SET NULL or SET DEFAULT changes no key and breaks no NOT NULL. */
 bool family_can_reset(const struct family_link *l);
