@@ -3,7 +3,6 @@
 #ifdef DROVER_GRPC
 #include "api/grpc_private.h"
 
-#include <math.h>
 #include <string.h>
 
 #include <api_proto/json_with_int.pb-c.h>

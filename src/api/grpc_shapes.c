@@ -6,7 +6,6 @@
 #include "base/json_build.h"
 
 #include <ctype.h>
-#include <string.h>
 
 #include <api_proto/collections.pb-c.h>
 #include <api_proto/points.pb-c.h>

@@ -2,7 +2,6 @@
 /* The client's side of --server: sends the command to the daemon, and prints, asks and follows for
  * it; see served.h. Main thread. */
 #include <string.h>
-#include <unistd.h>
 
 #include "base/json_build.h"
 #include "cli/remote_private.h"

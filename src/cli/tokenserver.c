@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command `drover tokenserver purge`: its options, secret and log format. The purge itself
  * lives in tokenserver/. The database is its queue; a data folder is only asked for legal holds. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

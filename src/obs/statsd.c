@@ -4,7 +4,6 @@
 #include "obs/statsd.h"
 
 #include <assert.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <stdatomic.h>
 #include <stdbool.h>

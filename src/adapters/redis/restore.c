@@ -6,7 +6,6 @@
  * until every item is counted. */
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "adapters/redis/restore_private.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes a group of small keys: strings by MSETNX or SET, anything else by RESTORE. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "adapters/redis/restore_private.h"
 #include "base/backoff.h"

@@ -2,8 +2,6 @@
 /* The keeper: the background thread that announces this peer, joins, copies shards, refills dead
  * replicas and removes unused files. Each round works from the newest catalog, so a restart loses
  * nothing. */
-#include <time.h>
-
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "collections/cluster/cluster_private.h"

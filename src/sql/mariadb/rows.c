@@ -3,7 +3,6 @@
  *
  * Dates and times are taken as their parts and written here, with exactly the column's digits; the
  * library's own conversion drops a fraction that is zero. */
-#include <math.h>
 #include <stdio.h>
 
 #include "sql/mariadb/mariadb_private.h"

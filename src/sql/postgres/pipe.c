@@ -2,7 +2,6 @@
 /* Streams COPY output from one server to others, unparsed, so that the source reads while the
  * targets write. */
 #include <assert.h>
-#include <string.h>
 
 #include "sql/postgres/postgres_private.h"
 

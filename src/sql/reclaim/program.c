@@ -4,7 +4,6 @@
  * After SIGINT or an error, pg_repack removes its work. If that fails, it tries again without end,
  * and the application waits behind each request for the lock. So a supervisor process limits that
  * time, also when drover has died. The caller's thread. */
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
