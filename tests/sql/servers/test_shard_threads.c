@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan threads=src/shard_admin/parallel.c
- * threads=src/adapters/postgres_mysql/shard/shard_digest.c */
+/* labels: tsan threads=src/shard_admin/parallel.c */
+/* labels: threads=src/adapters/postgres_mysql/shard/shard_digest.c */
 /* Copying and comparing with several targets, each in a thread of its own. This program is kept
  * short because ThreadSanitizer runs it too. */
 #include "shard_admin/layout.h"
