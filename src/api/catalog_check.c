@@ -262,16 +262,14 @@ bool dr_check_upsert(const json_t *body, struct dr_fault *f)
     char path[PATH_BYTES];
     const json_t *points = json_object_get(body, "points");
     const json_t *batch = json_object_get(body, "batch");
-    json_t *point;
-    size_t i;
     if (!follows(body, "", rules, f)) {
         return false;
     }
     if ((points == NULL) == (batch == NULL)) {
         return fault(f, DR_FAULT_FORMAT, "", "points", "either `points` or `batch` is needed");
     }
-    json_array_foreach(points, i, point)
-    {
+    for (size_t i = 0; i < json_array_size(points); i++) {
+        json_t *point = json_array_get(points, i);
         if (!has_id(point)) {
             (void)snprintf(path, sizeof path, "points[%zu].", i);
             return fault(f, DR_FAULT_FORMAT, path, "id",

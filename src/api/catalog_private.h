@@ -7,7 +7,6 @@
 #include <stdint.h>
 
 #include "api/api.h"
-#include "base/json.h"
 #include "collections/cluster/cluster.h"
 
 enum {

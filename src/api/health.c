@@ -117,16 +117,14 @@ static enum dr_code read_cleanup(struct dr_call *c, uint32_t *what, bool *is_dry
                                  int64_t *replaced_op, struct dr_err *err)
 {
     struct dr_jr r;
-    size_t i;
-    json_t *item;
     const json_t *list = NULL;
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_array(&r, "what", true, WHATS_MAX, &list);
     (void)dr_jr_i64(&r, "same_database", false, 1, INT64_MAX, replaced_op);
     (void)dr_jr_bool(&r, "dry_run", false, is_dry_run);
     DR_TRY(dr_jr_finish(&r));
-    json_array_foreach((json_t *)list, i, item)
-    {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *item = json_array_get(list, i);
         DR_TRY(add_what(item, i, what, err));
     }
     return *what == 0 ? dr_fail(err, DR_INPUT, "body.what: names nothing to clean up") : DR_OK;

@@ -170,11 +170,9 @@ static enum dr_code parse_json(struct dr_tokens *t, const char *path, const char
 {
     char where[API_TEXT_BYTES];
     DR_AUTO(json) json_t *list = NULL;
-    json_t *item;
-    size_t i;
     DR_TRY(dr_json_parse(path, text, strlen(text), &list, err));
-    json_array_foreach(list, i, item)
-    {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *item = json_array_get(list, i);
         const char *role = "";
         const char *name = "";
         const char *token = "";

@@ -10,9 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "base/secret.h"
-#include "base/str.h"
 #include "base/text.h"
 #include "base/yaml_private.h"
 

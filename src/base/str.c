@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/hex.h"
-#include "base/mem.h"
 #include "base/units.h"
 
 enum { STR_ROOM_FIRST = 64 };

@@ -3,7 +3,6 @@
 #include "base/suggest.h"
 
 #include <ctype.h>
-#include <stdint.h>
 #include <string.h>
 
 #include "base/str.h"

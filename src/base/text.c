@@ -4,13 +4,11 @@
 
 #include <fcntl.h>
 #include <iconv.h>
-#include <stdint.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/mem.h"
 
 static const char utf8_marker[] = "\xef\xbb\xbf";
 enum { MARKER_BYTES = sizeof utf8_marker - 1, CTRL_Z = 0x1a };

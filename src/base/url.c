@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/url_rules.h"
-#include "base/words.h"
 #include <stdio.h>
 
 enum { OPTION_NAME_BYTES = 64 };

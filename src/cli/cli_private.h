@@ -7,7 +7,6 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "base/json.h"
 #include "base/str.h"
 #include "cli/cli.h"
 #include "cli/commands.h"
@@ -20,7 +19,6 @@
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/plan/columns.h"
-#include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
 #include "engine/runner.h"

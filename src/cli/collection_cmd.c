@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/cli_private.h"
 #include "cli/names.h"
 #include "cli/remote_private.h"
 

@@ -9,7 +9,6 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
-#include "base/mem.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "engine/archive_registry/certificate.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Hides passwords from the process list by overwriting their URLs once they have been copied. argv
  * belongs to the program and may be changed (C17 5.1.2.2.1). */
-#include <stdint.h>
 #include <string.h>
 
 #include "base/json_build.h"

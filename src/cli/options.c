@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "base/suggest.h"
 #include "base/words.h"
 #include "engine/draft.h"
 

@@ -2,7 +2,6 @@
 /* Requests of the command line to a daemon's API. */
 #pragma once
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "cli/cli_private.h"
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/backoff.h"
-#include "base/mem.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
 #include "engine/draft.h"

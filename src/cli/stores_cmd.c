@@ -5,7 +5,6 @@
 #include "base/named.h"
 #include "cli/cli_private.h"
 #include "engine/address/address.h"
-#include "engine/plan/columns.h"
 #include "engine/request/protect.h"
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)

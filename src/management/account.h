@@ -11,7 +11,6 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/str.h"
-#include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 
 /* clang-format off */

@@ -7,7 +7,6 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "base/json.h"
 #include "engine/request/request.h"
 #include "obs/log.h"
 

@@ -7,9 +7,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "base/json.h"
 #include "base/str.h"
-#include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 
 /* As JSON, see docs/operating/operations.md. Only reads the queue. Release with json_decref. */

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/backoff.h"
-#include "base/clock.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/mem.h"

@@ -3,7 +3,6 @@
  * no parameters. Results live until the script ends. */
 #pragma once
 
-#include "base/str.h"
 #include "shard_admin/admin.h"
 #include "sql/db/script.h"
 

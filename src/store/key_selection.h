@@ -3,7 +3,6 @@
  * supplies a selector; the adapter only asks it. */
 #pragma once
 
-#include "base/json.h"
 #include "store/store.h"
 
 struct dr_key_selection {

@@ -4,7 +4,6 @@
  * no `legal` functions refuses them instead. One thread per handle. */
 #pragma once
 
-#include "base/json.h"
 #include "base/set.h"
 #include "store/store.h"
 

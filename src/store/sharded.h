@@ -3,7 +3,6 @@
  * a higher layer, so the program passes it in. */
 #pragma once
 
-#include "base/json.h"
 #include "store/store.h"
 
 #define DR_SHARDED_SCHEME "catalog"

@@ -207,13 +207,11 @@ static void read_names(struct dr_jr *r, const char *key, bool may_be_empty,
                        struct dr_table_names *out)
 {
     const json_t *list = NULL;
-    size_t i;
-    const json_t *one;
     if (!dr_jr_array(r, key, true, DR_TABLE_NAMES_MAX, &list)) {
         return;
     }
-    json_array_foreach(list, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *one = json_array_get(list, i);
         const char *name = json_is_string(one) ? json_string_value(one) : "";
         check_node(r, key, name);
         if (r->rc == DR_OK && dr_table_names_has(out, name)) {

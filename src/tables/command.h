@@ -3,7 +3,6 @@
  * them. runner/README.md says what each does. */
 #pragma once
 
-#include "base/json.h"
 #include "shard_admin/shard.h"
 
 /* The node of steps that are about the catalog, or about no node at all. */

@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "tokenserver/token.h"
 #include "tokenserver/token_private.h"
 
 /* The parts of a URL that are signed; all borrow from it. */

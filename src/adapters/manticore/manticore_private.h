@@ -8,7 +8,6 @@
 #include <stdint.h>
 
 #include "adapters/manticore/manticore_store.h"
-#include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "shard_admin/manticore_command.h"

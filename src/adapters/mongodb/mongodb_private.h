@@ -10,7 +10,6 @@
 
 #include "adapters/mongodb/mongodb_store.h"
 #include "base/clock.h"
-#include "base/str.h"
 #include "store/legal_hold.h"
 
 enum {

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "adapters/postgres_mysql/shard/shard_private.h"
-#include "adapters/postgres_mysql/sql_private.h"
 #include "base/url.h"
 #include "base/words.h"
 #include "sql/db/identity.h"

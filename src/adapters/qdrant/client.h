@@ -11,7 +11,6 @@
 
 #include "base/json.h"
 #include "base/json_scan.h"
-#include "base/str.h"
 
 enum {
     DR_QDRANT_ANSWER_BYTES_MAX = 256 * 1024 * 1024,

@@ -5,7 +5,6 @@
 #include "adapters/sharded/sharded_store.h"
 #include "sql/db/sqldb.h"
 #include "store/legal_hold.h"
-#include "store/sharded.h"
 
 struct sharded_node {
     struct sharded_node *next;

@@ -3,7 +3,6 @@
  * transactions and the mark that tells whether a file has changed. One thread at a time. */
 #include <assert.h>
 #include <limits.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

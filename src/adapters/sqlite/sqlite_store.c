@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "adapters/sqlite/shard_private.h"
-#include "adapters/sqlite/sqlite_private.h"
 #include "base/file.h"
 #include "base/url.h"
 #include "sql/select/select.h"

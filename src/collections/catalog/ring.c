@@ -12,7 +12,6 @@
 #include "collections/catalog/ring.h"
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stdlib.h>
 
 #include "base/mem.h"

@@ -7,7 +7,6 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "base/json.h"
 #include "collections/catalog/catalog.h"
 #include "obs/log.h"
 #include "obs/metrics.h"

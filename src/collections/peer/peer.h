@@ -13,7 +13,6 @@
 #include "base/bell.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/str.h"
 #include "collections/peer/calls.h"
 #include "collections/storage/shards.h"
 #include "net/http/http.h"

@@ -193,15 +193,13 @@ static enum dr_code read_all(struct dr_cluster *c, const char *text, size_t byte
     struct dr_jr r;
     uint64_t format = 0;
     const json_t *list = NULL;
-    size_t i = 0;
-    json_t *one = NULL;
     DR_TRY(dr_json_parse(RECORD_NAME, text, bytes, &j, err));
     dr_jr_init(&r, j, RECORD_NAME, err);
     (void)dr_jr_u64(&r, "v", true, 1, RECORD_FORMAT, &format);
     (void)dr_jr_array(&r, "promotions", true, PROMOTIONS_KEPT, &list);
     DR_TRY(dr_jr_finish(&r));
-    json_array_foreach((json_t *)list, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *one = json_array_get(list, i);
         DR_TRY(read_one(one, &c->promotion[i], err));
         if (c->promotion[i].number > c->promotion_count) {
             c->promotion_count = c->promotion[i].number;

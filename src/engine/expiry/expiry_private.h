@@ -3,7 +3,6 @@
 #pragma once
 
 #include "engine/expiry/erasures.h"
-#include "engine/expiry/expiry.h"
 #include "engine/privacy/erasure/trace.h"
 
 /* ---- emptied.c ---- */

@@ -6,7 +6,6 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/archive_registry/generation.h"
-#include "engine/archive_registry/registry.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/generation.h"

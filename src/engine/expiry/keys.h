@@ -3,7 +3,6 @@
 #pragma once
 
 #include "archive/keys/keys.h"
-#include "engine/archive_registry/registry.h"
 #include "engine/expiry/expiry.h"
 
 /* An object that maps each key's id to the number of operations that it opens. Those whose data

@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "archive/remote/remote.h"
 #include "archive/transfer/bare.h"
 #include "archive/transfer/copy.h"
 #include "base/fault.h"

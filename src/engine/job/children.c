@@ -110,7 +110,7 @@ struct call {
     struct dr_op busy;    /* one that has not ended, or id 0 */
 };
 
-/* mark.undo_position is the last child whose rollback this round has begun. */
+/* checkpoint.undo_position is the last child whose rollback this round has begun. */
 static enum dr_code add_up(struct call *c, struct dr_err *err)
 {
     struct dr_lease *l = c->lease;
@@ -193,7 +193,7 @@ static enum dr_code confirm_store(const struct call *c, const json_t *job,
     return dr_address_compare(&plan, &p->identity, err);
 }
 
-/* DR_OK if nothing is due. mark.pass counts the children since the step last failed. */
+/* DR_OK if nothing is due. checkpoint.pass counts the children since the step last failed. */
 static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
                                 json_t **summary_out, struct dr_err *err)
 {

@@ -8,9 +8,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "base/json.h"
 #include "engine/operation/error_source.h"
-#include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
 #include "engine/runner.h"

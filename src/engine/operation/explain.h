@@ -3,7 +3,6 @@
 #pragma once
 
 #include "base/err.h"
-#include "base/json.h"
 #include "base/str.h"
 #include "engine/queue/queue.h"
 

@@ -4,7 +4,6 @@
 #pragma once
 
 #include "engine/queue/queue.h"
-#include "engine/request/request.h"
 
 /* Replaces each name by its record. `job` may share its values with others; they are not changed.
  */

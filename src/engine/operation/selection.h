@@ -2,7 +2,6 @@
 /* What an operation selected and why, from its stored job. Any thread. Blocks for one read. */
 #pragma once
 
-#include "base/json.h"
 #include "base/str.h"
 #include "engine/kind.h"
 #include "engine/queue/queue.h"

@@ -9,7 +9,6 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/str.h"
-#include "engine/kind.h"
 #include "engine/queue/queue.h"
 
 /* The count of late items is null if it cannot be read from `q`. NULL on a failure. */

@@ -3,7 +3,6 @@
  * as the table's average when the plan was made. Any thread. */
 #pragma once
 
-#include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 
 /* Measures the plan's tables, and refuses "analyze" and "reclaim" where they would fail. Blocks.

@@ -7,7 +7,6 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "base/json.h"
 #include "engine/queue/queue.h"
 #include "engine/request/tuning.h"
 

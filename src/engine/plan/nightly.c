@@ -2,7 +2,6 @@
 /* The guards of a job that runs every night. Pure. */
 #include "engine/plan/nightly.h"
 
-#include "data/warning.h"
 #include "engine/request/age.h"
 #include "sql/text/sqltext.h"
 

@@ -18,7 +18,6 @@
 #include "engine/queue/moves.h"
 
 #include <assert.h>
-#include <stddef.h>
 #include <string.h>
 
 enum direction { FORWARD = 1, UNDO = 2, BOTH = 3 };

@@ -4,7 +4,6 @@
  * second connection, a second thread reads and sends while the first erases. */
 #include <pthread.h>
 
-#include "archive/remote/remote.h"
 #include "archive/writer/writer.h"
 #include "base/url.h"
 #include "engine/step/step_private.h"

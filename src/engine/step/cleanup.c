@@ -6,7 +6,6 @@
 
 #include "engine/address/address.h"
 #include "engine/step/reclaim_private.h"
-#include "engine/step/step.h"
 
 enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *context,
                                  const struct dr_cleanup *c, struct dr_err *err)

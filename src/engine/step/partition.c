@@ -7,8 +7,6 @@
  * account for it, or if the rows have changed; they are then archived again from the detached
  * table. All from the detaching on is one batch, so only a crash can leave that table behind.
  * A partition that cannot be dropped after all is left to the steps that delete row by row. */
-#include "store/partition.h"
-
 #include <inttypes.h>
 #include <pthread.h>
 #include <string.h>

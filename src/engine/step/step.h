@@ -6,13 +6,11 @@
 #pragma once
 
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "base/err.h"
 #include "engine/archive_registry/registry.h"
 #include "engine/queue/queue.h"
 #include "engine/queue/step_env.h"
-#include "engine/runner.h"
 #include "engine/undo/undo.h"
 
 /* What is known of a store's layout beyond the plan; kept by a thread beside its store handle, so

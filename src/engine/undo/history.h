@@ -5,7 +5,6 @@
 #pragma once
 
 #include "engine/queue/queue.h"
-#include "store/store.h"
 
 DR_MUST enum dr_code dr_history_begin(struct dr_queue *q, struct dr_store *store,
                                       const struct dr_lease *l, struct dr_err *err);

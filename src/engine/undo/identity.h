@@ -3,7 +3,6 @@
 #pragma once
 
 #include "base/set.h"
-#include "sql/db/sqldb.h"
 #include "sql/rows/rows.h"
 
 /* Whether a value is certain to keep its text when its column changes from one type to the other.

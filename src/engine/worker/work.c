@@ -6,7 +6,6 @@
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/str.h"
-#include "engine/address/address.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/children.h"
 #include "engine/legal/counts.h"

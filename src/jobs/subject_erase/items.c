@@ -5,7 +5,6 @@
 
 #include "archive/rows/cell.h"
 #include "data/warning.h"
-#include "engine/job/sample.h"
 #include "jobs/subject_erase/search_private.h"
 #include "store/description.h"
 

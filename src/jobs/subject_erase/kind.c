@@ -4,7 +4,6 @@
 #include <string.h>
 #include <text/jobs/subject_erase/schema.yaml.h>
 
-#include "engine/option.h"
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/kind_private.h"
 

@@ -6,7 +6,6 @@
  * to find something gives a warning, unless "fail_on" asks for its type. */
 #include <sys/stat.h>
 
-#include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"

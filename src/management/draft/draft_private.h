@@ -3,8 +3,6 @@
  */
 #pragma once
 
-#include <string.h>
-
 #include "base/json_build.h"
 #include "engine/privacy/subject/guess.h"
 #include "management/draft/draft.h"

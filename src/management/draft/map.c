@@ -3,7 +3,6 @@
  * without a foreign key. What cannot be judged goes under "review". Any thread. */
 #include <ctype.h>
 
-#include "base/json_build.h"
 #include "base/named.h"
 #include "base/set.h"
 #include "management/draft/draft_private.h"

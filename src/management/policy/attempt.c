@@ -9,12 +9,10 @@
  *        '-- the policy was edited meanwhile, or the shared state was lost for a moment */
 #include <assert.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/fault.h"
 #include "base/instant.h"
 #include "engine/encryption/encryption.h"
-#include "engine/job/job.h"
 #include "engine/operation/error_source.h"
 #include "engine/plan/warnings.h"
 #include "management/policy/policy_private.h"

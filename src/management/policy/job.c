@@ -7,7 +7,6 @@
 #include "base/secret.h"
 #include "base/url.h"
 #include "base/words.h"
-#include "engine/job/job.h"
 #include "engine/key.h"
 #include "engine/operation/logins.h"
 #include "management/policy/policy_private.h"

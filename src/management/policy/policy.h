@@ -4,7 +4,6 @@
  * store. */
 #pragma once
 
-#include "base/json.h"
 #include "base/str.h"
 #include "engine/queue/queue.h"
 

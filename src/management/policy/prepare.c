@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans the job of a policy. Any thread. */
-#include "engine/job/job.h"
 #include "engine/job/refusals.h"
 #include "management/policy/policy_private.h"
 

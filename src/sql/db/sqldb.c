@@ -12,7 +12,6 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "base/url.h"
-#include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_fence.h"
 #include "sql/db/sqldb_memory_private.h"
 #include "sql/db/sqldb_spare.h"

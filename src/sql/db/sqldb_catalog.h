@@ -2,7 +2,6 @@
 /* Reads the catalog for many tables in few statements. On the thread of the connection. */
 #pragma once
 
-#include "base/json.h"
 #include "sql/db/sqldb.h"
 
 /* Between these two, the calling thread remembers the answers of dr_sqldb_catalog_query for each

@@ -2,8 +2,6 @@
 /* Shared by the files of sql/dest. */
 #pragma once
 
-#include <string.h>
-
 #include "sql/db/script.h"
 #include "sql/dest/dest.h"
 #include "sql/rows/rows.h"

@@ -5,7 +5,6 @@
 #include <text/sql/table/catalog/mariadb_zoned_index.sql.h>
 
 #include "base/array.h"
-#include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
 

@@ -265,7 +265,6 @@ static void name_zone(struct rewrite *r, bool is_to_utc)
 {
     struct call *call = &r->call[r->depth];
     DR_AUTO(free) char *head = dr_str_take(&r->out);
-    dr_str_init(&r->out);
     dr_str_addf(&r->out, "%.*s%s('%s', julianday(%.*s)", (int)call->time_from, head,
                 is_to_utc ? "drover_utc" : "drover_localtime", r->clock->zone,
                 (int)(call->last_comma - call->time_from), head + call->time_from);

@@ -3,7 +3,6 @@
  * Every function blocks for one statement, on the thread that owns `db`. */
 #pragma once
 
-#include "base/json.h"
 #include "sql/table/table.h"
 #include "sql/walk/undo_check.h"
 

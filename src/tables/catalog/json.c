@@ -5,7 +5,6 @@
 
 #include "base/json_build.h"
 #include "base/secret.h"
-#include "base/str.h"
 #include "base/url.h"
 #include "tables/catalog/table_private.h"
 

@@ -115,15 +115,13 @@ static enum dr_code clean_orphan(const struct dr_table_sweep *w, const struct dr
 
 enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_err *err)
 {
-    size_t i;
-    json_t *one;
     struct dr_seen seen = {0};
     if (w->context == NULL || w->context->catalog == NULL) {
         return DR_OK;
     }
     enum dr_code rc = dr_seen_look(w->queue, w->context, w->wait_ms, &seen, err);
-    json_array_foreach(seen.orphans, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(seen.orphans); i++) {
+        json_t *one = json_array_get(seen.orphans, i);
         json_int_t made = dr_json_get_integer(one, "created_at");
         if (rc != DR_OK || made > w->made_before) {
             continue;

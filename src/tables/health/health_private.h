@@ -6,7 +6,6 @@
 #include "tables/catalog/record.h"
 #include "tables/health/health.h"
 #include "tables/identity.h"
-#include "tables/port.h"
 
 /* What was read from the catalog and the nodes. */
 struct dr_seen {

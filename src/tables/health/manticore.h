@@ -2,7 +2,6 @@
 /* Recovery of the clusters and wrappers of tables on Manticore. */
 #pragma once
 
-#include "base/json.h"
 #include "engine/runner.h"
 
 /* Appends a text for each repair to `revived`, or {"what", "error"} to `failed`. Blocks.

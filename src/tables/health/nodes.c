@@ -265,13 +265,11 @@ static enum dr_code add_node(struct round *r, size_t *room, const json_t *table,
 
 static enum dr_code add_nodes(struct round *r, const json_t *tables, struct dr_err *err)
 {
-    size_t i;
     size_t n;
-    json_t *table;
     json_t *node;
     size_t room = 0;
-    json_array_foreach((json_t *)tables, i, table)
-    {
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        json_t *table = json_array_get(tables, i);
         json_array_foreach(json_object_get(table, "nodes"), n, node)
         {
             DR_TRY(add_node(r, &room, table, node, err));

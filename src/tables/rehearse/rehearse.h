@@ -11,7 +11,6 @@
 #pragma once
 
 #include "base/err.h"
-#include "base/json.h"
 #include "engine/job/job.h"
 #include "engine/queue/queue.h"
 #include "engine/runner.h"

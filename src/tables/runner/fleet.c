@@ -111,12 +111,10 @@ static enum dr_code find_table_of(struct fleet *f, const char *node, char **tabl
                                   struct dr_err *err)
 {
     DR_AUTO(json) json_t *all = NULL;
-    size_t i;
-    const json_t *one;
     *table_out = NULL;
     DR_TRY(f->catalog->list(f->catalog->arg, &all, err));
-    json_array_foreach(all, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *one = json_array_get(all, i);
         if (dr_record_node_url(one, node) != NULL) {
             *table_out = dr_strdup(dr_json_get_string(one, "name"));
             return DR_OK;

@@ -2,7 +2,6 @@
 /* What the runner's files share: the handle and its nodes. */
 #pragma once
 
-#include "base/json.h"
 #include "engine/step/step.h"
 #include "shard_admin/admin.h"
 #include "tables/catalog/record.h"

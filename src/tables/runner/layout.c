@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "shard_admin/layout.h"
-#include "tables/catalog/table.h"
 #include "tables/runner/fleet_private.h"
 
 enum {

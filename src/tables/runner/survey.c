@@ -366,13 +366,11 @@ static json_t *copy_record(const json_t *record)
 
 static uint64_t rows_of(const struct prober *p, const char *shard)
 {
-    size_t i;
     size_t k;
-    const json_t *node;
     const json_t *one;
     json_int_t rows = 0;
-    json_array_foreach(p->nodes, i, node)
-    {
+    for (size_t i = 0; i < json_array_size(p->nodes); i++) {
+        const json_t *node = json_array_get(p->nodes, i);
         json_array_foreach(json_object_get(node, "shards"), k, one)
         {
             json_int_t here = dr_json_get_integer(one, "rows");

@@ -48,16 +48,14 @@ struct work {
 
 static bool is_wanted(const struct work *w, const char *name)
 {
-    size_t i = 0;
-    const json_t *one = NULL;
     if (w->selection != NULL) {
         return json_object_get(json_object_get(w->selection, "queries"), name) != NULL;
     }
     if (w->only == NULL || json_array_size(w->only) == 0) {
         return true;
     }
-    json_array_foreach(w->only, i, one)
-    {
+    for (size_t i = 0; i < json_array_size(w->only); i++) {
+        const json_t *one = json_array_get(w->only, i);
         const char *text = json_string_value(one);
         if (text != NULL && strcmp(text, name) == 0) {
             return true;

@@ -12,7 +12,6 @@
 
 #include "base/backoff.h"
 #include "base/json_build.h"
-#include "base/version.h"
 #include "engine/queue/db/queue_private.h"
 
 enum { DEAD_SHOWN_MS = 3600 * 1000, FORGET_MS = 24 * 3600 * 1000, WHEN_BYTES = 32 };

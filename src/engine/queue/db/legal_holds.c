@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The statements of legal holds. A row is never removed. Any thread. */
-#include "engine/queue/legal_holds.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
