@@ -386,8 +386,6 @@ static struct dr_call *begin_call(struct dr_api *api, struct MHD_Connection *con
     c->is_page_read = strcmp(method, "GET") == 0 && dr_call_header(c, API_PAGE_HEADER) != NULL;
     dr_copy_text(c->method, sizeof c->method, method);
     dr_copy_text(c->path, sizeof c->path, path);
-    dr_str_init(&c->body);
-    dr_str_init(&c->text);
     return c;
 }
 

@@ -108,7 +108,6 @@ static enum dr_code open_url(const char *url, struct dr_store **out, char **curr
     if (dr_sqldb_url_is_open_ended(url)) { /* every machine and front must find the same node */
         return dr_fail(err, DR_INPUT, "a node's URL must name its host and its database");
     }
-    dr_str_init(&s.standbys);
     enum dr_code rc = count > 1 ? find_primary(&s, err) : dr_store_open(url, &s.primary, err);
     if (rc == DR_OK && current_url_out != NULL) {
         *current_url_out = current_url(&s);

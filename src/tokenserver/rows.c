@@ -409,7 +409,6 @@ static enum dr_code list_page(struct dr_tokenserver *t, const struct dr_purge_no
     uint64_t limit = page->limit == 0 ? t->o.max_per_loop : page->limit * PAGE_GROWTH;
     page->limit = limit < PAGE_KEYS_MAX ? limit : PAGE_KEYS_MAX;
     page->count = page->next = 0;
-    dr_str_init(&s.sql);
     write_listing(t, node, scan, &s);
     enum dr_code rc =
         dr_sqldb_query(t->db, s.sql.data, s.param, s.param_count, take_key, page, err);
@@ -478,7 +477,6 @@ static enum dr_code read_batch(struct dr_tokenserver *t, const struct dr_purge_n
 {
     struct statement s = {0};
     struct fetch f = {.t = t};
-    dr_str_init(&s.sql);
     dr_str_addf(&s.sql,
                 "SELECT u.uid, u.replaced_at, u.generation, u.keys_changed_at, u.email,"
                 " u.client_state, u.nodeid, n.node, %s, n.id"

@@ -494,7 +494,6 @@ static enum dr_code read_rows(struct shard_rows *r, const struct shard_query *q,
     bool is_more = true;
     uint32_t limit = q->ask == SHARD_ONE ? 1 : is_one_page ? q->limit : (uint32_t)PAGE_ROWS_FIRST;
     dr_shard_table_name(r->uuid, r->shard_id, name);
-    dr_str_init(&p.doc);
     enum dr_code rc = dr_sql_pool_lend(r->set->pool, &db, err);
     for (bool is_first = true; rc == DR_OK && is_more; is_first = false) {
         rc = read_page(db, name, q, is_first, limit, &p, err);

@@ -253,8 +253,10 @@ static enum dr_code give_row(const PGresult *result, struct reading *r, struct d
         rc = r->row(r->arg, r->value, (uint32_t)r->count, err);
     }
     for (int i = 0; i < r->count; i++) {
-        dr_free(r->owned[i]);
-        r->owned[i] = NULL;
+        if (r->owned[i] != NULL) {
+            dr_free(r->owned[i]);
+            r->owned[i] = NULL;
+        }
     }
     return rc;
 }
