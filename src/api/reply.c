@@ -226,8 +226,8 @@ enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *
     (void)MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
     (void)MHD_add_response_header(r, "Drover-Commands", "1");
     if (c->status >= MHD_HTTP_BAD_REQUEST) {
-        static const char *const places[] = {DR_ERROR_SOURCE_NAMES};
-        (void)MHD_add_response_header(r, "Drover-Place", places[c->error_source]);
+        static const char *const error_sources[] = {DR_ERROR_SOURCE_NAMES};
+        (void)MHD_add_response_header(r, "Drover-Place", error_sources[c->error_source]);
     }
     if (c->status == MHD_HTTP_SERVICE_UNAVAILABLE) {
         (void)MHD_add_response_header(r, MHD_HTTP_HEADER_RETRY_AFTER, "1");

@@ -137,14 +137,14 @@ static json_t *scan_inside(struct scanner *s)
     for (skip_separators(s); *s->at != '}' && *s->at != ']'; skip_separators(s)) {
         const struct scanner start = *s;
         if (!is_object) {
-            (void)json_array_append_new(inside, place_create(start.line, scan_inside(s)));
+            (void)json_array_append_new(inside, position_create(start.line, scan_inside(s)));
             continue;
         }
         skip_scalar(s);
         json_t *key = json_loadb(start.at, (size_t)(s->at - start.at), JSON_DECODE_ANY, NULL);
         skip_separators(s);
         (void)json_object_set_new(inside, json_string_value(key),
-                                  place_create(start.line, scan_inside(s)));
+                                  position_create(start.line, scan_inside(s)));
         json_decref(key);
     }
     s->at++;
@@ -162,7 +162,7 @@ struct cursor {
 static void step(struct cursor *c, const char *key, size_t index)
 {
     char shown[SHOWN_BYTES];
-    const json_t *inside = place_inside(c->position);
+    const json_t *inside = position_inside(c->position);
     const json_t *next = key != NULL ? json_object_get(inside, key) : json_array_get(inside, index);
     c->position = next != NULL ? next : c->position;
     if (key != NULL) {
@@ -223,7 +223,7 @@ static void cursor_init(struct cursor *c, struct dr_yaml *d, const json_t *node,
         struct scanner s = {.at = d->json_text, .line = 1};
         skip_separators(&s);
         const size_t line = s.line;
-        d->position = place_create(line, scan_inside(&s));
+        d->position = position_create(line, scan_inside(&s));
     }
     c->position = d->position;
     dr_str_init(&c->path);
@@ -239,7 +239,7 @@ static void cursor_init(struct cursor *c, struct dr_yaml *d, const json_t *node,
 static enum dr_code fail_at(const struct dr_yaml *d, struct cursor *c, enum dr_code code,
                             const char *what, struct dr_err *err)
 {
-    (void)dr_fail(err, code, "%s:%u: %s%s%s", d->name, place_line(c->position),
+    (void)dr_fail(err, code, "%s:%u: %s%s%s", d->name, position_line(c->position),
                   dr_str_text(&c->path), c->path.len > 0 ? ": " : "", what);
     dr_str_fini(&c->path);
     return code;
@@ -262,7 +262,7 @@ enum dr_code dr_yaml_fail(struct dr_yaml *d, const json_t *node, const char *key
  * dots, so the text cannot be split first. */
 static const char *key_at(const struct cursor *c, const char *text, const char *ends)
 {
-    json_t *inside = place_inside(c->position);
+    json_t *inside = position_inside(c->position);
     const char *best = NULL;
     for (void *at = json_object_iter(inside); at != NULL; at = json_object_iter_next(inside, at)) {
         const char *key = json_object_iter_key(at);
@@ -319,7 +319,7 @@ static void point_at_quoted(struct cursor *c, const json_t *object, const char *
             found = key;
         }
     }
-    const json_t *position = json_object_get(place_inside(c->position), found);
+    const json_t *position = json_object_get(position_inside(c->position), found);
     c->position = position != NULL ? position : c->position;
 }
 

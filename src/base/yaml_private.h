@@ -16,18 +16,18 @@ struct dr_yaml {
     char last_member[256]; /* the second key on the way to the last node that was looked for */
 };
 
-static inline unsigned place_line(const json_t *position)
+static inline unsigned position_line(const json_t *position)
 {
     return (unsigned)json_integer_value(json_array_get(position, 0));
 }
 
-static inline json_t *place_inside(const json_t *position)
+static inline json_t *position_inside(const json_t *position)
 {
     return json_array_get(position, 1);
 }
 
 /* Takes the reference to `inside`. NULL if a text is not UTF-8. */
-static inline json_t *place_create(size_t line, json_t *inside)
+static inline json_t *position_create(size_t line, json_t *inside)
 {
     return json_pack("[Io]", (json_int_t)line, inside);
 }

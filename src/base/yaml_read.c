@@ -225,9 +225,9 @@ static enum dr_code read_item(struct reader *r, unsigned depth, struct node *lis
     const size_t line = r->event.start_mark.line + 1;
     struct node item = {0};
     enum dr_code rc = read_node(r, depth, &item);
-    if (rc == DR_OK &&
-        (json_array_append(list->value, item.value) != 0 ||
-         json_array_append_new(list->inside, place_create(line, json_incref(item.inside))) != 0)) {
+    if (rc == DR_OK && (json_array_append(list->value, item.value) != 0 ||
+                        json_array_append_new(
+                            list->inside, position_create(line, json_incref(item.inside))) != 0)) {
         rc = dr_fail_text(r->err);
     }
     raise_height(list, item.height + 1);
@@ -242,7 +242,7 @@ static enum dr_code merge(struct reader *r, const yaml_event_t *key, const struc
     const bool is_list = json_is_array(from->value);
     for (size_t i = 0; i < (is_list ? json_array_size(from->value) : 1); i++) {
         json_t *value = is_list ? json_array_get(from->value, i) : from->value;
-        json_t *inside = is_list ? place_inside(json_array_get(from->inside, i)) : from->inside;
+        json_t *inside = is_list ? position_inside(json_array_get(from->inside, i)) : from->inside;
         if (!json_is_object(value)) {
             return refuse_key(r, key, "takes an alias of a mapping, or a list of such aliases");
         }
@@ -267,8 +267,8 @@ static enum dr_code add_pair(struct reader *r, const yaml_event_t *key, const st
     return json_object_set(object->value, name, is_sql ? value->sql : value->value) != 0 ||
                    json_object_set_new(
                        object->inside, name,
-                       place_create(key->start_mark.line + 1,
-                                    is_sql ? json_null() : json_incref(value->inside))) != 0
+                       position_create(key->start_mark.line + 1,
+                                       is_sql ? json_null() : json_incref(value->inside))) != 0
                ? dr_fail_text(r->err)
                : DR_OK;
 }
@@ -406,7 +406,7 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *er
     yaml_parser_delete(&r.parser);
     if (rc == DR_OK) {
         d->root = r.alias_bytes > 0 ? json_deep_copy(root.value) : json_incref(root.value);
-        d->position = place_create(line, json_incref(root.inside));
+        d->position = position_create(line, json_incref(root.inside));
         rc = d->root == NULL || d->position == NULL ? dr_fail_text(err) : DR_OK;
     }
 out:

@@ -171,18 +171,18 @@ static json_t *retyped(const struct rules *rules, json_t *value, const char *tex
     return json_incref(value);
 }
 
-static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *places,
+static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *positions,
                           const struct rules *rules, struct dr_err *err);
 
 /* `key` NULL: the item `index` of a list. */
 static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char *key, size_t index,
-                                    const json_t *places, const struct rules *parent,
+                                    const json_t *positions, const struct rules *parent,
                                     struct dr_err *err)
 {
     struct rules rules;
     json_t *value = key != NULL ? json_object_get(node, key) : json_array_get(node, index);
-    const json_t *inside =
-        place_inside(key != NULL ? json_object_get(places, key) : json_array_get(places, index));
+    const json_t *inside = position_inside(key != NULL ? json_object_get(positions, key)
+                                                       : json_array_get(positions, index));
     rules_of_member(parent, key, value, &rules);
     if (key != NULL && json_is_null(value) && allows(&rules, "string") &&
         dr_is_listed(key, "note description")) { /* any other empty key may be a mistake */
@@ -206,15 +206,15 @@ static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char 
                : DR_OK;
 }
 
-static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *places,
+static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *positions,
                           const struct rules *rules, struct dr_err *err)
 {
     for (size_t i = 0; i < json_array_size(node); i++) {
-        DR_TRY(apply_to_member(d, node, NULL, i, places, rules, err));
+        DR_TRY(apply_to_member(d, node, NULL, i, positions, rules, err));
     }
     for (void *at = json_object_iter(node), *next = NULL; at != NULL; at = next) {
         next = json_object_iter_next(node, at);
-        DR_TRY(apply_to_member(d, node, json_object_iter_key(at), 0, places, rules, err));
+        DR_TRY(apply_to_member(d, node, json_object_iter_key(at), 0, positions, rules, err));
     }
     return DR_OK;
 }
@@ -223,5 +223,6 @@ enum dr_code dr_yaml_apply_types(struct dr_yaml *d, const json_t *schema, struct
 {
     struct rules rules = {.schema = schema, .value = d->root};
     add_rule(&rules, schema);
-    return !dr_yaml_is_json(d) ? apply(d, d->root, place_inside(d->position), &rules, err) : DR_OK;
+    return !dr_yaml_is_json(d) ? apply(d, d->root, position_inside(d->position), &rules, err)
+                               : DR_OK;
 }

@@ -8,7 +8,7 @@
 
 enum { WHAT_BYTES = 128 };
 
-static bool find_mark(const struct dr_cli *c, const struct dr_given *given,
+static bool find_rule(const struct dr_cli *c, const struct dr_given *given,
                       struct dr_access_rule *out)
 {
     const char *scope = c->command->reach.way == DR_WAY_JOB ? "job command" : c->command->name;
@@ -35,7 +35,7 @@ const char *dr_reach_why_local(const struct dr_cli *c)
     }
     for (uint32_t i = 0; reach->way == DR_WAY_SENT && i < c->args->given_count; i++) {
         struct dr_access_rule rule;
-        if (find_mark(c, &c->args->given[i], &rule) && dr_access_touches(&rule, "local")) {
+        if (find_rule(c, &c->args->given[i], &rule) && dr_access_touches(&rule, "local")) {
             return "with --map, --people-from or --output, it uses files of this machine";
         }
     }
@@ -51,7 +51,7 @@ static enum dr_code check_options(struct dr_cli *c, struct dr_args *args, struct
         struct dr_access_rule rule;
         const struct dr_given given = args->given[i];
         (void)snprintf(what, sizeof what, "--%s", dr_option_shown(given.option));
-        if (find_mark(c, &given, &rule)) {
+        if (find_rule(c, &given, &rule)) {
             args->given[kept++] = given;
             DR_TRY(dr_access_check_text(c->served->call, &rule, what, given.text, err));
         } else if (c->command->reach.way != DR_WAY_JOB) {

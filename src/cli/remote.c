@@ -159,15 +159,15 @@ static enum dr_code fail_answer(const struct dr_http_answer *a, const json_t *js
 static void adopt_failure(struct exchange *x, const json_t *json, const char *location,
                           struct dr_err *err)
 {
-    static const char *const places[] = {DR_ERROR_SOURCE_NAMES};
+    static const char *const error_sources[] = {DR_ERROR_SOURCE_NAMES};
     const char *name = dr_json_get_string(json_object_get(json, "error"), "code");
     for (int code = DR_OK + 1; code < DR_CODE_COUNT; code++) {
         if (strcmp(name, dr_code_name((enum dr_code)code)) == 0) {
             err->code = (enum dr_code)code;
         }
     }
-    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
-        if (strcmp(location, places[i]) == 0) {
+    for (size_t i = 0; i < sizeof error_sources / sizeof error_sources[0]; i++) {
+        if (strcmp(location, error_sources[i]) == 0) {
             x->c->error_source = (enum dr_error_source)i;
         }
     }

@@ -56,8 +56,8 @@ static bool skip(const char **at, const char *prefix)
 }
 
 /* Rewrites the place at the start of a message. Returns the rest of the text. */
-static const char *reword_place(const struct dr_command *command, const char *text,
-                                struct dr_str *out)
+static const char *reword_location(const struct dr_command *command, const char *text,
+                                   struct dr_str *out)
 {
     const char *at = text;
     if (!skip(&at, "job.") && !skip(&at, "job: tuning.") && !skip(&at, "tune.")) {
@@ -129,7 +129,7 @@ char *dr_cli_reword(const struct dr_command *command, const char *text, char *bu
         dr_copy_text(buf, buf_bytes, text);
         return buf;
     }
-    for (const char *at = reword_place(command, text, &out); *at != '\0';) {
+    for (const char *at = reword_location(command, text, &out); *at != '\0';) {
         const char *rest = *at == '"' ? reword_key(command, text, at, &out) : NULL;
         if (rest != NULL) {
             at = rest;

@@ -12,9 +12,9 @@ enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct d
     DR_AUTO(json) json_t *shrunken = json_array();
     DR_AUTO(json) json_t *uncounted = json_array();
     json_t *h = NULL;
-    const char *checkpoint = NULL;
+    const char *tag = NULL;
     DR_TRY(dr_legal_recount(q, asks_stores, &holds, err));
-    json_object_foreach(holds, checkpoint, h)
+    json_object_foreach(holds, tag, h)
     {
         json_t *name = json_object_get(h, "hold"), *reason = json_object_get(h, "reason");
         json_t *most = json_object_get(h, "most"), *now = json_object_get(h, "now");

@@ -128,10 +128,9 @@ static int make_input(const char *text)
  * own libraries. They are the last ones, from DROVER_PORTABLE on. Free the list, not its texts. */
 static char **copy_user_environment(void)
 {
-    static const char checkpoint[] = "DROVER_PORTABLE=";
+    static const char prefix[] = "DROVER_PORTABLE=";
     size_t count = 0;
-    while (environ[count] != NULL &&
-           strncmp(environ[count], checkpoint, sizeof checkpoint - 1) != 0) {
+    while (environ[count] != NULL && strncmp(environ[count], prefix, sizeof prefix - 1) != 0) {
         count++;
     }
     char **list = dr_calloc(count + 1, sizeof *list);

@@ -31,7 +31,7 @@ enum {
     SHARED_EVENT_MS = 1000,
     RETRY_FIRST_MS = 1000,
     RETRY_MAX_MS = 60000,
-    MARK_BYTES = 17,
+    TAG_BYTES = 17,
     NOTE_BYTES = 96,
 };
 
@@ -44,10 +44,10 @@ struct tracked {
     bool is_resting;
     bool is_forced; /* an older operation wrote over our records */
     bool has_state;
-    uint64_t location;   /* where its records are: equal for operations that share them */
-    uint64_t checkpoint; /* as seen last */
-    uint64_t written;    /* the mark that was written */
-    uint64_t state;      /* hash of the state that was written */
+    uint64_t location; /* where its records are: equal for operations that share them */
+    uint64_t tag;      /* as seen last */
+    uint64_t written;  /* the mark that was written */
+    uint64_t state;    /* hash of the state that was written */
     uint32_t failures;
     dr_mono_ms not_before;
 };
@@ -67,7 +67,7 @@ struct dr_mirror {
     dr_mono_ms asked_at;
 };
 
-static uint64_t mark_of(const struct dr_op *op)
+static uint64_t tag_of(const struct dr_op *op)
 {
     uint64_t h = dr_fnv1a(DR_FNV_START, op->count, sizeof op->count);
     h = dr_fnv1a(h, &op->items_done, sizeof op->items_done);
@@ -116,18 +116,18 @@ static enum dr_code read_mirror_options(struct dr_mirror *m, const struct dr_op 
 /* --- what was written before -------------------------------------------------------------------
  */
 
-static struct dr_audit_event event_of(uint64_t checkpoint, char text[static MARK_BYTES])
+static struct dr_audit_event event_of(uint64_t tag, char text[static TAG_BYTES])
 {
-    (void)snprintf(text, MARK_BYTES, "%016" PRIx64, checkpoint);
-    return (struct dr_audit_event){.type = DR_AUDIT_STATUS_PUBLISHED, .checkpoint = text};
+    (void)snprintf(text, TAG_BYTES, "%016" PRIx64, tag);
+    return (struct dr_audit_event){.type = DR_AUDIT_STATUS_PUBLISHED, .tag = text};
 }
 
 /* True if an earlier owner wrote the final records for this mark. If in doubt, they are written
  * again. */
-static bool was_written(struct dr_mirror *m, int64_t op_id, uint64_t checkpoint)
+static bool was_written(struct dr_mirror *m, int64_t op_id, uint64_t tag)
 {
-    char text[MARK_BYTES];
-    const struct dr_audit_event event = event_of(checkpoint, text);
+    char text[TAG_BYTES];
+    const struct dr_audit_event event = event_of(tag, text);
     struct dr_err ignored = {0};
     uint64_t count = 0;
     return dr_queue_count_events(m->config.queue, op_id, &event, &count, &ignored) == DR_OK &&
@@ -135,11 +135,11 @@ static bool was_written(struct dr_mirror *m, int64_t op_id, uint64_t checkpoint)
 }
 
 /* If this fails, the next owner just writes the records again. */
-static void note_written(struct dr_mirror *m, int64_t op_id, uint64_t checkpoint)
+static void note_written(struct dr_mirror *m, int64_t op_id, uint64_t tag)
 {
-    char text[MARK_BYTES];
+    char text[TAG_BYTES];
     char note[NOTE_BYTES];
-    const struct dr_audit_event event = event_of(checkpoint, text);
+    const struct dr_audit_event event = event_of(tag, text);
     struct dr_err ignored = {0};
     (void)snprintf(note, sizeof note, "status records are final (mark %s)", text);
     enum dr_code rc = dr_queue_audit_event(m->config.queue, op_id, note_by, note, &event, &ignored);
@@ -168,8 +168,8 @@ static enum dr_code track(struct dr_mirror *m, const struct dr_op *op, struct tr
     DR_AUTO(mirror_options) struct mirror_options w = {0};
     DR_TRY(read_mirror_options(m, op, &w, err));
     struct tracked fresh = {.id = op->id, .is_wanted = w.url != NULL, .location = w.location};
-    if (fresh.is_wanted && op->ended_at != 0 && was_written(m, op->id, mark_of(op))) {
-        fresh.written = mark_of(op);
+    if (fresh.is_wanted && op->ended_at != 0 && was_written(m, op->id, tag_of(op))) {
+        fresh.written = tag_of(op);
     }
     DR_ARRAY_GROW(m->op, m->count, m->room);
     m->op[m->count] = fresh;
@@ -193,7 +193,7 @@ static enum dr_code look_at(void *arg, const struct dr_op *op, struct dr_err *er
             return DR_OK;
         }
     }
-    t->checkpoint = mark_of(op);
+    t->tag = tag_of(op);
     t->is_approved = dr_op_is_approved(op);
     t->is_resting = dr_op_status_is_resting(op->status);
     return DR_OK;
@@ -278,11 +278,11 @@ static enum dr_code bring_up(struct dr_mirror *m, struct tracked *t, bool *did_o
     }
     DR_TRY(dr_account_make(m->config.queue, t->id, &a, err));
     DR_TRY(write_state(t, &w, a, did_out, err));
-    t->checkpoint = mark_of(&op);
-    t->written = t->checkpoint;
+    t->tag = tag_of(&op);
+    t->written = t->tag;
     t->is_forced = false;
-    if (op.ended_at != 0 && !was_written(m, t->id, t->checkpoint)) {
-        note_written(m, t->id, t->checkpoint);
+    if (op.ended_at != 0 && !was_written(m, t->id, t->tag)) {
+        note_written(m, t->id, t->tag);
     }
     return DR_OK;
 }
@@ -308,7 +308,7 @@ static void note_failure(struct dr_mirror *m, struct tracked *t, bool is_last,
 
 static bool is_due(const struct tracked *t)
 {
-    return t->is_wanted && t->is_approved && (t->is_forced || t->checkpoint != t->written);
+    return t->is_wanted && t->is_approved && (t->is_forced || t->tag != t->written);
 }
 
 /* Oldest first, so that newer operations overwrite shared records. */

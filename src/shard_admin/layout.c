@@ -95,8 +95,8 @@ struct comparison {
     uint32_t copy;     /* which copy of each shard of `to` is compared */
 };
 
-static const struct dr_shard_location *place_of(const struct dr_shard_layout *layout,
-                                                uint32_t shard, uint32_t copy)
+static const struct dr_shard_location *location_of(const struct dr_shard_layout *layout,
+                                                   uint32_t shard, uint32_t copy)
 {
     return &layout->shard[shard].location[copy < layout->shard[shard].count ? copy : 0];
 }
@@ -125,9 +125,9 @@ static enum dr_code sum_layouts(struct comparison *c, struct dr_shard_sum *wante
     const uint32_t count = sources + c->to->shard_count;
     struct dr_shard_task *task = dr_arena_alloc(c->span.arena, count * sizeof *task);
     for (uint32_t i = 0; i < count; i++) {
-        task[i] =
-            (struct dr_shard_task){.location = i < sources ? place_of(c->from, i, 0)
-                                                           : place_of(c->to, i - sources, c->copy)};
+        task[i] = (struct dr_shard_task){
+            .location = i < sources ? location_of(c->from, i, 0)
+                                    : location_of(c->to, i - sources, c->copy)};
     }
     DR_TRY(dr_shard_run_tasks(task, count, sum_table, c, err));
     for (uint32_t i = 0; i < count; i++) {
@@ -152,7 +152,7 @@ static enum dr_code explain_by_sums(struct comparison *c, struct dr_shard_sum ha
     *is_logged_out = false;
     for (uint32_t s = 0; ops->sum_unlogged != NULL && s < c->from->shard_count; s++) {
         const enum dr_code rc =
-            ops->sum_unlogged(place_of(c->from, s, 0), &c->span, &wanted, &keys, err);
+            ops->sum_unlogged(location_of(c->from, s, 0), &c->span, &wanted, &keys, err);
         if (rc == DR_UNSUPPORTED) {
             dr_err_clear(err);
             return DR_OK;
@@ -160,7 +160,7 @@ static enum dr_code explain_by_sums(struct comparison *c, struct dr_shard_sum ha
         DR_TRY(rc);
     }
     for (uint32_t s = 0; keys.len > 0 && s < c->to->shard_count; s++) {
-        DR_TRY(ops->sum_keys(place_of(c->to, s, c->copy), &c->span, &keys, &wanted, err));
+        DR_TRY(ops->sum_keys(location_of(c->to, s, c->copy), &c->span, &keys, &wanted, err));
     }
     *is_logged_out = keys.len > 0 && is_same_sum(wanted, have);
     return DR_OK;
@@ -174,7 +174,7 @@ static enum dr_code list_side(void *arg, uint32_t side, struct dr_shard_rows *ou
     const struct dr_shard_layout *layout = side == 1 ? c->to : c->from;
     const uint64_t rows_max = side == 2 ? LOG_ENTRIES_MAX : c->rows_max + 1;
     for (uint32_t s = 0; s < layout->shard_count && out->count < rows_max; s++) {
-        DR_TRY(ops_of(layout)->list(place_of(layout, s, side == 1 ? c->copy : 0), &c->span,
+        DR_TRY(ops_of(layout)->list(location_of(layout, s, side == 1 ? c->copy : 0), &c->span,
                                     side == 2, rows_max - out->count, out, err));
     }
     return DR_OK;
@@ -233,7 +233,7 @@ enum dr_code dr_shard_compare_layouts(const struct dr_shard_layout *from,
     *out = (struct dr_shard_compared){0};
     DR_TRY(check_layouts(from, to, err));
     for (uint32_t s = 0; s < from->shard_count; s++) {
-        DR_TRY(ops_of(from)->narrow(place_of(from, s, 0), &c.span, rows_max, err));
+        DR_TRY(ops_of(from)->narrow(location_of(from, s, 0), &c.span, rows_max, err));
     }
     DR_TRY(compare_span(&c, out, err));
     out->is_end = c.span.upto.len == 0;

@@ -40,9 +40,9 @@ static bool is_cleanup(struct rig *r, int64_t op)
 }
 
 static uint64_t count_events(struct rig *r, int64_t op, enum dr_audit_type type, int64_t step_id,
-                             const char *mark)
+                             const char *tag)
 {
-    const struct dr_audit_event event = {.type = type, .step_id = step_id, .checkpoint = mark};
+    const struct dr_audit_event event = {.type = type, .step_id = step_id, .tag = tag};
     uint64_t count = 0;
     OK(r, dr_queue_count_events(r->q, op, &event, &count, &r->err));
     return count;

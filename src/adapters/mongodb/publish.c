@@ -20,7 +20,7 @@ struct location {
     char collection[MONGODB_NS_BYTES];
 };
 
-static void close_place(struct location *p)
+static void close_location(struct location *p)
 {
     if (p->is_own) {
         mongoc_client_destroy(p->client);
@@ -36,8 +36,8 @@ static enum dr_code parse_store_url(const char *store, struct mongodb_url *parts
     return mongodb_url_parse(resolved != NULL ? resolved : store, parts, err);
 }
 
-static enum dr_code connect_place(struct mongodb_store *s, const char *store, struct location *p,
-                                  struct dr_err *err)
+static enum dr_code connect_location(struct mongodb_store *s, const char *store, struct location *p,
+                                     struct dr_err *err)
 {
     struct mongodb_url parts;
     if (store == NULL) {
@@ -55,8 +55,8 @@ static enum dr_code connect_place(struct mongodb_store *s, const char *store, st
     return rc;
 }
 
-static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct location *p,
-                               struct dr_err *err)
+static enum dr_code open_location(struct mongodb_store *s, const char *spec, struct location *p,
+                                  struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = NULL;
     *p = (struct location){0};
@@ -69,7 +69,7 @@ static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct
     dr_copy_text(p->database, sizeof p->database, database);
     dr_copy_text(p->tenant, sizeof p->tenant, tenant);
     (void)snprintf(p->collection, sizeof p->collection, "%s_decomm_status_tracking", p->tenant);
-    return connect_place(s, dr_json_get_text(job, "status_store"), p, err);
+    return connect_location(s, dr_json_get_text(job, "status_store"), p, err);
 }
 
 static void append_text(bson_t *to, const char *field, const json_t *value)
@@ -168,7 +168,7 @@ enum dr_code mongodb_publish(void *impl, const char *spec, const char *state, st
     struct mongodb_store *s = impl;
     struct location p;
     DR_AUTO(json) json_t *entries = NULL;
-    DR_TRY(open_place(s, spec, &p, err));
+    DR_TRY(open_location(s, spec, &p, err));
     if (p.client == NULL) {
         return DR_OK;
     }
@@ -181,7 +181,7 @@ enum dr_code mongodb_publish(void *impl, const char *spec, const char *state, st
         size_t upto = from + UPDATES_MAX < count ? from + UPDATES_MAX : count;
         rc = send_updates(s, &p, entries, from, upto, err);
     }
-    close_place(&p);
+    close_location(&p);
     return rc;
 }
 
@@ -212,7 +212,7 @@ enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t
 {
     struct location p;
     const bson_t *doc = NULL;
-    DR_TRY(open_place(s, spec, &p, err));
+    DR_TRY(open_location(s, spec, &p, err));
     if (p.client == NULL) {
         return DR_OK;
     }
@@ -223,6 +223,6 @@ enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t
         rc = add_completed(doc, out, err);
     }
     rc = mongodb_cursor_end(s, cursor, rc, "read the status documents", err);
-    close_place(&p);
+    close_location(&p);
     return rc;
 }

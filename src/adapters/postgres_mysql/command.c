@@ -41,7 +41,7 @@ struct run {
     bool is_group; /* the step creates or drops several tables, which may refer to each other */
 };
 
-static struct location read_place(struct dr_sql_script *x)
+static struct location read_location(struct dr_sql_script *x)
 {
     const struct dr_sql_rows rows = dr_sql_send_rows(x);
     if (rows.count == 0) {
@@ -56,7 +56,7 @@ static struct location find_table(struct run *r, const char *name)
     dr_str_add(&r->x.text, r->x.is_pg ? postgres_table_sql : mariadb_table_sql);
     dr_sql_bind_text(&r->x, name);
     dr_sql_bind_text(&r->x, r->schema);
-    return read_place(&r->x);
+    return read_location(&r->x);
 }
 
 static struct location find_index(struct run *r)
@@ -73,7 +73,7 @@ static struct location find_index(struct run *r)
         dr_str_add(&x->text, x->is_pg ? " AND n.nspname = ?::text" : " AND TABLE_SCHEMA = ?");
         dr_sql_bind_text(x, r->schema);
     }
-    const struct location p = read_place(x);
+    const struct location p = read_location(x);
     if (p.count > 1) {
         dr_sql_fail(x, DR_CONFLICT, "%zu indexes are called \"%s\"; name the table", p.count,
                     c->index);

@@ -124,7 +124,7 @@ static enum dr_code add_remote(void *arg, const struct dr_archive_location *foun
     return DR_OK;
 }
 
-static int compare_places(const void *a, const void *b)
+static int compare_locations(const void *a, const void *b)
 {
     const struct dr_archive_location *x = a;
     const struct dr_archive_location *y = b;
@@ -139,7 +139,7 @@ static enum dr_code search_bucket(struct dr_bare_archives *list, const char *url
     if (list->count == 0) {
         return dr_fail(err, DR_NOT_FOUND, "%s: no archive found", url);
     }
-    qsort(list->at, list->count, sizeof *list->at, compare_places);
+    qsort(list->at, list->count, sizeof *list->at, compare_locations);
     return DR_OK;
 }
 

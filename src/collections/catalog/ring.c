@@ -22,9 +22,9 @@ enum {
     LINE_NODES_MEAN = 8, /* on average, at most; one bucket in a few hundred overflows */
     BUCKET_BITS_MIN = 4,
     BUCKET_BITS_MAX = 24,
-    PLACE_UNKNOWN = UINT16_MAX, /* look at the nodes */
-    INSERTION_SORT_MAX = 24,    /* above, a bucket is handed to qsort: hash floods stay cheap */
-    AHEAD = 16,                 /* lookups whose lines are fetched at the same time */
+    POSITION_UNKNOWN = UINT16_MAX, /* look at the nodes */
+    INSERTION_SORT_MAX = 24,       /* above, a bucket is handed to qsort: hash floods stay cheap */
+    AHEAD = 16,                    /* lookups whose lines are fetched at the same time */
 };
 
 struct node {
@@ -136,10 +136,10 @@ static void fill_line(const struct dr_ring *r, size_t bucket, struct line *line)
 {
     const struct node *node = r->node + r->first[bucket];
     const uint32_t count = r->first[bucket + 1] - r->first[bucket];
-    const bool is_known = count < LINE_NODES && r->shard_count < PLACE_UNKNOWN;
+    const bool is_known = count < LINE_NODES && r->shard_count < POSITION_UNKNOWN;
     for (uint32_t i = 0; i < LINE_NODES; i++) {
         line->key[i] = UINT16_MAX;
-        line->location[i] = PLACE_UNKNOWN;
+        line->location[i] = POSITION_UNKNOWN;
     }
     for (uint32_t i = 0; is_known && i <= count; i++) {
         line->key[i] = i < count ? short_key(r, node[i].key) : UINT16_MAX;
@@ -233,7 +233,7 @@ static inline uint32_t look_up(const struct dr_ring *r, uint64_t hash)
         below = (uint16_t)(below + (line->key[i] < key));
     }
     const uint16_t location = line->location[below % LINE_NODES];
-    if (line->key[below % LINE_NODES] == key || location == PLACE_UNKNOWN) {
+    if (line->key[below % LINE_NODES] == key || location == POSITION_UNKNOWN) {
         return find_owner(r, hash);
     }
     return r->shard_id[location];

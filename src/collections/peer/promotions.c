@@ -47,7 +47,7 @@ static void show_running(struct dr_cluster *c)
 }
 
 /* Reuses the slot of the oldest finished promotion. NULL: all are running. */
-static struct promotion *find_place(struct dr_cluster *c)
+static struct promotion *find_position(struct dr_cluster *c)
 {
     struct promotion *position = NULL;
     for (unsigned i = 0; i < PROMOTIONS_KEPT; i++) {
@@ -237,7 +237,7 @@ uint64_t dr_promotions_open(struct dr_cluster *c, const char *collection, const 
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     (void)pthread_mutex_lock(&c->lock);
-    struct promotion *p = find_place(c);
+    struct promotion *p = find_position(c);
     if (p != NULL) {
         memset(p, 0, sizeof *p);
         p->is_used = true;

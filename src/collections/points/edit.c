@@ -19,11 +19,11 @@ static enum dr_code merge_payload(const struct point_edit *e, bool is_overwrite,
         dr_payload_path_parse(json_string_value(key), &path, err) != DR_OK) {
         return DR_INPUT;
     }
-    size_t places = dr_payload_count(payload, path.step);
-    if (places > 1 && places * json_dumpb(given, NULL, 0, JSON_COMPACT) > POINT_BYTES_MAX) {
+    size_t positions = dr_payload_count(payload, path.step);
+    if (positions > 1 && positions * json_dumpb(given, NULL, 0, JSON_COMPACT) > POINT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
-                       "payload: setting it in %zu places exceeds the %d bytes of a point", places,
-                       POINT_BYTES_MAX);
+                       "payload: setting it in %zu places exceeds the %d bytes of a point",
+                       positions, POINT_BYTES_MAX);
     }
     return dr_json_set(e->doc, "payload", dr_payload_set(payload, path.step, given, is_overwrite),
                        err);

@@ -31,8 +31,8 @@ static json_t *shape_replicas(const struct point_route *r, const struct dr_shard
     return list;
 }
 
-static bool add_place(const struct point_route *r, const struct dr_point_id *id, uint32_t shard_id,
-                      json_t *list)
+static bool add_position(const struct point_route *r, const struct dr_point_id *id,
+                         uint32_t shard_id, json_t *list)
 {
     const struct dr_shard *s = dr_collection_shard(r->info, shard_id);
     json_t *j = json_pack("{s:I}", "shard_id", (json_int_t)shard_id);
@@ -53,7 +53,7 @@ static enum dr_code route_one(struct point_route *r, const json_t *given, json_t
     DR_TRY(dr_points_aim(r, &id, 0, false, err));
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < r->target_count; i++) {
-        if (r->target[i].count > 0 && !add_place(r, &id, r->target[i].shard_id, list)) {
+        if (r->target[i].count > 0 && !add_position(r, &id, r->target[i].shard_id, list)) {
             rc = dr_fail_text(err);
         }
         r->target[i].count = 0;

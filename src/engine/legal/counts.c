@@ -55,14 +55,14 @@ struct check {
     const struct dr_lease *lease;
     struct dr_store *store;
     enum dr_hold_event event; /* to record if all is well */
-    const char *name, *mark;  /* of the hold at hand */
+    const char *name, *tag;   /* of the hold at hand */
     struct dr_hold_record record;
 };
 
 static enum dr_code note(const struct check *c, enum dr_hold_event event, uint64_t items,
                          const char *line, struct dr_err *err)
 {
-    return dr_queue_note_hold(c->queue, c->lease, c->mark, event, items, line, err);
+    return dr_queue_note_hold(c->queue, c->lease, c->tag, event, items, line, err);
 }
 
 /* `code` is that of the count, or DR_OK if the store removes held items by itself. */
@@ -115,7 +115,7 @@ static enum dr_code check_hold(struct check *c, const struct dr_legal_hold *hold
                                struct dr_err *err)
 {
     const bool is_before = c->event == DR_HOLD_BEFORE;
-    DR_TRY(dr_queue_hold_record(c->queue, c->lease->op_id, c->mark, &c->record, err));
+    DR_TRY(dr_queue_hold_record(c->queue, c->lease->op_id, c->tag, &c->record, err));
     if (c->record.state == DR_HOLD_GIVEN_UP ||
         c->record.state == (is_before ? DR_HOLD_BEFORE : DR_HOLD_UNSEEN)) {
         return DR_OK;
@@ -139,7 +139,7 @@ static enum dr_code check_holds(struct check *c, struct dr_err *err)
         const json_t *one = json_array_get(active, i);
         const struct dr_legal_hold *hold = find_hold(c->store, one);
         c->name = dr_json_get_text(one, "name");
-        c->mark = dr_json_get_text(one, "mark");
+        c->tag = dr_json_get_text(one, "mark");
         DR_TRY(hold == NULL ? DR_OK : check_hold(c, hold, err));
     }
     return DR_OK;

@@ -53,7 +53,7 @@ static json_t *describe(const json_t *selection)
     DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "%s%s%s", database != NULL ? database : "",
                 database != NULL && table != NULL ? "." : "", table != NULL ? table : "");
-    const size_t place_bytes = text.len;
+    const size_t location_bytes = text.len;
     for (size_t i = 2; i < SELECTING_COUNT; i++) {
         const json_t *value = json_object_get(selection, selecting[i].name);
         DR_AUTO(free)
@@ -69,7 +69,7 @@ static json_t *describe(const json_t *selection)
                                               : "?");
         }
     }
-    dr_str_add(&text, text.len == place_bytes ? ", all of it" : "");
+    dr_str_add(&text, text.len == location_bytes ? ", all of it" : "");
     return json_string(dr_str_text(&text));
 }
 

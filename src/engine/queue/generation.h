@@ -22,9 +22,9 @@ DR_MUST enum dr_code dr_queue_generation(struct dr_queue *q, const char *name,
 /* Whether `found`, which was read before `own`, shows a restored state. Pure. */
 bool dr_generation_shows_restore(const struct dr_generation *found,
                                  const struct dr_generation *own);
-/* Raises the generation, and replaces *mark, as it was found, with the next one. If it showed a
- * restore, the same transaction pauses all work and skips the lost numbers. An older state only
- * catches up with the generation. Durable. */
+/* Raises the generation, and replaces *own_generation, as it was found, with the next one. If it
+ * showed a restore, the same transaction pauses all work and skips the lost numbers. An older state
+ * only catches up with the generation. Durable. */
 DR_MUST enum dr_code dr_queue_advance_generation(struct dr_queue *q, const char *name,
                                                  struct dr_generation *own_generation,
                                                  struct dr_err *err);

@@ -22,9 +22,9 @@ struct dr_hold_record {
     uint32_t failures; /* since it has had that state */
 };
 
-/* `mark` identifies the hold. Durable. */
+/* `tag` identifies the hold. Durable. */
 DR_MUST enum dr_code dr_queue_note_hold(struct dr_queue *q, const struct dr_lease *l,
-                                        const char *mark, enum dr_hold_event event, uint64_t items,
+                                        const char *tag, enum dr_hold_event event, uint64_t items,
                                         const char *line, struct dr_err *err);
-DR_MUST enum dr_code dr_queue_hold_record(struct dr_queue *q, int64_t op_id, const char *mark,
+DR_MUST enum dr_code dr_queue_hold_record(struct dr_queue *q, int64_t op_id, const char *tag,
                                           struct dr_hold_record *out, struct dr_err *err);

@@ -507,17 +507,17 @@ struct dr_audit_event {
         DR_AUDIT_PLAIN,
         DR_AUDIT_LATE_ITEMS,       /* step_id, items: see dr_queue_note_late */
         DR_AUDIT_RECOVERY_RETRY,   /* step_id: recovery took the step out of quarantine */
-        DR_AUDIT_STATUS_PUBLISHED, /* mark: the final status records of that ending were written */
+        DR_AUDIT_STATUS_PUBLISHED, /* tag: the final status records of that ending were written */
     } type;
     int64_t step_id;
     uint64_t items;
-    const char *checkpoint; /* may be NULL */
+    const char *tag; /* may be NULL */
 };
 /* As dr_queue_audit. The line and its event are one row. */
 DR_MUST enum dr_code dr_queue_audit_event(struct dr_queue *q, int64_t op_id, const char *by,
                                           const char *what, const struct dr_audit_event *event,
                                           struct dr_err *err);
-/* Counts the operation's events of the same type, step and mark. */
+/* Counts the operation's events of the same type, step and tag. */
 DR_MUST enum dr_code dr_queue_count_events(struct dr_queue *q, int64_t op_id,
                                            const struct dr_audit_event *event, uint64_t *count_out,
                                            struct dr_err *err);

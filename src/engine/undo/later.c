@@ -144,7 +144,7 @@ static enum dr_code may_be_same_store(struct look *k, bool *may_out, struct dr_e
 
 /* ---- the same table ---- */
 
-static struct dr_fit_location place_of(const struct look *k, const struct dr_archived_table *own)
+static struct dr_fit_location location_of(const struct look *k, const struct dr_archived_table *own)
 {
     return (struct dr_fit_location){k->env->undo->restore.fit, own->shape.schema, own->shape.table,
                                     NULL};
@@ -154,7 +154,7 @@ static enum dr_code find_kin(struct look *k, const struct dr_archived_table *own
                              struct dr_err *err)
 {
     char schema[DR_NAME_BYTES];
-    const struct dr_fit_location location = place_of(k, own);
+    const struct dr_fit_location location = location_of(k, own);
     const char *renamed = dr_fit_table_name(&location);
     const char *table = renamed != NULL ? renamed : own->shape.table;
     const char *dot = renamed != NULL ? strchr(renamed, '.') : NULL;
@@ -177,7 +177,7 @@ static enum dr_code find_kin(struct look *k, const struct dr_archived_table *own
 static bool is_name_of(struct look *k, const struct dr_archived_table *own, const char *schema,
                        const char *text)
 {
-    const struct dr_fit_location location = place_of(k, own);
+    const struct dr_fit_location location = location_of(k, own);
     const char *const names[] = {own->shape.table, dr_fit_table_name(&location)};
     const bool is_home = schema != NULL && (is_sharded(k) || own->kind == DR_ARCHIVED_JSON ||
                                             strcasecmp(schema, own->shape.schema) == 0);
@@ -269,7 +269,7 @@ static uint32_t column_at(const struct dr_archived_table *t, uint32_t n)
 static bool is_column(const struct look *k, const struct dr_archived_table *own, uint32_t i,
                       const char *name)
 {
-    const struct dr_fit_location location = place_of(k, own);
+    const struct dr_fit_location location = location_of(k, own);
     const char *renamed = dr_fit_column_name(&location, own->shape.column[i].name);
     return strcasecmp(name, own->shape.column[i].name) == 0 ||
            (renamed != NULL && strcasecmp(name, renamed) == 0);

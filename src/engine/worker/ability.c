@@ -18,8 +18,9 @@ static bool is_file_url(const char *url)
 }
 
 /* On another machine, the same path is another file. */
-static enum dr_code check_place(struct dr_queue *q, const struct dr_op *op,
-                                const struct dr_kind *kind, const json_t *job, struct dr_err *err)
+static enum dr_code check_location(struct dr_queue *q, const struct dr_op *op,
+                                   const struct dr_kind *kind, const json_t *job,
+                                   struct dr_err *err)
 {
     struct dr_home home;
     const bool needs_folder = (kind->runner != NULL && kind->runner->needs_folder) ||
@@ -46,7 +47,7 @@ static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json
     if (kind == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "this drover does not know the kind %s", op->kind);
     }
-    DR_TRY(check_place(q, op, kind, job, err));
+    DR_TRY(check_location(q, op, kind, job, err));
     if (kind->runner != NULL && kind->runner->needs_catalog &&
         (context == NULL || context->catalog == NULL)) {
         return dr_fail(err, DR_REFUSED, "it needs the catalog, which this process has not opened");

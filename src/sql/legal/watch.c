@@ -45,9 +45,9 @@ static void add_count(const struct dr_legal_hold *hold, const char *what, const 
 }
 
 /* No index finds the rows for which a condition is NULL, but one finds those with a NULL column. */
-static enum dr_code count_place(struct dr_sqldb *db, const struct dr_legal_hold *hold,
-                                const char *table, enum counting how, uint64_t *sum,
-                                struct dr_err *err)
+static enum dr_code count_location(struct dr_sqldb *db, const struct dr_legal_hold *hold,
+                                   const char *table, enum counting how, uint64_t *sum,
+                                   struct dr_err *err)
 {
     const char *nulls = how == COUNT_LASTING ? NULL : hold->nulls;
     const char *moving = how == COUNT_LASTING ? NULL : hold->moving;
@@ -96,7 +96,7 @@ enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const struct dr_legal_hol
         struct dr_legal_list tables = {.arena = arena};
         DR_TRY(hold_list_tables(db, e, &tables, err));
         for (size_t i = 0; !e->is_again && i < tables.count; i++) {
-            DR_TRY(count_place(db, e, tables.text[i], COUNT_LASTING, &out->items, err));
+            DR_TRY(count_location(db, e, tables.text[i], COUNT_LASTING, &out->items, err));
         }
     }
     if (may_age(hold)) {
@@ -150,10 +150,10 @@ static enum dr_code guard_engine(struct dr_sqldb *db, const struct dr_legal_hold
 static enum dr_code note_count(struct dr_sqldb *db, struct watcher *w, struct counted c, bool fires,
                                struct dr_err *err)
 {
-    DR_TRY(count_place(db, c.hold, c.table, c.how, &c.rows, err));
+    DR_TRY(count_location(db, c.hold, c.table, c.how, &c.rows, err));
     c.is_summed = fires && c.rows <= SUMMED_ROWS_MAX;
     if (c.rows > 0) {
-        DR_TRY(c.is_summed ? count_place(db, c.hold, c.table, SUM_VALUES, &c.sum, err) : DR_OK);
+        DR_TRY(c.is_summed ? count_location(db, c.hold, c.table, SUM_VALUES, &c.sum, err) : DR_OK);
         DR_ARRAY_GROW_IN(w->arena, w->before, w->before_count, w->before_room);
         w->before[w->before_count++] = c;
     }
@@ -210,10 +210,10 @@ static enum dr_code find_loss(struct dr_sqldb *db, const struct counted *c, bool
 {
     uint64_t rows = 0;
     uint64_t sum = 0;
-    DR_TRY(count_place(db, c->hold, c->table, c->how, &rows, err));
+    DR_TRY(count_location(db, c->hold, c->table, c->how, &rows, err));
     *out = rows < c->rows;
     if (rows == c->rows && with_values) {
-        DR_TRY(count_place(db, c->hold, c->table, SUM_VALUES, &sum, err));
+        DR_TRY(count_location(db, c->hold, c->table, SUM_VALUES, &sum, err));
         *out = sum != c->sum;
     }
     return DR_OK;

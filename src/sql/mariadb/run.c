@@ -45,7 +45,7 @@ static struct mariadb_link_statement *find_statement(struct mariadb_link_conn *c
 }
 
 /* Frees the slot of the least recently used statement. */
-static struct mariadb_link_statement *take_place(struct mariadb_link_conn *c)
+static struct mariadb_link_statement *acquire_slot(struct mariadb_link_conn *c)
 {
     struct mariadb_link_statement *oldest = &c->statement[0];
     for (size_t i = 0; i < MARIADB_LINK_STATEMENTS_MAX; i++) {
@@ -63,7 +63,7 @@ static enum dr_code prepare(struct mariadb_link_conn *c, const char *sql,
     struct mariadb_link_statement *s = find_statement(c, sql);
     *out = NULL;
     if (s == NULL) {
-        s = take_place(c);
+        s = acquire_slot(c);
         s->sql = dr_strdup(sql);
         s->stmt = mysql_stmt_init(c->mysql);
         if (s->stmt == NULL) {

@@ -24,7 +24,7 @@ enum {
 };
 
 /* The holders that the catalog names now. */
-enum location { PLACE_FROM, PLACE_TO };
+enum location { LOCATION_FROM, LOCATION_TO };
 
 struct turn {
     struct fleet *f;
@@ -69,15 +69,15 @@ static struct dr_table_names living_of(const struct dr_table_command *c)
     return living;
 }
 
-static enum dr_code read_place(struct fleet *f, const struct dr_table_command *c,
-                               enum location *out, struct dr_err *err)
+static enum dr_code read_location(struct fleet *f, const struct dr_table_command *c,
+                                  enum location *out, struct dr_err *err)
 {
     json_t *record = NULL;
     size_t i;
     const json_t *one;
     const json_t *holders = NULL;
     struct dr_table_names living = living_of(c);
-    *out = PLACE_FROM;
+    *out = LOCATION_FROM;
     DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
     json_array_foreach(json_object_get(record, "shards"), i, one)
     {
@@ -95,7 +95,7 @@ static enum dr_code read_place(struct fleet *f, const struct dr_table_command *c
                          ? "nobody holds it"
                          : dr_json_get_string(record, "operation"));
     } else if (are_holders(holders, &c->to)) {
-        *out = PLACE_TO;
+        *out = LOCATION_TO;
     } else if (!are_holders(holders, &c->from) && !are_holders(holders, &living)) {
         rc = dr_fail(err, DR_CONFLICT, "the nodes of shard %s changed after planning; plan again",
                      c->shard.name);
@@ -114,23 +114,23 @@ static json_t *make_entry(const struct dr_table_command *c, const struct dr_tabl
 }
 
 /* Finds the shard's holders for certain. Only then may a fence be removed. */
-static enum dr_code find_place(struct fleet *f, const struct dr_table_command *c,
-                               enum location *out, struct dr_err *err)
+static enum dr_code find_location(struct fleet *f, const struct dr_table_command *c,
+                                  enum location *out, struct dr_err *err)
 {
-    DR_TRY(read_place(f, c, out, err));
-    if (*out == PLACE_TO) {
+    DR_TRY(read_location(f, c, out, err));
+    if (*out == LOCATION_TO) {
         return DR_OK;
     }
     DR_TRY(table_settle_proposals(f, make_entry(c, &c->from, &c->from), err));
-    return read_place(f, c, out, err);
+    return read_location(f, c, out, err);
 }
 
 static bool has_turned(void *arg)
 {
     const struct turn *t = arg;
-    enum location location = PLACE_FROM;
-    return read_place(t->f, t->c, &location, NULL) == DR_OK &&
-           location == (t->is_back ? PLACE_FROM : PLACE_TO);
+    enum location location = LOCATION_FROM;
+    return read_location(t->f, t->c, &location, NULL) == DR_OK &&
+           location == (t->is_back ? LOCATION_FROM : LOCATION_TO);
 }
 
 static enum dr_code agree(struct turn *t, bool *is_open_out, struct dr_err *err)
@@ -543,12 +543,12 @@ static enum dr_code turn_over(struct turn *t, bool *is_capture_ours, bool *is_op
 enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c};
-    enum location location = PLACE_FROM;
+    enum location location = LOCATION_FROM;
     bool is_capture_ours = false;
     bool is_open = false;
-    DR_TRY(find_place(f, c, &location, err));
+    DR_TRY(find_location(f, c, &location, err));
     DR_TRY(dr_fault_pass("fleet.cutover.begin", err));
-    if (location == PLACE_TO) {
+    if (location == LOCATION_TO) {
         return settle(&t, err);
     }
     enum dr_code rc = find_source(&t, err);
@@ -697,11 +697,11 @@ enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, co
                            struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c, .home = node, .is_back = true};
-    enum location location = PLACE_FROM;
+    enum location location = LOCATION_FROM;
     bool is_open = false;
-    DR_TRY(find_place(f, c, &location, err));
+    DR_TRY(find_location(f, c, &location, err));
     DR_TRY(dr_fault_pass("fleet.cutback.begin", err));
-    if (location == PLACE_FROM) {
+    if (location == LOCATION_FROM) {
         return settle_back(&t, err);
     }
     enum dr_code rc = rebuild_missing(&t, err);

@@ -54,7 +54,7 @@ static json_t *make_entry(const struct turn *t, const json_t *from, const json_t
 }
 
 /* Reads the record when no proposal of an earlier try, in either direction, can still change it. */
-static enum dr_code find_place(struct turn *t, struct dr_err *err)
+static enum dr_code find_location(struct turn *t, struct dr_err *err)
 {
     DR_TRY(table_settle_proposals(t->f, make_entry(t, t->from, t->from), err));
     return read_record(t, err);
@@ -183,7 +183,7 @@ static enum dr_code turn_over(struct turn *t, struct dr_err *err)
 
 static enum dr_code run_turn(struct turn *t, struct dr_err *err)
 {
-    DR_TRY(find_place(t, err));
+    DR_TRY(find_location(t, err));
     if (is_in_use(t->record, t->to)) {
         return settle(t, err);
     }

@@ -38,7 +38,7 @@ struct eraser {
 /* ---- before anything is sent ---- */
 
 /* Checks that the item's key lies in the range, recomputing any hash. */
-static enum dr_code check_place(const struct eraser *e, const bson_t *key, struct dr_err *err)
+static enum dr_code check_position(const struct eraser *e, const bson_t *key, struct dr_err *err)
 {
     const struct mongodb_coll *c = &e->s->coll;
     DR_AUTO(document) bson_t index_key = BSON_INITIALIZER;
@@ -71,7 +71,7 @@ static enum dr_code check_item(const struct eraser *e, const struct dr_item *ite
                            c->ns, c->key[i]);
         }
     }
-    DR_TRY(check_place(e, &key, err));
+    DR_TRY(check_position(e, &key, err));
     if (e->with_values) {
         DR_TRY(mongodb_item_value(c, item, &value, err));
     }

@@ -62,8 +62,8 @@ static bool is_built_in(const struct mongodb_coll *c)
 }
 
 /* The result points into `ns` and `database`. */
-static struct dr_fit_location place_of(const char *ns, const json_t *fit,
-                                       char database[MONGODB_NS_BYTES])
+static struct dr_fit_location location_of(const char *ns, const json_t *fit,
+                                          char database[MONGODB_NS_BYTES])
 {
     const char *dot = strchr(ns, '.');
     (void)snprintf(database, MONGODB_NS_BYTES, "%.*s", (int)strcspn(ns, "."), ns);
@@ -75,7 +75,7 @@ enum dr_code mongodb_coll_use_renamed(struct mongodb_store *s, const char *ns, c
                                       struct dr_err *err)
 {
     char database[MONGODB_NS_BYTES], renamed[2 * MONGODB_NS_BYTES];
-    const struct dr_fit_location location = place_of(ns, fit, database);
+    const struct dr_fit_location location = location_of(ns, fit, database);
     const char *name = dr_fit_table_name(&location);
     if (name == NULL) {
         return mongodb_coll_use(s, ns, err);
@@ -136,7 +136,7 @@ enum dr_code mongodb_restorer_aim(struct mongodb_restorer *r, const struct dr_ra
     const struct mongodb_coll *c = &r->s->coll;
     const json_t *fit = range->restore == NULL ? NULL : range->restore->fit;
     why_not[0] = '\0';
-    r->location = place_of(range->collection, fit, r->database);
+    r->location = location_of(range->collection, fit, r->database);
     DR_TRY(mongodb_node_use(r->s, range->node, err));
     DR_TRY(mongodb_coll_use_renamed(r->s, range->collection, fit, err));
     bool fits =

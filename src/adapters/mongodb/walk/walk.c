@@ -124,7 +124,7 @@ static enum dr_code fail_lying(const struct mongodb_walk *w, const bson_t *doc, 
 }
 
 /* Checks that the document's key agrees with its place in the index. */
-static enum dr_code check_place(struct mongodb_walk *w, const bson_t *doc, const bson_t *key,
+static enum dr_code check_order(struct mongodb_walk *w, const bson_t *doc, const bson_t *key,
                                 struct dr_err *err)
 {
     if (!w->is_sharded) {
@@ -197,7 +197,7 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
     if (w->pattern != NULL && !mongodb_walk_is_sieved(w)) {
         bson_destroy(&index_key);
         is_single = mongodb_index_key(w->pattern, doc, false, &index_key);
-        DR_TRY(check_place(w, doc, &index_key, err));
+        DR_TRY(check_order(w, doc, &index_key, err));
     }
     if (mongodb_position_has(&w->at, &index_key, id_hash)) {
         return DR_OK;

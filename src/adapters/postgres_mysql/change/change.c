@@ -166,8 +166,8 @@ struct token {
     enum sql_store_state state;
 };
 
-static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t count,
-                              struct dr_err *err)
+static enum dr_code take_token(void *arg, const struct dr_value *value, uint32_t count,
+                               struct dr_err *err)
 {
     struct token *m = arg;
     struct sql_store_change *c = m->change;
@@ -217,7 +217,7 @@ static enum dr_code mark_rest(struct sql_store_change *c, const uint64_t *pick, 
     if (condition == UNREFERENCED_ROW) {
         sql_store_add_unreferenced(&q, &c->walk, &is_first);
     }
-    return dr_sql_send(&q, take_mark, &m);
+    return dr_sql_send(&q, take_token, &m);
 }
 
 /* A row whose key is equal in the server's collation but has other bytes counts as changed. */

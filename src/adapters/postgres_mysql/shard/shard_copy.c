@@ -100,8 +100,8 @@ static enum dr_code make_range(struct batch *b, uint64_t rows, struct dr_err *er
 
 /* PostgreSQL copies straight into the shard, or into a staging table if rows conflict. MariaDB
  * replaces rows by itself. */
-static enum dr_code choose_places(struct batch *b, bool is_all_staged, const char **into,
-                                  bool *staged, struct dr_err *err)
+static enum dr_code choose_locations(struct batch *b, bool is_all_staged, const char **into,
+                                     bool *staged, struct dr_err *err)
 {
     for (uint32_t i = 0; i < b->m->target_count; i++) {
         DR_AUTO(script) struct dr_sql_script x = sql_shard_script(b->m, b->m->target[i], err);
@@ -126,7 +126,7 @@ static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t byt
     const char *into[DR_SHARD_TARGETS_MAX];
     bool staged[DR_SHARD_TARGETS_MAX] = {false};
     DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, m->source, err);
-    DR_TRY(choose_places(b, is_all_staged, into, staged, err));
+    DR_TRY(choose_locations(b, is_all_staged, into, staged, err));
     const char *select =
         dr_sql_format(&x, "SELECT %s FROM %s%s%s%s ORDER BY %s", m->table.select, x.syntax->only,
                       m->table.quoted, x.syntax->force_primary, b->range, m->table.keys);

@@ -96,8 +96,8 @@ static uint32_t shard_of(const struct dr_shard_layout *layout, const struct shar
 /* ---- MariaDB's hash ---- */
 
 /* Beside the source, unless that is the plain table, whose connection may hold LOCK TABLES. */
-static struct sql_shard_move router_place(const struct dr_shard_spread *x,
-                                          const struct sql_shard_move *m)
+static struct sql_shard_move router_location(const struct dr_shard_spread *x,
+                                             const struct sql_shard_move *m)
 {
     struct sql_shard_move location = *m;
     if (dr_plain_is_named(m->id)) {
@@ -113,7 +113,7 @@ enum dr_code shard_route_prepare(const struct dr_shard_spread *x, const struct s
     if (!needs_router(x, m)) {
         return DR_OK;
     }
-    const struct sql_shard_move router = router_place(x, m);
+    const struct sql_shard_move router = router_location(x, m);
     DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(router.source->db, NULL, err);
     return dr_sql_exec(
         &sql,
@@ -190,7 +190,7 @@ static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sq
 {
     DR_AUTO(str) struct dr_str key = {0};
     if (needs_router(x, m)) {
-        const struct sql_shard_move router = router_place(x, m);
+        const struct sql_shard_move router = router_location(x, m);
         return ask_router(x, &router, p, err);
     }
     for (size_t i = 0; i < p->count; i++) {

@@ -205,7 +205,7 @@ static enum dr_code wrap_target(const struct dr_shard_task *task, enum dr_code r
     return rc;
 }
 
-static enum dr_code write_place(void *arg, struct dr_shard_task *task, struct dr_err *err)
+static enum dr_code write_location(void *arg, struct dr_shard_task *task, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(PLACE_ARENA_BYTES);
     struct sql_shard_move m = move_to(arg, task->location);
@@ -222,9 +222,9 @@ static enum dr_code write_all(struct batch *b, struct dr_err *err)
     const bool is_alone = b->x->from->shard_count == 1;
     /* A front gives out the numbers itself, and MariaDB's counters follow the rows. */
     const bool has_numbers = b->m.source->is_pg && b->x->to->route != NULL && !b->range.has_upto;
-    DR_TRY(is_alone ? dr_shard_run_tasks(task, count, write_place, b, err) : DR_OK);
+    DR_TRY(is_alone ? dr_shard_run_tasks(task, count, write_location, b, err) : DR_OK);
     for (size_t i = 0; i < count; i++) {
-        DR_TRY(is_alone ? DR_OK : write_place(b, &task[i], err));
+        DR_TRY(is_alone ? DR_OK : write_location(b, &task[i], err));
         if (has_numbers && is_reached(b, task[i].shard)) {
             struct sql_shard_move m = move_to(b, task[i].location);
             DR_TRY(wrap_target(&task[i], sql_shard_sync_numbers(&m, err), err));

@@ -30,7 +30,7 @@ static enum dr_code insert_line(struct dr_queue *q, const struct audit_work *w, 
     const struct dr_audit_event *e = &w->event;
     return dr_q_run(&q->w, err, sql, "iisssiis", w->op_id, dr_queue_now(q), dr_or_empty(w->by),
                     w->what, event_names[e->type], e->step_id, (int64_t)e->items,
-                    dr_or_empty(e->checkpoint));
+                    dr_or_empty(e->tag));
 }
 
 enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *by, const char *what,
@@ -68,7 +68,7 @@ enum dr_code dr_queue_count_events(struct dr_queue *q, int64_t op_id,
         "SELECT count(*) FROM audit WHERE op_id=? AND event=? AND step_id=? AND mark=?";
     int64_t count = 0;
     enum dr_code rc = dr_q_int(&q->r, &count, 0, err, sql, "isis", op_id, event_names[event->type],
-                               event->step_id, dr_or_empty(event->checkpoint));
+                               event->step_id, dr_or_empty(event->tag));
     *count_out = (uint64_t)count;
     return rc;
 }
@@ -127,7 +127,7 @@ static enum dr_code run_note_reclaimed(struct dr_queue *q, struct queue_job *job
                               " VALUES(?,?,?,?,'reclaimed',?,?)";
     const struct audit_work *w = job->arg;
     return dr_q_run(&q->w, err, sql, "iissis", w->op_id, dr_queue_now(q), w->by, w->what,
-                    w->event.step_id, w->event.checkpoint);
+                    w->event.step_id, w->event.tag);
 }
 
 enum dr_code dr_queue_note_reclaimed(struct dr_queue *q, const struct dr_lease *l,
@@ -137,8 +137,7 @@ enum dr_code dr_queue_note_reclaimed(struct dr_queue *q, const struct dr_lease *
     DR_AUTO(free)
     char *what = dr_asprintf("reclaiming the space of %s: %s", dr_json_get_string(result, "table"),
                              dr_json_get_string(result, "outcome"));
-    struct audit_work w = {
-        l->op_id, DR_BY_GUARD, what, {.step_id = l->step_id, .checkpoint = text}};
+    struct audit_work w = {l->op_id, DR_BY_GUARD, what, {.step_id = l->step_id, .tag = text}};
     return text == NULL ? dr_fail_text(err) : dr_q_commit(q, run_note_reclaimed, &w, err);
 }
 

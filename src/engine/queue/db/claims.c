@@ -216,7 +216,7 @@ struct location {
     char folder[PATH_MAX];
 };
 
-static void find_place(const struct dr_queue *q, struct location *out)
+static void find_location(const struct dr_queue *q, struct location *out)
 {
     dr_q_host_name(out->host);
     if (realpath(q->dir, out->folder) != NULL) {
@@ -235,7 +235,7 @@ enum dr_code dr_q_note_home(struct dr_queue *q, int64_t op_id, struct dr_err *er
     if (!dr_queue_is_shared(q)) {
         return DR_OK;
     }
-    find_place(q, &here);
+    find_location(q, &here);
     return dr_q_run(&q->w, err, sql, "ssi", here.host, here.folder, op_id);
 }
 
@@ -253,7 +253,7 @@ enum dr_code dr_queue_home(struct dr_queue *q, int64_t op_id, struct dr_home *ou
     static const char sql[] = "SELECT home_host IN ('', ?), home_folder IN ('', ?),"
                               " home_host || ':' || home_folder FROM operations WHERE id=?";
     struct location here;
-    find_place(q, &here);
+    find_location(q, &here);
     *out = (struct dr_home){0};
     return dr_q_each(&q->r, take_home, out, err, sql, "ssi", here.host, here.folder, op_id);
 }

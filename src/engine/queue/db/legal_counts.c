@@ -12,7 +12,7 @@ static const char *const names[] = {"",          "hold_before", "hold_after",   
 
 struct note_work {
     const struct dr_lease *lease;
-    const char *mark, *event, *line;
+    const char *tag, *event, *line;
     uint64_t items;
 };
 
@@ -22,14 +22,14 @@ static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct d
                               " VALUES(?, ?, 'drover', ?, ?, ?, ?, ?)";
     const struct note_work *w = job->arg;
     return dr_q_run(&q->w, err, sql, "iissiis", w->lease->op_id, dr_queue_now(q), w->line, w->event,
-                    w->lease->step_id, (int64_t)w->items, w->mark);
+                    w->lease->step_id, (int64_t)w->items, w->tag);
 }
 
-enum dr_code dr_queue_note_hold(struct dr_queue *q, const struct dr_lease *l, const char *mark,
+enum dr_code dr_queue_note_hold(struct dr_queue *q, const struct dr_lease *l, const char *tag,
                                 enum dr_hold_event event, uint64_t items, const char *line,
                                 struct dr_err *err)
 {
-    return dr_q_commit(q, run_note, &(struct note_work){l, mark, names[event], line, items}, err);
+    return dr_q_commit(q, run_note, &(struct note_work){l, tag, names[event], line, items}, err);
 }
 
 struct replay {
@@ -58,13 +58,13 @@ static void take_event(struct queue_statement *st, void *arg)
     }
 }
 
-enum dr_code dr_queue_hold_record(struct dr_queue *q, int64_t op_id, const char *mark,
+enum dr_code dr_queue_hold_record(struct dr_queue *q, int64_t op_id, const char *tag,
                                   struct dr_hold_record *out, struct dr_err *err)
 {
     static const char sql[] = "SELECT event, step_id, items FROM audit WHERE op_id=? AND"
                               " (mark=? OR event='retried') ORDER BY id";
     struct replay r = {0};
-    const enum dr_code rc = dr_q_each(&q->r, take_event, &r, err, sql, "is", op_id, mark);
+    const enum dr_code rc = dr_q_each(&q->r, take_event, &r, err, sql, "is", op_id, tag);
     *out = r.record;
     return rc;
 }

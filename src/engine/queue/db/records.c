@@ -65,8 +65,7 @@ enum dr_code dr_queue_ask_outcome(struct dr_queue *q, const struct dr_lease *l, 
 {
     static const char sql[] = "SELECT CASE mark WHEN 'committed' THEN 1 ELSE 0 END FROM audit WHERE"
                               " op_id=? AND event='outcome_given' AND step_id=? AND items=?";
-    const struct dr_audit_event asked = {
-        .step_id = l->step_id, .items = frame, .checkpoint = "asked"};
+    const struct dr_audit_event asked = {.step_id = l->step_id, .items = frame, .tag = "asked"};
     const char *what = "the outcome of a batch is unknown";
     int64_t answer = 0;
     DR_TRY(dr_q_int(&q->r, &answer, -1, err, sql, "iii", l->op_id, l->step_id, (int64_t)frame));
