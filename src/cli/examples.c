@@ -15,7 +15,7 @@ static bool read_pair(const char *text, struct dr_example *example)
     int used = 0;
     const bool has = sscanf(text + example->at, " %255[^\n] drover %255[^\n]%n", example->sentence,
                             example->command, &used) == 2;
-    example->at += used;
+    example->at += (unsigned)used;
     return has;
 }
 
@@ -24,7 +24,7 @@ bool dr_example_next(struct dr_example *example)
     enum { FILES = 2 };
     static const char *const files[FILES] = {examples_txt, examples_more_txt};
     const struct dr_store_description *const *stores = dr_store_descriptions();
-    for (int i = example->source; i < FILES || stores[i - FILES] != NULL; i++) {
+    for (unsigned i = example->source; i < FILES || stores[i - FILES] != NULL; i++) {
         const struct dr_store_purge *purge = i < FILES ? NULL : stores[i - FILES]->purge;
         const char *text = i < FILES ? files[i] : purge != NULL ? purge->examples : NULL;
         if (text != NULL && read_pair(text, example)) {

@@ -9,7 +9,7 @@ struct dr_example {
     char sentence[256];
     char command[256]; /* without "drover " */
     bool is_more;      /* from examples_more.txt or a store's description */
-    int source, at;
+    unsigned source, at;
 };
 
 /* Moves a zeroed struct to the first example, and then on. False after the last. */

@@ -120,7 +120,8 @@ static enum dr_code find_table_of(struct fleet *f, const char *node, char **tabl
             return DR_OK;
         }
     }
-    return dr_fail(err, DR_NOT_FOUND, "no table in the catalog has a node \"%s\"", node);
+    dr_fail(err, DR_NOT_FOUND, "no table in the catalog has a node \"%s\"", node);
+    return DR_NOT_FOUND;
 }
 
 static enum dr_code open_by_record(struct fleet *f, const char *table, const char *node,
