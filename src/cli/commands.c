@@ -584,10 +584,16 @@ static const struct dr_command other_commands[] = {
      "(docs/guides/erasure.md).",
      dr_cli_subject_map_options, .action = dr_cli_subject_map, .reach.why_local = drafts},
     {"subject check", "", 0, 0, "fail if a table that looks personal is in no map",
-     "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out, or if "
-     "a place's table does not exist. Doubtful columns are warnings, unless --fail-on or the map's "
+     "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out or "
+     "missing, or if a column that touches a person is new since the review. Doubtful columns are "
+     "warnings, unless --fail-on or the map's "
      "fail_on names their type. It changes nothing (docs/guides/erasure.md).",
      dr_cli_subject_check_options, .action = dr_cli_subject_check, .reach.why_local = drafts},
+    {"subject review", "", 0, 0, "record the schema that a map was written for",
+     "Checks the map, shows what has changed and what stays in masked rows, and writes the tables, "
+     "columns and references to MAP.reviewed. If the check has other findings, it writes nothing "
+     "and exits with 13 (docs/guides/erasure.md).",
+     dr_cli_subject_review_options, .action = dr_cli_subject_review, .reach.why_local = drafts},
     {"legal-hold add", "NAME", 1, 1, "keep chosen items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "
      "deletes or masks them, their parents stay, and archives that may contain them do not expire.",

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands schema, policy suggest, subject map and subject check. Main thread. */
+/* The commands schema, policy suggest, and subject map, check and review. Main thread. */
 #include "cli/draft_cmd.h"
 #include "management/policy/runner.h"
 
@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "base/words.h"
+#include "engine/privacy/subject/review.h"
 #include "engine/schema/schema.h"
 #include "management/draft/draft.h"
 #include "management/policy/policy.h"
@@ -38,6 +39,11 @@ const struct dr_option dr_cli_subject_check_options[] = {
      .type = DR_OPT_TEXT},
     {"fail-on", "TYPE", "fail for warnings of this type, or for all; may be repeated", DR_OPT_TEXT,
      .is_many = true},
+    {0},
+};
+
+const struct dr_option dr_cli_subject_review_options[] = {
+    {"map", "FILE", "the map (default: the data folder's)", .type = DR_OPT_TEXT},
     {0},
 };
 
@@ -126,6 +132,11 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     for (char *rest = warnings.data; rest != NULL && rest[0] != '\0';) {
         dr_cli_warn("%s", strsep(&rest, "\n"));
     }
+    if (query->schemas != NULL && dr_json_get_length(result, "findings") == 0) {
+        c->error_source = DR_AT_NOTHING;
+        DR_TRY(dr_draft_save_review(query->map[0]->name, query->schemas, err));
+        dr_str_addf(&text, "recorded as reviewed in %s" DR_REVIEW_SUFFIX "\n", query->map[0]->name);
+    }
     if (c->is_json) {
         DR_TRY(dr_cli_put_json(json_incref(result), err));
     } else {
@@ -137,7 +148,7 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
         dr_cli_say(
             c,
             "correct the map, or say why a table or TABLE.COLUMN stays out: not_personal: {STORE: "
-            "{TABLE: REASON}}");
+            "{TABLE: REASON}}; then run drover subject review");
     }
     return DR_OK;
 }
@@ -163,6 +174,16 @@ static enum dr_code check_maps(struct dr_cli *c, struct dr_subject_map **map,
         source[i].url = dr_strdup(dr_args_nth(c->args, "url", i));
         source[query.source_count++].database = dr_args_text(c->args, "database", NULL);
     }
+    return put_findings(c, &query, exit_out, err);
+}
+
+enum dr_code dr_cli_subject_review(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
+    DR_AUTO(json) json_t *schemas = json_object();
+    c->error_source = DR_AT_NOTHING;
+    DR_TRY(dr_subject_map_load(dr_args_text(c->args, "map", NULL), &map, err));
+    const struct dr_coverage_query query = {.map = &map, .map_count = 1, .schemas = schemas};
     return put_findings(c, &query, exit_out, err);
 }
 

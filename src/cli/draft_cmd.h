@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands that help with writing files: schema, policy suggest, subject map and subject
- * check. None of them changes anything. Main thread. */
+/* The commands that help with writing files: schema, policy suggest, and subject map, check and
+ * review. None of them changes a store. Main thread. */
 #pragma once
 
 #include "cli/cli_private.h"
@@ -9,7 +9,9 @@ DR_MUST enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_er
 DR_MUST enum dr_code dr_cli_policy_suggest(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_subject_map(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_subject_check(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_subject_review(struct dr_cli *c, int *exit_out, struct dr_err *err);
 
 extern const struct dr_option dr_cli_policy_suggest_options[];
 extern const struct dr_option dr_cli_subject_map_options[];
 extern const struct dr_option dr_cli_subject_check_options[];
+extern const struct dr_option dr_cli_subject_review_options[];

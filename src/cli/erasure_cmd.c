@@ -14,6 +14,7 @@
 #include "engine/option_shared.h"
 #include "engine/plan/columns.h"
 #include "engine/privacy/erasure/erasure.h"
+#include "engine/privacy/subject/review.h"
 #include "engine/privacy/subject/subject.h"
 #include "management/notify.h"
 
@@ -222,18 +223,6 @@ enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_
 
 /* ---- replay ---- */
 
-/* A job holds the map's text, so that a daemon opens no file that a sender names. */
-static enum dr_code add_map(const char *path, json_t **job, struct dr_err *err)
-{
-    DR_AUTO(secret) char *text = NULL;
-    DR_TRY(dr_draft_load_list(path, &text, err));
-    dr_json_put(job, "map", json_string(text));
-    dr_json_put(job, "map_name", json_string(dr_text_source(path)));
-    return *job == NULL ? dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8",
-                                  dr_text_source(path))
-                        : DR_OK;
-}
-
 enum dr_code dr_cli_subject_replay(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "map", NULL);
@@ -241,7 +230,7 @@ enum dr_code dr_cli_subject_replay(struct dr_cli *c, int *exit_out, struct dr_er
     json_t *job = json_pack("{s:s, s:b}", "kind", dr_subject_service()->kind->name, "replay", true);
     DR_TRY(dr_cli_add_options(c, job, err));
     if (path != NULL) {
-        DR_TRY(add_map(path, &job, err));
+        DR_TRY(dr_review_add_map(job, path, err));
     }
     if (c->server == NULL) {
         DR_TRY(dr_cli_queue(c, true, err));

@@ -45,6 +45,7 @@ enum dr_lifetime {
     X(ITEMS_STAY, "items_stay", LEFTOVER, PLAN, false)                                             \
     X(ROW_SECURITY, "row_security", LEFTOVER, JOB, false)                                          \
     X(NOT_SEARCHED, "not_searched", LEFTOVER, PLAN, false)                                         \
+    X(NOT_REVIEWED, "not_reviewed", LEFTOVER, JOB, false)                                          \
     X(NOT_FOUND, "not_found", LEFTOVER, PLAN, false)                                               \
     X(INCOMPLETE_RESTORE, "incomplete_restore", LEFTOVER, PLAN, false)                             \
     X(LIKELY_CHILDREN, "likely_children", LEFTOVER, JOB, true)                                     \

@@ -42,6 +42,17 @@ static const char *text_of(const json_t *value, char word[WORD_BYTES])
     return json_is_string(value) ? json_string_value(value) : "-";
 }
 
+/* A cell may be a list of names. */
+static const char *add_cell(struct dr_str *out, const json_t *value)
+{
+    char word[WORD_BYTES];
+    for (size_t i = 0; i == 0 || i < json_array_size(value); i++) {
+        dr_str_addf(out, "%s%s", i > 0 ? ", " : "",
+                    text_of(json_is_array(value) ? json_array_get(value, i) : value, word));
+    }
+    return dr_str_text(out);
+}
+
 static void add_row(struct dr_str *out, json_t *row, bool is_head)
 {
     char word[WORD_BYTES];
@@ -50,8 +61,9 @@ static void add_row(struct dr_str *out, json_t *row, bool is_head)
     dr_str_add(out, "<tr>");
     json_object_foreach(row, key, value)
     {
+        DR_AUTO(str) struct dr_str cell = {0};
         dr_html_add(out, is_head ? "th" : "td",
-                    is_head ? label_of(key, word) : text_of(value, word));
+                    is_head ? label_of(key, word) : add_cell(&cell, value));
     }
     dr_str_add(out, "</tr>\n");
 }
@@ -64,6 +76,8 @@ static const char *meaning_of(const json_t *facts, const char *key)
         {"older_archives", "earlier archives of these stores, whose files may still hold the "
                            "person; drover gives none of that out"},
         {"older_archives_until", "when the last of them is to be deleted"},
+        {"schema_reviewed",
+         "if so, the tables and columns were compared with those that a person has reviewed"},
         {"masked", "items that stay without their personal values"},
         {"kept", "items that stay unchanged, for the reasons below"},
         {"held", "items that stay because of a legal hold"},
@@ -260,14 +274,13 @@ enum dr_code dr_certificate_withdraw(struct dr_queue *q, int64_t op_id, struct d
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
-    char word[WORD_BYTES];
     const char *key;
     json_t *value;
     size_t count = 0;
     json_object_foreach(json_array_get(list, row), key, value)
     {
         if (count < DR_COLUMNS_MAX) {
-            dr_str_add(&cell[count++], text_of(value, word));
+            (void)add_cell(&cell[count++], value);
         }
     }
     return true;
@@ -321,8 +334,8 @@ static void print_list(json_t *list, struct dr_str *out)
 
 json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
 {
-    static const char *const keys[] = {"verified",     "result",          "still_found",
-                                       "not_searched", "partly_searched", "refused"};
+    static const char *const keys[] = {"verified",        "result",  "still_found", "not_searched",
+                                       "partly_searched", "refused", "unreviewed"};
     struct dr_err ignored = {0};
     json_t *facts = NULL, *verdict = NULL;
     if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&

@@ -171,7 +171,7 @@ map: &map
     fail_on:
       type: array
       description: the findings that make `subject check` fail instead of warn
-      items: {<<: *text, enum: [unmapped, missing, review, unsearched, polymorphic, key_value, json, all]}
+      items: {<<: *text, enum: [unmapped, missing, review, unsearched, polymorphic, key_value, json, unreviewed, changed, all]}
     not_personal:
       <<: *object
       description: for each store the tables that `subject check` accepts; each with a reason

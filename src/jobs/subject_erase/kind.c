@@ -4,6 +4,7 @@
 #include <string.h>
 #include <text/jobs/subject_erase/schema.yaml.h>
 
+#include "engine/privacy/subject/review.h"
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/kind_private.h"
 
@@ -54,7 +55,7 @@ static enum dr_code check_note(const json_t *job, const json_t *people, struct d
 static enum dr_code make_stored_job(const json_t *job, uint64_t count, struct dr_request *r,
                                     struct dr_err *err)
 {
-    static const char *const left_out[] = {"people", "known", "map", "identity"};
+    static const char *const left_out[] = {"people", "known", "map", "map_reviewed", "identity"};
     const struct subject_erasure *e = r->details;
     r->json = json_copy((json_t *)job);
     for (size_t i = 0; i < sizeof left_out / sizeof left_out[0]; i++) {
@@ -71,7 +72,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 {
     struct subject_erasure *e = r->details;
     const json_t *people = NULL, *known = NULL, *map = NULL, *ignored = NULL;
-    const char *identity = NULL, *name = "map";
+    const char *identity = NULL, *name = "map", *reviewed = NULL;
     struct dr_date received = {0}, since = {0};
     uint64_t count = 0;
     const bool is_stored = dr_jr_u64(jr, "people_count", false, 0, DR_SUBJECT_PEOPLE_MAX, &count);
@@ -82,6 +83,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_string(jr, "identity", false, &identity);
     (void)dr_jr_any(jr, "map", false, &map);
     (void)dr_jr_string(jr, "map_name", false, &name);
+    (void)dr_jr_string(jr, "map_reviewed", false, &reviewed);
     (void)dr_jr_any(jr, "map_logins", false, &ignored); /* in older stored jobs */
     (void)dr_jr_date(jr, "received", false, &received);
     e->received_ms = received.seconds * DR_SECOND_MS;
@@ -102,6 +104,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
                                err);
     }
     DR_TRY(rc);
+    DR_TRY(map != NULL ? dr_review_parse(e->map, reviewed, err) : DR_OK);
     if (e->known != NULL &&
         (people == NULL || (json_is_array(people) && json_array_size(people) == 0))) {
         e->people = json_array();
@@ -137,6 +140,8 @@ static void release(void *details)
     json_decref(e->people);
     json_decref(e->known);
     json_decref(e->retired);
+    json_decref(e->unreviewed);
+    json_decref(e->unmasked);
 }
 
 static const struct dr_option keys[] = {

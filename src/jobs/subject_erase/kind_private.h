@@ -30,9 +30,10 @@ struct subject_erasure {
     struct dr_subject_map *map;
     struct dr_err no_map; /* why the default map could not be read; planning reports it */
     json_t *people, *known;
-    json_t *retired;     /* see engine/operation/retired.h; or NULL */
-    int64_t received_ms; /* 0: now */
-    bool is_replay;      /* replay.c fills `people` and `known` */
+    json_t *retired;               /* see engine/operation/retired.h; or NULL */
+    json_t *unreviewed, *unmasked; /* rows of the certificate */
+    int64_t received_ms;           /* 0: now */
+    bool is_replay;                /* replay.c fills `people` and `known` */
     int64_t replay_since_ms;
     struct subject_search search;
     struct subject_step *step; /* in their order */
@@ -66,6 +67,8 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
 /* Whether `site` was found from items that the job of `other` deletes. */
 bool subject_is_found_from(const struct subject_search *s, const struct subject_site *site,
                            const struct subject_site *other);
+/* review.c: fills `unreviewed` and `unmasked` after the search, and warns. Blocks. */
+void subject_review(struct subject_erasure *e);
 /* replay.c */
 enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_context *context,
                                     struct dr_err *err);

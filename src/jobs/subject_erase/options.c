@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the command `drover subject erase`. Runs in the main thread. */
-#include "base/text.h"
 #include "engine/draft.h"
 #include "engine/option_shared.h"
+#include "engine/privacy/subject/review.h"
 #include "jobs/subject_erase/kind_private.h"
 
 static const struct dr_option options[] = {
@@ -25,25 +25,15 @@ static const struct dr_option options[] = {
     {0},
 };
 
-/* A job holds the map's text, so that a daemon opens no file that a sender names. */
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     json_t *people = NULL;
-    DR_AUTO(secret) char *text = NULL;
     const char *path = dr_json_get_text(d->given, "map");
     /* The people come from the arguments or from --people-from, never from both. */
     DR_TRY(dr_subject_people_given(json_object_get(d->job, "people"),
                                    dr_json_get_text(d->given, "people-from"), &people, err));
     DR_TRY(dr_json_set(d->job, "people", people, err));
-    if (path == NULL) {
-        return DR_OK;
-    }
-    DR_TRY(dr_draft_load_list(path, &text, err));
-    if (json_object_set_new(d->job, "map", json_string(text)) != 0 ||
-        json_object_set_new(d->job, "map_name", json_string(dr_text_source(path))) != 0) {
-        return dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8", dr_text_source(path));
-    }
-    return DR_OK;
+    return path != NULL ? dr_review_add_map(d->job, path, err) : DR_OK;
 }
 
 const struct dr_form subject_form = {

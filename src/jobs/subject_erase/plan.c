@@ -169,6 +169,9 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
     dr_json_put(&command, "left_parents", json_incref(s->left_parents));
     dr_json_put(&command, "left_copies", json_incref(s->left_copies));
     dr_json_put(&command, "not_searched", json_incref(s->unsearched));
+    dr_json_put(&command, "schema_reviewed", json_boolean(e->map->reviewed != NULL));
+    dr_json_put(&command, "unreviewed", json_incref(e->unreviewed));
+    dr_json_put(&command, "unmasked", json_incref(e->unmasked));
     dr_json_put(&command, "others", json_integer((json_int_t)s->others));
     dr_json_put(&command, "refused", json_incref(s->refused));
     add_own_step(p, SUBJECT_STAGE_CERTIFY, "drover", "write the certificate", command);

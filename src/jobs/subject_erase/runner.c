@@ -6,12 +6,14 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "base/words.h"
 #include "engine/address/address.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure.h"
+#include "engine/privacy/subject/review.h"
 #include "engine/queue/children.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/legal_holds.h"
@@ -96,6 +98,12 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
     DR_AUTO(json) json_t *left = NULL;
     DR_TRY(confirm_store(q, lease->op_id, dr_json_get_text(command, "store"), err));
     DR_TRY(subject_verify(command, &left, err));
+    if (json_object_get(command, "review") != NULL) { /* a migration may have run since the plan */
+        DR_AUTO(review) struct dr_review found = {0};
+        DR_TRY(dr_review_compare(dr_json_get_text(command, "store"),
+                                 json_object_get(command, "review"), &found, err));
+        DR_TRY(dr_json_set(left, "unreviewed", json_incref(found.unreviewed), err));
+    }
     DR_AUTO(free) char *text = dr_json_text_in_order(left);
     if (text == NULL) {
         return dr_fail_text(err);
@@ -111,6 +119,7 @@ struct certifier {
     const json_t *sites;
     json_t *places;                      /* a row for each site */
     json_t *found, *unsearched, *partly; /* by the independent search */
+    json_t *unreviewed;                  /* borrowed from the command; or NULL */
     size_t left_parents;                 /* so many rows of `found` come from the plan instead */
     bool has_copies;                     /* further ones are in the other copy of a reshard */
     json_int_t cleared, remaining, undecided;
@@ -201,6 +210,14 @@ static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_e
     if (left == NULL) {
         return dr_fail(err, DR_CORRUPT, "the result of step %" PRId64 " is missing", step_id);
     }
+    for (size_t i = 0; i < dr_json_get_length(left, "unreviewed"); i++) {
+        json_t *row = json_array_get(json_object_get(left, "unreviewed"), i);
+        bool is_known = false;
+        for (size_t k = 0; k < json_array_size(c->unreviewed); k++) {
+            is_known |= json_equal(json_array_get(c->unreviewed, k), row);
+        }
+        (void)json_array_append(is_known ? NULL : c->unreviewed, row);
+    }
     if (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
         json_array_extend(c->partly, json_object_get(left, "partly_searched")) != 0 ||
         json_array_extend(c->unsearched, json_object_get(left, "not_searched")) != 0) {
@@ -212,10 +229,14 @@ static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_e
 /* Whether a row of the independent search is about the store, and unless it is NULL, the table. */
 static bool is_listed(const struct certifier *c, const json_t *store, const json_t *table)
 {
-    const json_t *lists[] = {c->found, c->unsearched, c->partly};
+    const json_t *lists[] = {c->found, c->unsearched, c->partly, c->unreviewed};
     for (size_t k = 0; k < sizeof lists / sizeof lists[0]; k++) {
         for (size_t i = 0; i < json_array_size(lists[k]); i++) {
-            const json_t *row = json_array_get(lists[k], i), *own = json_object_get(row, "table");
+            const json_t *row = json_array_get(lists[k], i);
+            const char *database = dr_json_get_text(row, "database");
+            DR_AUTO(json)
+            json_t *own = json_sprintf("%s%s%s", dr_or_empty(database), database != NULL ? "." : "",
+                                       dr_json_get_string(row, "table"));
             if (json_equal(json_object_get(row, "store"), store) &&
                 !dr_json_get_flag(row, "not_personal") &&
                 (table == NULL || json_equal(own, table) ||
@@ -337,6 +358,11 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "points. Finish the reshard or roll it back, or delete that copy if the reshard was "
                "stopped, and erase again.";
     }
+    if (json_array_size(c->unreviewed) > 0) {
+        return "NOT VERIFIED. Columns that touch the person are new or changed since the review. "
+               "Roll back, correct the map or list them under \"not_personal\", run drover subject "
+               "review, and erase again.";
+    }
     if (!is_all_kept) {
         return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
                "items are somebody else's, add their columns to the map, give the person's earlier "
@@ -376,6 +402,10 @@ static const char *result_of(const json_t *facts)
 {
     if (dr_json_get_integer(facts, "held") > 0) {
         return "Verified, except for items under a legal hold. Erase again when it is released.";
+    }
+    if (dr_json_get_length(facts, "unmasked") > 0 && !dr_json_get_flag(facts, "schema_reviewed")) {
+        return "Verified, except what is listed as kept or unmasked. Nobody has reviewed whether "
+               "the unmasked columns are personal.";
     }
     if (dr_json_get_length(facts, "partly_searched") > 0) {
         return "Verified, except what is listed as kept, and free text that the map "
@@ -432,6 +462,10 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "still_found", json_incref(c->found));
     dr_json_put(&facts, "not_searched", json_incref(c->unsearched));
     dr_json_put(&facts, "partly_searched", json_incref(c->partly));
+    dr_json_put(&facts, "schema_reviewed",
+                json_boolean(dr_json_get_flag(command, "schema_reviewed")));
+    (void)json_object_set(facts, "unreviewed", c->unreviewed);
+    (void)json_object_set(facts, "unmasked", json_object_get(command, "unmasked"));
     dr_json_put(&facts, "stores", stores_json(c));
     dr_json_put(&facts, "places", json_incref(c->places));
     dr_json_put(&facts, "reasons", reasons);
@@ -513,6 +547,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
         struct certifier c = {.queue = env->queue,
                               .lease = lease,
                               .sites = json_object_get(command, "sites"),
+                              .unreviewed = json_object_get(command, "unreviewed"),
                               .places = json_array(),
                               .found = json_array(),
                               .unsearched = json_array(),

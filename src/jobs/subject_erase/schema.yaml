@@ -9,5 +9,6 @@ subject.erase:
     known: {type: object, description: 'identifiers that count as found, such as {"users.id": [42]}'}
     map: {<<: *map, type: [object, string], description: "the map, or its text"}
     map_name: {<<: *text, description: the map's name in messages}
+    map_reviewed: {<<: *text, description: the text of the reviewed schema of "map"}
     replay: {<<: *flag, description: erase again whoever was erased before}
     since: {<<: *id, description: only the erasures since this date}

@@ -438,6 +438,7 @@ void subject_search_fini(struct subject_search *s)
         struct subject_site *site = s->site[i];
         fini_items(site);
         dr_set_fini(&site->names);
+        dr_set_fini(&site->fields);
         dr_set_fini(&site->wanted);
         json_decref(site->spellings);
         dr_set_fini(site->blind_paths);

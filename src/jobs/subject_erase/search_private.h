@@ -59,6 +59,7 @@ struct subject_site {
     const char *joined;   /* a person's site whose keys may be given out again: the column with the
                              time of a row's creation, or NULL */
     struct dr_set names;  /* the fields with the name of its person, or else of a guest */
+    struct dr_set fields; /* all paths of the documents that are to be masked */
     struct dr_set wanted; /* the paths that other places take values from */
     const char **wanted_by;     /* for each of those, its line in the map */
     struct dr_set traced;       /* the columns that traces.c needs, each with a SUBJECT_TRACE_* */
@@ -413,6 +414,9 @@ void subject_traces_follow(struct subject_search *s); /* after the last pass */
 /* Whether `reasons`, a store's "not_personal", has the table, or unless it is NULL its column. */
 bool subject_is_excused(const json_t *reasons, const char *schema, const char *table,
                         const char *column);
+
+/* review.c: adds the paths of a document, or of its part at `path`, to site->fields. */
+void subject_review_see(struct subject_site *site, const char *path, json_t *value);
 
 /* ---- items.c: the other stores ---- */
 

@@ -562,6 +562,7 @@ static void prepare(struct preparer *p, bool has_holds)
         compare_places(p);
         add_all_steps(p);
         subtract_overlaps(p->erasure);
+        subject_review(e);
     }
     if (subject_ok(s)) {
         e->record = record_new_people(p);

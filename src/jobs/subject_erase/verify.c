@@ -4,7 +4,7 @@
  * read too, except in a huge table whose first rows hold nobody's. A worker's thread.
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND}, "not_personal": as in the map,
- *           "databases": {NAME: {TABLE: MAPPED}}}
+ *           "databases": {NAME: {TABLE: MAPPED}}, "review": from dr_review_scope, for runner.c}
  * MAPPED: {"key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
  *          "kept_ids": {ID IN HEX: true}, or null if unknown, "id_columns": [COLUMN],
  *          "conditions": {COLUMN OF A "when": null},

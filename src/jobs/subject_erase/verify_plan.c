@@ -6,6 +6,7 @@
 #include "base/json_write.h"
 #include "base/unicode.h"
 #include "engine/privacy/subject/guess.h"
+#include "engine/privacy/subject/review.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/table/outline.h"
 #include "store/mask.h"
@@ -269,6 +270,9 @@ json_t *subject_verify_commands(struct subject_search *s)
             subject_put(s, store, "is_sql", json_boolean(place->traits->is_sql));
             (void)json_object_update(member(store, "not_personal"),
                                      json_object_get(s->map->not_personal, place->store));
+            if (s->map->reviewed != NULL && s->site[i]->is_listed) {
+                (void)json_object_set_new(store, "review", dr_review_scope(s->map, place));
+            }
             add_site(&p, s->site[i], member(store, "databases"));
         }
     }

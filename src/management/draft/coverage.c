@@ -9,6 +9,7 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "engine/privacy/subject/review.h"
 #include "engine/privacy/subject/store.h"
 #include "management/draft/draft_private.h"
 #include "obs/log.h"
@@ -21,6 +22,7 @@ struct check {
     json_t *findings, *warnings;
     json_int_t tables, covered, excused;
     struct dr_str *text, *warning_text;
+    json_t *reviewed; /* {"STORE DATABASE TABLE": false} for changed tables, and {STORE: true} */
 };
 
 /* The store that is being looked at. */
@@ -59,15 +61,20 @@ static bool map_fails_on(const struct dr_subject_map *m, const char *type)
                      : has_type(m->fail_on, type);
 }
 
-/* Takes `columns`. Returns the text that the finding's line belongs in. */
-static struct dr_str *add_finding(struct check *c, const char *type, bool always_fails,
-                                  const char *store, const char *database, const char *table,
-                                  json_t *columns, const char *place)
+static bool is_requested(const struct check *c, const char *type)
 {
-    bool fails = always_fails || has_type(c->query->fail_on, type);
+    bool fails = has_type(c->query->fail_on, type);
     for (size_t i = 0; !fails && i < c->query->map_count; i++) {
         fails = map_fails_on(c->query->map[i], type);
     }
+    return fails;
+}
+
+/* Takes `columns`. Returns the text that the finding's line belongs in. */
+static struct dr_str *add_finding(struct check *c, const char *type, bool fails, const char *store,
+                                  const char *database, const char *table, json_t *columns,
+                                  const char *place)
+{
     dr_json_push(fails ? &c->findings : &c->warnings,
                  json_pack("{s:s, s:s, s:s?, s:s?, s:o, s:s?}", "type", type, "store", store,
                            "database", database, "table", table, "columns", columns, "place",
@@ -240,15 +247,18 @@ static bool is_plainly_personal(const json_t *table, const json_t *names)
 static void judge(struct check *c, const struct site *s, const json_t *table)
 {
     DR_AUTO(json) json_t *columns = draft_personal_columns(table);
+    DR_AUTO(free) char *key = dr_asprintf("%s %s %s", s->name, database_of(table), name_of(table));
+    const bool is_reviewed =
+        dr_json_get_flag(c->reviewed, s->name) && !json_object_get(c->reviewed, key);
     c->tables++;
     if (dr_json_get_flag(table, "is_placed")) {
         c->covered++;
     } else if (dr_json_get_flag(table, "is_excused")) {
         c->excused++;
     } else if (columns == NULL || json_array_size(columns) > 0) {
-        struct dr_str *text =
-            add_finding(c, "unmapped", is_plainly_personal(table, columns), s->name,
-                        database_of(table), name_of(table), json_incref(columns), NULL);
+        struct dr_str *text = add_finding(
+            c, "unmapped", is_plainly_personal(table, columns) || is_requested(c, "unmapped"),
+            s->name, database_of(table), name_of(table), json_incref(columns), NULL);
         dr_str_addf(text, "%s: ", s->name);
         draft_add_table(text, s->outline, table);
         draft_add_names(text,
@@ -261,10 +271,10 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
          !dr_json_get_flag(table, "is_excused") && i < json_array_size(columns_of(table)); i++) {
         const json_t *column = json_array_get(columns_of(table), i);
         const struct draft_doubt *doubt = draft_doubt_about(s->outline, table, column);
-        if (doubt != NULL) {
-            struct dr_str *text =
-                add_finding(c, doubt->type, false, s->name, database_of(table), name_of(table),
-                            json_pack("[s]", name_of(column)), NULL);
+        if (doubt != NULL && (!is_reviewed || is_requested(c, doubt->type))) {
+            struct dr_str *text = add_finding(c, doubt->type, is_requested(c, doubt->type), s->name,
+                                              database_of(table), name_of(table),
+                                              json_pack("[s]", name_of(column)), NULL);
             dr_str_addf(text, "%s: ", s->name);
             draft_add_column(text, s->outline, table, name_of(column));
             dr_str_addf(text, " %s\n", doubt->text);
@@ -345,12 +355,61 @@ static enum dr_code check_source(struct check *c, const struct dr_draft_source *
                        source->database != NULL ? source->database : "", err);
 }
 
+/* Adds rows of struct dr_review. */
+static void add_rows(struct check *c, const json_t *rows, const char *type, bool fails,
+                     const char *what)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        const char *store = dr_json_get_text(row, "store"), *table = dr_json_get_text(row, "table");
+        DR_AUTO(free) char *key = dr_asprintf("%s %s %s", store, database_of(row), table);
+        struct dr_str *text = add_finding(c, type, fails, store, database_of(row), table,
+                                          json_incref((json_t *)columns_of(row)), NULL);
+        set_mark(c->reviewed, key, false);
+        dr_str_addf(text, "%s: %s.", store, database_of(row));
+        draft_add_name(text, table);
+        draft_add_names(text, what, columns_of(row));
+        dr_str_addc(text, '\n');
+    }
+}
+
+static enum dr_code check_review(struct check *c, const struct dr_subject_map *m,
+                                 const struct dr_subject_place *p, struct dr_err *err)
+{
+    static const char changed[] = " has columns that are new or changed since the review: ";
+    DR_AUTO(review) struct dr_review found = {0};
+    DR_AUTO(json) json_t *scope = dr_review_scope(m, p);
+    if (scope == NULL) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_review_compare(p->url, scope, &found, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "%s", p->store);
+        return rc;
+    }
+    if (m->reviewed != NULL) {
+        set_mark(c->reviewed, p->store, true);
+        add_rows(c, found.unreviewed, "unreviewed", c->query->schemas == NULL, changed);
+        add_rows(c, found.unrelated, "changed",
+                 c->query->schemas == NULL && is_requested(c, "changed"), changed);
+    }
+    if (m->reviewed == NULL || c->query->schemas != NULL) {
+        add_rows(c, found.unmasked, "unmasked", false, " keeps these columns in masked rows: ");
+    }
+    (void)json_object_set(c->query->schemas, p->store, found.schema);
+    return DR_OK;
+}
+
 static enum dr_code check_all(struct check *c, struct dr_err *err)
 {
     const struct dr_coverage_query *q = c->query;
     for (size_t i = 0; i < q->map_count; i++) {
         for (uint32_t k = 0; k < q->map[i]->place_count; k++) {
+            DR_TRY(check_review(c, q->map[i], q->map[i]->place[k], err));
             DR_TRY(check_place(c, q->map[i]->place[k], err));
+        }
+        if (q->map[i]->reviewed == NULL && q->schemas == NULL) {
+            dr_str_addf(c->warning_text, DR_REVIEW_IS_MISSING "\n", q->map[i]->name);
         }
     }
     for (size_t i = 0; i < q->source_count; i++) {
@@ -369,6 +428,7 @@ enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t *
 {
     struct check c = {.query = query,
                       .seen = json_array(),
+                      .reviewed = json_object(),
                       .findings = json_array(),
                       .warnings = json_array(),
                       .text = text_out,
@@ -387,5 +447,6 @@ enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t *
     json_decref(c.findings);
     json_decref(c.warnings);
     json_decref(c.seen);
+    json_decref(c.reviewed);
     return rc;
 }

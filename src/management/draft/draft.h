@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Drafts files from what a database holds, and checks maps against it. These calls only read, and
- * block for the stores. Any thread. */
+/* Drafts files from what a database holds, and checks maps against it. These calls only read the
+ * stores, and block. Any thread. */
 #pragma once
 
 #include "base/str.h"
@@ -32,7 +32,12 @@ struct dr_coverage_query {
     const struct dr_draft_source *source; /* further stores, which no map needs to name */
     size_t source_count;
     const json_t *fail_on; /* types of finding, beside those of the maps; or NULL */
+    /* NULL, or an object that gets today's schemas of the one map. Changes are then not findings.
+     */
+    json_t *schemas;
 };
+/* Writes those schemas beside the map at `path`. */
+DR_MUST enum dr_code dr_draft_save_review(const char *path, json_t *schemas, struct dr_err *err);
 /* {"tables", "covered", "not_personal": counts, "findings" and "warnings": [{"type", "store",
  * "database", "table", "columns", "place"}]}; docs/guides/erasure.md has the types. `text_out` and
  * `warnings_out` get the same for people, one a line. */

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "engine/privacy/subject/review.h"
 #include "engine/request/paths.h"
 #include "engine/schema/schema.h"
 #include "obs/log.h"
@@ -573,6 +574,7 @@ enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_
     if (rc == DR_OK) {
         m->json = json_incref(dr_yaml_root(r.document));
         m->arena = dr_arena_create(BLOCK_BYTES);
+        m->name = dr_arena_strdup(m->arena, name);
         rc = read_map(&r);
     }
     dr_yaml_destroy(r.document);
@@ -607,6 +609,8 @@ enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, 
 {
     char found[PATH_MAX];
     DR_AUTO(secret) char *text = NULL;
+    DR_AUTO(free) char *reviewed = NULL;
+    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
     *out = NULL;
     path = path != NULL ? path : find_default(found);
     if (path == NULL) {
@@ -615,11 +619,14 @@ enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, 
                        "drover subject map drafts one",
                        default_folder);
     }
-    enum dr_code rc = dr_text_load(path, DR_YAML_BYTES_MAX, &text, err);
-    if (rc == DR_OK) {
-        rc = dr_subject_map_parse(dr_text_source(path), text, out, err);
-    }
-    return rc == DR_NOT_FOUND ? DR_INPUT : rc;
+    const enum dr_code rc = dr_text_load(path, DR_YAML_BYTES_MAX, &text, err);
+    DR_TRY(rc == DR_NOT_FOUND ? DR_INPUT : rc);
+    DR_TRY(dr_review_load(path, &reviewed, err));
+    DR_TRY(dr_subject_map_parse(dr_text_source(path), text, &map, err));
+    DR_TRY(dr_review_parse(map, reviewed, err));
+    *out = map;
+    map = NULL;
+    return DR_OK;
 }
 
 void dr_subject_map_destroy(struct dr_subject_map *m)
@@ -627,6 +634,7 @@ void dr_subject_map_destroy(struct dr_subject_map *m)
     if (m != NULL) {
         dr_arena_destroy(m->arena);
         json_decref(m->json);
+        json_decref(m->reviewed);
         dr_free(m);
     }
 }

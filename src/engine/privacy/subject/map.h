@@ -93,7 +93,9 @@ struct dr_subject_place {
 
 struct dr_subject_map {
     struct dr_arena *arena;
-    json_t *json; /* as it was read */
+    const char *name; /* for messages; its path if it was loaded */
+    json_t *json;     /* as it was read */
+    json_t *reviewed; /* see review.h; or NULL */
     uint32_t identity_count, place_count;
     const char *identity[DR_SUBJECT_IDENTITIES_MAX];
     struct dr_subject_place **place; /* sources and roots come before those that need them */
@@ -103,13 +105,14 @@ struct dr_subject_map {
 };
 
 /* What "fail_on" and --fail-on accept. */
-#define DR_SUBJECT_FINDING_TYPES "unmapped missing review unsearched polymorphic key_value json all"
+#define DR_SUBJECT_FINDING_TYPES                                                                   \
+    "unmapped missing review unsearched polymorphic key_value json unreviewed changed all"
 
 /* Parses YAML or JSON. `name` is shown in messages. DR_INPUT, with the line, for a mistake, a
  * cycle, an unknown store, or a place that no identity reaches. */
 DR_MUST enum dr_code dr_subject_map_parse(const char *name, const char *text,
                                           struct dr_subject_map **out, struct dr_err *err);
-/* The same from a file. NULL: the default map, and DR_INPUT if there is none. */
+/* The same from a file, with its review. NULL: the default map, and DR_INPUT if there is none. */
 DR_MUST enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out,
                                          struct dr_err *err);
 void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */

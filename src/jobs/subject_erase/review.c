@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tells the plan and the certificate which columns nobody has reviewed, and which ones stay in
+ * masked items. The search's thread. */
+#include "engine/privacy/subject/review.h"
+
+#include <string.h>
+
+#include "data/warning.h"
+#include "jobs/subject_erase/kind_private.h"
+
+enum { FIELDS_MAX = 2000, TABLES_SHOWN = 5 };
+
+/* A member that begins with "$" is a value in Extended JSON. */
+// NOLINTNEXTLINE(misc-no-recursion)
+void subject_review_see(struct subject_site *site, const char *path, json_t *value)
+{
+    const char *key;
+    json_t *member;
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        subject_review_see(site, path, json_array_get(value, i));
+    }
+    json_object_foreach(value, key, member)
+    {
+        DR_AUTO(free) char *inner = dr_asprintf("%s%s%s", path, path[0] != '\0' ? "." : "", key);
+        subject_review_see(site, key[0] == '$' ? path : inner, key[0] == '$' ? NULL : member);
+    }
+    if (!json_is_object(value) && !json_is_array(value) && site->fields.count < FIELDS_MAX) {
+        DR_AUTO(free) char *cut = dr_strdup(path);
+        dr_review_cut_path(cut);
+        (void)dr_set_add_text(&site->fields, cut);
+    }
+}
+
+static void warn(struct subject_search *s, const char *name, const char *what,
+                 const json_t *columns, const char *advice)
+{
+    DR_AUTO(str) struct dr_str list = {0};
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        dr_str_addf(&list, "%s%s", i > 0 ? ", " : "",
+                    json_string_value(json_array_get(columns, i)));
+    }
+    dr_warn(s->warnings, DR_WARN_NOT_REVIEWED, "%s: %s: %s%s", name, what, dr_str_text(&list),
+            advice);
+}
+
+static void list_unmasked(struct subject_erasure *e, const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    DR_AUTO(json) json_t *columns = json_array();
+    for (size_t i = 0; i < (t != NULL ? t->column_count : site->fields.count); i++) {
+        const char *name = t != NULL ? t->column[i].name : dr_set_key(&site->fields, i, NULL);
+        if (!dr_review_covers(site->place->mask, name)) {
+            dr_json_push(&columns, json_string(name));
+        }
+    }
+    if (json_array_size(columns) > 0) {
+        subject_push(&e->search, e->unmasked,
+                     json_pack("{s:s, s:O}", "place", site->name, "columns", columns));
+    }
+    if (json_array_size(columns) > 0 && e->map->reviewed == NULL) {
+        warn(&e->search, site->name, "these stay after masking", columns, "");
+    }
+}
+
+static void compare_store(struct subject_erasure *e, const struct subject_site *first)
+{
+    struct subject_search *s = &e->search;
+    DR_AUTO(review) struct dr_review found = {0};
+    DR_AUTO(json) json_t *scope = dr_review_scope(e->map, first->place);
+    for (size_t i = 0; scope != NULL && i < e->map->place_count; i++) {
+        if (s->site[i]->fields.count > 0 &&
+            strcmp(s->site[i]->place->store, first->place->store) == 0) {
+            dr_review_add_fields(scope, s->site[i]->place, &s->site[i]->fields);
+        }
+    }
+    if (scope != NULL &&
+        subject_check(s, first, dr_review_compare(first->place->url, scope, &found, &s->err))) {
+        (void)json_array_extend(e->unreviewed, found.unreviewed);
+    }
+}
+
+void subject_review(struct subject_erasure *e)
+{
+    struct subject_search *s = &e->search;
+    e->unreviewed = json_array();
+    e->unmasked = json_array();
+    for (size_t i = 0; subject_ok(s) && i < e->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (e->map->reviewed != NULL) {
+            compare_store(e, site);
+        } else if (site->place->traits->has_outline) {
+            dr_warn(s->warnings, DR_WARN_NOT_REVIEWED, DR_REVIEW_IS_MISSING, e->map->name);
+        }
+        if (site->action == DR_SUBJECT_MASK && !site->is_mention && site->count > 0) {
+            list_unmasked(e, site);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(e->unreviewed) && i < TABLES_SHOWN; i++) {
+        const json_t *row = json_array_get(e->unreviewed, i);
+        warn(s, dr_json_get_text(row, "table"), "new or changed since the review",
+             json_object_get(row, "columns"),
+             "; the erasure will not be verified, so see drover subject check first");
+    }
+}
