@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "engine/outside/hook.h"
 #include "management/health.h"
-#include "management/hook.h"
 
 enum { COUNT_MAX = 1000000000 };
 

@@ -11,6 +11,7 @@
 #include "base/named.h"
 #include "base/words.h"
 #include "engine/option.h"
+#include "engine/outside/outside.h"
 #include "engine/schema/schema.h"
 #include "management/health.h"
 #include "management/notify.h"
@@ -173,8 +174,10 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_object(&r, "alerts", false, &schedule);
     (void)dr_jr_object(&r, dr_jr_spelling(&r, "maintenance", "tend"), false, &schedule);
     (void)dr_jr_object(&r, "notify", false, &schedule);
+    (void)dr_jr_object(&r, "outside", false, &(const json_t *){NULL});
     DR_TRY(read_route_sections(&r, name, err));
     DR_TRY(dr_jr_finish(&r));
+    DR_TRY(dr_outside_configure(json_object_get(c->json, "outside"), name, err));
     if (encryption != NULL) {
         DR_TRY(read_encryption(c, encryption, name, err));
     }
@@ -227,6 +230,7 @@ enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err
 void dr_config_fini(struct dr_config *c)
 {
     dr_named_clear();
+    (void)(dr_outside_configure(NULL, NULL, NULL) == DR_OK);
     json_decref(c->json);
     dr_free(c->policies);
     memset(c, 0, sizeof *c);

@@ -12,11 +12,11 @@
 #include "engine/encryption/encryption.h"
 #include "engine/expiry/erasures.h"
 #include "engine/operation/show.h"
+#include "engine/outside/hook.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/watch.h"
-#include "management/hook.h"
 #include "management/outbox.h"
 #include "management/policy/policy.h"
 

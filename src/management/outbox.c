@@ -4,14 +4,11 @@
 
 #include "base/backoff.h"
 #include "base/mem.h"
-#include "management/hook.h"
+#include "engine/outside/hook.h"
 
 enum { SEND_MS_MAX = 10000 };
 
-static const struct {
-    const char *name;
-    enum dr_code (*send)(const char *target, const char *text, struct dr_err *err);
-} ways[DR_OUTBOX_HOOKS] = {{"webhook", dr_hook_post}, {"command", dr_hook_run}};
+static const char *const ways[DR_OUTBOX_HOOKS] = {"webhook", "command"};
 
 void dr_outbox_init(struct dr_outbox *o, const char *webhook, const char *command, const char *what,
                     struct dr_log *log)
@@ -33,7 +30,7 @@ void dr_outbox_load(struct dr_outbox *o, const json_t *document)
 {
     for (int i = 0; i < DR_OUTBOX_HOOKS; i++) {
         struct dr_outbox_hook *h = &o->hook[i];
-        json_t *stored = json_object_get(document, ways[i].name);
+        json_t *stored = json_object_get(document, ways[i]);
         json_decref(h->unsent);
         h->unsent = h->target != NULL && json_is_array(stored) ? json_incref(stored) : json_array();
     }
@@ -43,7 +40,7 @@ int dr_outbox_store(const struct dr_outbox *o, json_t *document)
 {
     int bad = 0;
     for (int i = 0; i < DR_OUTBOX_HOOKS; i++) {
-        bad |= json_object_set(document, ways[i].name, o->hook[i].unsent);
+        bad |= json_object_set(document, ways[i], o->hook[i].unsent);
     }
     return bad;
 }
@@ -58,7 +55,7 @@ enum dr_code dr_outbox_add(struct dr_outbox *o, json_t *message, struct dr_err *
         }
         if (json_array_size(h->unsent) >= DR_OUTBOX_MESSAGES_MAX) {
             dr_log(o->log, DR_LOG_WARN, "the oldest unsent message is dropped", "by=%s what=%s",
-                   ways[i].name, o->what);
+                   ways[i], o->what);
             (void)json_array_remove(h->unsent, 0);
         }
         bad |= json_array_append(h->unsent, message);
@@ -71,15 +68,16 @@ static void deliver(struct dr_outbox *o, int i, const struct dr_delivery *d)
 {
     static const struct dr_backoff backoff = {.first_ms = 1000, .max_ms = 60000};
     struct dr_outbox_hook *h = &o->hook[i];
+    const struct dr_hook hook = {i == 0 ? h->target : NULL, h->target, .timeout_ms = DR_HOOK_MS};
     const dr_mono_ms until = dr_mono_now() + SEND_MS_MAX;
     while (json_array_size(h->unsent) > 0 && dr_mono_now() < until &&
            (d->may_send == NULL || d->may_send(d->arg))) {
         struct dr_err err = {0};
         DR_AUTO(free) char *text = dr_json_text(json_array_get(h->unsent, 0));
-        enum dr_code rc = text == NULL ? dr_fail_text(&err) : ways[i].send(h->target, text, &err);
+        enum dr_code rc = text == NULL ? dr_fail_text(&err) : dr_hook_send(&hook, text, &err);
         if (rc != DR_OK) {
             dr_log(o->log, DR_LOG_WARN, "a message could not be sent and is kept",
-                   "by=%s what=%s why=%s", ways[i].name, o->what, err.msg);
+                   "by=%s what=%s why=%s", ways[i], o->what, err.msg);
             h->retry_at =
                 dr_mono_now() + (dr_mono_ms)dr_backoff_ms(&backoff, ++h->failures, dr_random());
             return;

@@ -144,6 +144,7 @@ enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct dr_masks
 {
     DR_AUTO(json) json_t *j = NULL;
     DR_TRY(dr_json_parse("mask", text, strlen(text), &j, err));
+    (void)json_object_del(j, "$elements"); /* for the adapter, which masks only some of an array */
     return dr_masks_parse(j, "mask", a, out, err);
 }
 

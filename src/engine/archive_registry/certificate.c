@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Stores certificates and shows them. Only workers change them. */
+/* Stores certificates and shows them. Any thread. */
 #include "engine/archive_registry/certificate.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 #include "base/html.h"
 #include "base/words.h"
@@ -14,7 +16,15 @@
 
 enum { WORD_BYTES = 64, LABEL_WIDTH = 22 };
 
-static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
+/* Against other threads and processes, until the result is closed. Without the folder, there is
+ * nothing to change. */
+static int lock_folder(struct dr_queue *q)
+{
+    DR_AUTO(free) char *path = dr_asprintf("%s/certificates", dr_queue_data_dir(q));
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    (void)flock(fd, LOCK_EX);
+    return fd;
+}
 
 static const char *name_of(int64_t op_id, const char *type, char name[WORD_BYTES])
 {
@@ -208,12 +218,21 @@ enum dr_code dr_certificate_load(const char *data_dir, int64_t op_id, json_t **o
     return dr_document_load(data_dir, name_of(op_id, "json", name), out, err);
 }
 
-static bool add_restore(json_t *facts, json_t *entry, bool is_copy)
+struct restore {
+    json_t *entry;
+    bool is_copy;
+};
+
+static bool add_restore(void *arg, json_t *facts)
 {
+    json_t *entry = ((struct restore *)arg)->entry;
+    const bool is_copy = ((struct restore *)arg)->is_copy;
     const json_t *operation = json_object_get(entry, "operation");
     int bad = json_object_set_new(facts, "amended", json_true());
     bad |= is_copy ? 0 : json_object_set_new(facts, "verified", json_false());
     if (!is_copy && json_object_get(facts, "result") != NULL) {
+        (void)json_object_del(facts, "stores_verified"); /* see engine/outside */
+        (void)json_object_del(facts, "stores_result");
         bad |= json_object_set_new(facts, "result",
                                    json_string("NOT VERIFIED. Items were restored afterwards."));
     }
@@ -229,46 +248,51 @@ static bool add_restore(json_t *facts, json_t *entry, bool is_copy)
     return (bad | json_array_append(list, entry)) == 0;
 }
 
-struct restore {
-    json_t *entry;
-    bool is_copy;
+struct edit {
+    dr_certificate_editor edit;
+    void *arg;
 };
 
 static char *amend_text(void *arg, const char *text)
 {
-    const struct restore *r = arg;
+    const struct edit *e = arg;
     DR_AUTO(json) json_t *facts = json_loads(text, JSON_ALLOW_NUL, NULL);
-    return add_restore(facts, r->entry, r->is_copy) ? dr_json_text_in_order(facts) : NULL;
+    return e->edit(e->arg, facts) ? dr_json_text_in_order(facts) : NULL;
 }
 
-enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *entry, bool is_copy,
-                                  struct dr_err *err)
+enum dr_code dr_certificate_edit(struct dr_queue *q, int64_t op_id, dr_certificate_editor edit,
+                                 void *arg, struct dr_err *err)
 {
     char name[WORD_BYTES];
     DR_AUTO(json) json_t *facts = NULL;
     if (dr_queue_is_shared(q)) { /* another daemon may be amending it too */
         return dr_queue_amend_document(q, name_of(op_id, "json", name), amend_text,
-                                       &(struct restore){entry, is_copy}, err);
+                                       &(struct edit){edit, arg}, err);
     }
-    (void)pthread_mutex_lock(&changing);
+    const int lock = lock_folder(q);
     enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
     if (rc == DR_OK && facts != NULL) {
-        rc = add_restore(facts, entry, is_copy) ? dr_certificate_write(q, op_id, facts, err)
-                                                : dr_fail_text(err);
+        rc = edit(arg, facts) ? dr_certificate_write(q, op_id, facts, err) : dr_fail_text(err);
     }
-    (void)pthread_mutex_unlock(&changing);
+    (void)close(lock);
     return rc;
+}
+
+enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *entry, bool is_copy,
+                                  struct dr_err *err)
+{
+    return dr_certificate_edit(q, op_id, add_restore, &(struct restore){entry, is_copy}, err);
 }
 
 enum dr_code dr_certificate_withdraw(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     char name[WORD_BYTES];
-    (void)pthread_mutex_lock(&changing);
+    const int lock = lock_folder(q);
     enum dr_code rc = dr_queue_remove_document(q, name_of(op_id, "json", name), err);
     if (rc == DR_OK && !dr_queue_is_shared(q)) {
         rc = dr_queue_remove_document(q, name_of(op_id, "html", name), err);
     }
-    (void)pthread_mutex_unlock(&changing);
+    (void)close(lock);
     return rc;
 }
 
@@ -334,8 +358,9 @@ static void print_list(json_t *list, struct dr_str *out)
 
 json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
 {
-    static const char *const keys[] = {"verified",        "result",  "still_found", "not_searched",
-                                       "partly_searched", "refused", "unreviewed"};
+    static const char *const keys[] = {
+        "verified", "result",  "still_found",     "not_searched",  "partly_searched",
+        "refused",  "outside", "stores_verified", "stores_result", "unreviewed"};
     struct dr_err ignored = {0};
     json_t *facts = NULL, *verdict = NULL;
     if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&
@@ -358,6 +383,8 @@ void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)
     {
         if (json_array_size(value) > 0) {
             print_list(value, out);
+        } else if (strcmp(key, "stores_result") == 0) {
+            dr_str_addf(out, "In the stores: %s\n", json_string_value(value));
         }
     }
 }

@@ -21,6 +21,11 @@ DR_MUST enum dr_code dr_certificate_load(const char *data_dir, int64_t op_id, js
                                          struct dr_err *err);
 /* Removes it, if there is one: a rollback makes it untrue. */
 DR_MUST enum dr_code dr_certificate_withdraw(struct dr_queue *q, int64_t op_id, struct dr_err *err);
+/* Changes it, if there is one, without losing another process's change. `edit` may run twice, must
+ * not use the queue, and returns false on a failure. Durable. */
+typedef bool (*dr_certificate_editor)(void *arg, json_t *facts);
+DR_MUST enum dr_code dr_certificate_edit(struct dr_queue *q, int64_t op_id,
+                                         dr_certificate_editor edit, void *arg, struct dr_err *err);
 /* Records a restore in the list "restores", if there is a certificate. `entry` is a flat object,
  * and replaces the one with the same "operation". Unless the rows were only copied elsewhere, the
  * certificate no longer says "verified". Durable. */

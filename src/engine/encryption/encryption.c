@@ -10,6 +10,7 @@
 #include "engine/encryption/encryption_private.h"
 #include "engine/plan/builder.h"
 #include "engine/privacy/tombstones/record.h"
+#include "engine/queue/children.h"
 
 enum { LABEL_BYTES = 48, ARENA_BLOCK_BYTES = 16 * 1024 };
 
@@ -212,6 +213,20 @@ static enum dr_code open_command(const struct dr_cipher_key *key, const char *st
 {
     DR_AUTO(json) json_t *j = dr_json_parse_stored(stored, strlen(stored));
     return dr_cipher_open_text(key, "command", dr_json_get_text(j, "sealed"), out, err);
+}
+
+enum dr_code dr_encryption_last_command(struct dr_queue *q, int64_t op_id, json_t **out,
+                                        struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str stored = {0};
+    DR_AUTO(free) char *text = NULL;
+    struct dr_cipher_key key;
+    DR_TRY(dr_queue_last_command(q, op_id, &stored, err));
+    DR_TRY(dr_encryption_key(q, op_id, &key, err));
+    const enum dr_code rc = open_command(&key, dr_str_text(&stored), &text, err);
+    dr_cipher_key_wipe(&key);
+    return rc == DR_OK ? dr_json_parse_upto("step", text, strlen(text), strlen(text), out, err)
+                       : rc;
 }
 
 static size_t label_cursor(const struct dr_lease *l, char label[LABEL_BYTES])

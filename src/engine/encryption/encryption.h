@@ -62,6 +62,8 @@ DR_MUST enum dr_code dr_encryption_steps(struct dr_queue *q, int64_t op_id,
                                          enum dr_step_status status, int64_t after,
                                          struct dr_step *step, uint32_t max, uint32_t *count_out,
                                          struct dr_err *err);
+DR_MUST enum dr_code dr_encryption_last_command(struct dr_queue *q, int64_t op_id, json_t **out,
+                                                struct dr_err *err);
 /* The whole request, as a step needs it. Free it with dr_free. */
 DR_MUST enum dr_code dr_encryption_request(struct dr_queue *q, int64_t op_id, char **out,
                                            struct dr_err *err);

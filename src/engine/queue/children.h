@@ -14,3 +14,6 @@ DR_MUST enum dr_code dr_queue_next_child(struct dr_queue *q, int64_t parent_id, 
  * parent is rolling back. Durable. */
 DR_MUST enum dr_code dr_queue_roll_back_child(struct dr_queue *q, int64_t child_id,
                                               struct dr_err *err);
+/* Appends the stored command of the parent's last step. */
+DR_MUST enum dr_code dr_queue_last_command(struct dr_queue *q, int64_t op_id, struct dr_str *out,
+                                           struct dr_err *err);

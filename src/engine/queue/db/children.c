@@ -89,3 +89,16 @@ enum dr_code dr_q_share_expiry(struct dr_queue *q, int64_t parent_id, struct dr_
         " WHERE " CHILDREN_OF_1 " AND archive_days>0";
     return dr_q_run(&q->w, err, sql, "ii", parent_id, dr_queue_now(q));
 }
+
+static void take_command(struct queue_statement *st, void *out)
+{
+    dr_str_add(out, dr_q_text(st, 0));
+}
+
+enum dr_code dr_queue_last_command(struct dr_queue *q, int64_t op_id, struct dr_str *out,
+                                   struct dr_err *err)
+{
+    static const char sql[] = "SELECT query FROM steps WHERE id=(SELECT first_step+o.steps-1 FROM "
+                              "operations o WHERE o.id=?)";
+    return dr_q_each(&q->r, take_command, out, err, sql, "i", op_id);
+}

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Calls webhooks and runs command hooks. */
-#include "management/hook.h"
+#include "engine/outside/hook.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -16,29 +16,59 @@
 #include "base/build.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/text.h"
 #ifdef DROVER_HTTP
 #include "net/http/http.h"
 #endif
 
-enum { HOOK_MS = 10000, WORDS_MAX = 64 };
+enum { SECRET_BYTES_MAX = 16 * 1024 };
 
 #ifdef DROVER_HTTP
-enum dr_code dr_hook_post(const char *url, const char *text, struct dr_err *err)
+static enum dr_code make_headers(json_t *headers, struct dr_arena *a, const char **line,
+                                 struct dr_err *err)
 {
+    const char *name;
+    json_t *j;
+    json_object_foreach(headers, name, j)
+    {
+        DR_AUTO(secret) char *loaded = NULL;
+        const char *file = dr_json_get_text(j, "file"), *variable = dr_json_get_text(j, "env");
+        const char *value = variable != NULL ? getenv(variable) : json_string_value(j);
+        if (file != NULL) {
+            DR_TRY(dr_text_load(file, SECRET_BYTES_MAX, &loaded, err));
+            dr_text_keep_first_line(loaded);
+            value = loaded;
+        }
+        *line = dr_arena_printf(a, "%s: %s%s", name, dr_json_get_string(j, "prefix"),
+                                value ? value : "");
+        if (value == NULL || value[0] == '\0' || strpbrk(*line++, "\r\n") != NULL) {
+            return dr_fail(err, DR_INPUT, "the header %s has no value, or several lines", name);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code post(const struct dr_hook *hook, const char *text, struct dr_err *err)
+{
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(SECRET_BYTES_MAX);
+    const char *headers[DR_HOOK_HEADERS_MAX + 1] = {0};
+    DR_TRY(make_headers((json_t *)hook->headers, arena, headers, err));
     struct dr_http *h = NULL;
     struct dr_http_answer answer = {0};
     bool has = false;
-    const struct dr_http_config config = {.connect_timeout_ms = HOOK_MS / 2};
+    const struct dr_http_config config = {.connect_timeout_ms = DR_HOOK_MS / 2};
     const struct dr_http_request r = {.method = "POST",
-                                      .url = url,
-                                      .timeout_ms = HOOK_MS,
+                                      .url = hook->webhook,
+                                      .headers = headers,
+                                      .idempotency_key = hook->idempotency_key,
+                                      .timeout_ms = hook->timeout_ms,
                                       .body = text,
                                       .body_bytes = strlen(text),
                                       .content_type = "application/json",
                                       .is_once = true};
     DR_TRY(dr_http_create(&config, &h, err));
     enum dr_code rc = dr_http_start(h, &r, err);
-    dr_mono_ms until = dr_mono_now() + HOOK_MS + 500;
+    dr_mono_ms until = dr_mono_now() + (dr_mono_ms)hook->timeout_ms + 500;
     while (rc == DR_OK && !has && dr_mono_now() < until) {
         rc = dr_http_wait(h, 200, &answer, &has, err);
     }
@@ -46,15 +76,15 @@ enum dr_code dr_hook_post(const char *url, const char *text, struct dr_err *err)
         rc = dr_fail(err, DR_UNREACHABLE, "the webhook does not answer: %s",
                      has ? answer.detail : "no answer in time");
     } else if (rc == DR_OK && (answer.status < 200 || answer.status > 299)) {
-        rc = dr_fail(err, DR_REFUSED, "the webhook answered %u: %s", (unsigned)answer.status,
-                     answer.detail);
+        rc = dr_fail(err, DR_REFUSED, "the webhook answered %u%s%s", (unsigned)answer.status,
+                     hook->hides_reply ? "" : ": ", hook->hides_reply ? "" : answer.detail);
     }
     dr_free(answer.body);
     dr_http_destroy(h);
     return rc;
 }
 #else
-enum dr_code dr_hook_post(const char *url, const char *text, struct dr_err *err)
+static enum dr_code post(const struct dr_hook *hook, const char *text, struct dr_err *err)
 {
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("http"));
 }
@@ -75,16 +105,16 @@ static bool has_ended(void *arg)
     return got == c->pid || (got < 0 && errno != EINTR);
 }
 
-/* Waits up to HOOK_MS, then kills the program and its children. */
-static enum dr_code await(pid_t pid, const char *name, struct dr_err *err)
+/* Waits up to `ms`, then kills the program and its children. */
+static enum dr_code await(pid_t pid, uint64_t ms, const char *name, struct dr_err *err)
 {
     struct child c = {.pid = pid};
-    if (!dr_wait_ms(HOOK_MS, has_ended, &c)) {
+    if (!dr_wait_ms(ms, has_ended, &c)) {
         (void)kill(-pid, SIGKILL);
         (void)kill(pid, SIGKILL);
-        (void)dr_wait_ms(HOOK_MS, has_ended, &c);
-        return dr_fail(err, DR_BUSY, "%s took longer than %d s and was killed", name,
-                       HOOK_MS / 1000);
+        (void)dr_wait_ms(DR_HOOK_MS, has_ended, &c);
+        return dr_fail(err, DR_BUSY, "%s took longer than %g s and was killed", name,
+                       (double)ms / 1000);
     }
     if (c.status == -1 || !WIFEXITED(c.status) || WEXITSTATUS(c.status) != 0) {
         return dr_fail(err, DR_IO, "%s ended with %s %d", name,
@@ -168,22 +198,28 @@ static int start_program(char *const *word, int input, pid_t *pid_out)
     return failed;
 }
 
-enum dr_code dr_hook_run(const char *command, const char *text, struct dr_err *err)
+enum dr_code dr_hook_send(const struct dr_hook *hook, const char *text, struct dr_err *err)
 {
-    char *word[WORDS_MAX];
+    if (hook->webhook != NULL) {
+        return post(hook, text, err);
+    }
+    char *word[DR_HOOK_WORDS_MAX] = {0};
     pid_t pid = 0;
-    DR_AUTO(free) char *copy = dr_strdup(command);
+    DR_AUTO(free) char *copy = dr_strdup(hook->command != NULL ? hook->command : "");
     int input = make_input(text);
     if (input < 0) {
         return dr_fail_nomem(err);
     }
-    split_words(copy, word, WORDS_MAX);
+    split_words(copy, word, DR_HOOK_WORDS_MAX);
+    for (size_t i = 0; i < json_array_size(hook->words); i++) {
+        word[i] = (char *)json_string_value(json_array_get(hook->words, i));
+    }
     int failed = word[0] == NULL ? ENOENT : start_program(word, input, &pid);
     (void)close(input);
     if (failed != 0) {
         return dr_fail(err, DR_NOT_FOUND, "%s: %s", word[0], strerrordesc_np(failed));
     }
-    return await(pid, word[0], err);
+    return await(pid, hook->timeout_ms, word[0], err);
 }
 
 enum dr_code dr_hook_check(const char *section, const char *webhook, const char *command,
@@ -204,4 +240,29 @@ enum dr_code dr_hook_check(const char *section, const char *webhook, const char 
     return dr_fail(err, DR_INPUT, "%s.webhook: %s, or use %s.command with curl", section,
                    dr_build_advice("http"), section);
 #endif
+}
+
+enum dr_code dr_hook_check_headers(const char *section, const char *config_path, json_t *headers,
+                                   struct dr_err *err)
+{
+    const char *name, *slash = strrchr(config_path, '/');
+    json_t *j;
+    json_object_foreach(headers, name, j)
+    {
+        const char *file = dr_json_get_text(j, "file"), *text = NULL;
+        if (json_object_size(headers) > DR_HOOK_HEADERS_MAX || strpbrk(name, ": ") != NULL ||
+            (!json_is_string(j) &&
+             json_unpack(j, "{ss s?s !}", file ? "file" : "env", &text, "prefix", &text) != 0)) {
+            return dr_fail(
+                err, DR_INPUT,
+                "%s.headers: expected up to %d, each a text, {env: NAME} or {file: PATH}", section,
+                DR_HOOK_HEADERS_MAX);
+        }
+        if (file != NULL && file[0] != '/' && slash != NULL) {
+            DR_TRY(dr_json_set(
+                j, "file", json_sprintf("%.*s/%s", (int)(slash - config_path), config_path, file),
+                err));
+        }
+    }
+    return DR_OK;
 }

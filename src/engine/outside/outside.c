@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Calls the parties of an erasure, and keeps their progress in its certificate. Any thread. */
+#include "engine/outside/outside.h"
+
+#include <string.h>
+
+#include "base/date.h"
+#include "base/fault.h"
+#include "base/text.h"
+#include "engine/archive_registry/certificate.h"
+#include "engine/encryption/encryption.h"
+#include "engine/outside/hook.h"
+
+enum { TIMEOUT_S = 30, TIMEOUT_S_MAX = 600 };
+enum { RETRY_MS = 30000, DOUBLINGS_MAX = 7, SWEEP_MS = 30000 };
+
+static json_t *parties;
+
+static enum dr_code read_party(const json_t *party, const char *where, struct dr_hook *out,
+                               struct dr_err *err)
+{
+    struct dr_jr r;
+    uint64_t seconds = TIMEOUT_S;
+    *out = (struct dr_hook){.hides_reply = true};
+    dr_jr_init(&r, party, where, err);
+    bool is_valid = dr_jr_string(&r, "task", false, &(const char *){NULL}) +
+                        dr_jr_string(&r, "webhook", false, &out->webhook) +
+                        dr_jr_array(&r, "command", false, DR_HOOK_WORDS_MAX - 1, &out->words) ==
+                    1;
+    (void)dr_jr_object(&r, "headers", false, &out->headers);
+    (void)dr_jr_span(&r, "timeout", false, DR_SECOND_MS, 1, TIMEOUT_S_MAX, &seconds);
+    out->timeout_ms = seconds * DR_SECOND_MS;
+    DR_TRY(dr_jr_finish(&r));
+    for (size_t i = 0; out->words != NULL && (i == 0 || i < json_array_size(out->words)); i++) {
+        is_valid = is_valid && json_is_string(json_array_get(out->words, i));
+    }
+    return is_valid
+               ? dr_hook_check(where, out->webhook, NULL, err)
+               : dr_fail(err, DR_INPUT,
+                         "%s: needs one of webhook, task, and command as a list of texts", where);
+}
+
+enum dr_code dr_outside_configure(json_t *section, const char *path, struct dr_err *err)
+{
+    const char *name;
+    json_t *party;
+    parties = section;
+    json_object_foreach(section, name, party)
+    {
+        DR_AUTO(free) char *where = dr_asprintf("%s.outside.%s", path, name);
+        DR_TRY(read_party(party, where, &(struct dr_hook){0}, err));
+        DR_TRY(dr_hook_check_headers(where, path, json_object_get(party, "headers"), err));
+    }
+    return DR_OK;
+}
+
+const char *dr_outside_type(const char *party)
+{
+    const json_t *j = json_object_get(parties, party);
+    const char *called = json_object_get(j, "webhook") != NULL ? "webhook" : "command";
+    return j == NULL ? NULL : json_object_get(j, "task") != NULL ? "task" : called;
+}
+
+static json_t *find_row(const json_t *rows, const char *key, const char *text)
+{
+    size_t i = 0;
+    while (i < json_array_size(rows) && !dr_json_has_text(json_array_get(rows, i), key, text)) {
+        i++;
+    }
+    return json_array_get(rows, i);
+}
+
+void dr_outside_certify(json_t *facts, json_t *rows)
+{
+    (void)json_object_set(facts, "outside", rows);
+    if (find_row(rows, "status", "pending") != NULL) {
+        (void)json_object_set(facts, "stores_verified", json_object_get(facts, "verified"));
+        (void)json_object_set(facts, "stores_result", json_object_get(facts, "result"));
+        (void)json_object_set(facts, "verified", json_false());
+        (void)json_object_set_new(
+            facts, "result", json_string("NOT COMPLETE. Outside parties have yet to confirm."));
+    }
+}
+
+static bool edit_row(void *change, json_t *facts)
+{
+    const json_t *rows = json_object_get(facts, "outside");
+    json_t *row = find_row(rows, "place", dr_json_get_string(change, "place"));
+    (void)json_object_update(dr_json_has_text(row, "status", "pending") ? row : NULL, change);
+    if (find_row(rows, "status", "pending") == NULL) {
+        (void)json_object_set(facts, "verified", json_object_get(facts, "stores_verified"));
+        (void)json_object_set(facts, "result", json_object_get(facts, "stores_result"));
+        (void)json_object_del(facts, "stores_verified");
+        (void)json_object_del(facts, "stores_result");
+    }
+    return change != NULL;
+}
+
+enum dr_code dr_outside_due(struct dr_queue *q, const struct dr_erasure *e, bool with_identifiers,
+                            json_t **out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *facts = NULL, *command = NULL;
+    *out = json_array();
+    DR_TRY(e->state == DR_ERASURE_DONE ? dr_certificate_read(q, e->op_id, &facts, err) : DR_OK);
+    for (size_t i = 0; i < dr_json_get_length(facts, "outside"); i++) {
+        json_t *row = json_array_get(json_object_get(facts, "outside"), i);
+        if (!dr_json_has_text(row, "status", "pending") ||
+            !(e->is_closing || dr_json_get_flag(row, "early"))) {
+            continue;
+        }
+        if (with_identifiers && command == NULL) {
+            DR_TRY(dr_encryption_last_command(q, e->op_id, &command, err));
+        }
+        const json_t *party = json_object_get(parties, dr_json_get_string(row, "party"));
+        const char *task = json_object_get(facts, "stores_verified") == NULL
+                               ? "Items were restored. Erase by hand only those who stay erased."
+                               : dr_json_get_text(party, "task");
+        (void)json_object_set_new(row, "task", json_pack("s?", task));
+        (void)json_object_set(row, "identifiers",
+                              json_array_get(json_object_get(command, "sent"), i));
+        (void)json_array_append(*out, row);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_outside_check(struct dr_queue *q, const struct dr_erasure *e, int attempts,
+                              struct dr_err *err)
+{
+    DR_AUTO(json) json_t *due = NULL;
+    DR_TRY(dr_outside_due(q, e, false, &due, err));
+    for (size_t i = 0; i < json_array_size(due); i++) {
+        const json_t *row = json_array_get(due, i);
+        if (dr_json_get_integer(row, "attempts") >= attempts) {
+            return dr_fail(err, DR_REFUSED, "%s is pending: %s; see drover subject tasks %" PRId64,
+                           dr_json_get_string(row, "place"),
+                           dr_json_get_text_or(row, "error", "nobody has confirmed it"), e->op_id);
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_outside_confirm(struct dr_queue *q, const struct dr_erasure *e, const char *place,
+                                const char *by, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *due = NULL, *facts = NULL;
+    DR_TRY(dr_outside_due(q, e, false, &due, err));
+    DR_TRY(dr_certificate_read(q, e->op_id, &facts, err));
+    if (find_row(due, "place", place) == NULL) {
+        const json_t *row = find_row(json_object_get(facts, "outside"), "place", place);
+        return dr_json_has_text(row, "status", "confirmed")
+                   ? DR_OK
+                   : dr_fail(err, DR_REFUSED, "%s is not due; see drover subject tasks %" PRId64,
+                             place, e->op_id);
+    }
+    DR_AUTO(free) char *line = dr_asprintf("confirmed the outside place %s", place);
+    DR_AUTO(json)
+    json_t *change = json_pack("{ss ss ss so sn}", "place", place, "status", "confirmed",
+                               "confirmed_by", by, "at", dr_json_time(dr_queue_now(q)), "error");
+    DR_TRY(dr_queue_audit(q, e->op_id, by, line, err));
+    return dr_certificate_edit(q, e->op_id, edit_row, change, err);
+}
+
+static enum dr_code send_row(struct dr_queue *q, const struct dr_erasure *e, const char *place,
+                             const char *party, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *due = NULL;
+    struct dr_hook hook;
+    struct dr_op op;
+    if (dr_outside_type(party) == NULL) {
+        return dr_fail(err, DR_INPUT, "the configuration has no outside.%s", party);
+    }
+    DR_TRY(read_party(json_object_get(parties, party), party, &hook, err));
+    DR_TRY(dr_outside_due(q, e, true, &due, err));
+    DR_TRY(dr_queue_op(q, e->op_id, &op, err));
+    DR_AUTO(str) struct dr_str key = {0};
+    dr_str_addf(&key, "%s-", op.uid);
+    dr_str_add_percent(&key, place);
+    hook.idempotency_key = key.data;
+    DR_AUTO(json)
+    json_t *body = json_pack("{sI ss ss sO}", "operation", (json_int_t)op.id, "place", place,
+                             "idempotency_key", key.data, "identifiers",
+                             json_object_get(find_row(due, "place", place), "identifiers"));
+    if (body == NULL || op.desired_state == DR_DESIRED_ROLLBACK) {
+        return dr_fail(err, DR_REFUSED, "it is no longer due");
+    }
+    DR_AUTO(secret) char *text = dr_json_text(body);
+    return dr_hook_send(&hook, text, err);
+}
+
+/* A clock that was set back causes no wait. */
+static bool must_wait(const json_t *row, dr_wall_ms sweep_at, dr_wall_ms now)
+{
+    struct dr_date last = {0};
+    const uint64_t attempts = dr_json_get_count(row, "attempts");
+    const uint64_t pause = (uint64_t)RETRY_MS
+                           << (attempts < DOUBLINGS_MAX ? attempts : DOUBLINGS_MAX);
+    (void)dr_parse_date(dr_json_get_string(row, "at"), &last);
+    return now - sweep_at > SWEEP_MS || (uint64_t)(now - last.seconds * DR_SECOND_MS) < pause;
+}
+
+enum dr_code dr_outside_call(struct dr_queue *q, const struct dr_erasure *e, dr_wall_ms sweep_at,
+                             struct dr_err *err)
+{
+    DR_AUTO(json) json_t *due = NULL;
+    DR_TRY(dr_outside_due(q, e, false, &due, err));
+    for (size_t i = 0; i < json_array_size(due); i++) {
+        const json_t *row = json_array_get(due, i);
+        const char *place = dr_json_get_string(row, "place"),
+                   *party = dr_json_get_string(row, "party");
+        struct dr_err why = {0};
+        if (dr_json_get_text(row, "task") != NULL || dr_json_has_text(row, "type", "task") ||
+            (sweep_at != 0 && must_wait(row, sweep_at, dr_wall_now()))) {
+            continue;
+        }
+        DR_AUTO(json)
+        json_t *change =
+            json_pack("{ss sI so}", "place", place, "attempts",
+                      dr_json_get_integer(row, "attempts") + 1, "at", dr_json_time(dr_wall_now()));
+        DR_TRY(dr_certificate_edit(q, e->op_id, edit_row, change, err));
+        const enum dr_code rc = send_row(q, e, place, party, &why);
+        dr_fault_point("outside.called");
+        (void)json_object_set_new(change, "error", json_string(why.msg));
+        DR_TRY(rc == DR_OK ? dr_outside_confirm(q, e, place, party, err)
+                           : dr_certificate_edit(q, e->op_id, edit_row, change, err));
+    }
+    return DR_OK;
+}
+
+char *dr_outside_undo_warning(struct dr_queue *q, int64_t op_id)
+{
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(str) struct dr_str names = {0};
+    (void)(dr_certificate_read(q, op_id, &facts, &(struct dr_err){0}) == DR_OK);
+    for (size_t i = 0; i < dr_json_get_length(facts, "outside"); i++) {
+        const json_t *row = json_array_get(json_object_get(facts, "outside"), i);
+        if (dr_json_get_text(row, "at") != NULL) {
+            dr_str_addf(&names, "%s %s",
+                        names.len > 0
+                            ? ","
+                            : "outside places have no undo; put the person back yourself in",
+                        dr_json_get_string(row, "place"));
+        }
+    }
+    return names.len > 0 ? dr_str_take(&names) : NULL;
+}
