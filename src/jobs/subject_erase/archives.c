@@ -158,6 +158,9 @@ struct dr_erasure_record subject_archives_record(struct subject_search *s,
     struct dr_erasure_record record =
         subject_ok(s) ? subject_record(s) : (struct dr_erasure_record){0};
     identify_stores(s, a->databases, s->recorded);
+    if (subject_ok(s) && a->queue != NULL) {
+        s->rc = dr_erasure_find_aliases(a->queue, NULL, s->arena, s->recorded, &s->err);
+    }
     add_learned(&record, a);
     return record;
 }
@@ -382,6 +385,7 @@ void subject_archives_search(struct subject_search *s, struct dr_queue *q,
                              struct subject_archives *a)
 {
     s->archives = a;
+    a->queue = q;
     a->databases = json_object();
     s->rc = q != NULL ? dr_recall_create_undoable(q, &a->undoable, &s->err) : DR_OK;
     s->rc = subject_ok(s) && q != NULL ? dr_erasure_list_updated(q, &s->updated, &s->err) : s->rc;

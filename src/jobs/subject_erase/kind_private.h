@@ -46,6 +46,7 @@ struct subject_erasure {
 
 /* archives.c: what a search has learned from earlier archives. Zeroed, it is empty. */
 struct subject_archives {
+    struct dr_queue *queue;           /* or NULL */
     json_t *databases;                /* their ids, by URL */
     struct dr_erasure_record learned; /* only shared, reused, unowned and former */
     json_t *recalled;                 /* for subject_search.recalled */

@@ -376,6 +376,45 @@ def one_id_under_two_shard_keys_is_two_points(shop):
 
 
 @case
+def an_erased_person_does_not_return_under_another_name(shop):
+    def point_alias(collection):
+        shop.qdrant.call("POST", "/collections/aliases",
+                         {"actions": [{"create_alias": {"alias_name": "named", "collection_name": collection}}]})
+    shop.qdrant.call("PUT", "/collections/rebuilt", {"vectors": {"size": 2, "distance": "Dot"}})
+    for purged, mapped, moved, back in (("embeddings", "named", "embeddings", [2]),
+                                        ("named", "embeddings", "embeddings", [2]),
+                                        ("embeddings", "rebuilt", "embeddings", [1, 2]),
+                                        ("named", "rebuilt", "rebuilt", [2])):
+        shop.new_data_folder()
+        point_alias("embeddings")
+        put_points(shop, {1: {"u": "ann", "old": True}, 2: {"u": "bob", "old": True}})
+        put_points(shop, {9: {"u": "ann"}}, mapped)
+        write_map(shop, "  %s: {store: search, find: {u: id}}" % mapped)
+        shop.run("qdrant", "purge", "--url", shop.qdrant.url, "--collection", purged, "--yes",
+                 "--filter", '{"must": [{"key": "old", "match": {"value": true}}]}')
+        shop.run("subject", "erase", "id=ann", "--yes")
+        shop.run("subject", "finalize", "2", "--yes")
+        assert ("ann" in shop.run("archive", "export", "1")) == (mapped == "rebuilt")
+        point_alias(moved)
+        shop.run("rollback", "1", "--yes")
+        assert sorted(n for _, n in shop.qdrant.points(moved) if n < 9) == back, (purged, mapped)
+    shop.qdrant.call("DELETE", "/collections/rebuilt")
+
+
+@case
+def a_new_field_of_a_masked_document_needs_a_review_although_the_sample_lacks_it(shop):
+    shop.documents.insert("club", "members", [
+        {"_id": n, "nick": "x", "seen": {f"{n}": 1}, **({"home": [{"door": 1}]} if n == 150 else {})}
+        for n in range(1, 300)])
+    write_map(shop, "  members: {store: docs, database: club, find: {_id: id}, mask: {nick: null}}")
+    shop.run("subject", "review")
+    assert shop.json("subject", "erase", "id=149", "--yes")["verdict"]["verified"]
+    assert certificate(shop, 1)["unmasked"] == [{"place": "members", "columns": ["_id", "seen"]}]
+    verdict = shop.json("subject", "erase", "id=150", "--yes")["verdict"]
+    assert ([row["columns"] for row in verdict["unreviewed"]], verdict["verified"]) == ([["home.door"]], False)
+
+
+@case
 def the_other_copy_of_a_reshard_is_not_certified(shop):
     shop.qdrant.call("POST", "/collections/aliases",
                      {"actions": [{"create_alias": {"alias_name": "live", "collection_name": "embeddings"}}]})

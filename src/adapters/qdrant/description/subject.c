@@ -9,6 +9,8 @@
 
 #include "archive/rows/cell.h"
 #include "base/set.h"
+#include "base/url.h"
+#include "engine/encryption/encryption.h"
 #include "engine/job/sample.h"
 #include "engine/operation/stored.h"
 #include "jobs/subject_erase/selection.h"
@@ -194,7 +196,8 @@ static enum dr_code list_reshards(struct dr_queue *q, json_t **list, struct dr_e
     return rc == DR_OK && *list == NULL ? dr_fail_text(err) : rc;
 }
 
-/* Adds each collection that a chain of reshards connects with one in `names`, with its "op". */
+/* Adds each collection that a chain of reshards or aliases connects with one in `names`, with its
+ * "op". */
 static void add_relatives(const json_t *reshards, struct dr_set *names)
 {
     for (size_t known = 0; known < names->count;) {
@@ -252,6 +255,60 @@ static enum dr_code find_copies(struct dr_queue *q, const struct dr_subject_map 
             *dr_set_put(copies, copy.table, bytes) = op;
         }
     }
+    return DR_OK;
+}
+
+static void add_pair(json_t **pairs, const char *one, const char *other)
+{
+    if (strcmp(one, other) != 0) {
+        dr_json_push(pairs, json_pack("{s:s, s:s}", "old", one, "new", other));
+    }
+}
+
+/* Adds the names that purges have used, and what each one stood for then. */
+static enum dr_code list_purged(struct dr_queue *q, const char *url, struct dr_set *used,
+                                json_t **pairs, struct dr_err *err)
+{
+    struct dr_op op = {.id = INT64_MAX};
+    uint32_t count = 0;
+    enum dr_code rc = DR_OK;
+    while ((rc = dr_queue_ops(q, op.id, &op, 1, &count, err)) == DR_OK && count > 0) {
+        DR_AUTO(free) char *text = NULL;
+        if (strcmp(op.kind, "qdrant.purge") != 0 ||
+            dr_encryption_request(q, op.id, &text, &(struct dr_err){0}) != DR_OK) {
+            continue; /* the job of a final erasure is gone, and so is its archive */
+        }
+        DR_AUTO(json) json_t *job = json_loads(text, 0, NULL);
+        (void)dr_set_add_text(used, dr_json_get_text(job, "collection"));
+        if (dr_json_get_text(job, "resolved") != NULL &&
+            dr_url_is_same_location(op.store_url, url)) {
+            add_pair(pairs, dr_json_get_string(job, "collection"),
+                     dr_json_get_string(job, "resolved"));
+        }
+    }
+    return rc;
+}
+
+/* A restore into another server must work without this one. So a name that cannot be resolved
+ * stands for itself; the erasure has recorded what it stood for then. */
+static enum dr_code find_aliases(struct dr_queue *q, const char *url, const char *name,
+                                 struct dr_set *names, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *pairs = json_array();
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_NAME_BYTES);
+    DR_AUTO(set) struct dr_set used = {0};
+    (void)dr_set_add_text(&used, name);
+    (void)dr_set_add_text(names, name);
+    DR_TRY(list_reshards(q, &pairs, err));
+    DR_TRY(list_purged(q, url, &used, &pairs, err));
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc != DR_UNREACHABLE && i < used.count; i++) {
+        const struct dr_subject_place place = {.url = url, .table = dr_set_key(&used, i, NULL)};
+        const char *today = NULL;
+        rc = resolve(arena, &place, &today);
+        add_pair(&pairs, place.table, today);
+    }
+    add_relatives(pairs, names);
     return DR_OK;
 }
 
@@ -354,4 +411,5 @@ const struct dr_store_subject dr_qdrant_subject = {
     .shard_member = "shard_key",
     .spell_path = spell_path,
     .find_copies = find_copies,
+    .find_aliases = find_aliases,
 };

@@ -309,7 +309,7 @@ void dr_recall_pick(struct dr_recall *r, const struct erasure_place *at, bool is
     (void)tombstones_select(r->list, &origin);
     for (const struct tombstones *m = r->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
-            if (at->table != NULL && dr_is_same_text(place->table, at->table) &&
+            if (at->table != NULL && erasure_place_is_named(place, at->table) &&
                 (is_shared || place->action == ERASURE_DELETE)) {
                 pick_from(m, name_columns(place, at->columns, &name), is_shared, values, picked);
             }

@@ -482,7 +482,7 @@ static void follow_rename(const struct sieve *s, const struct dr_archived_table 
             const bool is_named = erasure_place_has_table(place, &today);
             today.shape.table = strchr(name, '.') != NULL ? strchr(name, '.') + 1 : name;
             if (is_named || erasure_place_has_table(place, &today)) {
-                place->archived_as = dr_arena_strdup(m->arena, table->shown);
+                erasure_place_add_alias(m->arena, place, table->shown);
             }
         }
     }
@@ -564,6 +564,10 @@ static enum dr_code learn_files_of_other_steps(struct sieve *s, const struct dr_
 static enum dr_code sift_rows(struct sieve *s, const struct dr_step_env *env, struct dr_rows *rows,
                               struct dr_choice *out, struct dr_err *err)
 {
+    for (const struct tombstones *m = s->list; m != NULL;
+         m = m->next) { /* an alias may have moved */
+        DR_TRY(dr_erasure_find_aliases(s->queue, s->op->store_url, m->arena, m->nearby, err));
+    }
     DR_TRY(learn_files_of_other_steps(s, env, rows, err));
     dr_rows_name_store(rows, s->op->store_url);
     s->mentions = json_object();

@@ -42,6 +42,10 @@ struct dr_store_subject {
     enum dr_code (*find_copies)(struct dr_queue *q, const struct dr_subject_map *map,
                                 const struct dr_subject_place *place, struct dr_set *copies,
                                 struct dr_err *err);
+    /* Optional; blocks. Adds the other names under which an archive of `q` may have items of the
+     * collection `name`: whatever leads to the same data now, or did when it was archived. */
+    enum dr_code (*find_aliases)(struct dr_queue *q, const char *url, const char *name,
+                                 struct dr_set *names, struct dr_err *err);
 };
 
 extern const struct dr_store_subject dr_subject_sql;

@@ -21,8 +21,8 @@ bool erasure_place_has_table(const struct erasure_place *place,
     if (name == NULL) {
         return table->kind == DR_ARCHIVED_KEY || table->kind == DR_ARCHIVED_OBJECT;
     }
-    return strcmp(name, table->shape.table) == 0 ||
-           (place->archived_as != NULL && strcmp(place->archived_as, table->shown) == 0) ||
+    return erasure_place_is_named(place, table->shape.table) ||
+           erasure_place_is_named(place, table->shown) ||
            (strncmp(name, schema, bytes) == 0 && name[bytes] == '.' &&
             strcmp(name + bytes + 1, table->shape.table) == 0);
 }

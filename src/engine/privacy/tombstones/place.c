@@ -107,6 +107,7 @@ struct erasure_place *erasure_places_parse(struct dr_arena *a, const json_t *lis
         p.unique = parse_fields(a, json_object_get(j, "unique"));
         p.together = parse_names(a, json_object_get(j, "together"));
         p.columns = parse_names(a, json_object_get(j, "columns"));
+        p.aliases = parse_names(a, json_object_get(j, "aliases"));
         p.is_person = dr_json_get_flag(j, "person");
         p.is_key_final = dr_json_get_flag(j, "key_is_final");
         p.names_owner = dr_json_get_flag(j, "owner");
@@ -119,6 +120,22 @@ struct erasure_place *erasure_places_parse(struct dr_arena *a, const json_t *lis
         p.keeps_shared = dr_json_has_text(j, "sharing", "keep");
     }
     return p.next;
+}
+
+bool erasure_place_is_named(const struct erasure_place *place, const char *name)
+{
+    bool is_named = dr_is_same_text(place->table, name);
+    for (size_t i = 0; !is_named && i < place->aliases.count; i++) {
+        is_named = dr_is_same_text(place->aliases.name[i], name);
+    }
+    return is_named;
+}
+
+void erasure_place_add_alias(struct dr_arena *a, struct erasure_place *place, const char *name)
+{
+    if (!erasure_place_is_named(place, name)) {
+        erasure_names_add(a, &place->aliases, dr_arena_strdup(a, name));
+    }
 }
 
 static json_t *fields_json(const struct erasure_fields *list, bool *is_valid)
@@ -160,6 +177,7 @@ json_t *erasure_places_json(struct erasure_place *list)
             p->is_lookup ? json_boolean(p->is_person) : NULL, "key_is_final",
             p->is_key_final ? json_true() : NULL, "owner",
             p->names_owner ? json_true() : json_string(p->owner_identity));
+        (void)json_object_set_new(j, "aliases", names_json(p->aliases, &ok));
         if (p->distance != ERASURE_NO_DISTANCE) {
             dr_json_put(&j, "distance", json_integer(p->distance));
             dr_json_put(&j, p->is_lookup ? "guests" : "needs_parent",

@@ -31,11 +31,11 @@ enum erasure_action {
 /* What an older record lacks is zero, or ERASURE_NO_DISTANCE. */
 struct erasure_place {
     struct erasure_place *next;
-    const char *name, *store; /* the URL, which is stored without its password */
-    const char *database_id;  /* dr_store_identity.database, for archives made by another URL */
-    const char *table;        /* with or without its schema; NULL for keys and objects */
-    const char *archived_as;  /* its name before a migration; never stored */
-    const char *key;          /* the primary key, if that is one column */
+    const char *name, *store;     /* the URL, which is stored without its password */
+    const char *database_id;      /* dr_store_identity.database, for archives made by another URL */
+    const char *table;            /* with or without its schema; NULL for keys and objects */
+    struct erasure_names aliases; /* other names of the same data, or its name before a migration */
+    const char *key;              /* the primary key, if that is one column */
     enum erasure_action action;
     /* Each must fit the template in `text`: {NAME} is a value of that identifier, * any text, ? any
      * byte, and \ quotes the next character. Keys and objects have the column "key". */
@@ -73,6 +73,10 @@ json_t *erasure_places_json(struct erasure_place *list); /* NULL if a text is no
 /* Appends a copy that shares its fields with `place`, and returns it. */
 struct erasure_place *erasure_places_add(struct dr_arena *a, struct erasure_place **list,
                                          struct erasure_place place);
+
+/* Whether that is its table or one of the aliases. Accepts NULL, the table of keys and objects. */
+bool erasure_place_is_named(const struct erasure_place *place, const char *name);
+void erasure_place_add_alias(struct dr_arena *a, struct erasure_place *place, const char *name);
 
 struct erasure_fields *erasure_fields_create(struct dr_arena *a);
 /* Adds or changes a field. Copies `text`, which may be NULL. */

@@ -31,6 +31,10 @@ void dr_erasure_record_fini(struct dr_erasure_record *r);
 /* Hashes a record for dr_put.erasure. Release *out also after a failure. */
 DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record *erasure,
                                       struct dr_erasure_draft *out, struct dr_err *err);
+/* Asks the store for each place's aliases, at `url` unless that is NULL. */
+DR_MUST enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url,
+                                             struct dr_arena *a, struct erasure_place *places,
+                                             struct dr_err *err);
 /* The database that the erasure's plan found at `url`. Its identity is empty if that is not known,
  * or if the operation is not an erasure. */
 DR_MUST enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char *url,

@@ -9,7 +9,9 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "engine/address/address.h"
+#include "engine/privacy/subject/store.h"
 #include "engine/privacy/tombstones/tombstones.h"
+#include "store/description.h"
 
 enum { UUID_TEXT_BYTES = 36 };
 
@@ -364,6 +366,24 @@ static bool is_nearby(const struct erasure_place *place, const struct erasure_or
             dr_identity_shares_word(id, origin->database_id));
 }
 
+enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url, struct dr_arena *a,
+                                     struct erasure_place *places, struct dr_err *err)
+{
+    DR_EACH_PLACE (place, places) {
+        DR_AUTO(set) struct dr_set names = {0};
+        const char *at = url != NULL ? url : place->store;
+        const struct dr_store_description *store = dr_store_describe(at);
+        if (store != NULL && store->subject != NULL && store->subject->find_aliases != NULL &&
+            place->table != NULL) {
+            DR_TRY(store->subject->find_aliases(q, at, place->table, &names, err));
+        }
+        for (size_t i = 0; i < names.count; i++) {
+            erasure_place_add_alias(a, place, dr_set_key(&names, i, NULL));
+        }
+    }
+    return DR_OK;
+}
+
 bool tombstones_select(struct tombstones *list, const struct erasure_origin *origin)
 {
     bool is_any = false;
@@ -403,7 +423,7 @@ static bool has_place(const struct erasure_place *place, const struct erasure_pl
     const struct erasure_origin origin = {wanted->store, wanted->database_id, 0};
     bool has = false;
     for (; !has && place != NULL; place = place->next) {
-        has = dr_is_same_text(place->table, wanted->table) && is_nearby(place, &origin);
+        has = erasure_place_is_named(place, wanted->table) && is_nearby(place, &origin);
         DR_EACH_FIELD (f, has ? match : NULL) {
             const char *compared = erasure_text(place->match, f->path);
             has &= wanted->table != NULL ? compared != NULL : dr_is_same_text(compared, f->text);
