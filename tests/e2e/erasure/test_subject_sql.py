@@ -12,6 +12,7 @@ import paths  # noqa: F401
 from sql_site import Site
 from tcp_proxy import Rule, TcpProxy
 import subject_owners  # noqa: F401 (it registers its cases)
+import subject_review  # noqa: F401 (it registers its cases)
 import subject_verify  # noqa: F401 (it registers its cases)
 import subject_wide  # noqa: F401 (it registers its cases)
 from harness import ALL, BLOCKED, INPUT, KILLED, REFUSED, SERVERS, USAGE, case, run_cases, serving, start_over

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cases of test_subject_sql.py: the reviewed schema of a map."""
+import contextlib
+import json
+import pathlib
+import shutil
+
+import paths  # noqa: F401
+from harness import ALL, INPUT, case, serving
+from subject_verify import erase_around
+
+FOUND = 13
+PLACES = """
+  rowers: {store: db, find: {email: email}, mask: {email: null%s}, children: {oars: delete}}"""
+
+
+def named(rows):
+    return {f"{row['table']}.{column}" for row in rows for column in row["columns"]}
+
+
+def check(s, code, key="findings", kind="unreviewed"):
+    answer = json.JSONDecoder().raw_decode(s.subject("check", "--json", code=code))[0]
+    return named(row for row in answer[key] if row["type"] == kind)
+
+
+@contextlib.contextmanager
+def club(s):
+    """Yields the path of the review, and a function that writes the map. That excuses other cases' tables."""
+    def write(masks="", *excused):
+        s.write_map(PLACES % masks + "\nnot_personal: " + json.dumps({"db": dict.fromkeys([*others, *excused], "no")}))
+    s.sql("""CREATE TABLE rowers (id int PRIMARY KEY, email varchar(40), seat int);
+        CREATE TABLE oars (id int PRIMARY KEY, rower int NOT NULL, FOREIGN KEY (rower) REFERENCES rowers (id));
+        CREATE TABLE buoys (id int PRIMARY KEY); CREATE TABLE docks (id int PRIMARY KEY, phone text);
+        INSERT INTO rowers VALUES (9001, 'a@row.example', 1), (9002, 'b@row.example', 2);
+        INSERT INTO oars VALUES (1, 9001), (2, 9002);""")
+    review, others = pathlib.Path(f"{s.map}.reviewed"), []
+    write()
+    refusal = json.JSONDecoder().raw_decode(s.subject("review", "--json", code=FOUND))[0]
+    assert not review.exists()
+    others += [row["table"] for row in refusal["findings"]]
+    write()
+    try:
+        yield review, write
+    finally:
+        review.unlink(missing_ok=True)
+        s.sql("".join(f"DROP TABLE IF EXISTS {t};" for t in ("blades", "races", "oars", "rowers", "buoys", "docks")))
+
+
+def erase(s):
+    return s.erase_and_undo(["email=a@row.example"], {"rowers": "9001 9002", "oars": "2"})
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_migration_that_touches_the_person_needs_a_decision(s):
+    with club(s) as (review, write):
+        facts = erase(s)
+        assert (facts["verified"], facts["schema_reviewed"]) == (True, False)
+        assert facts["unmasked"] == [{"place": "rowers", "columns": ["id", "seat"]}]
+        s.subject("review")
+        s.sql("ALTER TABLE buoys ADD colour int;")
+        assert check(s, 0, "warnings", "changed") == {"buoys.colour"} and erase(s)["verified"]
+        before = review.read_text().splitlines()
+        s.sql("""ALTER TABLE rowers ADD zz text; ALTER TABLE oars ADD yy text; ALTER TABLE docks ADD street text;
+            CREATE TABLE blades (n int PRIMARY KEY, FOREIGN KEY (n) REFERENCES oars (id));
+            CREATE TABLE races (rower_id int);""")
+        new = {"rowers.zz", "oars.yy", "docks.street", "blades.n", "races.rower_id"}
+        facts = erase(s)
+        assert check(s, FOUND) == named(facts["unreviewed"]) == new
+        assert not any(row["verified"] for row in [facts, *facts["places"], *facts["stores"]])
+        write(", zz: null", "oars.yy", "races")
+        assert check(s, FOUND) == {"docks.street", "blades.n"}
+        s.subject("review")
+        after = review.read_text().splitlines()
+        assert len(after) == len(before) + 8 and set(before) < set(after)
+        facts = erase(s)
+        assert check(s, 0) == set() and facts["verified"] and facts["schema_reviewed"]
+
+
+@case("sqlite")
+def a_lost_foreign_key_and_a_migration_during_the_erasure_are_noticed(s):
+    with club(s) as (review, _):
+        s.sql("CREATE TABLE blades (n int PRIMARY KEY REFERENCES oars (id));")
+        s.subject("review")
+        facts = erase_around(s, "email=a@row.example", lambda: s.sql(
+            "DROP TABLE blades; CREATE TABLE blades (n int PRIMARY KEY); ALTER TABLE rowers ADD `<b>: no` text;"))
+        assert (named(facts["unreviewed"]), facts["verified"]) == ({"blades.n", "rowers.<b>: no"}, False)
+        assert "&lt;b&gt;" in pathlib.Path(s.data, "certificates/op-1.html").read_text()
+        s.subject("review")
+        review.write_bytes(b"\xef\xbb\xbf" + review.read_bytes().replace(b"\n", b"\r\n"))
+        assert check(s, 0) == set()
+        review.write_text("db:\n<<<<<<< HEAD\n  a: b\n")
+        s.subject("erase", "email=b@row.example", "--yes", code=INPUT)
+        review.write_text("other: {}\n")
+        assert "rowers.email" not in check(s, FOUND) and "oars.rower" in check(s, FOUND)
+
+
+@case("sqlite")
+def a_daemon_uses_the_review_of_its_own_map_and_of_a_clients(s):
+    with club(s) as (review, _):
+        s.subject("review")
+        s.sql("ALTER TABLE rowers ADD zz text;")
+        folder = pathlib.Path(s.data + "-reviewed")
+        folder.mkdir(mode=0o700)
+        shutil.copy(s.map, folder / "subject-map.yaml")
+        shutil.copy(review, folder / "subject-map.yaml.reviewed")
+        with serving("--data", folder) as daemon:
+            for words in ["email=a@row.example"], ["email=b@row.example", "--map", str(s.map)]:
+                said = s.drover("subject", "erase", *words, "--yes", "--json", "--server", daemon.url)
+                assert named(json.JSONDecoder().raw_decode(said)[0]["verdict"]["unreviewed"]) == {"rowers.zz"}
