@@ -341,7 +341,8 @@ static void drop_zero_columns(json_t *list)
     }
 }
 
-static void print_list(json_t *list, struct dr_str *out)
+/* The totals need no title. */
+static void print_list(const char *name, json_t *list, struct dr_str *out)
 {
     struct dr_column column[DR_COLUMNS_MAX];
     const char *key;
@@ -352,6 +353,9 @@ static void print_list(json_t *list, struct dr_str *out)
         if (count < DR_COLUMNS_MAX) {
             column[count++] = (struct dr_column){.head = key, .is_number = json_is_integer(value)};
         }
+    }
+    if (!dr_is_listed(name, "tables stores places")) {
+        dr_str_addf(out, "\n%s:", label_of(name, (char[WORD_BYTES]){0}));
     }
     dr_print_columns(column, count, json_array_size(list), fill_row, list, out);
 }
@@ -382,7 +386,7 @@ void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)
     json_object_foreach(verdict, key, value)
     {
         if (json_array_size(value) > 0) {
-            print_list(value, out);
+            print_list(key, value, out);
         } else if (strcmp(key, "stores_result") == 0) {
             dr_str_addf(out, "In the stores: %s\n", json_string_value(value));
         }
@@ -428,7 +432,7 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, st
             drop_zero_columns(value);
         }
         if (json_array_size(value) > 0) {
-            print_list(value, out);
+            print_list(key, value, out);
             continue;
         }
         if (!with_zeros && !json_is_string(value) && !json_is_boolean(value) &&

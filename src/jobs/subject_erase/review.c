@@ -49,7 +49,7 @@ static void list_unmasked(struct subject_erasure *e, const struct subject_site *
     DR_AUTO(json) json_t *columns = json_array();
     for (size_t i = 0; i < (t != NULL ? t->column_count : site->fields.count); i++) {
         const char *name = t != NULL ? t->column[i].name : dr_set_key(&site->fields, i, NULL);
-        if (!dr_review_covers(site->place->mask, name)) {
+        if (!dr_review_covers(site->place->mask, name) && (t == NULL || !t->column[i].is_rowid)) {
             dr_json_push(&columns, json_string(name));
         }
     }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases of test_subject_sql.py: the reviewed schema of a map."""
 import contextlib
+import html
 import json
 import pathlib
 import shutil
@@ -84,7 +85,8 @@ def a_lost_foreign_key_and_a_migration_during_the_erasure_are_noticed(s):
         facts = erase_around(s, "email=a@row.example", lambda: s.sql(
             "DROP TABLE blades; CREATE TABLE blades (n int PRIMARY KEY); ALTER TABLE rowers ADD `<b>: no` text;"))
         assert (named(facts["unreviewed"]), facts["verified"]) == ({"blades.n", "rowers.<b>: no"}, False)
-        assert "&lt;b&gt;" in pathlib.Path(s.data, "certificates/op-1.html").read_text()
+        page = pathlib.Path(s.data, "certificates/op-1.html").read_text()
+        assert "<b>" not in page and "<b>: no" in html.unescape(page)
         s.subject("review")
         review.write_bytes(b"\xef\xbb\xbf" + review.read_bytes().replace(b"\n", b"\r\n"))
         assert check(s, 0) == set()
