@@ -27,7 +27,7 @@ def prepare(host):
 
 def marks_of(command):
     """A manual page has no place for marks."""
-    if "subject check" in command:  # the draft still has its reviews
+    if "subject check" in command or "subject review" in command:  # the draft still has its reviews
         return {"exit": "13"}
     return {"holds": ""} if "--hold" in command and "--hold 0s" not in command else {}
 
