@@ -35,6 +35,9 @@ static void take_name(const struct reading *r, const struct dr_item *item)
     if (r->site->place->traits->quote_key != NULL) {
         r->site->place->traits->quote_key(item->key, item->key_len, &quoted);
         subject_push(r->search, r->site->keys, json_pack("[s]", quoted.data));
+    } else {
+        (void)json_array_append_new(r->site->keys,
+                                    json_pack("[s%]", item->key, (size_t)item->key_len));
     }
 }
 
@@ -61,7 +64,6 @@ static void keep_field(const struct reading *r, const json_t *fields, const char
 /* What other places take from an item, and what shows whose it is. */
 static json_t *row_of(const struct reading *r, const json_t *fields)
 {
-    const struct dr_subject_place *p = r->site->place;
     json_t *row = json_object();
     for (size_t i = 0; i < r->site->wanted.count; i++) {
         keep_field(r, fields, dr_set_key(&r->site->wanted, i, NULL), row);
@@ -69,10 +71,14 @@ static json_t *row_of(const struct reading *r, const json_t *fields)
     for (size_t i = 0; i < r->site->names.count; i++) {
         keep_field(r, fields, dr_set_key(&r->site->names, i, NULL), row);
     }
-    for (uint32_t i = 0; i < p->lookup_count; i++) {
-        for (uint32_t k = 0; k < p->lookup[i].term_count && p->lookup[i].term[k].field != NULL;
-             k++) {
-            keep_field(r, fields, p->lookup[i].term[k].field, row);
+    for (size_t n = 0; n <= r->search->map->place_count; n++) { /* a stand-in is not in the map */
+        const struct subject_site *site = n > 0 ? r->search->site[n - 1] : r->site;
+        const struct dr_subject_place *p = site->place;
+        for (uint32_t i = 0; subject_share_items(site, r->site) && i < p->lookup_count; i++) {
+            for (uint32_t k = 0; k < p->lookup[i].term_count && p->lookup[i].term[k].field != NULL;
+                 k++) {
+                keep_field(r, fields, p->lookup[i].term[k].field, row);
+            }
         }
     }
     return row;
@@ -153,6 +159,10 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     match_key_field(r, key);
     const bool is_first = row->position.part <= 1;
     const bool is_large = json_object_get(item, "$json") != NULL;
+    const char *elements = is_large ? NULL : site->place->elements;
+    if (elements != NULL && !subject_keep_elements(s, site, fields)) {
+        return;
+    }
     DR_AUTO(json) json_t *kept = row_of(r, fields);
     DR_AUTO(str) struct dr_str id = {0};
     name_item(r, row->item, item, &id);
@@ -166,7 +176,9 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     if (is_large && !r->needs_all) {
         (void)subject_site_see(s, site, dr_str_text(&id), id.len, NULL);
     } else if (is_large) {
-        subject_fail(s, DR_REFUSED, "%s: a document exceeds 2 MiB, so it cannot be searched",
+        subject_fail(s, DR_REFUSED,
+                     "%s: a document exceeds 2 MiB, so it cannot be searched; exclude it with "
+                     "\"when\", and erase it with a job of its own",
                      site->place->where);
     } else if (!is_exact(r, fields)) {
         site->near_misses++;
@@ -176,9 +188,16 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         } else if (!has_names(site)) {
             subject_push(s, site->keys, json_pack("[O]", key));
         }
+        if (site->action == DR_SUBJECT_MASK && !site->is_mention) {
+            subject_review_see(site, "", fields);
+        }
         subject_push(s, site->rows, json_incref(kept));
         if (s->wants_items && !site->is_mention) {
-            subject_push(s, site->items, json_incref(item));
+            subject_push(s, site->items,
+                         elements == NULL
+                             ? json_incref(item)
+                             : json_pack("{s:O, s:O}", site->place->traits->key_field, key,
+                                         elements, json_object_get(fields, elements)));
         }
     }
 }
@@ -279,10 +298,15 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
                            (!has_names(site) && is_direct) ||
                            (traits->has_collations && has_texts(site));
     const bool is_judged = !has_names(site) && site->sharing != DR_SUBJECT_SHARED_ERASE;
-    struct reading r = {s, site, &withheld_ids, needs_all || is_judged, needs_all};
+    struct reading r = {s, site, &withheld_ids,
+                        needs_all || is_judged || site->action == DR_SUBJECT_MASK, needs_all};
+    size_t ways = 0; /* to its items; with two, they may be somebody else's */
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        ways += subject_share_items(site, s->site[i]) ? s->map->place[i]->lookup_count : 0;
+    }
     site->near_misses = 0;
-    site->is_read = r.with_values || is_direct || !s->is_erasing || traits->only_estimates ||
-                    site->action == DR_SUBJECT_KEEP || site->take != NULL;
+    site->is_read = r.with_values || ways > 1 || is_direct || !s->is_erasing ||
+                    traits->only_estimates || site->action == DR_SUBJECT_KEEP || site->take != NULL;
     r.with_values |= traits->shard_member != NULL || (traits->only_estimates && !has_names(site));
     spell_paths(site);
     DR_AUTO(json) json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;

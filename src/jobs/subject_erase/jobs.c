@@ -172,7 +172,7 @@ static size_t weigh(const struct writer *w, const json_t *tuple)
     }
     const char *path;
     json_t *spellings;
-    size_t most = 1;
+    size_t most = w->site->place->elements != NULL ? 3 : 1; /* its filter repeats them */
     json_object_foreach(w->site->spellings, path, spellings)
     {
         most = json_array_size(spellings) > most ? json_array_size(spellings) : most;
@@ -289,7 +289,7 @@ static bool is_inexact(const struct subject_site *site)
             }
         }
     }
-    return site->near_misses > 0 || site->withheld->count > 0;
+    return site->place->elements == NULL && (site->near_misses > 0 || site->withheld->count > 0);
 }
 
 /* An erasure takes the items that were read, where they were. Looking again asks by the values, to
@@ -319,7 +319,8 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
     } else if (needs_keys && t != NULL && !has_keys) {
         subject_fail(s, DR_REFUSED,
                      "%s: the table has no key, so the person's rows cannot be told from those "
-                     "of others that have the same or similar values",
+                     "of others that have the same or similar values; add a primary key, or set "
+                     "\"shared: erase\" or \"ignore_case\" to take those too",
                      site->place->where);
     } else if (needs_keys || (has_keys && !has_several_mentions && use != SUBJECT_READ &&
                               use != SUBJECT_LOOK_AGAIN)) {

@@ -39,11 +39,7 @@ static void choose(struct subject_site *site, const char *const *fields)
 
 void subject_names_choose(struct subject_search *s)
 {
-    size_t count = 0;
     for (size_t i = 0; i < s->site_count; i++) {
-        count += s->site[i]->is_person;
-    }
-    for (size_t i = 0; count > 1 && i < s->site_count; i++) {
         if (s->site[i]->is_person) {
             choose(s->site[i], person_fields);
         }
@@ -117,6 +113,28 @@ static bool differ(struct subject_search *s, const struct subject_site *a,
     }
     const bool is_within = common == own.count || common == other.count;
     return !is_within && (is_stated || common == 0);
+}
+
+bool subject_is_same_person(struct subject_search *s, const struct subject_site *site, size_t a,
+                            size_t b)
+{
+    DR_AUTO(json) json_t *texts = json_pack("[[], []]");
+    bool has_name = false;
+    for (size_t i = 0; i < 2; i++) {
+        const json_t *row = json_array_get(site->rows, i == 0 ? a : b);
+        subject_names_of_guest(s, site, row, json_array_get(texts, i));
+        has_name = json_array_size(json_array_get(texts, i)) > 0;
+        for (const struct dr_subject_lookup *l = site->place->lookup;
+             l < site->place->lookup + site->place->lookup_count; l++) {
+            subject_extract(s, subject_compares_key(site, l) ? NULL : row, l->term[0].field,
+                            json_array_get(texts, i));
+        }
+    }
+    DR_AUTO(free)
+    char *one = dr_json_text(json_array_get(texts, 0)),
+         *other = dr_json_text(json_array_get(texts, 1));
+    return has_name && one != NULL && other != NULL && strchr(one, '@') != NULL &&
+           strcasecmp(one, other) == 0;
 }
 
 bool subject_has_other_name(struct subject_search *s, const struct subject_site *site,

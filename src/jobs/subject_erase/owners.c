@@ -3,6 +3,7 @@
  * nearest owning reference leads to: a comment to its author rather than to the author of its post,
  * and a message to both its sender and its recipient. */
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -174,7 +175,7 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
     const struct dr_sql_table named = {.listed_name = p->table};
-    for (uint32_t i = 0; !site->is_mention && i < p->lookup_count; i++) {
+    for (uint32_t i = 0; !site->is_mention && p->elements == NULL && i < p->lookup_count; i++) {
         struct edge e;
         if (read_lookup(j->search, &p->lookup[i], &e) && e.parent != site->table &&
             (p->lookup[i].source == NULL || subject_is_unique(e.parent, e.to, e.count))) {
@@ -485,7 +486,8 @@ static void withhold(struct judge *j, const struct subject_site *site, const cha
     for (size_t i = 0; i < j->search->site_count; i++) {
         const struct subject_site *other = j->search->site[i];
         if (other == site || (holder_of(other) == holder_of(site) && !other->is_mention &&
-                              !other->is_person && other->sharing != DR_SUBJECT_SHARED_ERASE)) {
+                              other->place->elements == NULL && !other->is_person &&
+                              other->sharing != DR_SUBJECT_SHARED_ERASE)) {
             (void)dr_set_add(other->withheld, id, bytes);
             j->has_withheld = subject_ok(j->search);
         }
@@ -558,6 +560,61 @@ static json_t *find_guest(struct judge *j, const struct subject_site *site, cons
     return is_own ? NULL : json_incref(json_array_get(addresses, 0));
 }
 
+/* How near anything but the field of `rival` brings a row to the people. */
+static int distance_without(struct subject_search *s, const struct subject_site *site,
+                            const json_t *row, int by_edges, const struct dr_subject_lookup *rival)
+{
+    int distance = by_edges % SUBJECT_RANKS != SUBJECT_RANK_VALUE ? by_edges : INT_MAX;
+    for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
+        if (!dr_is_same_text(site->place->lookup[i].term[0].field, rival->term[0].field) &&
+            site->values[i].weight.distance < distance &&
+            subject_values_match(s, site, i, row, NULL)) {
+            distance = site->values[i].weight.distance;
+        }
+    }
+    return distance;
+}
+
+/* Withholds the items that a lookup of `root` finds for somebody else, unless another field brings
+ * them nearer to the people. Nothing outweighs a lookup by the item's key. Edges are weighed
+ * already, and a place with another mask is about other fields. */
+static void judge_lookup(struct judge *j, const struct subject_site *site, const struct verdict *v,
+                         const struct subject_site *root, uint32_t k)
+{
+    struct subject_search *s = j->search;
+    const struct dr_subject_lookup *l = &root->place->lookup[k];
+    const struct subject_weight w = root->values[k].weight;
+    const bool is_by_key = l->by != DR_SUBJECT_BY_FIELDS || subject_compares_key(root, l);
+    if (root->is_mention || root->sharing == DR_SUBJECT_SHARED_ERASE ||
+        root->place->elements != NULL || (w.is_owner && holder_of(root) == holder_of(site)) ||
+        (!is_by_key && root->place->mask != site->place->mask &&
+         !json_equal(root->place->mask, site->place->mask))) {
+        return;
+    }
+    DR_AUTO(json) json_t *items = json_object(), *found = json_object();
+    DR_AUTO(free) int *own = dr_calloc(site->seen.ids.count + 1, sizeof *own);
+    for (size_t n = 0; n < site->seen.ids.count; n++) {
+        json_t *row = json_array_get(site->seen.rows, n);
+        DR_AUTO(free) char *name = dr_asprintf("%zu", n);
+        own[n] = is_by_key ? INT_MAX : distance_without(s, site, row, v[n].own, l);
+        (void)json_object_set_new(items, name,
+                                  own[n] < w.distance             ? NULL
+                                  : l->by == DR_SUBJECT_BY_FIELDS ? json_incref(row)
+                                  : site->place->table != NULL
+                                      ? json_incref(json_array_get(site->keys, n))
+                                      : json_string(dr_set_key(&site->seen.ids, n, NULL)));
+    }
+    subject_find_for_others(s, l, items, found);
+    for (void *at = json_object_iter(found); at != NULL; at = json_object_iter_next(found, at)) {
+        size_t n = strtoul(json_object_iter_key(at), NULL, 10), bytes = 0;
+        const char *id = dr_set_key(&site->seen.ids, n, &bytes);
+        if (is_by_key || (own[n] >= w.distance + json_is_false(json_object_iter_value(at)) &&
+                          must_withhold(s, site, own[n] == w.distance))) {
+            withhold(j, site, id, bytes);
+        }
+    }
+}
+
 /* A row that a link has added to the people's own site is another person. */
 static void judge_site(struct judge *j, struct subject_site *site)
 {
@@ -569,6 +626,13 @@ static void judge_site(struct judge *j, struct subject_site *site)
     DR_AUTO(free)
     struct verdict *v = weigh(j, holder_of(site), site->seen.rows, is_people ? 0 : FAR);
     j->takes_mentions = false;
+    for (size_t i = 0;
+         !is_people && site->sharing != DR_SUBJECT_SHARED_ERASE && i < s->map->place_count; i++) {
+        for (uint32_t k = 0;
+             subject_share_items(site, s->site[i]) && k < s->map->place[i]->lookup_count; k++) {
+            judge_lookup(j, site, v, s->site[i], k);
+        }
+    }
     DR_AUTO(set) struct dr_set dependents = {0};
     bool has_dependents = false;
     for (size_t n = 0, bytes = 0; n < site->seen.ids.count; n++) {
@@ -661,18 +725,6 @@ static void judge_link(struct judge *j, const struct subject_link *l)
     }
 }
 
-/* A row that the person shares by a value stays, although a key of its own may lead to it too. */
-static void judge_avoided(struct judge *j, const struct subject_site *site)
-{
-    for (size_t n = 0, bytes = 0; n < site->avoided.count; n++) {
-        const char *id = dr_set_key(&site->avoided, n, &bytes);
-        if (!dr_set_has(&site->seen.ids, id, bytes) && !dr_set_has(site->withheld, id, bytes) &&
-            subject_is_own(j->search, site->table, id, bytes)) {
-            withhold(j, site, id, bytes);
-        }
-    }
-}
-
 /* ---- counting ---- */
 
 static void count_others(struct judge *j)
@@ -713,11 +765,8 @@ static void judge_all(struct judge *j)
     measure_depths(j);
     store_weights(j);
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
-        if (!s->site[i]->is_mention) {
+        if (!s->site[i]->is_mention && s->site[i]->place->elements == NULL) {
             judge_site(j, s->site[i]);
-        }
-        if (s->site[i]->table != NULL && is_referred_to(j, s->site[i])) {
-            judge_avoided(j, s->site[i]);
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {

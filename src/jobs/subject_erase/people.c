@@ -22,7 +22,8 @@ struct resolver {
     const json_t *given;
     json_t *doubted; /* as keys "POSITION IDENTITY": found values that also name somebody else */
     bool *is_refused;
-    json_t *led;               /* `given`, with the keys that leads have found */
+    json_t *repeats; /* [SITE, PERSON, ROW] for each further item of a person, such as a guest */
+    json_t *led;     /* `given`, with the keys that leads have found */
     struct mismatch *mismatch; /* for each person */
     size_t mismatches;         /* lines whose item has one of their identities with another value */
     size_t reused; /* lines with nothing but a key that was erased before, and has an item again */
@@ -116,7 +117,8 @@ void subject_people_choose_sites(struct subject_search *s)
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
         const struct dr_subject_place *p = site->place;
-        site->is_person = p->traits->can_hold_people && subject_site_starts_at_identity(site) &&
+        site->is_person = p->traits->can_hold_people && p->elements == NULL &&
+                          subject_site_starts_at_identity(site) &&
                           (p->people != NULL ? json_is_true(p->people) : seems_people(site));
         site->joined =
             site->is_person && site->table != NULL ? subject_find_joined(site->table) : NULL;
@@ -124,7 +126,8 @@ void subject_people_choose_sites(struct subject_search *s)
             if (subject_key_lookup(site) == NULL || !subject_compares_key(site, &p->lookup[k])) {
                 subject_fail(s, DR_INPUT,
                              "%s: the places form a cycle, which may only lead to the primary key "
-                             "of a place of people",
+                             "of a place of people; give that place \"people: true\", or move this "
+                             "lookup to a second place with the same \"table\"",
                              p->lookup[k].term[0].where);
             }
         }
@@ -146,7 +149,8 @@ bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table
         if (site->is_person && site->table == t) {
             return true;
         }
-        if (site->table != NULL && (first == NULL || site->is_person)) {
+        if (site->table != NULL && site->place->elements == NULL &&
+            (first == NULL || site->is_person)) {
             first = site;
         }
     }
@@ -210,9 +214,15 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
             for (size_t k = 0; k < json_array_size(people); k++) {
                 const size_t person = (size_t)json_integer_value(json_array_get(people, k));
                 site->own[person] = site->own[person] == 0 ? n + 1 : site->own[person];
-                if (site->own[person] != n + 1 || subject_has_other_name(s, site, person) ||
-                    (r->has_learned &&
-                     find_contradiction(s, site, json_array_get(site->rows, n), person) != NULL)) {
+                if (site->own[person] != n + 1 && !r->has_learned &&
+                    subject_is_same_person(s, site, site->own[person] - 1, n)) {
+                    subject_push(s, r->repeats,
+                                 json_pack("[I, I, O]", (json_int_t)site->index, (json_int_t)person,
+                                           json_array_get(site->rows, n)));
+                } else if (site->own[person] != n + 1 || subject_has_other_name(s, site, person) ||
+                           (r->has_learned &&
+                            find_contradiction(s, site, json_array_get(site->rows, n), person) !=
+                                NULL)) {
                     settle(r, &site->place->lookup[i], person);
                     has_conflict = true;
                 }
@@ -558,6 +568,16 @@ static bool learn(struct resolver *r, struct subject_site *site)
             }
         }
     }
+    const struct dr_subject_lookup *l = subject_key_lookup(site);
+    for (size_t i = 0; l != NULL && i < json_array_size(r->repeats); i++) {
+        json_int_t index = 0, person = 0;
+        json_t *row = NULL;
+        (void)json_unpack(json_array_get(r->repeats, i), "[I, I, o]", &index, &person, &row);
+        is_new |= (size_t)index == site->index &&
+                  json_object_get(r->doubted, note_of((size_t)person, l->term[0].piece[0].text,
+                                                      note)) == NULL &&
+                  learn_term(s, site, l->term, row, json_array_get(s->completed, (size_t)person));
+    }
     return is_new;
 }
 
@@ -589,6 +609,7 @@ static void begin(struct resolver *r)
     struct subject_search *s = r->search;
     const size_t count = json_array_size(r->given);
     (void)json_array_clear(s->completed);
+    (void)json_array_clear(r->repeats);
     for (size_t i = 0; i < count; i++) {
         subject_push(s, s->completed,
                      r->is_refused[i] ? json_object() : json_copy(json_array_get(r->led, i)));
@@ -752,6 +773,7 @@ void subject_people_resolve(struct subject_search *s)
     struct resolver r = {.search = s,
                          .given = s->people,
                          .doubted = json_object(),
+                         .repeats = json_array(),
                          .led = json_deep_copy(s->people),
                          .mismatch = dr_calloc(count, sizeof *r.mismatch),
                          .is_refused = dr_calloc(count, sizeof *r.is_refused)};
@@ -770,6 +792,7 @@ void subject_people_resolve(struct subject_search *s)
     }
     json_decref(r.doubted);
     json_decref(r.led);
+    json_decref(r.repeats);
     dr_free(r.mismatch);
     dr_free(r.is_refused);
 }

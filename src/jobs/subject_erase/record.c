@@ -176,6 +176,9 @@ static struct erasure_fields *list_cleared(struct dr_arena *a, const struct subj
                 erasure_put(a, clears, name, NULL)->bytes = strlen(masked) + 1;
             }
         }
+        if (site->place->elements != NULL && strchr(f->text, '{') != NULL) {
+            erasure_put(a, clears, name, NULL)->bytes = strlen(site->place->elements) + 1;
+        }
     }
     return clears;
 }
@@ -220,10 +223,13 @@ static struct erasure_place *add_place(struct recorder *r, const struct subject_
     struct erasure_place p = {.name = site->name, .store = site->place->url, .match = match};
     p.table = subject_record_table(s, site);
     p.key = site->place->traits->can_hold_people ? subject_key_of(site) : NULL;
-    p.action = site->is_mention ? ERASURE_CLEAR : actions[site->action];
-    p.gives = site->is_mention ? erasure_fields_create(r->arena) : &r->gives[site->index];
-    p.shares = site->is_mention ? NULL : &r->shares[site->index];
-    p.clears = site->is_mention ? list_cleared(r->arena, site, match) : NULL;
+    const bool is_part = site->is_mention || site->place->elements != NULL; /* of another's item */
+    p.action = site->is_mention || (is_part && site->action == DR_SUBJECT_MASK)
+                   ? ERASURE_CLEAR
+                   : actions[site->action];
+    p.gives = is_part ? erasure_fields_create(r->arena) : &r->gives[site->index];
+    p.shares = is_part ? NULL : &r->shares[site->index];
+    p.clears = p.action == ERASURE_CLEAR ? list_cleared(r->arena, site, match) : NULL;
     p.unique = t != NULL && p.action == ERASURE_DELETE ? list_unique(r->arena, site) : NULL;
     p.distance = ERASURE_NO_DISTANCE;
     for (uint32_t i = 0; t != NULL && t->dialect == DR_SQL_SQLITE && i < t->column_count; i++) {
@@ -400,7 +406,8 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
     place->created = site->joined;
     place->is_key_final =
         site->is_person && site->table != NULL && !subject_key_may_recur(site->table);
-    if (!is_people && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
+    if (!is_people && !site->is_mention && site->place->elements == NULL &&
+        l->by == DR_SUBJECT_BY_FIELDS) {
         place->distance = weight.distance;
         place->names_guests = weight.names_guests;
         place->names_owner = weight.is_owner;

@@ -148,13 +148,14 @@ static void walk_site(struct walk *w, const struct subject_site *site, struct er
     }
 }
 
-static bool has_only_identities(const struct dr_subject_map *map, json_t *values)
+/* Other identifiers are named PLACE.FIELD. */
+static bool has_only_identities(json_t *values)
 {
-    size_t count = 0;
-    for (uint32_t i = 0; i < map->identity_count; i++) {
-        count += json_object_get(values, map->identity[i]) != NULL;
+    void *at = json_object_iter(values);
+    while (at != NULL && strchr(json_object_iter_key(at), '.') == NULL) {
+        at = json_object_iter_next(values, at);
     }
-    return count == json_object_size(values);
+    return at == NULL;
 }
 
 /* One of somebody's identities, found by itself elsewhere, is not a further person. */
@@ -166,7 +167,7 @@ static void take_people(struct subject_search *s, struct subject_erasure *e, con
     for (size_t n = 0, count = json_array_size(found); n < 2 * count; n++) {
         json_t *values = json_array_get(found, n < count ? n : n - count);
         const size_t before = seen.count;
-        if ((json_object_size(values) > 1) != (n < count) || !has_only_identities(e->map, values)) {
+        if ((json_object_size(values) > 1) != (n < count) || !has_only_identities(values)) {
             continue;
         }
         json_object_foreach(values, name, value)
@@ -187,7 +188,7 @@ static void take_found(struct subject_search *s, struct subject_erasure *e, cons
     take_people(s, e, found);
     for (size_t i = 0; i < json_array_size(found); i++) {
         json_t *values = json_array_get(found, i);
-        if (has_only_identities(e->map, values)) {
+        if (has_only_identities(values)) {
             continue;
         }
         json_object_foreach(values, name, value)
@@ -207,6 +208,15 @@ static void walk_all(struct walk *w, struct dr_request *r)
             if (s->site[k]->root == s->site[i]) {
                 walk_site(w, s->site[k], s->recorded);
             }
+        }
+    }
+    for (uint32_t i = 0; i < s->map->identity_count; i++) { /* on record, even if no item has it */
+        struct erasure_place way = {.match = erasure_fields_create(s->arena)};
+        erasure_put(s->arena, way.match, "",
+                    dr_arena_printf(s->arena, "{%s}", s->map->identity[i]));
+        if (dr_recall_is_needed(w->recall, &(struct dr_recall_place){.places = &way})) {
+            subject_put(s, ((struct subject_erasure *)r->details)->known, s->map->identity[i],
+                        json_array());
         }
     }
     DR_AUTO(json) json_t *result = dr_recall_result(w->recall);

@@ -365,8 +365,9 @@ bool subject_site_only_mentions(const struct subject_search *s, const struct sub
     const struct dr_subject_place *p = site->place;
     const char *name;
     json_t *mask;
-    bool only_mentions = p->mask != NULL && (p->reason == NULL || p->mentions != NULL) &&
-                         site->wanted.count == 0 && json_array_size(p->owners) == 0;
+    bool only_mentions = p->mask != NULL && p->elements == NULL &&
+                         (p->reason == NULL || p->mentions != NULL) && site->wanted.count == 0 &&
+                         json_array_size(p->owners) == 0;
     json_object_foreach((json_t *)p->mask, name, mask)
     {
         only_mentions = only_mentions && is_null_mask(mask) && is_mentioning_field(s, site, name);

@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/json_write.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/select.h"
@@ -104,7 +105,7 @@ static bool is_array(const struct dr_sql_table *t, const struct dr_sql_column *c
 bool subject_rows_are_sifted(const struct subject_site *site, const char *field)
 {
     const struct dr_sql_column *c = dr_sql_table_column(site->table, field);
-    return c == NULL ||
+    return c == NULL || dr_is_same_text(field, site->place->elements) ||
            (site->given != NULL && (c->logical == DR_LOGICAL_JSON || is_array(site->table, c)));
 }
 
@@ -174,7 +175,8 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
     struct subject_search *s = q->search;
     struct subject_site *site = q->site;
     const char *field[DR_SUBJECT_TERMS_MAX];
-    if (!is_exact(q, row)) {
+    const char *elements = site->place->elements;
+    if ((elements != NULL && !subject_keep_elements(s, site, row)) || !is_exact(q, row)) {
         site->near_misses += !q->has_sifted;
         return;
     }
@@ -192,7 +194,11 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
     subject_push(s, site->rows, json_incref(row));
     if (s->wants_items && !site->is_mention) {
         const struct dr_archived_row whole = {.table = &q->archived, .value = value};
-        subject_push(s, site->items, dr_cell_row_json(&whole));
+        subject_push(s, site->items,
+                     elements == NULL ? dr_cell_row_json(&whole)
+                                      : json_pack("{s:O*, s:O}", dr_or_empty(subject_key_of(site)),
+                                                  json_object_get(row, subject_key_of(site)),
+                                                  elements, json_object_get(row, elements)));
     }
 }
 
@@ -229,7 +235,9 @@ static void add_output(struct query *q, const struct dr_sql_column *c, const cha
     }
     DR_ARRAY_GROW(q->output, q->output_count, q->output_room);
     q->output[q->output_count++] = (struct output){
-        c, name, is_wanted && (c->logical == DR_LOGICAL_JSON || is_array(q->table, c))};
+        c, name,
+        is_wanted && (c->logical == DR_LOGICAL_JSON || is_array(q->table, c) ||
+                      (q->site != NULL && dr_is_same_text(name, q->site->place->elements)))};
 }
 
 /* A column of its own, or the one that the path begins with. */
@@ -237,7 +245,8 @@ static void add_path(struct query *q, const char *path, bool is_wanted)
 {
     const struct dr_sql_column *c = subject_column_of(q->table, path);
     if (c == NULL) {
-        subject_fail(q->search, DR_DENIED, "this login may not see the column %s of %s", path,
+        subject_fail(q->search, DR_DENIED,
+                     "this login may not see the column %s of %s; grant SELECT", path,
                      q->table->name);
         return;
     }
@@ -253,7 +262,7 @@ static void add_site_outputs(struct query *q, const struct subject_site *site)
     const struct dr_subject_place *p = site->place;
     for (uint32_t i = 0; site->root == site && i < p->lookup_count; i++) {
         for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
-            add_path(q, p->lookup[i].term[k].field, false);
+            add_path(q, p->lookup[i].term[k].field, p->elements != NULL);
         }
     }
     for (size_t i = 0; i < site->wanted.count; i++) {
@@ -592,7 +601,8 @@ static bool follow_links(struct subject_search *s, const struct subject_site *ro
 /* A row that goes with one parent does not stay with another, so what goes is read first. */
 void subject_rows_follow(struct subject_search *s, const struct subject_site *root)
 {
-    while (follow_links(s, root, false) || follow_links(s, root, true)) {
+    while (root->place->elements == NULL &&
+           (follow_links(s, root, false) || follow_links(s, root, true))) {
     }
 }
 
@@ -630,7 +640,7 @@ void subject_rows_read(struct subject_search *s, struct subject_site *root)
                 subject_fail(
                     s, DR_INPUT,
                     "%s: the column %s is an array, and \"find\" cannot compare its entries; "
-                    "remove this lookup, and let the application take the person out of the array",
+                    "report them with \"elements\", and let the application remove them",
                     l->term[k].where, q.compared[k]->name);
             }
             q.has_sifted = q.has_sifted || q.is_sifted[k];

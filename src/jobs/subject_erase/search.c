@@ -147,7 +147,8 @@ static struct dr_set *create_set(struct subject_search *s)
 struct subject_site *subject_site_add(struct subject_search *s, const struct dr_subject_place *p)
 {
     if (s->site_count == SITES_MAX) {
-        subject_fail(s, DR_REFUSED, "%s: the map reaches more than %d tables", p->where, SITES_MAX);
+        subject_fail(s, DR_REFUSED, "%s: the map reaches more than %d tables; split it", p->where,
+                     SITES_MAX);
     }
     struct subject_site *site = dr_arena_alloc(s->arena, sizeof *site);
     DR_ARRAY_GROW_IN(s->arena, s->site, s->site_count, s->site_room);
@@ -309,8 +310,11 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: items that are left out, because they also belong to "
                 "somebody else: %" PRIu64 "; give %s \"shared: keep\" or "
-                "\"shared: erase\"",
-                site->name, site->shared, site->place->name);
+                "\"shared: erase\"%s",
+                site->name, site->shared, site->place->name,
+                site->table == NULL && site->action == DR_SUBJECT_MASK
+                    ? ", or \"elements\" to mask a part of an array"
+                    : "");
     }
     if (site->is_listed && site->place->review != NULL) {
         dr_warn(s->warnings, DR_WARN_AMBIGUOUS_INPUT, "%s needs a review: %s", site->name,

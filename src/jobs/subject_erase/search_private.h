@@ -234,6 +234,9 @@ json_t *subject_search_json(const struct subject_search *s);
 
 /* Appends the texts at a dotted path, through lists, JSON texts and Extended JSON. */
 void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts);
+/* Sets the member that is named like the place's "elements" to the list of those that its lookups
+ * find, or of the rest if it is a probe. Paths then lead only to these. False if it finds none. */
+bool subject_keep_elements(struct subject_search *s, const struct subject_site *site, json_t *item);
 /* If the site, which may be NULL, has a binary column at `path`, turns a value of it into the text
  * that it holds. Returns whether it holds one. */
 bool subject_decode_bytes(const struct subject_site *site, const char *path, struct dr_str *text);
@@ -283,6 +286,9 @@ bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table
 /* ---- names.c ---- */
 
 void subject_names_choose(struct subject_search *s); /* once the links are known */
+/* Whether two of the site's rows have the same name, address and other identities but the key. */
+bool subject_is_same_person(struct subject_search *s, const struct subject_site *site, size_t a,
+                            size_t b);
 /* Adds the names to `texts` that a guest without an account has left in the row. */
 void subject_names_of_guest(struct subject_search *s, const struct subject_site *site,
                             const json_t *row, json_t *texts);
@@ -302,6 +308,12 @@ void subject_check_stems(struct subject_search *s, const struct dr_subject_looku
  * also one that is not the people's. Borrowed. */
 const json_t *subject_shared_values(struct subject_search *s, struct subject_site *source,
                                     const char *const *path, uint32_t count);
+/* Whether both read the same table, collection or space of keys. */
+bool subject_share_items(const struct subject_site *a, const struct subject_site *b);
+/* Runs a lookup backwards. Sets `found` to those of the `items`, {NAME: ROW or KEY}, that it finds
+ * for somebody else: to true, or to false if the people have the same value. */
+void subject_find_for_others(struct subject_search *s, const struct dr_subject_lookup *l,
+                             json_t *items, json_t *found);
 /* The values of s->recalled for a path of `source`, or for an identity if that is NULL, without
  * those that somebody else has now. Borrowed; NULL if there are none. */
 const json_t *subject_recalled_values(struct subject_search *s, struct subject_site *source,

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Asks whether somebody else has a value too, before it is used to find further items: the id of a
  * shared address, that of all guests, or the name of a default avatar. */
+#include <fnmatch.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 
@@ -15,8 +17,18 @@ bool subject_is_placeholder(const char *text)
 
 static bool has_item(const struct subject_site *site, const char *id, size_t bytes)
 {
-    return !site->is_mention && !dr_set_has(site->withheld, id, bytes) &&
+    return !site->is_mention && site->place->elements == NULL &&
+           !dr_set_has(site->withheld, id, bytes) &&
            (dr_set_has(&site->seen.ids, id, bytes) || dr_set_has(&site->claimed, id, bytes));
+}
+
+bool subject_share_items(const struct subject_site *a, const struct subject_site *b)
+{
+    const struct dr_subject_place *p = a->place, *q = b->place;
+    return a->table == b->table &&
+           (a->table != NULL || (strcmp(p->url, q->url) == 0 &&
+                                 strcmp(dr_or_empty(p->database), dr_or_empty(q->database)) == 0 &&
+                                 strcmp(dr_or_empty(p->table), dr_or_empty(q->table)) == 0));
 }
 
 bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
@@ -74,11 +86,15 @@ static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
 {
     const struct probe *p = arg;
     const struct dr_sql_table *t = p->source->table;
-    if (t != NULL ? subject_is_own(p->search, t, id, bytes) : has_item(p->source, id, bytes)) {
+    const char *elements = p->source->place->elements;
+    if (elements != NULL && !subject_is_within(p->path[0], elements)
+            ? dr_set_has(&p->source->seen.ids, id, bytes)
+        : t != NULL ? subject_is_own(p->search, t, id, bytes)
+                    : has_item(p->source, id, bytes)) {
         return;
     }
     subject_combine(p->search, row, p->path, p->count, p->taken);
-    if (t != NULL) {
+    if (t != NULL && elements == NULL) {
         subject_note_third_party(p->search, t, row, id, bytes);
     }
 }
@@ -162,6 +178,125 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
         subject_put(s, s->shared_values, name.data, taken);
     }
     return json_object_get(s->shared_values, dr_str_text(&name));
+}
+
+/* ---- lookups, backwards ---- */
+
+/* The first field that the site compares with the identity, or NULL. */
+static const char *identity_field(const struct subject_site *site, const char *identity)
+{
+    for (uint32_t k = 0; site->root == site && k < site->place->lookup_count; k++) {
+        const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
+        if (t != NULL && strcmp(t->piece[0].text, identity) == 0) {
+            return t->field;
+        }
+    }
+    return NULL;
+}
+
+struct inversion {
+    struct subject_search *search;
+    const struct dr_subject_lookup *lookup;
+    const char *path[DR_SUBJECT_TERMS_MAX * DR_SUBJECT_PIECES_MAX]; /* of each reference */
+    const json_t *item;
+    json_t *values, *sources; /* {PATH: TEXT}; and each such object that would find the item */
+};
+
+/* Tries every way in which the pieces of a term can spell `text`. NULL starts the term. */
+// NOLINTNEXTLINE(misc-no-recursion): once for each piece
+static void invert(struct inversion *v, uint32_t term, uint32_t piece, uint32_t path,
+                   const char *text)
+{
+    const struct dr_subject_lookup *l = v->lookup;
+    const struct dr_subject_term *t = &l->term[term];
+    if (term == l->term_count) {
+        subject_push(v->search, v->sources, json_copy(v->values));
+    } else if (text == NULL) {
+        DR_AUTO(json) json_t *texts = json_array();
+        subject_extract(v->search, v->item, dr_or_empty(t->field), texts);
+        for (size_t i = 0; i < json_array_size(texts); i++) {
+            text = json_string_value(json_array_get(texts, i));
+            invert(v, term, 0, path,
+                   t->type != DR_SUBJECT_BOOLEAN ? text
+                   : strchr("1t", *text)         ? "true"
+                                                 : "false");
+        }
+    } else if (piece < t->piece_count) {
+        const struct dr_subject_piece *p = &t->piece[piece];
+        const bool is_last = piece + 1 == t->piece_count && l->by != DR_SUBJECT_BY_PREFIX;
+        for (size_t all = strlen(text), bytes = is_last ? all : 1; bytes <= all; bytes++) {
+            DR_AUTO(free) char *part = dr_asprintf("%.*s", (int)bytes, text);
+            if (p->is_reference
+                    ? !subject_is_placeholder(part) &&
+                          json_object_set_new(v->values, v->path[path], json_string(part)) == 0
+                    : (l->by == DR_SUBJECT_BY_PATTERN ? fnmatch(p->text, part, 0)
+                                                      : strcmp(p->text, part)) == 0) {
+                invert(v, term, piece + 1, path + p->is_reference, text + bytes);
+            }
+        }
+    } else {
+        invert(v, term + 1, 0, path, NULL);
+    }
+}
+
+/* The store is only asked for values that the people's own items lack. */
+static void ask_source(struct inversion *v, struct subject_site *source, uint32_t count,
+                       json_t *items, json_t *found)
+{
+    struct subject_search *s = v->search;
+    DR_AUTO(json) json_t *own = json_object(), *taken = json_object(), *values = json_object();
+    DR_AUTO(json) json_t *sources = json_array(), *unknown = json_array(), *wanted = json_object();
+    const json_t *shared =
+        v->lookup->source != NULL ? subject_shared_values(s, source, v->path, count) : NULL;
+    const char *id;
+    json_t *item;
+    for (size_t n = 0; n < json_array_size(source->rows); n++) {
+        subject_combine(s, json_array_get(source->rows, n), v->path, count, own);
+    }
+    v->values = values;
+    v->sources = sources;
+    json_object_foreach(items, id, v->item)
+    {
+        for (invert(v, 0, 0, 0, NULL); (item = json_array_get(sources, 0)) != NULL;
+             (void)json_array_remove(sources, 0)) {
+            DR_AUTO(json) json_t *one = json_object();
+            subject_combine(s, item, v->path, count, one);
+            const char *value = dr_or_empty(json_object_iter_key(json_object_iter(one)));
+            if (json_object_get(own, value) == NULL) {
+                subject_push(s, unknown, json_incref(item));
+                subject_put(s, subject_member(wanted, value, json_object), id, json_true());
+            } else if (json_object_get(shared, value) != NULL) {
+                subject_put(s, found, id, json_false());
+            }
+        }
+    }
+    probe((struct probe){s, source, v->path, count, taken}, unknown);
+    json_object_foreach(taken, id, item)
+    {
+        (void)json_object_update(found, json_object_get(wanted, id));
+    }
+}
+
+void subject_find_for_others(struct subject_search *s, const struct dr_subject_lookup *l,
+                             json_t *items, json_t *found)
+{
+    for (size_t i = 0; json_object_size(items) > 0 && i < s->map->place_count; i++) {
+        struct subject_site *site = s->site[i];
+        struct inversion v = {.search = s, .lookup = l};
+        uint32_t count = 0;
+        bool gives = l->source != NULL ? l->source == site->place
+                                       : site->is_person || subject_is_lead(s, site);
+        for (const struct dr_subject_term *t = l->term; t < l->term + l->term_count; t++) {
+            for (uint32_t k = 0; gives && k < t->piece_count; k++) {
+                v.path[count] =
+                    l->source != NULL ? t->piece[k].text : identity_field(site, t->piece[k].text);
+                gives = !t->piece[k].is_reference || v.path[count++] != NULL;
+            }
+        }
+        if (gives && count <= DR_SUBJECT_TERMS_MAX) {
+            ask_source(&v, site, count, items, found);
+        }
+    }
 }
 
 /* ---- patterns ---- */

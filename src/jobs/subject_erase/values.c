@@ -143,17 +143,20 @@ static void add_leaf(struct subject_search *s, const json_t *value, json_t *text
     }
 }
 
-void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts)
+static void extract(struct subject_search *s, const json_t *item, const char *path, bool is_whole,
+                    json_t *texts)
 {
     if (json_is_array(item)) {
         for (size_t i = 0; i < json_array_size(item); i++) {
-            subject_extract(s, json_array_get(item, i), path, texts);
+            extract(s, json_array_get(item, i), path, is_whole, texts);
         }
+    } else if (*path == '\0' && is_whole) {
+        (void)json_array_append(texts, (json_t *)item);
     } else if (*path == '\0') {
         add_leaf(s, item, texts);
     } else if (json_is_string(item)) {
         DR_AUTO(json) json_t *inner = json_loads(json_string_value(item), 0, NULL);
-        subject_extract(s, inner, path, texts);
+        extract(s, inner, path, is_whole, texts);
     }
     for (size_t len = strlen(path); json_is_object(item) && len > 0;
          len--) { /* a key may have dots */
@@ -162,10 +165,33 @@ void subject_extract(struct subject_search *s, const json_t *item, const char *p
                                    ? json_object_getn(item, path, has_brackets ? len - 2 : len)
                                    : NULL;
         if (member != NULL) {
-            subject_extract(s, member, path + len + (path[len] == '.'), texts);
+            extract(s, member, path + len + (path[len] == '.'), is_whole, texts);
             break;
         }
     }
+}
+
+void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts)
+{
+    extract(s, item, path, false, texts);
+}
+
+bool subject_keep_elements(struct subject_search *s, const struct subject_site *site, json_t *item)
+{
+    const bool wants_own = site->given == NULL;
+    site = wants_own ? site : s->site[site->index];
+    DR_AUTO(json) json_t *all = json_array(), *picked = json_array();
+    extract(s, item, site->place->elements, true, all);
+    for (size_t n = 0; n < json_array_size(all); n++) {
+        bool is_own = false;
+        (void)json_object_set(item, site->place->elements, json_array_get(all, n));
+        for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+            is_own |= subject_values_match(s, site, i, item, NULL);
+        }
+        (void)(is_own != wants_own || json_array_append(picked, json_array_get(all, n)));
+    }
+    (void)json_object_set(item, site->place->elements, picked);
+    return !wants_own || json_array_size(picked) > 0;
 }
 
 /* ---- tuples ---- */
@@ -257,7 +283,7 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
         if ((is_bound || c == ':' || c == '/') && strchr(dr_str_text(&m->value), c) != NULL) {
             subject_fail(m->search, DR_REFUSED,
                          "%s: a value of %s contains the separator \"%c\", so it could name what "
-                         "belongs to somebody else",
+                         "belongs to somebody else; use an id in the template",
                          t->where, t->piece[i].text, c);
         }
     }
@@ -339,8 +365,10 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
         add_piece(m, dr_str_text(&m->value), true);
     }
     if (m->site->place->traits->has_path_keys && has_dot_segment(dr_str_text(&m->text))) {
-        subject_fail(m->search, DR_REFUSED, "%s: a value makes \".\" or \"..\" a part of the path",
-                     t->where);
+        subject_fail(
+            m->search, DR_REFUSED,
+            "%s: a value makes \".\" or \"..\" a part of the path; use an id in the template",
+            t->where);
     }
     return m->site->table == NULL || subject_rows_are_sifted(m->site, t->field) ||
            subject_rows_fit(m->site->table, t, &m->text);
@@ -422,7 +450,7 @@ static bool add_item(struct maker *m, const json_t *item)
             if (json_array_size(texts) > 1 && count > 1) {
                 subject_fail(m->search, DR_REFUSED,
                              "%s: two of the values are lists, and drover cannot tell which of "
-                             "their entries belong together",
+                             "their entries belong together; compare only one of them",
                              term->where);
             }
             count = json_array_size(texts) > 1 ? json_array_size(texts) : count;
@@ -504,6 +532,10 @@ static void add_people(struct maker *m)
     if (add_recalled(m, NULL)) {
         site->is_searched = true;
         is_partial = is_partial && json_array_size(s->people) > 1;
+    }
+    if (m->path_count == 1 && json_object_get(s->known, m->path[0]) != NULL) {
+        site->is_searched = true; /* a replay has compared every item with the record */
+        is_partial = false;
     }
     /* The lookups of a person's own item are different ways to the same one. */
     site->is_partial = site->is_partial || (is_partial && !site->is_person);

@@ -38,6 +38,12 @@ static enum dr_code create(struct mongodb_store *s, const struct dr_range *range
     m->masker.keys = range->mask_keys;
     m->masker.has_same_key = dr_mask_has_same_key(range, batch);
     m->arena = dr_arena_create(BLOCK_BYTES);
+    DR_AUTO(json) json_t *mask = json_loads(range->mask, 0, NULL);
+    if (json_object_get(mask, "$elements") != NULL) {
+        m->masker.elements = bson_new();
+        DR_TRY(mongodb_append_json(m->masker.elements, "only", json_object_get(mask, "$elements"),
+                                   err));
+    }
     return dr_masks_read(range->mask, m->arena, &m->masker.masks, err);
 }
 

@@ -7,11 +7,14 @@
 
 /* ---- mask_values.c: one document; pure ---- */
 
-/* Set the first three fields, and zero the rest. */
+/* Set the first four fields, and zero the rest. */
 struct mongodb_masker {
     struct dr_masks masks;
     const struct dr_mask_keys *keys;
     bool has_same_key;
+    /* NULL, or {"only": {"array": PATH, "any": [{FIELD: {"$in": [VALUE]}}]}}: only the elements
+     * that have all fields of one entry are masked. The field "" is the element itself. */
+    bson_t *elements;
     struct dr_str path, text, token;
 };
 void mongodb_masker_fini(struct mongodb_masker *m);
@@ -31,7 +34,7 @@ struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const s
 /* Appends the item's fields as they will be once it is masked. */
 void mongodb_mask_copy(struct mongodb_masker *m, const struct dr_item *item, bson_t *out);
 /* The query for documents that have a value to replace. NULL if a text is not UTF-8. */
-json_t *mongodb_mask_query(const struct dr_masks *masks);
+json_t *mongodb_mask_query(const struct dr_masks *masks, const json_t *elements);
 
 /* ---- mask.c: as their namesakes in store.h, for s->coll ---- */
 

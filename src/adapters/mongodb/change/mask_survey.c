@@ -139,7 +139,8 @@ enum dr_code mongodb_mask_scope(struct mongodb_scope *c, struct dr_arena *a, str
         }
     }
     DR_TRY(check_indexes(c->s, &masks, err));
-    return mongodb_scope_require(c, mongodb_mask_query(&masks), err);
+    return mongodb_scope_require(c, mongodb_mask_query(&masks, json_object_get(c->job, "elements")),
+                                 err);
 }
 
 /* ---- the validator ---- */

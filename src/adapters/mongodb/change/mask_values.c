@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the values of a document that masks replace. A path leads through arrays as it does in a
  * query, so mongodb_mask_query selects the documents that have such a value. Pure. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
 #include "adapters/mongodb/change/mask_private.h"
 #include "adapters/mongodb/documents/document_private.h"
 #include "base/json_build.h"
+#include "base/words.h"
 
 struct visit {
     struct mongodb_masker *masker;
@@ -26,6 +28,7 @@ struct position {
 
 void mongodb_masker_fini(struct mongodb_masker *m)
 {
+    bson_destroy(m->elements);
     dr_str_fini(&m->path);
     dr_str_fini(&m->text);
     dr_str_fini(&m->token);
@@ -139,6 +142,66 @@ static void visit_value(struct visit *v, const struct position *p)
     }
 }
 
+/* ---- chosen elements ---- */
+
+/* A pattern is a text in any case, quoted between ^ and \z. */
+static bool equals(const bson_iter_t *it, const bson_iter_t *wanted)
+{
+    if (BSON_ITER_HOLDS_REGEX(wanted) && BSON_ITER_HOLDS_UTF8(it)) {
+        const char *at = bson_iter_regex(wanted, NULL), *text = bson_iter_utf8(it, NULL);
+        for (at += *at == '^';
+             *text != '\0' && tolower((uint8_t)*text) == tolower((uint8_t)at[*at == '\\']);
+             text++) {
+            at += 1 + (*at == '\\');
+        }
+        return *text == '\0' && strcmp(at, "\\z") == 0;
+    }
+    return BSON_ITER_HOLDS_NUMBER(it) && BSON_ITER_HOLDS_NUMBER(wanted)
+               ? bson_iter_as_int64(it) == bson_iter_as_int64(wanted) &&
+                     bson_iter_as_double(it) == bson_iter_as_double(wanted)
+               : is_identical(it, wanted);
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): the server limits the depth of a document
+static bool meets(const bson_iter_t *it, const char *path, const bson_iter_t *condition)
+{
+    const int bytes = (int)strcspn(path, ".");
+    const bool is_array = BSON_ITER_HOLDS_ARRAY(it);
+    bson_iter_t inner, list;
+    if (!is_array && bytes > 0) {
+        return bson_iter_recurse(it, &inner) && bson_iter_find_w_len(&inner, path, bytes) &&
+               meets(&inner, path + bytes + (path[bytes] == '.'), condition);
+    }
+    bool has_next = is_array ? bson_iter_recurse(it, &inner)
+                             : bson_iter_recurse(condition, &list) &&
+                                   bson_iter_find(&list, "$in") && bson_iter_recurse(&list, &inner);
+    while ((has_next = has_next && bson_iter_next(&inner)) &&
+           !(is_array ? meets(&inner, path, condition) : equals(it, &inner))) {
+    }
+    return has_next;
+}
+
+/* Whether the mask's name has reached the array of the chosen elements, just before `rest`. */
+static bool is_choosing(const struct visit *v, const char *rest)
+{
+    return v->masker->elements != NULL &&
+           strlen(dr_or_empty(mongodb_text(v->masker->elements, "only.array"))) ==
+               (size_t)(rest - v->mask->name) - (*rest != '\0');
+}
+
+static bool is_spared(const struct visit *v, const char *rest, const bson_iter_t *element)
+{
+    bson_iter_t any, field;
+    bool is_chosen = !is_choosing(v, rest);
+    const bool has_list = !is_chosen && mongodb_list(v->masker->elements, "only.any", &any);
+    while (has_list && !is_chosen && bson_iter_next(&any)) {
+        for (is_chosen = bson_iter_recurse(&any, &field); is_chosen && bson_iter_next(&field);) {
+            is_chosen = meets(element, bson_iter_key(&field), &field);
+        }
+    }
+    return !is_chosen;
+}
+
 /* ---- paths ---- */
 
 /* Whether a mask leads into this field of a document at the first `bytes` of `path`. */
@@ -202,7 +265,11 @@ static void visit_elements(struct visit *v, const struct position *array, const 
         p.is_there = p.is_there && bson_iter_next(&p.now);
         path->len = bytes;
         dr_str_addf(path, ".%" PRIu32, i);
-        if (*rest == '\0') {
+        if (is_choosing(v, rest) && BSON_ITER_HOLDS_ARRAY(&p.value)) {
+            visit_elements(v, &p, rest);
+        } else if (is_spared(v, rest, &p.value)) {
+            continue;
+        } else if (*rest == '\0') {
             visit_value(v, &p);
         } else if (BSON_ITER_HOLDS_DOCUMENT(&p.value)) {
             struct position inner = enter(&p);
@@ -226,8 +293,11 @@ static void visit_field(struct visit *v, struct position *start, const char *res
     start->is_there = start->is_there && bson_iter_find_w_len(&start->now, rest, bytes);
     dr_str_addf(path, "%s%.*s", path->len > 0 ? "." : "", bytes, rest);
     rest += bytes + (rest[bytes] == '.');
-    if (BSON_ITER_HOLDS_ARRAY(&start->value) && (*rest != '\0' || v->mask->kind != DR_MASK_NULL)) {
+    if (BSON_ITER_HOLDS_ARRAY(&start->value) &&
+        (*rest != '\0' || v->mask->kind != DR_MASK_NULL || is_choosing(v, rest))) {
         visit_elements(v, start, rest);
+    } else if (is_spared(v, rest, &start->value)) {
+        return;
     } else if (*rest == '\0') {
         visit_value(v, start);
     } else if (BSON_ITER_HOLDS_DOCUMENT(&start->value)) {
@@ -358,16 +428,31 @@ static json_t *list_types(bool is_any)
     return list;
 }
 
-json_t *mongodb_mask_query(const struct dr_masks *masks)
+/* Leaves out the first `skipped` bytes of each name. */
+static json_t *query_unmasked(const struct dr_masks *masks, size_t skipped)
 {
     json_t *any = json_array();
     for (const struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
+        const char *name = m->name + strnlen(m->name, skipped);
         const bool is_null = m->kind == DR_MASK_NULL;
-        dr_json_push(&any, json_pack("{s:{s:o}}", m->name, "$type", list_types(is_null)));
+        dr_json_push(&any, json_pack("{s:{s:o}}", name, "$type", list_types(is_null)));
         if (!is_null) {
-            dr_json_push(&any, json_pack("{s:{s:o}}", m->name, "$regex", make_pattern(m)));
-            dr_json_push(&any, json_pack("{s:{s:{s:s}}}", m->name, "$elemMatch", "$type", "array"));
+            dr_json_push(&any, json_pack("{s:{s:o}}", name, "$regex", make_pattern(m)));
+            dr_json_push(&any, json_pack("{s:{s:{s:s}}}", name, "$elemMatch", "$type", "array"));
         }
     }
     return json_pack("{s:o}", "$or", any);
+}
+
+/* An element that is replaced whole no longer matches the job's filter. */
+json_t *mongodb_mask_query(const struct dr_masks *masks, const json_t *elements)
+{
+    const char *array = dr_json_get_text(elements, "array");
+    if (array == NULL || strcmp(array, masks->mask[0].name) == 0) {
+        return query_unmasked(masks, 0);
+    }
+    return json_pack("{s:[{s:{s:{s:O, s:[o]}}}, {s:{s:{s:s}}, s:[o]}]}", "$or", array, "$elemMatch",
+                     "$or", json_object_get(elements, "any"), "$and",
+                     query_unmasked(masks, strlen(array) + 1), array, "$not", "$type", "array",
+                     "$and", query_unmasked(masks, 0));
 }

@@ -102,12 +102,37 @@ static json_t *candidates_json(const struct dr_subject_probe *probe)
     return is_any ? json_pack("{s:b}", "$exists", true) : json_pack("{s:O}", "$in", list);
 }
 
+/* See mongodb_masker.elements. */
+static json_t *elements_json(const struct dr_subject_selection *sel)
+{
+    const char *array = sel->place->elements;
+    const size_t bytes = strlen(array);
+    const size_t step = dr_subject_count_varying(sel->lookup) > 1 ? 1 : sel->upto - sel->from;
+    json_t *any = json_array();
+    for (size_t n = sel->from; n < sel->upto; n += step) {
+        json_t *all = json_object();
+        for (uint32_t i = 0; i < sel->lookup->term_count; i++) {
+            const char *field = sel->lookup->term[i].field;
+            if (strncmp(field, array, bytes) == 0 && strchr(".", field[bytes]) != NULL) {
+                dr_json_put(&all, field + bytes + (field[bytes] == '.'),
+                            mongodb_condition(sel, i, n, n + step));
+            }
+        }
+        dr_json_push(&any, all);
+    }
+    return json_pack("{s:s, s:o}", "array", array, "any", any);
+}
+
 static json_t *select_job(const struct dr_subject_selection *sel)
 {
-    return json_pack("{s:s, s:s, s:[s], s:o, s:b}", "kind",
-                     sel->is_masking ? "mongodb.mask" : "mongodb.purge", "database",
-                     sel->place->database, "collections", sel->place->table, "filter",
-                     mongodb_filter(sel), "exact_types", true);
+    json_t *job = json_pack("{s:s, s:s, s:[s], s:o, s:b}", "kind",
+                            sel->is_masking ? "mongodb.mask" : "mongodb.purge", "database",
+                            sel->place->database, "collections", sel->place->table, "filter",
+                            mongodb_filter(sel), "exact_types", true);
+    if (sel->is_masking && sel->place->elements != NULL) {
+        dr_json_put(&job, "elements", elements_json(sel));
+    }
+    return job;
 }
 
 static json_t *scan_job(const struct dr_subject_scan *scan)

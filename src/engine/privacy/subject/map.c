@@ -275,7 +275,9 @@ static void inherit(const struct dr_subject_place *parent, bool has_lookup,
     p->database = p->database != NULL ? p->database : parent->database;
     p->option = p->option != NULL ? p->option : parent->option;
     p->sharing = p->sharing != DR_SUBJECT_UNDECIDED ? p->sharing : parent->sharing;
-    p->root = has_lookup ? NULL : parent->root != NULL ? parent->root : parent;
+    p->root = has_lookup || p->elements != NULL ? NULL
+              : parent->root != NULL            ? parent->root
+                                                : parent;
 }
 
 static enum dr_code read_place(struct map_reader *r, const json_t *node,
@@ -298,6 +300,7 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
         has_lookup = dr_jr_any(&jr, lookups[i], false, &ignored) || has_lookup;
     }
     (void)dr_jr_string(&jr, "action", false, &action);
+    (void)dr_jr_string(&jr, "elements", false, &p->elements);
     (void)dr_jr_string(&jr, "reason", false, &p->reason);
     (void)dr_jr_object(&jr, "mask", false, &p->mask);
     (void)dr_jr_object(&jr, "options", false, &p->option);
@@ -392,7 +395,9 @@ static enum dr_code refuse_cycle(struct map_reader *r, uint32_t count)
         p = first_missing(p, count);
         dr_str_addf(&names, ", which needs %s", p->name);
     } while (p != first);
-    return dr_fail(r->err, DR_INPUT, "%s: the places form a cycle: %s%s; start one at an identity",
+    return dr_fail(r->err, DR_INPUT,
+                   "%s: the places form a cycle: %s%s; move one of these lookups to a second place "
+                   "with the same \"table\"",
                    first->where, first->name, dr_str_text(&names));
 }
 
@@ -458,16 +463,39 @@ static bool compares(const struct dr_subject_place *p, const char *field,
     return does;
 }
 
-static void split_leads(struct dr_subject_place *p)
+/* A lead needs an identity for the people's key, so a place without one gets it here. */
+static void add_key_identity(struct dr_arena *a, struct dr_subject_place *p,
+                             struct dr_subject_lookup l)
+{
+    const size_t count = p->lookup_count++ + p->lead_count;
+    struct dr_subject_lookup *all = dr_arena_alloc(a, (count + 1) * sizeof l);
+    l.source = NULL;
+    l.term = dr_arena_memdup(a, l.term, l.term_count * sizeof *l.term);
+    l.term[0].piece[0].text = dr_arena_printf(
+        a, "id of %s", strchr(p->name, '.') != NULL ? strrchr(p->name, '.') + 1 : p->name);
+    all[0] = l;
+    memcpy(all + 1, p->lookup, count * sizeof l);
+    p->lookup = all;
+}
+
+/* Of two places that find each other, the people's has the first of these signs. */
+enum { BY_IDENTITY, BY_STATEMENT, BY_KEY_NAME, BY_ORDER, SIGNS };
+
+static void split_leads(struct dr_arena *a, struct dr_subject_place *p, uint32_t sign)
 {
     for (uint32_t i = p->lookup_count; i-- > 0;) {
         const struct dr_subject_lookup l = p->lookup[i];
         if (l.source != NULL && l.source != p && is_single(&l) && !json_is_true(l.source->people) &&
-            compares(p, l.term[0].field, NULL) && compares(l.source, NULL, NULL) &&
-            compares(l.source, l.term[0].piece[0].text, p)) {
+            (bool[]){compares(p, l.term[0].field, NULL), json_is_true(p->people),
+                     dr_is_listed(l.term[0].field, "id _id"), true}[sign] &&
+            compares(l.source, NULL, NULL) && compares(l.source, l.term[0].piece[0].text, p)) {
             memmove(&p->lookup[i], &p->lookup[i + 1], (--p->lookup_count - i) * sizeof l);
             p->lookup[p->lookup_count] = l;
             p->lead_count++;
+            if (!compares(p, l.term[0].field, NULL)) {
+                add_key_identity(a, p, l);
+                i++;
+            }
         }
     }
 }
@@ -559,8 +587,8 @@ static enum dr_code read_map(struct map_reader *r)
             DR_TRY(map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]));
         }
     }
-    for (uint32_t i = 0; i < m->place_count; i++) {
-        split_leads(m->place[i]);
+    for (uint32_t i = 0; i < SIGNS * m->place_count; i++) {
+        split_leads(m->arena, m->place[i % m->place_count], i / m->place_count);
     }
     return sort_places(r);
 }

@@ -78,9 +78,10 @@ struct dr_subject_place {
      * one, as "id: user_emails.user_id" does. They only complete a request's identities. */
     uint32_t lead_count;
     enum dr_subject_action action;
-    const char *reason;              /* NULL unless given; "keep" has one */
-    const json_t *mask;              /* with MASK */
-    const json_t *option;            /* further keys for its jobs, or NULL */
+    const char *reason;   /* NULL unless given; "keep" has one */
+    const char *elements; /* an array of which only what "find" matches counts; or NULL */
+    const json_t *mask;   /* with MASK */
+    const json_t *option; /* further keys for its jobs, or NULL */
     enum dr_subject_sharing sharing; /* a child has its parent's, unless it has its own */
     const char *review;              /* what a draft could not judge, or NULL */
     const json_t *people;            /* true or false; NULL: the search decides */

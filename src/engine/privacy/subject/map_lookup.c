@@ -325,6 +325,38 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
     return DR_OK;
 }
 
+static bool is_in_elements(const struct dr_subject_place *p, const char *field)
+{
+    const size_t bytes = strlen(p->elements);
+    return field != NULL && strncmp(field, p->elements, bytes) == 0 &&
+           strchr(".", field[bytes]) != NULL;
+}
+
+static enum dr_code check_elements(struct map_reader *r, const json_t *node,
+                                   const struct dr_subject_place *p)
+{
+    bool are_inside = true;
+    for (const struct dr_subject_lookup *l = p->lookup; l < p->lookup + p->lookup_count; l++) {
+        for (uint32_t i = 0; i < l->term_count; i++) {
+            are_inside &= l->term[i].is_constant || is_in_elements(p, l->term[i].field);
+        }
+    }
+    for (void *at = json_object_iter((json_t *)p->mask); at != NULL;
+         at = json_object_iter_next((json_t *)p->mask, at)) {
+        are_inside &= is_in_elements(p, json_object_iter_key(at));
+    }
+    const char *mistake =
+        !are_inside ? "expected the path of an array, with which every field under \"find\" and "
+                      "\"mask\" begins; give other fields a place of their own"
+        : p->action == DR_SUBJECT_KEEP ? NULL
+        : p->traits->is_sql || !p->traits->can_mask
+            ? "this store can only report elements; write \"action: keep\" with a \"reason\""
+        : p->mask == NULL ? "elements cannot be deleted; give the array or its fields a \"mask\""
+                          : NULL;
+    return mistake == NULL ? DR_OK
+                           : dr_yaml_fail(r->document, node, "elements", r->err, "%s", mistake);
+}
+
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p)
 {
     static const char *const keys[] = {"find", "keys", "patterns", "prefixes"}; /* by `by` */
@@ -349,5 +381,5 @@ enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct d
         p->lookup[p->lookup_count - 1].by != DR_SUBJECT_BY_FIELDS) {
         return dr_yaml_fail(r->document, node, "when", r->err, "it applies only to \"find\"");
     }
-    return DR_OK;
+    return p->elements != NULL ? check_elements(r, node, p) : DR_OK;
 }

@@ -39,10 +39,13 @@ struct mongodb_mask {
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    static const char *const refused[] = {NULL};
+    const json_t *elements = NULL;
     struct mongodb_mask *m = r->details;
-    DR_TRY(dr_request_refuse_keys(jr, r, refused, err));
     DR_TRY(dr_request_read_mask(jr, r, &m->masks, err));
+    if (dr_jr_object(jr, "elements", false, &elements)) {
+        DR_AUTO(free) char *text = dr_json_text(elements);
+        r->mask = dr_arena_printf(r->arena, "{\"$elements\":%s,%s", text, r->mask + 1);
+    }
     return dr_mongodb_purge_parse(jr, r, err);
 }
 

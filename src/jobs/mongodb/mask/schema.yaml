@@ -4,3 +4,4 @@ mongodb.mask:
   required: [database, mask]
   properties:
     mask: *mask
+    elements: {type: object, description: an erasure sets it to mask only some elements of an array}

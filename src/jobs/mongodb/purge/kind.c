@@ -20,6 +20,7 @@ const struct dr_option dr_mongodb_purge_keys[] = {
     {.key = "tenant_field", .shown = 4, .traits = DR_KEY_SELECTS | DR_KEY_NAMES},
     {.key = "tenant", .shown = 4, .traits = DR_KEY_SELECTS | DR_KEY_NAMES},
     {.key = "exact_types", .traits = DR_KEY_PLAIN},
+    {.key = "elements", .traits = DR_KEY_SELECTS},
     {.key = "mask",
      .shown = 6,
      .traits = DR_KEY_SELECTS | DR_KEY_IN_TARGET,
