@@ -131,6 +131,7 @@ place:
     action: &action {<<: *text, enum: [delete, mask, keep], description: what happens to the items}
     mask: *mask
     reason: {<<: *text, description: why the items stay; the certificate quotes it}
+    elements: {<<: *text, description: an array of which only the elements that match are masked and reported}
     people: {<<: *flag, description: whether each item is one person}
     owners: {<<: *name_or_names, description: columns whose reference makes a row the person's}
     mentions: {<<: *name_or_names, description: columns that only name the person in somebody else's row}

@@ -9,6 +9,7 @@
 #include "base/json_write.h"
 #include "base/keyed_hash.h"
 #include "base/unicode.h"
+#include "base/words.h"
 #include "jobs/subject_erase/search_private.h"
 
 enum { OBJECT_ID_DIGITS = 24, UUID_DIGITS = 32, BINARY_BYTES_MAX = 512, SEPARATOR = 0x1f };
@@ -187,6 +188,15 @@ bool subject_keep_elements(struct subject_search *s, const struct subject_site *
         (void)json_object_set(item, site->place->elements, json_array_get(all, n));
         for (uint32_t i = 0; i < site->place->lookup_count; i++) {
             is_own |= subject_values_match(s, site, i, item, NULL);
+        }
+        for (size_t i = 0, bytes = strlen(site->place->elements);
+             s->wants_items && i < s->map->place_count; i++) {
+            const char *inner = dr_or_empty(s->map->place[i]->elements); /* is reported apart */
+            if (strlen(inner) > bytes && subject_is_within(inner, site->place->elements) &&
+                subject_share_items(site, s->site[i])) {
+                (void)json_object_deln(json_array_get(all, n), inner + bytes + 1,
+                                       strcspn(inner + bytes + 1, "."));
+            }
         }
         (void)(is_own != wants_own || json_array_append(picked, json_array_get(all, n)));
     }

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases of test_subject_sql.py: keys and identifiers that seem to lead to the person, and lead to somebody else."""
 import json
+import os
+import random
 
 import paths  # noqa: F401
-from harness import ALL, INPUT, KILLED, REFUSED, case
+from harness import ALL, INPUT, IS_LONG, KILLED, REFUSED, case
 
 
 @case("sqlite", long=("postgres",))
@@ -154,7 +156,7 @@ def a_mask_is_not_taken_for_the_persons_address(s):
     s.sql("CREATE TABLE donors (id int PRIMARY KEY, email text); INSERT INTO donors VALUES (1, 'a@d');")
     s.write_map("\n  donors: {store: db, find: [{id: id}, {email: email}], mask: {email: random}}")
     for _ in range(2):
-        assert json.loads(s.subject("erase", "id=1", "--yes", "--json", "--quiet"))["verdict"]["verified"]
+        assert is_verified(s, "erase", "id=1")
 
 
 @case("sqlite", long=("postgres", "mariadb"))
@@ -379,3 +381,101 @@ def shared_rows_need_a_decision_unless_the_map_deletes_them_and_their_parent(s):
     s.write_map(WRITERS % ("mask: {email: null}, ", "remarks: delete, whispers: delete"))
     assert not s.erase_and_undo(["email=ann@g"], {"remarks": "3", "whispers": "1 2 3"})["verified"]
     s.sql(DROP_BLOG)
+
+
+def is_verified(s, *words):
+    return json.JSONDecoder().raw_decode(s.subject(*words, "--yes", "--json", "--quiet"))[0]["verdict"]["verified"]
+
+
+def check_generated_lookups(s, seed):
+    """Three lodgers and their crates refer to flats. Plain SQL says which flats each lodger's search finds."""
+    rng = random.Random(seed)
+    target, key = rng.choice([("id", ""), ("id", "REFERENCES flats"), ("code", ""), ("path", "")])
+    s.sql(f"""CREATE TABLE flats (id int PRIMARY KEY, code int, path text);
+        CREATE TABLE lodgers (id int PRIMARY KEY, email text, a int {key}, b int {key});
+        CREATE TABLE crates (id int PRIMARY KEY, lodger_id int, a int {key}, b int {key});""")
+    ways = rng.sample([(table, column) for table in ("lodgers", "crates") for column in "ab"], rng.randint(2, 4))
+
+    def pair(table):
+        return ", ".join(str(rng.randint(1, 12)) if (table, column) in ways else "NULL" for column in "ab")
+    s.sql("".join([f"INSERT INTO flats VALUES ({n}, {n}, 'f/{n}');" for n in range(1, 13)]
+                  + [f"INSERT INTO lodgers VALUES ({n}, '{n}@flat', {pair('lodgers')});" for n in (1, 2, 3)]
+                  + [f"INSERT INTO crates VALUES ({n}, {n % 3 + 1}, {pair('crates')});" for n in range(1, 5)]))
+    lookups = [{target: ("f/{%s.%s}" if target == "path" else "%s.%s") % way} for way in ways]
+    cut = rng.randint(1, len(ways))
+    places = ["lodgers: {store: db, find: {email: email}}", "crates: {store: db, find: {lodger_id: lodgers.id}}"]
+    places += [f"flats{n}: {{store: db, table: flats, find: {json.dumps(some)}}}"
+               for n, some in enumerate((lookups[:cut], lookups[cut:])) if some]
+    s.write_map("".join("\n  " + place for place in rng.sample(places, len(places))))
+    own, others = (set(s.sql(" UNION ".join(
+        f"SELECT {column} FROM {table} WHERE {'id' if table == 'lodgers' else 'lodger_id'} {test} 1"
+        for table, column in ways) + ";").split()) for test in ("=", "<>"))
+    report = s.subject("export", "email=1@flat")
+    assert {str(n) for n in range(1, 13) if f'"f/{n}"' in report} == own - others
+    left = " ".join(n for n in s.rows("flats", columns="id") if n not in own - others)
+    facts = s.erase_and_undo(["email=1@flat"], {"flats": left, "lodgers": "2 3", "crates": "1 2 4"})
+    assert facts["verified"] == own.isdisjoint(others), facts
+    s.sql("DROP TABLE crates; DROP TABLE lodgers; DROP TABLE flats;")
+
+
+@case("sqlite", long=("postgres",))
+def nothing_goes_that_any_lookup_finds_for_somebody_else(s):
+    for seed in [int(os.environ["SEED"])] if "SEED" in os.environ else range(40 if IS_LONG else 6):
+        print(f"SEED={seed}", flush=True)
+        check_generated_lookups(s, seed)
+
+
+@case("sqlite", long=("postgres", "mariadb"))
+def two_places_find_each_other_by_an_address_alone(s):
+    ann = "INSERT INTO aces VALUES (1, 'a@home'); INSERT INTO ace_mails VALUES (1, 1, 'a@work'), (2, 1, 'a@club');"
+    s.sql(f"""CREATE TABLE aces (id int PRIMARY KEY, email text);
+        CREATE TABLE ace_mails (id int PRIMARY KEY, ace_id int NOT NULL REFERENCES aces (id), email text); {ann}
+        INSERT INTO aces VALUES (2, 'b@home'), (3, 'c@home'); INSERT INTO ace_mails VALUES (3, 2, 'c@home');""")
+    s.write_map("""
+      ace_mails: {store: db, find: [{email: email}, {ace_id: aces.id}]}
+      aces: {store: db, find: [{email: email}, {id: ace_mails.ace_id}]}""", "[email]")
+    for address in "a@home", "a@club":
+        assert s.erase_and_undo([f"email={address}"], {"aces": "2 3", "ace_mails": "3"})["verified"]
+    s.subject("erase", "email=c@home", "--yes", code=REFUSED)
+    s.subject("erase", "email=a@work", "--yes")
+    s.sql(ann)
+    assert is_verified(s, "replay")
+    assert s.rows("ace_mails", columns="id") == ["3"] and s.rows("aces", columns="id") == ["2", "3"]
+
+
+@case("sqlite")
+def rows_with_one_address_and_name_are_one_person_and_a_replay_is_verified(s):
+    ann = "INSERT INTO walkins VALUES (1, 'a@walk', 'Ann Lee'), (2, 'a@walk', 'ann lee');"
+    tab = "INSERT INTO tabs VALUES (1, 1), (2, 2);"
+    s.sql(f"""CREATE TABLE walkins (id int PRIMARY KEY, email text, name text); {ann}
+        INSERT INTO walkins VALUES (3, 'b@w', 'Bo Lee'), (4, 'b@w', 'Cy Lee'), (5, 'd@w', NULL), (6, 'd@w', NULL);
+        CREATE TABLE tabs (id int PRIMARY KEY, walkin int); {tab} INSERT INTO tabs VALUES (3, 3);
+        CREATE TABLE leaflets (id int PRIMARY KEY, email text);""")
+    s.write_map("""
+      walkins: {store: db, people: true, find: [{id: id}, {email: email}]}
+      tabs: {store: db, find: {walkin: id}}
+      leaflets: {store: db, find: {email: email}}""")
+    for address in "b@w", "d@w":
+        s.subject("erase", f"email={address}", "--yes", code=REFUSED)
+    for restored in "", ann + tab, tab:
+        s.sql(restored)
+        assert is_verified(s, *(["replay"] if restored else ["erase", "email=a@walk"])), restored
+        assert (s.rows("walkins", columns="id"), s.rows("tabs", columns="id")) == (list("3456"), ["3"])
+
+
+@case("sqlite", "postgres", long=ALL)
+def only_the_matching_elements_of_a_json_column_are_reported(s):
+    s.sql("""CREATE TABLE panels (id int PRIMARY KEY, title text, body json, readers json);
+        INSERT INTO panels VALUES (1, 'secret', '{"posts": [{"by": 1, "says": "hers"}, {"by": 11, "says": "secret"}]}',
+                                   '["a@panel", "secret"]');""")
+    posts = "\n  panels: {store: db, find: {body.posts.by: id}, elements: body.posts, %s}"
+    keep = "action: keep, reason: test"
+    s.write_map(posts % keep + f"""
+  readers: {{store: db, table: panels, find: {{readers: email}}, elements: readers, {keep}}}""")
+    assert s.counts("id=1", "email=a@panel") == {"panels": 1, "readers": 1}
+    report = s.subject("export", "id=1", "email=a@panel")
+    assert '"hers"' in report and "secret" not in report
+    for rest in "action: delete", "mask: {body.posts.says: null}", "mask: {title: null}":
+        s.write_map(posts % rest)
+        s.subject("erase", "id=1", "--yes", code=INPUT)
+    s.sql("DROP TABLE panels;")
