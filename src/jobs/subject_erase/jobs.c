@@ -299,8 +299,13 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
 {
     struct writer w = {s, site, use, json_array(), NULL};
     const struct dr_sql_table *t = site->table;
-    const bool has_keys = t != NULL ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
-                                    : site->place->traits->only_estimates;
+    bool has_keys = t != NULL ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
+                              : site->place->traits->only_estimates;
+    for (size_t i = 0; t == NULL && site->place->elements == NULL && i < s->site_count; i++) {
+        /* The mask of another place may take away the values first. */
+        has_keys |= i != site->index && s->site[i]->action == DR_SUBJECT_MASK &&
+                    subject_share_items(site, s->site[i]) && json_array_size(site->keys) > 0;
+    }
     const bool has_several_mentions = site->is_mention && json_object_size(site->place->mask) > 1;
     const bool needs_keys = use != SUBJECT_READ && is_inexact(site);
     DR_AUTO(set) struct dr_set spared = subject_items_withheld(site);

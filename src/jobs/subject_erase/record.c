@@ -175,6 +175,13 @@ static struct erasure_fields *list_cleared(struct dr_arena *a, const struct subj
             if (strcmp(name, masked) != 0 && subject_is_within(name, masked)) {
                 erasure_put(a, clears, name, NULL)->bytes = strlen(masked) + 1;
             }
+            const char *rest = masked + strlen(dr_or_empty(site->place->elements));
+            if (*rest == '.') {
+                erasure_put(a, clears,
+                            dr_arena_printf(a, ".%.*s", (int)strcspn(rest + 1, "."), rest + 1),
+                            NULL)
+                    ->flag = true;
+            }
         }
         if (site->place->elements != NULL && strchr(f->text, '{') != NULL) {
             erasure_put(a, clears, name, NULL)->bytes = strlen(site->place->elements) + 1;

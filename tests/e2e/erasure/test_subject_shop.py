@@ -470,6 +470,74 @@ def a_list_that_also_mentions_somebody_else_is_not_cleared(shop):
 
 
 @case
+def what_another_lookup_finds_for_somebody_else_stays_in_every_store(shop):
+    shop.documents.insert("shop", "people", [
+        {"_id": 4, "email": "a@p", "wrote": ["c1"]},
+        {"_id": 14, "email": "b@p", "wrote": ["c2"], "photo": "users/4/1.txt", "key": "session:4:1", "point": 4001}])
+    shop.documents.insert("shop", "mails", [{"_id": n, "from": "a@p", "to": n} for n in ("b@p", "shop@p")])
+    shop.documents.insert("shop", "threads", [{"_id": 1, "posts": [{"id": "c1"}, {"id": "c2", "says": "secret"}]}])
+    write_map(shop, """
+      people: {store: docs, database: shop, people: true, find: {email: email}}
+      mails: {store: docs, database: shop, find: [{from: email}, {to: email}]}
+      threads: {store: docs, database: shop, find: {posts.id: people.wrote}, mask: {posts.says: null}}
+      folders: {store: 's3://uploads', prefixes: 'users/{people._id}/'}
+      photos: {store: 's3://uploads', keys: '{people.photo}'}
+      sessions: {store: cache, patterns: 'session:{people._id}:*', keys: '{people.key}'}
+      embeddings: {store: search, find: {user_id: people._id}, keys: people.point}""", "[email]")
+    assert "secret" not in shop.run("subject", "export", "email=a@p")
+    shop.run("subject", "erase", "email=a@p", "--yes")
+    assert {row["place"]: row["deleted"] + row["masked"] for row in certificate(shop)["places"] if row["shared"]} == {
+        "mails": 1, "threads": 0, "folders": 2, "sessions": 2, "embeddings": 2}, certificate(shop)
+    assert "users/4/1.txt" in shop.objects() and shop.redis("EXISTS", "session:4:1")
+    assert not certificate(shop)["verified"]
+
+
+@case
+def only_the_matching_elements_are_masked_and_reported(shop):
+    def thread(key, *erased):
+        def text(n, value):
+            return None if n in erased else value
+        return {"_id": key, "likes": [text(n, n) for n in (14, 4)], "posts": [
+            {"by": n, "says": text(n, mark(n)), "replies": [
+                {"email": text(k, email(k).upper()), "says": text(k, mark(k))} for k in (4, 14)]} for n in (4, 14)]}
+
+    def stored(key):
+        return next(one for one in shop.documents.find("shop", "threads") if one["_id"] == key)
+    shop.documents.insert("shop", "threads", [thread(1), thread(2)])
+    shop.documents.insert("shop", "profiles", [{"_id": 1, "emails": [{"address": email(4)}, {"address": "a@work"}],
+                                                "name": "Ann"}])
+    shop.qdrant.call("PUT", "/collections/embeddings/points?wait=true", {"points": [
+        {"id": 1, "vector": [1.0, 1.0], "payload": {"notes": [{"by": n, "says": f"note-{n}"} for n in (4, 14)]}}]})
+    at = "store: docs, database: shop, collection: threads"
+    write_map(shop, f"""
+      posts: {{{at}, elements: posts, find: {{posts.by: id}}, mask: {{posts.says: null}}}}
+      likes: {{{at}, elements: likes, find: {{likes: id}}, mask: {{likes: null}}}}
+      replies: {{{at}, elements: posts.replies, find: {{posts.replies.email: {{from: email, ignore_case: true}}}},
+                mask: {{posts.replies.email: null, posts.replies.says: null}}}}
+      names: {{store: docs, database: shop, table: profiles, find: {{emails.address: email}}, mask: {{name: null}}}}
+      profiles: {{store: docs, database: shop, find: {{emails.address: email}}, mask: {{emails.address: null}}}}
+      embeddings: {{store: search, elements: notes, find: {{notes.by: id}}, action: keep, reason: test}}""",
+              "[id, email]")
+    report = shop.run("subject", "export", "id=4", f"email={email(4)}")
+    assert "note-4" in report and "note-14" not in report and mark(14) not in report, report
+    shop.run("mongodb", "purge", "--url", "docs", "--database", "shop", "--collection", "threads", "--filter",
+             '{"_id": 2}', "--yes")
+    assert shop.json(*erase(4), "id=4")["verdict"]["verified"], certificate(shop, 2)
+    assert stored(1) == thread(1, 4)
+    assert shop.documents.find("shop", "profiles") == [{"_id": 1, "emails": [{"address": None}] * 2, "name": None}]
+    assert shop.json("subject", "replay", "--yes")["nothing_due"]
+    shop.run("rollback", "1", "--yes")
+    assert stored(2) == thread(2, 4), stored(2)
+    shop.run(*erase(14), "id=14")
+    shop.run("rollback", "2", "--yes")
+    assert stored(1) == thread(1, 14), stored(1)
+    shop.documents.insert("shop", "threads", [thread(3)])
+    shop.run("subject", "replay", "--yes")
+    assert stored(3) == thread(3, 14)
+    assert not [name for name in traces(shop, 14) if ".db" in name], traces(shop, 14)
+
+
+@case
 def held_items_stay_and_are_counted(shop):
     shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--reason", "x")
     shop.run("legal-hold", "add", "b", "--url", "cache", "--match", "session:4:1", "--reason", "x")

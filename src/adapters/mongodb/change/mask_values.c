@@ -181,18 +181,19 @@ static bool meets(const bson_iter_t *it, const char *path, const bson_iter_t *co
     return has_next;
 }
 
-/* Whether the mask's name has reached the array of the chosen elements, just before `rest`. */
-static bool is_choosing(const struct visit *v, const char *rest)
+/* How far `rest` lies after the array of the chosen elements, in the mask's name; 1 without any. */
+static long past_array(const struct visit *v, const char *rest)
 {
-    return v->masker->elements != NULL &&
-           strlen(dr_or_empty(mongodb_text(v->masker->elements, "only.array"))) ==
-               (size_t)(rest - v->mask->name) - (*rest != '\0');
+    return v->masker->elements == NULL
+               ? 1
+               : rest - v->mask->name - (*rest != '\0') -
+                     (long)strlen(dr_or_empty(mongodb_text(v->masker->elements, "only.array")));
 }
 
 static bool is_spared(const struct visit *v, const char *rest, const bson_iter_t *element)
 {
     bson_iter_t any, field;
-    bool is_chosen = !is_choosing(v, rest);
+    bool is_chosen = past_array(v, rest) != 0;
     const bool has_list = !is_chosen && mongodb_list(v->masker->elements, "only.any", &any);
     while (has_list && !is_chosen && bson_iter_next(&any)) {
         for (is_chosen = bson_iter_recurse(&any, &field); is_chosen && bson_iter_next(&field);) {
@@ -218,15 +219,17 @@ static bool is_masked_field(const struct dr_masks *masks, const char *path, size
     return is_masked;
 }
 
-/* Whether a document has kept its fields without a mask. Both iterators are before the first. */
-static bool has_kept_others(const struct dr_masks *masks, const char *path, size_t bytes,
+/* Whether a document has kept its fields without a mask. Both iterators are before the first.
+ * Others go on writing in the arrays of a chosen element. */
+static bool has_kept_others(const struct mongodb_masker *m, const char *path, size_t bytes,
                             const bson_iter_t *before, const bson_iter_t *now)
 {
     bson_iter_t field = *before;
     bool has_kept = true;
     while (has_kept && bson_iter_next(&field)) {
         bson_iter_t other = *now;
-        has_kept = is_masked_field(masks, path, bytes, bson_iter_key(&field)) ||
+        has_kept = (m->elements != NULL && BSON_ITER_HOLDS_ARRAY(&field)) ||
+                   is_masked_field(&m->masks, path, bytes, bson_iter_key(&field)) ||
                    (bson_iter_find(&other, bson_iter_key(&field)) && is_identical(&field, &other));
     }
     return has_kept;
@@ -265,7 +268,7 @@ static void visit_elements(struct visit *v, const struct position *array, const 
         p.is_there = p.is_there && bson_iter_next(&p.now);
         path->len = bytes;
         dr_str_addf(path, ".%" PRIu32, i);
-        if (is_choosing(v, rest) && BSON_ITER_HOLDS_ARRAY(&p.value)) {
+        if (past_array(v, rest) == 0 && BSON_ITER_HOLDS_ARRAY(&p.value)) {
             visit_elements(v, &p, rest);
         } else if (is_spared(v, rest, &p.value)) {
             continue;
@@ -273,10 +276,10 @@ static void visit_elements(struct visit *v, const struct position *array, const 
             visit_value(v, &p);
         } else if (BSON_ITER_HOLDS_DOCUMENT(&p.value)) {
             struct position inner = enter(&p);
-            inner.may_differ = inner.may_differ ||
-                               (inner.is_there && !has_kept_others(&v->masker->masks, v->mask->name,
-                                                                   (size_t)(rest - v->mask->name),
-                                                                   &inner.value, &inner.now));
+            inner.may_differ = inner.may_differ || (inner.is_there && past_array(v, rest) >= 0 &&
+                                                    !has_kept_others(v->masker, v->mask->name,
+                                                                     (size_t)(rest - v->mask->name),
+                                                                     &inner.value, &inner.now));
             visit_field(v, &inner, rest);
         }
     }
@@ -294,7 +297,7 @@ static void visit_field(struct visit *v, struct position *start, const char *res
     dr_str_addf(path, "%s%.*s", path->len > 0 ? "." : "", bytes, rest);
     rest += bytes + (rest[bytes] == '.');
     if (BSON_ITER_HOLDS_ARRAY(&start->value) &&
-        (*rest != '\0' || v->mask->kind != DR_MASK_NULL || is_choosing(v, rest))) {
+        (*rest != '\0' || v->mask->kind != DR_MASK_NULL || past_array(v, rest) == 0)) {
         visit_elements(v, start, rest);
     } else if (is_spared(v, rest, &start->value)) {
         return;
@@ -321,7 +324,7 @@ struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const s
         visit_field(&v, &at, v.mask->name);
     }
     v.state.is_same_document = v.state.is_same_document || v.state.overwritten == NULL ||
-                               has_kept_others(&m->masks, "", 0, &start.value, &start.now);
+                               has_kept_others(m, "", 0, &start.value, &start.now);
     return v.state;
 }
 

@@ -524,7 +524,7 @@ static void locate(struct attempt *a, const json_t *value, const char *path, con
     char name[NAME_BYTES];
     struct dr_str *way = &a->item->text;
     const size_t bytes = way->len;
-    cut = cut == 0 && path == end ? bytes : cut;
+    cut = path == end ? bytes : cut; /* of an array, only the element */
     for (size_t i = 0; i < json_array_size(value); i++) {
         way->len = bytes;
         dr_str_addf(way, ".%zu", i);
@@ -549,9 +549,22 @@ void erasure_item_locate(struct erasure_item *item, const struct tombstones *tom
         item->text.len = 0;
         const struct erasure_field *cleared = erasure_find(place->clears, f->path);
         const size_t end = cleared != NULL ? cleared->bytes : 0;
+        DR_AUTO(json) json_t *found = json_array();
         if (cleared != NULL) {
             locate(&a, item->document, f->path,
-                   end > 0 && end < strlen(f->path) ? f->path + end : NULL, 0, paths);
+                   end > 0 && end < strlen(f->path) ? f->path + end : NULL, 0, found);
+        }
+        for (size_t i = 0; i < json_array_size(found); i++) {
+            const size_t before = json_array_size(paths);
+            DR_EACH_FIELD (part, place->clears) { /* ".NAME": only that member is cleared */
+                if (part->path[0] == '.') {
+                    (void)json_array_append_new(
+                        paths,
+                        json_pack("s+", json_string_value(json_array_get(found, i)), part->path));
+                }
+            }
+            (void)(json_array_size(paths) > before ||
+                   json_array_append(paths, json_array_get(found, i)));
         }
     }
 }
