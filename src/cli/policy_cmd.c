@@ -300,6 +300,10 @@ static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
     add_remark(&cell[7], "", json_is_false(json_object_get(p, "enabled")) ? "not enabled" : "");
     add_remark(&cell[7], "failed: ", dr_json_get_string(json_object_get(p, "error"), "message"));
     add_remark(&cell[7], "needs approval: ", dr_json_get_string(p, "needs_approval"));
+    if (dr_json_get_count(plan, "undated") > 0) {
+        dr_str_addf(&cell[7], "      never due: at least %lld without a time\n",
+                    dr_json_get_integer(plan, "undated"));
+    }
     dr_plan_print_warnings(plan, DR_WARNINGS_ALL, "", &cell[7]);
     return true;
 }

@@ -15,6 +15,7 @@ enum {
     DR_AGE_NEWEST_MAX = 1000000,
     DR_AGE_FIRST_S = 86400, /* 1 January 1970 is a placeholder in every zone */
     DR_AGE_TEXT_BYTES = 32,
+    DR_AGE_UNDATED_MAX = 100000, /* counting stops here */
 };
 
 /* A unit is guessed only from times in this century. */
@@ -76,7 +77,16 @@ struct dr_age {
     dr_wall_ms oldest_overdue; /* the time of the oldest selected item; 0: not known */
     int64_t overdue_s;         /* the longest time for which a selected item has been due */
     const char *reading;       /* how the column is read, for the plan; or NULL */
+    double undated;   /* items of the selection that have no time; NAN after a failed count */
+    bool has_undated; /* they were counted */
 };
+
+static inline json_t *dr_age_undated(const struct dr_age *age)
+{
+    return age != NULL && age->has_undated && age->undated >= 0
+               ? json_integer((json_int_t)age->undated)
+               : json_null();
+}
 
 /* What a kind's store can do. */
 enum dr_age_ability {

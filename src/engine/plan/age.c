@@ -34,6 +34,11 @@ static void tell_limit(struct dr_plan *p, const struct dr_age *age)
                       age->span.is_forever ? "" : dr_plan_text(p, " (%s)", age->text),
                       age->column == NULL ? "" : dr_plan_text(p, ", by %s", age->column),
                       age->reading == NULL ? "" : dr_plan_text(p, ": %s", age->reading));
+    if (age->undated > 0) {
+        dr_plan_add_scope(p, "never due", "%s%s without a time in %s",
+                          dr_plan_count_text(p, (uint64_t)age->undated),
+                          age->undated < DR_AGE_UNDATED_MAX ? "" : " or more", age->column);
+    }
     /* The shortest ages are the ones to check. */
     for (size_t i = 0; i < age->group_count && i < GROUPS_SHOWN; i++) {
         tell_group(p, &age->group[age->group_count - 1 - i]);
@@ -80,6 +85,7 @@ bool dr_plan_add_age(const struct dr_plan *p, json_t *summary)
     json_t *overdue_s =
         is_overdue && age->newest.count == 0 ? json_integer(age->overdue_s) : json_null();
     return json_object_set_new(summary, "overdue_seconds", overdue_s) == 0 &&
+           json_object_set_new(summary, "undated", dr_age_undated(age)) == 0 &&
            json_object_set_new(summary, "cutoff", time_json(age->cutoff >= 0, age->cutoff)) == 0 &&
            json_object_set_new(summary, "oldest_overdue",
                                time_json(is_overdue, age->oldest_overdue)) == 0;

@@ -40,8 +40,9 @@ const char *dr_run_status_name(enum dr_run_status status);
 struct dr_policy_row {
     const char *name, *source, *text, *job, *accepted;
     const char *halt, *halt_by, *halt_reason;
-    int64_t lineage; /* 0: there is no such row yet */
-    int64_t version; /* each write raises it above all others, and at least to this */
+    const char *facts; /* JSON about its last plan, or ""; a row of policy_facts */
+    int64_t lineage;   /* 0: there is no such row yet */
+    int64_t version;   /* each write raises it above all others, and at least to this */
     bool is_removed;
     dr_wall_ms first_seen_at, due_upto, halt_at, success_at, waiting_since;
     dr_wall_ms measured_at, oldest_overdue, overdue_since;

@@ -183,6 +183,7 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
     run->oldest_overdue = o->oldest_overdue;
     run->reason = "";
     note_overdue(o, c);
+    c->policy.facts = o->verdict.facts;
     c->is_changed = true;
     if (cause != NULL) {
         run->status = DR_RUN_WAITING;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/json_build.h"
+#include "data/age.h"
 #include "engine/key.h"
 #include "engine/plan/builder.h"
 #include "management/policy/policy_private.h"
@@ -152,6 +153,53 @@ static void judge_edit(struct policy_verdict *v, const char *job, struct dr_prep
                        : dr_human_count((uint64_t)v->count.due, planned, sizeof planned));
 }
 
+/* {TABLE: ACTION} for the tables that the plan changes beside the one that its job names. */
+static json_t *list_children(const struct dr_prepared *p)
+{
+    const json_t *tree = json_object_get(p->plan->facts, "tree");
+    json_t *children = tree != NULL ? json_object() : NULL;
+    for (size_t i = json_object_get(p->job, "tenant") == NULL; i < json_array_size(tree); i++) {
+        const json_t *line = json_array_get(tree, i);
+        const char *table = dr_json_get_text(line, "table");
+        if (!dr_json_has_text(line, "action", "keep") &&
+            !dr_json_has_text(children, table, "delete")) {
+            (void)json_object_set(children, table, json_object_get(line, "action"));
+        }
+    }
+    return children;
+}
+
+/* The children of the first plan count as approved. */
+static void judge_children(struct policy_verdict *v, const struct dr_policy_row *row,
+                           const struct dr_prepared *p)
+{
+    DR_AUTO(json) json_t *before = dr_policy_parse_stored(row->facts), *reached = list_children(p);
+    DR_AUTO(str) struct dr_str added = {0};
+    json_t *approved = json_object_get(before, "approved"), *action;
+    const char *table;
+    json_object_foreach(approved != NULL ? reached : NULL, table, action)
+    {
+        if (!json_equal(json_object_get(approved, table), action) &&
+            !dr_json_has_text(approved, table, "delete")) {
+            dr_str_addf(&added, "%s%s (%s)", added.len > 0 ? ", " : "", table,
+                        json_string_value(action));
+        }
+    }
+    if (added.len > 0 && !dr_job_is_nothing_due(p)) {
+        const size_t used = strlen(v->reason);
+        (void)snprintf(v->reason + used, sizeof v->reason - used,
+                       "%sit reaches child tables that were not approved: %s", used > 0 ? "; " : "",
+                       added.data);
+        v->cause = v->cause != NULL ? v->cause : POLICY_NEW_CHILD;
+    }
+    DR_AUTO(json)
+    json_t *facts = json_pack("{s:O*, s:O*, s:o}", "reached", reached, "approved",
+                              added.len > 0 || v->cause != NULL ? approved : reached, "undated",
+                              dr_age_undated(p->request->age));
+    DR_AUTO(free) char *text = dr_json_text_in_order(facts);
+    v->facts = text != NULL ? dr_arena_strdup(v->arena, text) : row->facts;
+}
+
 enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy *policy,
                              const struct dr_policy_row *row, struct dr_prepared *p,
                              struct policy_verdict *v, struct dr_err *err)
@@ -159,9 +207,11 @@ enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy *policy,
     v->accepted = v->compared = row->accepted;
     v->count = count_plan(v, p);
     judge_edit(v, policy->job, p);
-    return v->cause != NULL || dr_job_is_nothing_due(p) || policy->approve_factor <= 0
-               ? DR_OK
-               : dr_policy_judge_size(q, policy, row->lineage, p, v, err);
+    if (v->cause == NULL && !dr_job_is_nothing_due(p) && policy->approve_factor > 0) {
+        DR_TRY(dr_policy_judge_size(q, policy, row->lineage, p, v, err));
+    }
+    judge_children(v, row, p);
+    return DR_OK;
 }
 
 enum dr_code dr_policy_predict(struct dr_queue *q, const struct dr_job_rules *rules,

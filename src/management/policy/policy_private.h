@@ -12,6 +12,7 @@ enum { POLICY_ARENA_BYTES = 65536, POLICY_ID_BYTES = 9 };
 enum { POLICY_FACTOR_DEFAULT = 5, POLICY_ABOVE_DEFAULT = 1000 };
 
 #define POLICY_WIDENED "widened"
+#define POLICY_NEW_CHILD "new_child"
 #define POLICY_LARGER "larger"
 #define POLICY_UNCHECKED "unchecked" /* an edit about which the next run asks the store */
 #define POLICY_LEFT_OVER "left_over" /* the run before did not delete the oldest item */
@@ -86,7 +87,9 @@ struct policy_verdict {
     /* Found: */
     const char *compared; /* the row's approved job at the time */
     const char *accepted; /* the approved job once the run has started */
-    const char *cause;    /* why the run must wait, or NULL */
+    /* For the row: {"reached", "approved": {CHILD TABLE: ACTION}, "undated": as in the plan} */
+    const char *facts;
+    const char *cause; /* why the run must wait, or NULL */
     char reason[DR_REASON_BYTES];
     struct policy_count count;
     int64_t pause_at; /* items; for a plan that has not counted them, or 0 */
@@ -112,6 +115,17 @@ DR_MUST enum dr_code dr_policy_plan_parsed(const struct dr_job_rules *rules,
                                            const struct dr_context *context, struct dr_prepared *p,
                                            enum dr_error_source *error_source_out,
                                            struct dr_err *err);
+
+/* ---- report_gaps.c ---- */
+
+struct policy_period {
+    dr_wall_ms from, to; /* both inclusive */
+    bool has_holds;
+    json_t *gaps;
+};
+/* Completes a policy's entry of the report, and appends to period->gaps. */
+DR_MUST enum dr_code dr_policy_report_gaps(struct dr_queue *q, const struct policy_period *period,
+                                           json_t *entry, struct dr_err *err);
 
 /* ---- restored.c ---- */
 

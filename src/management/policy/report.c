@@ -10,6 +10,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
 #include "engine/request/parse.h"
+#include "management/policy/policy_private.h"
 
 enum { PAGE_RUNS = 2000, TEXT_BYTES = 32, SHOWN_ENTRIES_MAX = 5, EVENTS_MAX = 5000 };
 
@@ -199,8 +200,9 @@ static dr_wall_ms time_of(const json_t *object, const char *key)
 
 static json_t *no_counts(void)
 {
-    return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:i}", "runs", 0, "succeeded", 0, "failed", 0,
-                     "unfinished", 0, "rolled_back", 0, "items", 0, "held", 0);
+    return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i}", "runs", 0, "missed", 0,
+                     "succeeded", 0, "failed", 0, "unfinished", 0, "rolled_back", 0, "items", 0,
+                     "held", 0);
 }
 
 /* `policy` is as the list has it, or for one that was removed just its name, state and text. */
@@ -400,7 +402,17 @@ static enum dr_code make_report(struct dr_queue *q, const char *from, const char
     }
     DR_TRY(add_runs(q, r, err));
     DR_TRY(list_holds(q, r, &holds, err));
+    DR_AUTO(json) json_t *gaps = json_array();
+    const struct policy_period period = {r->from, r->to, json_array_size(holds) > 0, gaps};
+    const char *name;
+    json_t *entry;
+    json_object_foreach(r->by_name, name, entry)
+    {
+        DR_TRY(dr_policy_report_gaps(q, &period, entry, err));
+        dr_json_increase(r->totals, "missed", dr_json_get_integer(entry, "missed"));
+    }
     *out = report_json(q, r, list, holds);
+    dr_json_put(out, "gaps", json_incref(gaps));
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 

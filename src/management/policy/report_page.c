@@ -110,8 +110,10 @@ static const char *find_concern(const json_t *policy)
 
 static void add_runs_cell(struct dr_str *out, const json_t *policy)
 {
-    static const char *const others[][2] = {
-        {"failed", "failed"}, {"unfinished", "not finished"}, {"rolled_back", "rolled back"}};
+    static const char *const others[][2] = {{"missed", "missed"},
+                                            {"failed", "failed"},
+                                            {"unfinished", "not finished"},
+                                            {"rolled_back", "rolled back"}};
     char a[WORD_BYTES], b[WORD_BYTES];
     dr_str_addf(out, "<td><span class=whole>%s of %s complete</span>",
                 count_text(policy, "succeeded", a), count_text(policy, "runs", b));
@@ -143,12 +145,27 @@ static void add_policy(struct dr_str *out, const json_t *policy)
     add_text(out, "span", policy, "target");
     add_text(out, "small", policy, "store");
     add_text(out, "small", policy, "selects");
+    const char *child;
+    json_t *action;
+    json_object_foreach(json_object_get(policy, "children"), child, action)
+    {
+        DR_AUTO(free) char *line = dr_asprintf("with %s (%s)", child, json_string_value(action));
+        dr_html_add(out, "small", line);
+    }
     dr_str_add(out, "<td>");
     add_text(out, "span", policy, "keeps");
     const char *archived = dr_json_get_text(policy, "archived_for");
     dr_str_add(out, archived == NULL ? "<small>not archived" : "<small>then archived for ");
     add_text(out, "bdi", policy, "archived_for");
+    if (dr_json_get_integer(policy, "archives_held") > 0) {
+        dr_str_addf(out, "; archives that a legal hold keeps until its release: %s",
+                    count_text(policy, "archives_held", word));
+    }
     dr_str_add(out, "</small>");
+    if (dr_json_get_integer(policy, "undated") > 0) {
+        dr_str_addf(out, "<small>never due: at least %s without a time</small>",
+                    count_text(policy, "undated", word));
+    }
     add_runs_cell(out, policy);
     dr_str_addf(out, "<td class=number>%s<small>%s %s</small>", count_text(policy, "items", word),
                 words->items, words->done);
@@ -174,6 +191,17 @@ static void add_run(struct dr_str *out, const json_t *run)
     add_text(out, "small", run, "reason");
     add_number(out, run, "planned");
     add_number(out, run, "items");
+}
+
+static void add_gap(struct dr_str *out, const json_t *gap)
+{
+    dr_str_add(out, "<td>");
+    add_text(out, "b", gap, "policy");
+    dr_str_add(out, "<td>");
+    add_time(out, gap, "first_due_at");
+    dr_str_add(out, "<td>");
+    add_time(out, gap, "last_due_at");
+    add_number(out, gap, "missed");
 }
 
 static void add_approval(struct dr_str *out, const json_t *run)
@@ -235,6 +263,11 @@ static const struct section {
      "were due, and stayed because of a legal hold.",
      add_policy,
      {"Policy", "Data", "Kept for", "Runs", "#Removed", "#Held", "Today"}},
+    {"gaps",
+     "Missed runs",
+     "No run began at these due times, so data may have been kept for too long.",
+     add_gap,
+     {"Policy", "First", "Last", "#Missed"}},
     {"exceptions",
      "Runs that were not complete",
      "What such a run leaves is due again in the next one.",
@@ -242,8 +275,8 @@ static const struct section {
      {"Started", "Policy", "Outcome", "#Due", "#Removed"}},
     {"approvals",
      "Approvals",
-     "A run waits for a person after an edit that selects more, and when it is far larger than "
-     "usual.",
+     "A run waits for a person after an edit that selects more, when it reaches a new child table, "
+     "and when it is far larger than usual.",
      add_approval,
      {"Started", "Policy", "Outcome", "#Due", "#Removed", "Approved by"}},
     {"changes",
@@ -295,6 +328,10 @@ static void add_verdict(struct dr_str *out, const json_t *report)
                 concerns, json_array_size(policies), count_text(totals, "succeeded", a),
                 count_text(totals, "runs", b), count_text(totals, "items", c),
                 count_text(totals, "held", d));
+    if (dr_json_get_integer(totals, "missed") > 0) {
+        dr_str_addf(out, "<p class=bad>Runs that were missed: %s.</p>\n",
+                    count_text(totals, "missed", a));
+    }
     if (json_is_string(json_object_get(file, "error"))) {
         dr_str_add(out, "<p class=bad>The policy file has a mistake, so its last correct version "
                         "is in force. ");

@@ -72,6 +72,11 @@ static enum dr_code decide(const struct dr_policy_order *o, struct dr_policy_cha
         return DR_OK;
     }
     c->policy.accepted = a.job;
+    DR_AUTO(json) json_t *facts = dr_policy_parse_stored(c->policy.facts);
+    if (a.has_run && json_object_set(facts, "approved", json_object_get(facts, "reached")) == 0) {
+        DR_AUTO(free) char *text = dr_json_text_in_order(facts);
+        c->policy.facts = dr_arena_strdup(c->arena, text);
+    }
     if (a.has_run) {
         c->run.status = DR_RUN_QUEUED;
         c->run.allowed = c->run.planned > 0 ? c->run.planned + c->run.planned / 2 : 0;

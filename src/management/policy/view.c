@@ -165,6 +165,7 @@ void dr_policy_approval_of(const struct dr_policy_row *row, const struct dr_poli
                              out->has_run ? last->planned : 0};
     uint64_t hash = dr_fnv1a(DR_FNV_START, out->job, strlen(out->job));
     hash = dr_fnv1a(hash, shown, sizeof shown);
+    hash = dr_fnv1a(hash, row->facts, out->has_run ? strlen(row->facts) : 0);
     (void)snprintf(out->id, sizeof out->id, "%08x", (unsigned)(hash ^ hash >> 32));
 }
 

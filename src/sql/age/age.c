@@ -2,6 +2,7 @@
 /* Turns "older_than" into a condition. It begins with a plain range of the column, which an index
  * or a partition can serve. Planning thread. */
 #include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +12,7 @@
 #include "sql/db/script.h"
 #include "sql/legal/legal.h"
 #include "sql/select/columns.h"
+#include "sql/select/select.h"
 
 enum { DAY_S = 86400, DAY_BYTES = 10, PROBES_MAX = 8, PLACEHOLDER = DR_TIME_TYPES };
 
@@ -313,10 +315,31 @@ static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct wr
     return is_guessed && x->seen == 1 ? probe_digits(db, w, x, err) : DR_OK;
 }
 
+/* The query runs as a user's does, for whom MariaDB quotes names with backticks. */
+static void count_undated(struct dr_sqldb *db, const struct writing *w)
+{
+    double count = 0;
+    DR_AUTO(str) struct dr_str sql = {0};
+    dr_str_addf(&sql, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s IS NULL", w->table->quoted,
+                w->column->quoted);
+    for (char *at = sql.data; w->table->dialect == DR_SQL_MARIADB && *at != '\0'; at++) {
+        *at = (char)(*at == '"' ? '`' : *at == '`' ? '"' : *at);
+    }
+    dr_str_addf(&sql, " AND (%s\n) LIMIT %d) undated", w->x->undated_where, DR_AGE_UNDATED_MAX);
+    const bool is_known =
+        !w->column->is_nullable || dr_sql_gauge(db, sql.data, &count, &(struct dr_err){0}) == DR_OK;
+    w->x->age->undated += is_known ? count : (double)NAN;
+    w->x->age->has_undated = true;
+}
+
 enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *x, struct dr_err *err)
 {
     struct writing w;
-    return end(&w, examine(db, x, &w, err));
+    const enum dr_code rc = examine(db, x, &w, err);
+    if (rc == DR_OK && x->undated_where != NULL) {
+        count_undated(db, &w);
+    }
+    return end(&w, rc);
 }
 
 /* ---- the condition ---- */

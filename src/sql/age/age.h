@@ -18,6 +18,7 @@ struct dr_sql_age {
     const char *schema, *table;
     const struct dr_legal_holds *holds; /* of the store */
     bool drops_partitions;
+    const char *undated_where; /* as the user wrote it; NULL: rows without a time are not counted */
 
     /* Set by dr_sql_age_examine. */
     unsigned seen;        /* as dr_age_choose_type takes it */

@@ -59,7 +59,7 @@ class Bucket(http.server.BaseHTTPRequestHandler):
         if self.command == "DELETE":
             self.objects.pop(self.path, None)
         self.send_response(404 if body is None else 200)
-        body = body or b""
+        body = b"<Error><Code>NoSuchKey</Code></Error>" if body is None and self.command == "GET" else body or b""
         self.send_header("Content-Length", str(len(body)))
         self.send_header("ETag", '"0"')
         self.end_headers()

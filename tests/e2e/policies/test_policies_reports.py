@@ -10,7 +10,7 @@ import sys
 from unittest import mock
 
 import paths  # noqa: F401
-from test_policies import BOTH, PolicySite
+from test_policies import BOTH, PolicySite, remote
 from redis_site import Site as RedisSite
 from harness import (BLOCKED, DROVER, EARLY, INPUT, KILLED, POOLS, REFUSED, SERVERS, case, cases, run_cases, running,
                      until)
@@ -238,6 +238,48 @@ def looking_at_a_draft_changes_nothing(site):
     site.policy("plan", code=INPUT)
     site.configure()
     assert (site.policy("list"), site.drover("--json", "audit")) == before
+
+
+@case("postgres", long=BOTH)
+def a_new_child_table_waits_for_approval(site):
+    def add_child(name, parent, rule=""):
+        site.sql(f"CREATE TABLE {name} (id INTEGER PRIMARY KEY REFERENCES {parent} {rule});"
+                 f"INSERT INTO {name} VALUES (1);")
+    add_child("notes", "t")
+    site.write(p={"with_children": True})
+    assert site.run()["items"] == 11
+    site.sql("CREATE TABLE bills (id INTEGER PRIMARY KEY REFERENCES t);")
+    assert site.run()["status"] == "nothing_due"  # which approves nothing
+    site.sql("INSERT INTO t VALUES (1); INSERT INTO bills VALUES (1);")
+    site.write(q={"with_children": True})  # nor does a new name
+    assert site.run("q", code=REFUSED)["cause"] == "new_child"
+    first = site.listed("q")["approval"]
+    assert "bills" in first["reason"] and "notes" not in first["reason"]
+    add_child("fees", "bills", "ON DELETE CASCADE")
+    site.policy("approve", "q", "--yes")
+    assert "fees" in site.run("q", code=REFUSED)["reason"] and site.left() == 91
+    with site.daemon() as daemon:
+        remote(daemon, "approve", "q", "--yes")
+        until(lambda: site.left() == 90)
+    assert site.policy("report")["policies"][0]["children"] == dict.fromkeys(("notes", "bills", "fees"), "delete")
+
+
+@case("sqlite")
+def the_report_shows_missed_nights_undated_rows_and_held_archives(site):
+    def gaps(*period):
+        return [(gap["first_due_at"][:10], gap["missed"]) for gap in site.policy("report", *period)["gaps"]]
+    site.sql("ALTER TABLE t ADD at TEXT; UPDATE t SET at = '2020-01-01' WHERE id <= 7;")
+    site.write(p={"older_than": BY_AGE["older_than"]})
+    assert site.policy("plan")["policies"][0]["plan"]["undated"] == 3
+    for moment in "02T03:16", "03T09:00", "08T03:16":
+        site.due("2031-01-" + moment)
+    site.at("2031-01-11T03:00")
+    assert gaps() == [("2031-01-09", 1), ("2031-01-04", 4)]
+    assert gaps("--from", "2031-01-05", "--to", "2031-01-06") == [("2031-01-05", 2)]
+    assert site.policy("report")["policies"][0]["archives_held"] == 0
+    site.drover("legal-hold", "add", "case", "--url", "shop", "--table", "t", "--where", "id < 20", "--reason", "claim")
+    entry = site.policy("report")["policies"][0]
+    assert (entry["missed"], entry["undated"], entry["archives_held"]) == (5, 3, 1)
 
 
 if __name__ == "__main__":

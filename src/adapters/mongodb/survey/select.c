@@ -145,6 +145,27 @@ static bool is_there(const struct selector *w, const char *name)
     return *one != NULL;
 }
 
+/* Counts the documents without a time among those of the tenant and the filter (or NULL). */
+static void count_undated(const struct mongodb_scope *c, json_t *tenant, json_t *filter)
+{
+    enum { COUNT_MS_MAX = 2000 };
+    struct dr_err ignored = {0};
+    double count = 0;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
+    DR_AUTO(json)
+    json_t *query = json_pack("{s:[{s:n}, O, O*]}", "$and", c->age->column, tenant, filter);
+    DR_AUTO(bson)
+    bson_t *command =
+        BCON_NEW("count", BCON_UTF8(c->s->coll.name), "limit", BCON_INT32(DR_AGE_UNDATED_MAX),
+                 "maxTimeMS", BCON_INT32(COUNT_MS_MAX));
+    if (mongodb_append_json(command, "query", query, &ignored) == DR_OK &&
+        mongodb_run(c->s, c->s->coll.database, command, false, false, &reply, "count", &ignored) ==
+            DR_OK &&
+        mongodb_number(&reply, "n", &count)) {
+        (void)json_object_set_new(c->facts, "undated", json_integer((json_int_t)count));
+    }
+}
+
 static enum dr_code add_conditions(struct selector *w, struct mongodb_scope *c, struct dr_err *err)
 {
     const json_t *filter = json_object_get(w->job, "filter");
@@ -162,11 +183,16 @@ static enum dr_code add_conditions(struct selector *w, struct mongodb_scope *c, 
     /* The ranking needs the filter without the age. Otherwise the age is first, as the best field
      * for a temporary index. */
     const bool is_ranked = w->age != NULL && w->age->newest.count > 0;
+    DR_AUTO(json) json_t *tenant = json_deep_copy(c->query);
     if (w->age != NULL && !is_ranked) {
         DR_TRY(mongodb_scope_age(c, err));
     }
     if (filter != NULL) {
         DR_TRY(add_filter(w, c, filter, err));
+    }
+    if (w->age != NULL && w->age->has_limit && dr_json_get_flag(w->job, "is_routine")) {
+        const json_t *terms = filter != NULL ? json_object_get(c->query, "$and") : NULL;
+        count_undated(c, tenant, json_array_get(terms, json_array_size(terms) - 1));
     }
     if (is_ranked) {
         DR_TRY(mongodb_scope_newest(c, err));

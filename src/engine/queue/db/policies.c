@@ -25,7 +25,9 @@ enum { ARENA_BLOCK_BYTES = 16384 };
     " oldest_overdue, planned, items, held, allowed, tries"
 #define RUN_PARAMS                                                                                 \
     "?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16,?17,?18,?19,?20,?21,?22,?23,?24,?25"
-#define SELECT_POLICY "SELECT " POLICY_COLUMNS " FROM policies "
+#define SELECT_POLICY                                                                              \
+    "SELECT coalesce((SELECT f.value FROM policy_facts f WHERE f.name='plan ' || lineage), "       \
+    "''), " POLICY_COLUMNS " FROM policies "
 #define SELECT_RUN "SELECT " RUN_COLUMNS ", id FROM policy_runs "
 #define NEXT_VERSION "(SELECT coalesce(max(version), 0)+1 FROM policies)"
 
@@ -70,8 +72,8 @@ static void take_policy(struct queue_statement *st, void *arg)
     struct reading *r = arg;
     struct dr_policy_row p = {0};
     int64_t is_removed = 0;
-    const char **const texts[] = {&p.name, &p.source,  &p.text,        &p.job, &p.accepted,
-                                  &p.halt, &p.halt_by, &p.halt_reason, NULL};
+    const char **const texts[] = {&p.facts,    &p.name, &p.source,  &p.text,        &p.job,
+                                  &p.accepted, &p.halt, &p.halt_by, &p.halt_reason, NULL};
     int64_t *const numbers[] = {&p.lineage,       &is_removed,       &p.first_seen_at,
                                 &p.due_upto,      &p.halt_at,        &p.success_at,
                                 &p.waiting_since, &p.oldest_overdue, &p.overdue_since,
@@ -195,6 +197,11 @@ static enum dr_code write_policy(struct dr_queue *q, const struct dr_policy_row 
         "?13,?14,?15,?16,?17,?18, greatest(?19, " NEXT_VERSION ")) ON CONFLICT(name) DO UPDATE SET"
         " (" POLICY_COLUMNS ")=(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16,?17,?18,"
         " excluded.version)";
+    static const char facts[] = "INSERT INTO policy_facts(name, value) VALUES('plan ' || CAST(?1 "
+                                "AS bigint), ?2) ON CONFLICT(name) DO UPDATE SET value=?2";
+    DR_TRY(*dr_or_empty(p->facts) == '\0'
+               ? DR_OK
+               : dr_q_run(&q->w, err, facts, "is", p->lineage, p->facts));
     return dr_q_run(&q->w, err, sql, "ssssssssiiiiiiiiiii", p->name, dr_or_empty(p->source),
                     dr_or_empty(p->text), dr_or_empty(p->job), dr_or_empty(p->accepted),
                     dr_or_empty(p->halt), dr_or_empty(p->halt_by), dr_or_empty(p->halt_reason),

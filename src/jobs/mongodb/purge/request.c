@@ -157,6 +157,8 @@ static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s,
         dr_age_note_oldest(age, dr_json_get_integer(facts, "oldest_ms"),
                            (struct dr_age_span){.is_forever = true});
         age->overdue_s = overdue_s > age->overdue_s ? overdue_s : age->overdue_s;
+        age->undated += (double)dr_json_get_integer(facts, "undated");
+        age->has_undated |= json_object_get(facts, "undated") != NULL;
         if (json_object_get(facts, "among") != NULL) {
             dr_json_put(&among, name, json_incref(json_object_get(facts, "among")));
         }

@@ -87,6 +87,9 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
                                  .arena = r->arena,
                                  .holds = dr_store_legal_holds(store),
                                  .drops_partitions = p->drops_partitions};
+    if ((r->is_policy || r->is_dry_run) && !p->is_listed) {
+        p->age.undated_where = p->where != NULL ? p->where : "1 = 1";
+    }
     DR_TRY(visit_all(&(struct visit){.request = r}, err));
     return p->age.condition == NULL ? dr_fail(err, DR_NOT_FOUND, "%s has no shards", p->table)
                                     : DR_OK;
