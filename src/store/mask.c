@@ -2,6 +2,7 @@
 /* Reads masks, and makes their tokens. Pure; any thread. */
 #include "store/mask.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,11 +14,42 @@
 #include "base/json_scan.h"
 #include "base/keyed_hash.h"
 
-enum { NAME_BYTES_MAX = 256, KINDS = DR_MASK_HASH + 1 };
+enum { NAME_BYTES_MAX = 256, KINDS = DR_MASK_COMPUTED };
 
-static const char *const kind_names[] = {"null", "text", "random", "hash", "computed"};
+static const char *const kind_names[] = {"null", "text", "random", "hash", "template", "now"};
 
 /* ---- reading ---- */
+
+static bool needs_text(enum dr_mask_kind kind)
+{
+    return kind == DR_MASK_TEXT || kind == DR_MASK_TEMPLATE;
+}
+
+json_t *dr_mask_pieces(const char *text)
+{
+    json_t *pieces = json_array();
+    for (const char *at = strchr(text, '{'); at != NULL; at = strchr(at + 1, '{')) {
+        const size_t bytes = strcspn(at + 1, "{}\"',: \n");
+        if (bytes > 0 && at[bytes + 1] == '}' && !isdigit((unsigned char)at[1])) {
+            dr_json_push(&pieces, json_stringn(text, (size_t)(at - text)));
+            dr_json_push(&pieces, json_stringn(at + 1, bytes));
+            text = at + bytes + 2;
+        }
+    }
+    dr_json_push(&pieces, json_string(text));
+    return pieces;
+}
+
+void dr_mask_add_pattern(const char *text, const char *many, char one, struct dr_str *out)
+{
+    DR_AUTO(json) json_t *pieces = dr_mask_pieces(text);
+    for (size_t i = 0; i < json_array_size(pieces); i += 2) {
+        dr_str_add(out, i > 0 ? many : "");
+        for (const char *c = json_string_value(json_array_get(pieces, i)); *c != '\0'; c++) {
+            dr_str_addn(out, strchr("\\%*?+|^$()[]{}", *c) != NULL ? &one : c, 1);
+        }
+    }
+}
 
 static bool find_kind(const char *word, size_t bytes, enum dr_mask_kind *out)
 {
@@ -67,16 +99,16 @@ static const char *read_form(const json_t *j, struct dr_arena *a, enum dr_mask_k
         return "";
     }
     if (word != NULL) {
-        return find_kind(word, strlen(word), kind) && *kind != DR_MASK_TEXT ? "" : NULL;
+        return find_kind(word, strlen(word), kind) && !needs_text(*kind) ? "" : NULL;
     }
-    for (size_t i = DR_MASK_TEXT; value == NULL && i < KINDS; i++) {
+    for (size_t i = DR_MASK_TEXT; value == NULL && i < DR_MASK_NOW; i++) {
         value = json_object_get(j, kind_names[i]);
         *kind = (enum dr_mask_kind)i;
     }
     if (value == NULL || json_object_size(j) != (suffix == NULL ? 1U : 2U)) {
         return NULL;
     }
-    if (*kind == DR_MASK_TEXT) {
+    if (needs_text(*kind)) {
         return suffix == NULL ? read_scalar(value, a) : NULL;
     }
     const char *own = read_suffix(value, a);
@@ -94,7 +126,7 @@ static enum dr_code read_mask(const json_t *j, const char *path, struct dr_arena
     if (text == NULL) {
         return dr_fail(
             err, DR_INPUT,
-            "%s.%s: expected null, random, hash, {\"text\": \"TEXT\"}, or random or hash "
+            "%s.%s: expected null, random, hash, now, {\"text\": \"TEXT\"}, or random or hash "
             "with a suffix, as in {\"hash\": {\"suffix\": \"@example.invalid\"}}",
             path, m->name);
     }
@@ -127,7 +159,17 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
     json_object_foreach((json_t *)j, name, value)
     {
         out->mask[out->count] = (struct dr_mask){.name = name};
-        DR_TRY(read_mask(value, path, a, &out->mask[out->count++], err));
+        struct dr_mask *m = &out->mask[out->count++];
+        DR_TRY(read_mask(value, path, a, m, err));
+        DR_AUTO(json) json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : NULL;
+        for (size_t i = 1; i < json_array_size(pieces); i += 2) {
+            const char *field = json_string_value(json_array_get(pieces, i));
+            m->reads_masked |= json_object_get(j, field) != NULL;
+            if (strcasecmp(field, name) == 0) {
+                return dr_fail(err, DR_INPUT, "%s.%s: the template would keep the value", path,
+                               name);
+            }
+        }
     }
     qsort(out->mask, count, sizeof *out->mask, compare_names);
     return DR_OK;
@@ -155,8 +197,8 @@ static json_t *mask_json(enum dr_mask_kind kind, const char *text)
     if (kind == DR_MASK_NULL) {
         return json_null();
     }
-    if (kind == DR_MASK_TEXT) {
-        return json_pack("{s:s}", "text", text);
+    if (needs_text(kind)) {
+        return json_pack("{s:s}", kind_names[kind], text);
     }
     return text[0] == '\0' ? json_string(kind_names[kind])
                            : json_pack("{s:{s:s}}", kind_names[kind], "suffix", text);
@@ -179,10 +221,10 @@ enum dr_code dr_masks_add_option(json_t *masks, const char *text, struct dr_err 
     const char *rest = word + strcspn(word, ":");
     enum dr_mask_kind kind = DR_MASK_NULL;
     if (name_bytes == 0 || !find_kind(word, (size_t)(rest - word), &kind) ||
-        kind == (*rest == '\0' ? DR_MASK_TEXT : DR_MASK_NULL)) {
+        (*rest == '\0' ? needs_text(kind) : kind == DR_MASK_NULL || kind == DR_MASK_NOW)) {
         return dr_fail(err, DR_USAGE,
-                       "--mask: write NAME=null, NAME=text:TEXT, NAME=random or NAME=hash; the "
-                       "last two may end with :SUFFIX");
+                       "--mask: write NAME=null, NAME=text:TEXT, NAME=template:TEXT, NAME=now, "
+                       "NAME=random or NAME=hash; the last two may end with :SUFFIX");
     }
     if (json_object_getn(masks, text, name_bytes) != NULL) {
         return dr_fail(err, DR_USAGE, "--mask: %.*s has two masks", (int)name_bytes, text);
@@ -195,12 +237,13 @@ enum dr_code dr_masks_add_option(json_t *masks, const char *text, struct dr_err 
 
 void dr_masks_print(const struct dr_masks *m, struct dr_str *out)
 {
-    static const char *const words[KINDS] = {"null", "", "random text", "a keyed hash"};
+    static const char *const words[KINDS] = {"null",         "", "random text",
+                                             "a keyed hash", "", "the time if null"};
     for (const struct dr_mask *one = m->mask; one < m->mask + m->count; one++) {
         dr_str_addf(out, "%s%s becomes %s", one == m->mask ? "" : ", ", one->name,
                     words[one->kind]);
         if (one->kind == DR_MASK_TEXT || one->text[0] != '\0') {
-            dr_str_addf(out, "%s\"%s\"", one->kind == DR_MASK_TEXT ? "" : " and ", one->text);
+            dr_str_addf(out, "%s\"%s\"", needs_text(one->kind) ? "" : " and ", one->text);
         }
     }
 }

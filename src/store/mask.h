@@ -22,12 +22,22 @@ enum {
 };
 
 /* Only an update has computed masks, and it has no others (sql/rows/update.h). */
-enum dr_mask_kind { DR_MASK_NULL, DR_MASK_TEXT, DR_MASK_RANDOM, DR_MASK_HASH, DR_MASK_COMPUTED };
+enum dr_mask_kind {
+    DR_MASK_NULL,
+    DR_MASK_TEXT,
+    DR_MASK_RANDOM,
+    DR_MASK_HASH,
+    DR_MASK_TEMPLATE,
+    DR_MASK_NOW,
+    DR_MASK_COMPUTED
+};
 
 struct dr_mask {
     const char *name; /* of the column, or the dotted path of the field */
     enum dr_mask_kind kind;
-    const char *text; /* the fixed text, or the suffix of a token; never NULL */
+    const char *text;  /* the fixed text, template, or suffix of a token; never NULL */
+    const char *path;  /* SQL: the end of `name`, if that leads into a JSON column */
+    bool reads_masked; /* a template that cannot be computed from the masked item again */
 };
 
 struct dr_masks {
@@ -38,6 +48,7 @@ struct dr_masks {
 struct dr_mask_keys {
     const char *seed;         /* of random tokens: the operation's uid */
     struct dr_cipher_key key; /* of hashes; not set if there are none */
+    int64_t now_ms;           /* when the operation was planned */
 };
 
 /* Reads a job's "mask" into the arena. DR_INPUT names `path` and the column. */
@@ -60,6 +71,11 @@ static inline bool dr_mask_makes_token(const struct dr_mask *m)
     return m->kind == DR_MASK_RANDOM || m->kind == DR_MASK_HASH;
 }
 bool dr_mask_is_token(const char *text, size_t bytes);
+
+/* A template as [TEXT, FIELD, TEXT, ...]. Braces around anything but a name are text. */
+json_t *dr_mask_pieces(const char *text);
+/* Appends it as a pattern, with `many` for a field and `one` for a special character. */
+void dr_mask_add_pattern(const char *text, const char *many, char one, struct dr_str *out);
 
 /* Sets the key of hashes, from a secret of any length. */
 void dr_mask_derive_key(const void *secret, size_t bytes, struct dr_mask_keys *keys);

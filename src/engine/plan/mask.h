@@ -8,7 +8,8 @@
 
 /* clang-format off */
 #define DR_OPTION_MASK \
-    {"mask", "NAME=MASK", "null, text:TEXT, random[:SUFFIX] or hash[:SUFFIX]; may be repeated", \
+    {"mask", "NAME=MASK", \
+     "null, text:TEXT, template:TEXT, now, random[:SUFFIX] or hash[:SUFFIX]; may be repeated", \
      .type = DR_OPT_TEXT, .is_many = true, .is_required = true}
 /* clang-format on */
 

@@ -89,10 +89,11 @@ mask: &mask
   description: what replaces the value of each column or field
   additionalProperties:
     type: [string, object, 'null']
-    pattern: '^(null|random|hash)$'
+    pattern: '^(null|random|hash|now)$'
     additionalProperties: false
     properties:
       text: {<<: *text, description: this text}
+      template: {<<: *text, description: 'a text with values of the same item, such as "deleted-{id}"'}
       random: &token
         type: [string, object, 'null']
         description: a random token

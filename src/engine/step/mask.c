@@ -61,8 +61,12 @@ enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err *err)
         return DR_OK;
     }
     struct dr_mask_keys *keys = dr_arena_alloc(run->arena, sizeof *keys);
-    *keys = (struct dr_mask_keys){.seed = run->lease->op_uid};
     range->mask_keys = keys;
+    struct dr_op op = {0};
     DR_TRY(dr_masks_read(range->mask, run->arena, &masks, err));
+    if (dr_masks_have(&masks, DR_MASK_NOW)) {
+        DR_TRY(dr_queue_op(run->env->queue, run->lease->op_id, &op, err));
+    }
+    *keys = (struct dr_mask_keys){.seed = run->lease->op_uid, .now_ms = op.created_at};
     return dr_masks_have(&masks, DR_MASK_HASH) ? load_key(run, keys, err) : DR_OK;
 }

@@ -201,7 +201,7 @@ static json_t *mask_json(const struct writer *w, const struct dr_subject_selecti
     }
     if (own != NULL && json_object_size(own) == 0) {
         json_decref(own);
-        return json_incref((json_t *)w->site->place->mask);
+        return subject_masks_resolve(w->search, w->site);
     }
     return own;
 }

@@ -448,6 +448,13 @@ struct dr_set subject_items_withheld(const struct subject_site *site);
 void subject_record_unsearched(struct subject_search *s, const struct subject_site *site,
                                const char *collection, const char *reason);
 
+/* ---- masks.c ---- */
+
+json_t *subject_masks_resolve(struct subject_search *s,
+                              const struct subject_site *site); /* for a job */
+/* Whether the text is a token, or a template of the map that was filled with an id. */
+bool subject_is_mask(const struct subject_search *s, const char *text);
+
 /* ---- jobs.c ---- */
 
 enum subject_use { SUBJECT_READ, SUBJECT_PREVIEW, SUBJECT_ERASE, SUBJECT_LOOK_AGAIN };

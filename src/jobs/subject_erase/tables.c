@@ -125,7 +125,7 @@ static void check_columns(struct subject_search *s, const struct subject_site *s
     }
     json_object_foreach((json_t *)p->mask, name, value)
     {
-        need_column(s, site->table, p->where, name, dr_sql_table_column(site->table, name) != NULL);
+        need_column(s, site->table, p->where, name, subject_column_of(site->table, name) != NULL);
     }
     for (size_t i = 0; i < json_array_size(p->owners) + json_array_size(p->mentions); i++) {
         const size_t owners = json_array_size(p->owners);

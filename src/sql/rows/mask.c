@@ -2,6 +2,7 @@
 /* Masks archived rows, finds out whether they are masked, and takes the masks off. */
 #include <string.h>
 
+#include "base/json_scan.h"
 #include "base/redact.h"
 #include "sql/rows/mask_private.h"
 
@@ -47,6 +48,17 @@ static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
     return true;
 }
 
+/* pair_count if the archive lacks it. */
+static uint32_t find_pair(const struct masking *m, const char *name, size_t bytes)
+{
+    uint32_t pair = 0;
+    while (pair < m->target.pair_count &&
+           !dr_json_span_is((struct dr_json_span){name, bytes}, m->shape.column[pair].name)) {
+        pair++;
+    }
+    return pair;
+}
+
 static void fit_masks(struct masking *m, const struct dr_masks *masks)
 {
     struct sql_target *t = &m->target;
@@ -59,17 +71,20 @@ static void fit_masks(struct masking *m, const struct dr_masks *masks)
     }
     m->column = sql_rows_alloc(&m->run, masks->count, sizeof *m->column);
     for (uint32_t i = 0; m->column != NULL && i < masks->count; i++) {
-        uint32_t pair = 0;
-        while (pair < t->pair_count && strcmp(shape->column[pair].name, masks->mask[i].name) != 0) {
-            pair++;
+        const char *name = masks->mask[i].name;
+        uint32_t pair = find_pair(m, name, strlen(name));
+        if (pair == t->pair_count) {
+            masks->mask[i].path = strchr(name, '.');
+            pair = find_pair(m, name, strcspn(name, "."));
         }
         if (pair == t->pair_count) {
             t->obstacle = dr_sql_format(&m->run.x, "it has no column %s", masks->mask[i].name);
+        } else if (m->count > 0 && m->column[m->count - 1].pair == pair) {
+            m->column[m->count - 1].more++;
         } else if (fit_column(m, pair, false)) {
-            m->column[m->count++] =
-                (struct masked_column){&masks->mask[i], pair, shape->column_count + i,
-                                       json_object_get(json_object_get(m->batch->schema, "mask"),
-                                                       masks->mask[i].name) == NULL};
+            m->column[m->count++] = (struct masked_column){
+                &masks->mask[i], pair, shape->column_count + i,
+                json_object_get(json_object_get(m->batch->schema, "mask"), name) == NULL, 0};
         }
     }
 }
@@ -83,7 +98,7 @@ static enum dr_code read_masks(struct masking *m, struct dr_masks *out)
     out->mask = dr_arena_alloc(m->run.x.arena, (m->shape.column_count + 1) * sizeof *out->mask);
     for (uint32_t i = 0; i < m->shape.column_count; i++) {
         const char *name = m->batch->shape.column[i].after;
-        out->mask[out->count] = (struct dr_mask){name, DR_MASK_COMPUTED, ""};
+        out->mask[out->count] = (struct dr_mask){name, DR_MASK_COMPUTED, .text = ""};
         out->count += name != NULL;
     }
     m->shape.column_count -= out->count;
@@ -194,7 +209,7 @@ static bool spell(struct masking *m, const struct sql_pair *p, const struct dr_v
         out->len = 0;
         dr_str_addn(out, v->data, v->len);
     }
-    while (strcmp(p->to->base_type, "bpchar") == 0 && out->len > 0 &&
+    while (p->to != NULL && strcmp(p->to->base_type, "bpchar") == 0 && out->len > 0 &&
            out->data[out->len - 1] == ' ') {
         out->len--;
     }
@@ -206,17 +221,48 @@ static bool is_text(const struct dr_str *s, const char *text)
     return s->len == strlen(text) && memcmp(dr_str_text(s), text, s->len) == 0;
 }
 
+/* What a text, a template or the time writes into this row. Uses m->key. */
+static const char *text_of(struct masking *m, const struct sql_item *item,
+                           const struct masked_column *c)
+{
+    const char *text = c->mask->kind == DR_MASK_TEMPLATE ? "" : c->mask->text;
+    if (c->mask->kind == DR_MASK_NOW) {
+        char when[sizeof "2000-01-31T00:00:00.000Z"];
+        const struct dr_mask_keys *keys = m->batch->range->mask_keys;
+        const dr_wall_ms now = keys != NULL ? keys->now_ms : DR_DAY_MS; /* in a rehearsal */
+        const struct dr_sql_column *to = m->target.pair[c->pair].to;
+        (void)dr_wall_text(now, when, sizeof when);
+        return to->logical == DR_LOGICAL_INTEGER
+                   ? dr_sql_format(&m->run.x, "%lld", (long long)now / DR_SECOND_MS)
+                   : dr_sql_format(&m->run.x,
+                                   strcmp(to->base_type, "date") == 0 ? "%.10s" : "%.10s %.8s",
+                                   when, strchr(when, 'T') + 1);
+    }
+    DR_AUTO(json) json_t *pieces = text != c->mask->text ? dr_mask_pieces(c->mask->text) : NULL;
+    for (size_t i = 0; i < json_array_size(pieces); i++) {
+        const char *piece = json_string_value(json_array_get(pieces, i));
+        const uint32_t pair = find_pair(m, piece, strlen(piece));
+        dr_str_clear(&m->key);
+        if (i % 2 == 1 && pair < m->target.pair_count) {
+            (void)spell(m, &m->target.pair[pair], &item->value[pair], &m->key);
+        }
+        text = dr_sql_format(&m->run.x, "%s%s%.*s", text, i % 2 ? "" : piece, (int)m->key.len,
+                             dr_str_text(&m->key));
+    }
+    return text;
+}
+
 /* Whether the mask replaces the archived value, which it leaves in m->text. */
 static bool is_replaced(struct masking *m, const struct sql_item *item,
                         const struct masked_column *c)
 {
     const struct dr_value *v = &item->value[c->pair];
-    if (v->type == DR_V_NULL || c->mask->kind == DR_MASK_NULL) {
-        return v->type != DR_V_NULL;
+    if (v->type == DR_V_NULL || c->mask->kind == DR_MASK_NULL || c->mask->kind == DR_MASK_NOW) {
+        return (v->type == DR_V_NULL) == (c->mask->kind == DR_MASK_NOW);
     }
     const bool is_spelled = spell(m, &m->target.pair[c->pair], v, &m->text);
     return !is_spelled ||
-           (c->mask->kind == DR_MASK_TEXT ? !is_text(&m->text, c->mask->text)
+           (!dr_mask_makes_token(c->mask) ? !is_text(&m->text, text_of(m, item, c))
                                           : !dr_mask_is_token(dr_str_text(&m->text), m->text.len));
 }
 
@@ -239,34 +285,89 @@ static struct dr_mask_source source_of(struct masking *m, const struct sql_item 
                                    .value_bytes = m->text.len};
 }
 
+/* What replaces the value in m->text, or NULL. */
+static const char *make_text(struct masking *m, const struct sql_item *item,
+                             const struct masked_column *c)
+{
+    if (!dr_mask_makes_token(c->mask)) {
+        return c->mask->kind == DR_MASK_NULL ? NULL : text_of(m, item, c);
+    }
+    const struct dr_mask_source from = source_of(m, item, c);
+    m->token.len = 0;
+    dr_mask_add_token(c->mask, m->batch->range->mask_keys, &from,
+                      sql_mask_digits(m->target.pair[c->pair].to, c->mask), &m->token);
+    return dr_arena_strdup(m->run.x.arena, dr_str_text(&m->token));
+}
+
+static struct dr_json_span find_key(const char *text, const char *path)
+{
+    struct dr_json_span at = dr_json_scan_value(text, strlen(text));
+    for (; path != NULL; path = strchr(path + 1, '.')) {
+        DR_AUTO(free) char *key = dr_asprintf("%.*s", (int)strcspn(path + 1, "."), path + 1);
+        at = dr_json_scan_member(at, key);
+    }
+    return at;
+}
+
+/* Masks keys in the JSON of `v`, and leaves all other bytes. With `is_overwritten_out` it puts the
+ * archived values back instead. */
+static struct dr_value edit_keys(struct masking *m, const struct sql_item *item,
+                                 struct masked_column c, struct dr_value v,
+                                 bool *is_overwritten_out)
+{
+    DR_AUTO(str) struct dr_str before = {0}, current = {0};
+    (void)spell(m, &m->target.pair[c.pair], &item->value[c.pair], &before);
+    (void)spell(m, &m->target.pair[c.pair], &v, &current);
+    const char *text = dr_str_text(&current);
+    for (const struct dr_mask *last = c.mask + c.more; c.mask <= last; c.mask++) {
+        const struct dr_json_span old = find_key(dr_str_text(&before), c.mask->path),
+                                  at = find_key(text, c.mask->path);
+        if (old.at == NULL || old.at[0] == 'n' ||
+            (dr_mask_makes_token(c.mask) && dr_mask_is_token(old.at + 1, old.len - 1))) {
+            continue;
+        }
+        DR_AUTO(json)
+        json_t *was = json_loadb(old.at, old.len, JSON_DECODE_ANY, NULL),
+               *now = json_loadb(at.at, at.len, JSON_DECODE_ANY, NULL);
+        const char *raw = dr_sql_format(&m->run.x, "%.*s", (int)old.len, old.at);
+        dr_str_clear(&m->text);
+        dr_str_add(&m->text, json_is_string(was) ? json_string_value(was) : raw);
+        DR_AUTO(json) json_t *mask = json_pack("s?", make_text(m, item, &c));
+        DR_AUTO(free) char *written = json_dumps(mask, JSON_ENCODE_ANY);
+        if (at.at != NULL && (is_overwritten_out == NULL || json_equal(now, mask))) {
+            text = dr_sql_format(&m->run.x, "%.*s%s%s", (int)(at.at - text), text,
+                                 is_overwritten_out != NULL ? raw : written, at.at + at.len);
+            v = (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
+        } else if (is_overwritten_out != NULL) {
+            *is_overwritten_out |= !dr_json_span_equals(old, at);
+        }
+    }
+    return v;
+}
+
 static struct dr_value make_mask(struct masking *m, const struct sql_item *item,
                                  const struct masked_column *c)
 {
-    const char *text = c->mask->text;
+    if (c->mask->path != NULL) {
+        return edit_keys(m, item, *c, item->value[c->pair], NULL);
+    }
     if (!is_replaced(m, item, c)) {
         return item->value[c->pair];
     }
-    if (c->mask->kind == DR_MASK_NULL) {
-        return (struct dr_value){.type = DR_V_NULL};
-    }
-    if (dr_mask_makes_token(c->mask)) {
-        const struct dr_mask_source from = source_of(m, item, c);
-        m->token.len = 0;
-        dr_mask_add_token(c->mask, m->batch->range->mask_keys, &from,
-                          sql_mask_digits(m->target.pair[c->pair].to, c->mask), &m->token);
-        text = dr_arena_strdup(m->run.x.arena, dr_str_text(&m->token));
-    }
-    return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
+    const char *text = make_text(m, item, c);
+    return text == NULL ? (struct dr_value){.type = DR_V_NULL}
+                        : (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
 }
 
 enum cell_state { CELL_ORIGINAL, CELL_MASKED, CELL_OVERWRITTEN };
 
-/* A value that was not replaced counts as original, whatever became of it. */
+/* A value that was not replaced counts as original, whatever became of it. Sets `wanted`. */
 static enum cell_state judge_cell(struct masking *m, struct sql_item *item, uint32_t column)
 {
     const struct masked_column *c = &m->column[column];
-    const struct masked_cell *cell = &sql_mask_row(item)->cell[column];
+    struct masked_cell *cell = &sql_mask_row(item)->cell[column];
     const struct sql_pair *p = &m->target.pair[c->pair];
+    cell->wanted = item->value[c->pair];
     if (sql_rows_is_equal(&m->run, p, &item->value[c->pair], &cell->now) ||
         (!m->is_update && !is_replaced(m, item, c))) {
         return CELL_ORIGINAL;
@@ -274,14 +375,25 @@ static enum cell_state judge_cell(struct masking *m, struct sql_item *item, uint
     if (m->is_update) {
         return CELL_OVERWRITTEN; /* only a rehearsal asks, after its undo */
     }
+    if (c->mask->path != NULL) {
+        bool is_overwritten = false;
+        cell->wanted = edit_keys(m, item, *c, cell->now, &is_overwritten);
+        return is_overwritten                        ? CELL_OVERWRITTEN
+               : cell->wanted.data != cell->now.data ? CELL_MASKED
+                                                     : CELL_ORIGINAL;
+    }
     if (cell->now.type == DR_V_NULL || c->mask->kind == DR_MASK_NULL) {
         return cell->now.type == DR_V_NULL && c->mask->kind == DR_MASK_NULL ? CELL_MASKED
                                                                             : CELL_OVERWRITTEN;
     }
     (void)spell(m, p, &cell->now, &m->token);
-    if (c->mask->kind == DR_MASK_TEXT) {
-        return cell->has_no_value || is_text(&m->token, c->mask->text) ? CELL_MASKED
-                                                                       : CELL_OVERWRITTEN;
+    if (!dr_mask_makes_token(c->mask)) { /* a server adds fractions and a zone to a time */
+        const char *text = text_of(m, item, c);
+        return (c->mask->kind == DR_MASK_TEXT && cell->has_no_value) || is_text(&m->token, text) ||
+                       (c->mask->kind == DR_MASK_NOW &&
+                        strncmp(dr_str_text(&m->token), text, strlen(text)) == 0)
+                   ? CELL_MASKED
+                   : CELL_OVERWRITTEN;
     }
     const struct dr_mask_source from = source_of(m, item, c);
     return dr_mask_is_token_of(c->mask, m->batch->range->mask_keys, m->has_same_key, &from,
@@ -471,7 +583,7 @@ static bool plan_undo(struct masking *m, struct sql_item *item)
     for (uint32_t i = 0; i < m->count; i++) {
         const enum cell_state state = judge_cell(m, item, i);
         struct masked_cell *cell = &row->cell[i];
-        cell->wanted = state == CELL_MASKED ? item->value[m->column[i].pair] : cell->now;
+        cell->wanted = state == CELL_MASKED ? cell->wanted : cell->now;
         is_masked = is_masked || state == CELL_MASKED;
         is_same_row = is_same_row || (state == CELL_MASKED && cell->now.type != DR_V_NULL);
         if (state == CELL_OVERWRITTEN && row->overwritten == NULL) {

@@ -99,13 +99,99 @@ static void add_not_text(const struct dr_sql_table *t, const struct dr_sql_colum
     }
 }
 
+/* What stands before and after an operand. */
+static const struct {
+    const char *as_text[2], *hex[2], *bytes[2], *json[3], *joint;
+} spellings[] = {
+    [DR_SQL_POSTGRES] = {{"", "::text"},
+                         {"convert_from(decode('", "', 'hex'), 'UTF8')"},
+                         {"(", ") COLLATE \"C\""},
+                         {"(jsonb_build_array(jsonb_path_query_first(nullif(", ", '')::jsonb, ",
+                          "::jsonpath)) ->> 0)"},
+                         " || "},
+    [DR_SQL_MARIADB] = {{"CONVERT(", " USING utf8mb4)"},
+                        {"_utf8mb4 x'", "'"},
+                        {"CAST(CONCAT(", ") AS BINARY)"},
+                        {"JSON_UNQUOTE(NULLIF(CONCAT(JSON_EXTRACT(NULLIF(", ", ''), ",
+                         ")), 'null'))"},
+                        ", "},
+    [DR_SQL_SQLITE] = {{"CAST(", " AS TEXT)"},
+                       {"(x'", "' || '')"},
+                       {"(", ") COLLATE BINARY"},
+                       {"json_extract(nullif(", ", ''), ", ")"},
+                       " || "},
+};
+
+char *sql_mask_as_text(const struct dr_sql_table *t, const char *quoted)
+{
+    const char *const *around = spellings[t->dialect].as_text;
+    return dr_asprintf("%s%s%s", around[0], quoted, around[1]);
+}
+
+static void add_literal(const struct dr_sql_table *t, const char *text, struct dr_str *sql)
+{
+    dr_str_add(sql, spellings[t->dialect].hex[0]);
+    dr_str_add_hex(sql, text, strlen(text));
+    dr_str_add(sql, spellings[t->dialect].hex[1]);
+}
+
+static void add_not_template(const struct dr_sql_table *t, const char *value,
+                             const struct dr_mask *m, struct dr_str *sql)
+{
+    DR_AUTO(str) struct dr_str pattern = {0};
+    dr_mask_add_pattern(m->text, "%", '_', &pattern);
+    DR_AUTO(json)
+    json_t *pieces = dr_mask_pieces(m->reads_masked ? dr_str_text(&pattern) : m->text);
+    dr_str_addf(sql, "%s %s ", value, m->reads_masked ? "NOT LIKE" : "<>");
+    for (size_t i = 0; i < json_array_size(pieces); i++) {
+        const char *piece = json_string_value(json_array_get(pieces, i));
+        const struct dr_sql_column *c = i % 2 == 1 ? dr_sql_table_column(t, piece) : NULL;
+        dr_str_add(sql, i > 0 ? spellings[t->dialect].joint : spellings[t->dialect].bytes[0]);
+        if (c == NULL) {
+            add_literal(t, piece, sql);
+        } else {
+            DR_AUTO(free) char *text = sql_mask_as_text(t, c->quoted);
+            dr_str_addf(sql, "coalesce(%s, '')", text);
+        }
+    }
+    dr_str_add(sql, spellings[t->dialect].bytes[1]);
+}
+
+/* A list of objects on the way counts as unmasked, so that its row is refused and not passed. */
+static void add_unmasked_key(const struct dr_sql_table *t, const char *value, struct dr_mask m,
+                             struct dr_str *sql)
+{
+    const char *const *around = spellings[t->dialect].json;
+    DR_AUTO(str) struct dr_str path = {0}, inner = {0};
+    dr_str_add(&inner, value);
+    for (; m.path != NULL; m.path = strchr(m.path + 1, '.')) {
+        dr_str_addf(sql, "%s LIKE '[%%{%%' OR ", inner.data);
+        dr_str_addf(&path, "%s.\"%.*s\"", path.len > 0 ? "" : "$", (int)strcspn(m.path + 1, "."),
+                    m.path + 1);
+        dr_str_clear(&inner);
+        dr_str_addf(&inner, "%s%s%s", around[0], value, around[1]);
+        add_literal(t, path.data, &inner);
+        dr_str_add(&inner, around[2]);
+    }
+    const struct dr_sql_column key = {
+        .type = "text", .base_type = "text", .logical = DR_LOGICAL_TEXT, .quoted = inner.data};
+    sql_mask_add_unmasked(t, &key, &m, sql);
+}
+
 void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_column *c,
                            const struct dr_mask *m, struct dr_str *sql)
 {
     /* PostgreSQL's IS NOT NULL is false for a record with one NULL in it. */
     const bool may_be_record = t->dialect == DR_SQL_POSTGRES && c->logical == DR_LOGICAL_OTHER;
+    DR_AUTO(free) char *value = sql_mask_as_text(t, c->quoted);
     dr_str_addc(sql, '(');
-    if (m->kind == DR_MASK_NULL) {
+    if (m->path != NULL) {
+        add_unmasked_key(t, value, *m, sql);
+    } else if (m->kind == DR_MASK_TEMPLATE) {
+        add_not_template(t, value, m, sql);
+    } else if (m->kind == DR_MASK_NOW) {
+        dr_str_addf(sql, "%s IS NULL", c->quoted);
+    } else if (m->kind == DR_MASK_NULL) {
         dr_str_addf(sql, may_be_record ? "num_nulls(%s) = 0" : "%s IS NOT NULL", c->quoted);
     } else if (m->kind == DR_MASK_TEXT) {
         add_not_text(t, c, m->text, sql);

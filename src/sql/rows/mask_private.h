@@ -14,6 +14,8 @@ uint32_t sql_mask_room(const struct dr_sql_column *c);
 uint32_t sql_mask_count_characters(const char *text);
 /* The digits of a token that fit into the column, beside its prefix and suffix. */
 uint32_t sql_mask_digits(const struct dr_sql_column *c, const struct dr_mask *m);
+/* The column as SQL for UTF-8 text. Free it. */
+char *sql_mask_as_text(const struct dr_sql_table *t, const char *quoted);
 /* Appends the condition that the column has a value which the mask would replace. */
 void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_column *c,
                            const struct dr_mask *m, struct dr_str *sql);
@@ -25,6 +27,7 @@ struct masked_column {
     uint32_t pair;
     uint32_t after; /* in an update: where an archived row has the new value */
     bool is_stamp;  /* the server sets it in every UPDATE */
+    uint32_t more;  /* so many masks after `mask` lead into the same JSON column */
 };
 
 struct masked_cell {

@@ -87,7 +87,10 @@ static void add_select(struct masking *m, bool is_for_undo)
         if (p->is_retyped || m->is_update) { /* the mask need not fit the new type */
             dr_str_addf(sql, "%s IS NOT NULL", p->to->quoted);
         } else {
-            sql_mask_add_unmasked(t->table, p->to, c->mask, sql);
+            for (uint32_t i = 0; i <= c->more; i++) {
+                dr_str_add(sql, i > 0 ? " OR " : "");
+                sql_mask_add_unmasked(t->table, p->to, c->mask + i, sql);
+            }
         }
         dr_str_add(sql, " THEN 1 ELSE 0 END");
     }
@@ -240,7 +243,8 @@ static bool is_certain(const struct masking *m)
     bool is_sure = m->run.x.is_pg && !t->fires && !t->table->has_row_security;
     for (uint32_t i = 0; is_sure && i < m->count; i++) {
         const struct sql_pair *p = &t->pair[m->column[i].pair];
-        is_sure = !p->is_loose && !p->to->is_domain && p->to->logical != DR_LOGICAL_OTHER;
+        is_sure = !p->is_loose && !p->to->is_domain && p->to->logical != DR_LOGICAL_OTHER &&
+                  m->column[i].mask->path == NULL;
     }
     return is_sure;
 }
@@ -313,7 +317,9 @@ static bool write_some(struct masking *m, struct sql_list items)
         sql_rows_reject_altered(r, items.at[0], altered);
     } else {
         sql_rows_reject(items.at[0], DR_REJECT_ALTERED,
-                        dr_sql_format(&r->x, "a trigger or the type of column %s changes the mask",
+                        dr_sql_format(&r->x,
+                                      "a trigger or the type of column %s changes the mask, or its "
+                                      "path meets a JSON array",
                                       altered->to->name));
     }
     return false;

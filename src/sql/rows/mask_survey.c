@@ -12,6 +12,8 @@
 #include "sql/table/guard.h"
 #include "sql/text/sqltext.h"
 
+enum { ID_CHARACTERS_MAX = 64 }; /* with so much room, a template is not measured */
+
 struct surveying {
     struct dr_sqldb *db;
     struct dr_sql_mask_survey *survey;
@@ -67,21 +69,30 @@ static enum dr_code check_table(struct surveying *x)
                                  x->done, why);
 }
 
+static const struct dr_sql_column *column_of(const struct dr_sql_table *t, const struct dr_mask *m)
+{
+    DR_AUTO(free)
+    char *name = dr_asprintf("%.*s", (int)strcspn(m->name, m->path ? "." : ""), m->name);
+    return dr_sql_table_column(t, name);
+}
+
 static enum dr_code find_columns(struct surveying *x)
 {
     const struct dr_sql_table *t = x->table;
     const struct dr_masks *masks = &x->survey->masks;
     for (struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
-        const struct dr_sql_column *c = dr_sql_table_column(t, m->name);
+        m->path = x->is_update || dr_sql_table_column(t, m->name) ? NULL : strchr(m->name, '.');
+        const struct dr_sql_column *c = column_of(t, m);
         if (c == NULL || c->is_rowid) {
             return dr_fail(x->err, DR_INPUT, "%s: %s.%s has no column \"%s\"",
                            x->is_update ? "set" : "mask", t->schema, t->name, m->name);
         }
-        if (x->mask_of[c - t->column] != NULL) {
+        const struct dr_mask *other = x->mask_of[c - t->column];
+        if (other != NULL && (m->path == NULL || other->path == NULL)) {
             return dr_fail(x->err, DR_INPUT, "mask: column %s has two masks", c->name);
         }
         x->mask_of[c - t->column] = m;
-        m->name = dr_arena_strdup(x->arena, c->name);
+        m->name = dr_arena_printf(x->arena, "%s%s", c->name, m->path != NULL ? m->path : "");
     }
     return DR_OK;
 }
@@ -119,7 +130,12 @@ static enum dr_code check_role(struct surveying *x, const struct dr_sql_column *
                                           t->foreign_key[i].parent_table));
         }
     }
-    return m->kind == DR_MASK_NULL && !c->is_nullable
+    if (m->path != NULL && (m->kind == DR_MASK_NOW ||
+                            !(c->logical == DR_LOGICAL_JSON || sql_mask_contains_text(t, c) ||
+                              strstr(c->base_type, "json")))) {
+        return refuse(x, c, "a path needs a JSON column, and a mask other than now");
+    }
+    return (m->kind == DR_MASK_NULL || m->kind == DR_MASK_NOW) && !c->is_nullable && m->path == NULL
                ? refuse(x, c, "it is NOT NULL; use text, random or hash")
                : DR_OK;
 }
@@ -127,10 +143,29 @@ static enum dr_code check_role(struct surveying *x, const struct dr_sql_column *
 static enum dr_code check_length(struct surveying *x, const struct dr_sql_column *c,
                                  const struct dr_mask *m)
 {
-    const uint32_t needed =
-        sql_mask_count_characters(m->text) +
-        (dr_mask_makes_token(m) ? DR_MASK_PREFIX_BYTES + sql_mask_digits(c, m) : 0);
-    if (dr_mask_makes_token(m) && !sql_mask_contains_text(x->table, c)) {
+    uint32_t needed = sql_mask_count_characters(m->text) +
+                      (dr_mask_makes_token(m) ? DR_MASK_PREFIX_BYTES + sql_mask_digits(c, m) : 0);
+    DR_AUTO(json) json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : NULL;
+    for (size_t i = 1; i < json_array_size(pieces); i += 2) {
+        const char *name = json_string_value(json_array_get(pieces, i)), *longest = "";
+        const struct dr_sql_column *from = dr_sql_table_column(x->table, name);
+        if (from == NULL || from->logical == DR_LOGICAL_BINARY || strcmp(from->name, name) != 0) {
+            return refuse(
+                x, c, dr_arena_printf(x->arena, "{%s} is not a column of numbers or text", name));
+        }
+        if (sql_mask_room(c) < needed + ID_CHARACTERS_MAX) {
+            DR_AUTO(free) char *text = sql_mask_as_text(x->table, from->quoted);
+            dr_str_addf(&x->sql,
+                        "SELECT %s FROM %s t WHERE %s IS NOT NULL AND ? = '-' ORDER BY %s(t.%s) "
+                        "DESC LIMIT 1",
+                        text, x->table->quoted, from->quoted,
+                        from->logical == DR_LOGICAL_TEXT ? "length" : "", from->quoted);
+            DR_TRY(ask(x, "-", NULL, &longest));
+        }
+        needed = needed + sql_mask_count_characters(longest) - sql_mask_count_characters(name) - 2;
+    }
+    if ((dr_mask_makes_token(m) || pieces != NULL) && m->path == NULL &&
+        !sql_mask_contains_text(x->table, c)) {
         return refuse(x, c,
                       dr_arena_printf(x->arena,
                                       "its type %.200s does not take random or hashed text; use "
@@ -266,15 +301,32 @@ static enum dr_code read_definition(struct surveying *x, const struct dr_sql_ind
 /* How a mask keeps the rows of an index apart, from worst to best. */
 enum apart { NOT_INDEXED, NOT_APART, APART_BY_VALUE, APART };
 
+/* Whether a template has the whole key, or a unique column. */
+static bool differs_by_row(const struct dr_sql_table *t, const struct dr_mask *m)
+{
+    uint32_t parts = 0;
+    bool is_unique = false;
+    for (uint32_t i = 0; m->kind == DR_MASK_TEMPLATE && i < t->column_count; i++) {
+        DR_AUTO(free) char *field = dr_asprintf("{%s}", t->column[i].name);
+        const bool is_used = strstr(m->text, field) != NULL;
+        parts += is_used && dr_sql_columns_have(&t->key, i);
+        for (const struct dr_sql_index *u = t->index; is_used && u < t->index + t->index_count;
+             u++) {
+            is_unique |= u->is_unique && u->part_count == 1 && u->part[0].column == (int)i;
+        }
+    }
+    return is_unique || (parts > 0 && parts == t->key.count);
+}
+
 static enum apart judge_part(const struct dr_sql_index *index, const char *definition,
-                             const struct dr_sql_column *c, int column, const struct dr_mask *m)
+                             const struct dr_sql_table *t, int column, const struct dr_mask *m)
 {
     enum apart apart = NOT_INDEXED;
     const char *parts = strchr(definition, '(');
     for (const struct dr_sql_index_part *p = index->part; p < index->part + index->part_count;
          p++) {
         if (p->column != column &&
-            (p->column >= 0 || parts == NULL || !dr_sql_has_name(parts, c->name))) {
+            (p->column >= 0 || parts == NULL || !dr_sql_has_name(parts, t->column[column].name))) {
             continue;
         }
         const bool is_whole =
@@ -282,9 +334,9 @@ static enum apart judge_part(const struct dr_sql_index *index, const char *defin
         if (m->kind == DR_MASK_NULL) {
             apart = strstr(definition, "NULLS NOT DISTINCT") == NULL ? APART : NOT_APART;
         } else {
-            apart = m->kind == DR_MASK_TEXT || !is_whole ? NOT_APART
-                    : m->kind == DR_MASK_HASH            ? APART_BY_VALUE
-                                                         : APART;
+            apart = !(dr_mask_makes_token(m) || differs_by_row(t, m)) || !is_whole ? NOT_APART
+                    : m->kind == DR_MASK_HASH                                      ? APART_BY_VALUE
+                                                                                   : APART;
         }
     }
     return apart;
@@ -297,9 +349,8 @@ static enum dr_code check_index(struct surveying *x, const struct dr_sql_index *
     const char *definition = NULL;
     DR_TRY(read_definition(x, index, &definition));
     for (uint32_t i = 0; i < t->column_count; i++) {
-        if (x->mask_of[i] != NULL) {
-            found[judge_part(index, definition, &t->column[i], (int)i, x->mask_of[i])] =
-                &t->column[i];
+        if (x->mask_of[i] != NULL && x->mask_of[i]->kind != DR_MASK_NOW) {
+            found[judge_part(index, definition, t, (int)i, x->mask_of[i])] = &t->column[i];
         }
     }
     if (found[APART] != NULL) {
@@ -366,10 +417,10 @@ static enum dr_code check_all(struct surveying *x)
     DR_TRY(check_table(x));
     DR_TRY(find_columns(x));
     for (struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
-        const struct dr_sql_column *c = dr_sql_table_column(t, m->name);
+        const struct dr_sql_column *c = column_of(t, m);
         DR_TRY(check_role(x, c, m));
         DR_TRY(check_length(x, c, m));
-        if (m->kind == DR_MASK_TEXT) {
+        if (m->kind == DR_MASK_TEXT && m->path == NULL) {
             DR_TRY(check_value(x, c, m));
         }
         if (m->kind == DR_MASK_TEXT && t->dialect == DR_SQL_SQLITE) {
@@ -387,7 +438,7 @@ static enum dr_code write_results(struct surveying *x)
     struct dr_sql_mask_survey *s = x->survey;
     for (const struct dr_mask *m = s->masks.mask; m < s->masks.mask + s->masks.count; m++) {
         dr_str_add(&x->sql, m == s->masks.mask ? "" : " OR ");
-        sql_mask_add_unmasked(x->table, dr_sql_table_column(x->table, m->name), m, &x->sql);
+        sql_mask_add_unmasked(x->table, column_of(x->table, m), m, &x->sql);
     }
     s->unmasked = dr_arena_strdup(x->arena, dr_str_text(&x->sql));
     return dr_sql_check_where("mask", s->unmasked, x->table->dialect == DR_SQL_POSTGRES, x->err);

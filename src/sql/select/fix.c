@@ -301,7 +301,8 @@ static void tell_nulls(const struct fixing *x, const char *where)
     sql.is_verbatim = true;
     for (uint32_t i = 0; i < masks.count; i++) {
         const struct dr_sql_column *c = dr_sql_table_column(x->table, masks.mask[i].name);
-        if (c != NULL && c->is_nullable && masks.mask[i].kind != DR_MASK_NULL) {
+        if (c != NULL && c->is_nullable && masks.mask[i].kind != DR_MASK_NULL &&
+            masks.mask[i].kind != DR_MASK_NOW) {
             test = dr_sql_format(&sql, "%s%s%s IS NULL", test, *test ? " OR " : "", c->quoted);
         }
     }

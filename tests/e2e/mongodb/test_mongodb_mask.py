@@ -118,6 +118,21 @@ def an_age_masks_once_and_spares_what_is_held(site):
     assert is_nothing_due(site, *given) and site.answer["oldest_overdue"] is None
 
 
+def templates_and_the_time_are_written_once(site):
+    site.fill("people", [{"_id": 1, "n": 1, "name": "Ann", "tags": ["a"]}, {"_id": 2, "n": 2, "gone": None},
+                         {"_id": "c", "n": 3, "name": "$x-other", "gone": date(3)}, {"_id": 9, "n": 999}], "n")
+    before, exact = documents(site), site.contents("people")
+    given = words(("name=template:$x-{_id}", "tags=template:t{n}", "gone=now"))
+    site.refusal(REFUSED, *words(("name=template:x{id}",)), command="mask")
+    same(site.purge(*given, command="mask"), 3)
+    after = documents(site)
+    same((after[1]["name"], after[1]["tags"], after["c"]), ("$x-1", ["t1"], {**before["c"], "name": "$x-c"}))
+    assert after[1]["gone"] and after[1]["gone"] == after[2]["gone"] and is_nothing_due(site, *given)
+    site.roll_back(1)
+    same(site.contents("people"), exact)
+
+
 if __name__ == "__main__":
     sys.exit(run_cases([masks_repeats_and_rolls_back, rollback_keeps_later_changes, kills_lose_nothing,
-                        plan_refuses_what_does_not_fit, an_age_masks_once_and_spares_what_is_held]))
+                        plan_refuses_what_does_not_fit, an_age_masks_once_and_spares_what_is_held,
+                        templates_and_the_time_are_written_once]))

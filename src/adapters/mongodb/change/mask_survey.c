@@ -34,6 +34,9 @@ static enum dr_code check_path(const struct mongodb_coll *c, const struct dr_mas
         }
         part += strcspn(part, ".");
     } while (*part++ != '\0');
+    if (m->kind == DR_MASK_NOW && strchr(m->name, '.') != NULL) {
+        return refuse(c, m, "now needs a field at the top of the document", err);
+    }
     bool is_key = overlaps(m->name, "_id");
     for (uint32_t i = 0; i < c->key_count; i++) {
         is_key = is_key || overlaps(m->name, c->key[i]);
@@ -72,13 +75,14 @@ static enum dr_code check_index(const struct mongodb_coll *c, const struct dr_ma
     while (is_unique && bson_iter_next(&it)) {
         const char *field = bson_iter_key(&it);
         for (const struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
-            if (!overlaps(field, m->name)) {
+            if (!overlaps(field, m->name) || m->kind == DR_MASK_NOW) {
                 continue;
             }
             const bool is_inside = strlen(field) > strlen(m->name); /* it becomes missing */
             if (m->kind == DR_MASK_NULL || is_inside
                     ? skips_null(index, field) || (is_inside && mongodb_is_true(index, "sparse"))
-                    : dr_mask_makes_token(m)) {
+                    : dr_mask_makes_token(m) ||
+                          (m->kind == DR_MASK_TEMPLATE && strstr(m->text, "{_id}") != NULL)) {
                 return DR_OK;
             }
             equal = m;
@@ -104,19 +108,35 @@ static enum dr_code check_indexes(struct mongodb_store *s, const struct dr_masks
     return rc;
 }
 
-/* A mistyped name would otherwise look like a field that is masked already. */
-static enum dr_code note_absence(struct mongodb_scope *c, const struct dr_mask *m,
-                                 struct dr_err *err)
+static enum dr_code find_field(struct mongodb_scope *c, const char *name, bool *is_there_out,
+                               struct dr_err *err)
 {
     const struct mongodb_coll *coll = &c->s->coll;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson)
     bson_t *command =
-        BCON_NEW("find", BCON_UTF8(coll->name), "filter", "{", m->name, "{", "$exists",
+        BCON_NEW("find", BCON_UTF8(coll->name), "filter", "{", name, "{", "$exists",
                  BCON_BOOL(true), "}", "}", "projection", "{", "_id", BCON_INT32(1), "}", "limit",
                  BCON_INT32(1), "singleBatch", BCON_BOOL(true), "maxTimeMS", BCON_INT32(SEARCH_MS));
     DR_TRY(mongodb_run(c->s, coll->database, command, false, true, &reply, coll->ns, err));
-    if (!bson_has_field(&reply, "cursor.firstBatch.0")) {
+    *is_there_out = bson_has_field(&reply, "cursor.firstBatch.0");
+    return DR_OK;
+}
+
+/* A mistyped name would otherwise look like a field that is masked already. */
+static enum dr_code note_absence(struct mongodb_scope *c, const struct dr_mask *m,
+                                 struct dr_err *err)
+{
+    bool is_there = true;
+    DR_TRY(m->kind != DR_MASK_NOW ? find_field(c, m->name, &is_there, err) : DR_OK);
+    DR_AUTO(json) json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : NULL;
+    for (size_t i = 1; is_there && i < json_array_size(pieces); i += 2) {
+        DR_TRY(find_field(c, json_string_value(json_array_get(pieces, i)), &is_there, err));
+        DR_TRY(is_there ? DR_OK
+                        : refuse(&c->s->coll, m, "its template names a field that no document has",
+                                 err));
+    }
+    if (!is_there) {
         DR_TRY(dr_json_set(c->facts, "absent_field", json_string(m->name), err));
     }
     return DR_OK;

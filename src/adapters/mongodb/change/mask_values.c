@@ -7,6 +7,7 @@
 
 #include "adapters/mongodb/change/mask_private.h"
 #include "adapters/mongodb/documents/document_private.h"
+#include "base/hex.h"
 #include "base/json_build.h"
 #include "base/words.h"
 
@@ -309,6 +310,46 @@ static void visit_field(struct visit *v, struct position *start, const char *res
     }
 }
 
+/* The time fills a field that is null or missing. In `set`, undefined stands for missing. */
+static void visit_time(struct visit *v, const struct position *start)
+{
+    struct position p = *start;
+    const char *name = v->mask->name;
+    const int64_t at = v->masker->keys != NULL ? v->masker->keys->now_ms : 0;
+    const bool was_there = bson_iter_find(&p.value, name);
+    const bool is_set = p.is_there && bson_iter_find(&p.now, name) && !BSON_ITER_HOLDS_NULL(&p.now);
+    if (was_there && !BSON_ITER_HOLDS_NULL(&p.value)) {
+        return;
+    }
+    if (!v->is_comparing) {
+        (void)bson_append_date_time(v->set, name, -1, at);
+    } else if (is_set && bson_iter_date_time(&p.now) == at) {
+        v->state.masked += (was_there ? bson_append_null : bson_append_undefined)(v->set, name, -1);
+    } else if (is_set) {
+        v->state.overwritten = name;
+    }
+}
+
+static char *fill_template(const char *template, const bson_iter_t *document)
+{
+    DR_AUTO(json) json_t *pieces = dr_mask_pieces(template);
+    struct dr_str text = {0};
+    for (size_t i = 0; i < json_array_size(pieces); i++) {
+        const char *piece = json_string_value(json_array_get(pieces, i));
+        bson_iter_t start = *document, it;
+        if (i % 2 == 0 || !bson_iter_find_descendant(&start, piece, &it)) {
+            dr_str_add(&text, i % 2 == 0 ? piece : "");
+        } else if (BSON_ITER_HOLDS_OID(&it)) {
+            dr_str_add_hex(&text, bson_iter_oid(&it), sizeof(bson_oid_t));
+        } else if (BSON_ITER_HOLDS_NUMBER(&it)) {
+            dr_str_addf(&text, "%" PRId64, bson_iter_as_int64(&it));
+        } else {
+            dr_str_add(&text, dr_or_empty(bson_iter_utf8(&it, NULL)));
+        }
+    }
+    return dr_str_take(&text);
+}
+
 struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const struct dr_item *item,
                                                const bson_t *now, bson_t *set)
 {
@@ -318,7 +359,17 @@ struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const s
         return v.state;
     }
     start.is_there = now != NULL && bson_iter_init(&start.now, now);
-    for (v.mask = m->masks.mask; v.mask < m->masks.mask + m->masks.count; v.mask++) {
+    for (const struct dr_mask *mask = m->masks.mask; mask < m->masks.mask + m->masks.count;
+         mask++) {
+        DR_AUTO(free)
+        char *text =
+            mask->kind == DR_MASK_TEMPLATE ? fill_template(mask->text, &start.value) : NULL;
+        const struct dr_mask filled = {mask->name, DR_MASK_TEXT, .text = text};
+        v.mask = text != NULL ? &filled : mask;
+        if (mask->kind == DR_MASK_NOW) {
+            visit_time(&v, &start);
+            continue;
+        }
         m->path.len = 0;
         struct position at = start;
         visit_field(&v, &at, v.mask->name);
@@ -399,7 +450,10 @@ static json_t *make_pattern(const struct dr_mask *mask)
         return json_sprintf("^(?!%s[%s]{%d})", DR_MASK_PREFIX, DR_MASK_ALPHABET,
                             DR_MASK_DIGITS_MIN);
     }
-    for (const char *c = mask->text; *c != '\0'; c++) {
+    if (mask->kind == DR_MASK_TEMPLATE) {
+        dr_mask_add_pattern(mask->text, ".*", '.', &quoted);
+    }
+    for (const char *c = mask->text; mask->kind == DR_MASK_TEXT && *c != '\0'; c++) {
         dr_str_addf(&quoted, (unsigned char)*c < 0x80 ? "\\x%02x" : "%c", (unsigned char)*c);
     }
     return json_sprintf("^(?!%s\\z)", dr_str_text(&quoted));
@@ -431,6 +485,22 @@ static json_t *list_types(bool is_any)
     return list;
 }
 
+/* Matches a string that only looks like the document's own mask. */
+static json_t *query_lookalike(const struct dr_mask *m)
+{
+    json_t *parts = dr_mask_pieces(m->text);
+    for (size_t i = 0; i < json_array_size(parts); i++) {
+        const char *piece = json_string_value(json_array_get(parts, i));
+        (void)json_array_set_new(parts, i,
+                                 i % 2 == 0 ? json_pack("{ss}", "$literal", piece)
+                                            : json_pack("{s{ss+ ss ss ss}}", "$convert", "input",
+                                                        "$", piece, "to", "string", "onError", "",
+                                                        "onNull", ""));
+    }
+    return json_pack("{s{s[{s[{ss+} s]} {s[s+ {so}]}]}}", "$expr", "$and", "$eq", "$type", "$",
+                     m->name, "string", "$ne", "$", m->name, "$concat", parts);
+}
+
 /* Leaves out the first `skipped` bytes of each name. */
 static json_t *query_unmasked(const struct dr_masks *masks, size_t skipped)
 {
@@ -438,6 +508,13 @@ static json_t *query_unmasked(const struct dr_masks *masks, size_t skipped)
     for (const struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
         const char *name = m->name + strnlen(m->name, skipped);
         const bool is_null = m->kind == DR_MASK_NULL;
+        if (m->kind == DR_MASK_NOW) {
+            dr_json_push(&any, json_pack("{sn}", name));
+            continue;
+        }
+        if (m->kind == DR_MASK_TEMPLATE && !m->reads_masked && skipped == 0) {
+            dr_json_push(&any, query_lookalike(m));
+        }
         dr_json_push(&any, json_pack("{s:{s:o}}", name, "$type", list_types(is_null)));
         if (!is_null) {
             dr_json_push(&any, json_pack("{s:{s:o}}", name, "$regex", make_pattern(m)));

@@ -119,6 +119,9 @@ DR_MUST enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map
 void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */
 DR_DEFINE_AUTO(subject_map, struct dr_subject_map *, dr_subject_map_destroy)
 
+/* Splits PLACE.FIELD at the longest name of a place. An identity has no source. False otherwise. */
+bool dr_subject_map_resolve(const struct dr_subject_map *m, const char *name,
+                            const struct dr_subject_place **source_out, const char **path_out);
 /* Whether `place` takes values from `source`, directly or through other places. */
 bool dr_subject_place_needs(const struct dr_subject_place *place,
                             const struct dr_subject_place *source);

@@ -39,30 +39,28 @@ static enum dr_code add_piece(const struct lookup_reader *l, struct dr_subject_t
     return DR_OK;
 }
 
-/* The place with the longest name that `name` begins with, before a dot. */
-static const struct dr_subject_place *find_source(const struct map_reader *r, const char *name)
+bool dr_subject_map_resolve(const struct dr_subject_map *m, const char *name,
+                            const struct dr_subject_place **source_out, const char **path_out)
 {
-    for (size_t len = strlen(name); len-- > 1;) {
-        const json_t *index = name[len] == '.' && name[len + 1] != '\0'
-                                  ? json_object_getn(r->indexes, name, len)
-                                  : NULL;
-        if (index != NULL) {
-            return r->map->place[json_integer_value(index)];
+    *source_out = NULL;
+    *path_out = name;
+    for (uint32_t i = 0; i < m->place_count; i++) {
+        const size_t len = strlen(m->place[i]->name);
+        if (strncmp(name, m->place[i]->name, len) == 0 && name[len] == '.' &&
+            name[len + 1] != '\0' && name + len >= *path_out) {
+            *source_out = m->place[i];
+            *path_out = name + len + 1;
         }
     }
-    return NULL;
+    return *source_out != NULL || dr_json_lists(json_object_get(m->json, "identities"), name);
 }
 
 static enum dr_code add_reference(struct lookup_reader *l, struct dr_subject_term *t,
                                   const char *name)
 {
-    const struct dr_subject_map *m = l->reader->map;
-    const struct dr_subject_place *source = find_source(l->reader, name);
-    bool is_known = source != NULL;
-    for (uint32_t i = 0; i < m->identity_count; i++) {
-        is_known = is_known || strcmp(m->identity[i], name) == 0;
-    }
-    if (!is_known) {
+    const struct dr_subject_place *source;
+    const char *path;
+    if (!dr_subject_map_resolve(l->reader->map, name, &source, &path)) {
         return dr_fail(l->reader->err, DR_INPUT,
                        "%s: \"%.100s\" is neither an identity nor PLACE.FIELD of a place in this "
                        "map",
@@ -75,7 +73,7 @@ static enum dr_code add_reference(struct lookup_reader *l, struct dr_subject_ter
     }
     l->has_source = true;
     l->lookup->source = source;
-    return add_piece(l, t, source == NULL ? name : name + strlen(source->name) + 1, true);
+    return add_piece(l, t, path, true);
 }
 
 /* "{{" and "}}" are braces. */

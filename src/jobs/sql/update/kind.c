@@ -82,7 +82,7 @@ static enum dr_code read_set(const struct dr_request *r, const json_t *list, str
         (struct dr_masks){0, dr_arena_alloc(r->arena, json_object_size(columns) * sizeof *m->mask)};
     for (void *at = json_object_iter(columns); at; at = json_object_iter_next(columns, at)) {
         const char *name = dr_arena_strdup(r->arena, json_object_iter_key(at));
-        m->mask[m->count++] = (struct dr_mask){name, DR_MASK_COMPUTED, ""};
+        m->mask[m->count++] = (struct dr_mask){name, DR_MASK_COMPUTED, .text = ""};
         u->may_stop_matching |= dr_sql_has_name(dr_json_get_string(r->json, "where"), name);
     }
     return DR_OK;
