@@ -54,6 +54,22 @@ json_t *dr_json_share(const json_t *object, const char *key);
 /* Whether an array has this string. */
 bool dr_json_lists(const json_t *list, const char *text);
 
+/* Loops that declare their variables, which are borrowed. The last argument is evaluated in every
+ * round, and is empty if it is NULL or of another type. The current member must not be deleted. */
+/* NOLINTBEGIN(bugprone-macro-parentheses) */
+#define DR_JSON_EACH(item, list)                                                                   \
+    for (size_t item##_at = 0; item##_at != SIZE_MAX; item##_at = SIZE_MAX)                        \
+        for (json_t * item; (item = json_array_get(list, item##_at)) != NULL; item##_at++)
+#define DR_JSON_MEMBERS(key, value, object)                                                        \
+    for (const char *key = json_object_iter_key(json_object_iter((json_t *)(object)));             \
+         key != NULL; key = NULL)                                                                  \
+        for (json_t * value;                                                                       \
+             key != NULL &&                                                                        \
+             (value = json_object_iter_value(json_object_key_to_iter(key))) != NULL;               \
+             key = json_object_iter_key(                                                           \
+                 json_object_iter_next((json_t *)(object), json_object_key_to_iter(key))))
+/* NOLINTEND(bugprone-macro-parentheses) */
+
 /* These take the reference of `value`, and fail if it is NULL. */
 DR_MUST enum dr_code dr_json_set(json_t *object, const char *key, json_t *value,
                                  struct dr_err *err);
