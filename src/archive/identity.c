@@ -68,12 +68,9 @@ static enum dr_code check_context(const struct archive_segment *s, const json_t 
                                   const char *context, struct dr_err *err)
 {
     DR_AUTO(json) json_t *expected = NULL;
-    const char *key = NULL;
-    json_t *value = NULL;
     expected = context == NULL ? NULL : dr_json_parse_stored(context, strlen(context));
     enum dr_code rc = DR_OK;
-    json_object_foreach(expected, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, expected) {
         if (!is_same_member(key, value, json_object_get(stored, key))) {
             rc = archive_refuse_foreign(s, err);
         }

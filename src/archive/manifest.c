@@ -160,9 +160,7 @@ static uint64_t get_count(const json_t *object, const char *key)
 
 static void take_objects(const struct dr_archive_location *location, struct dr_manifest *m)
 {
-    const json_t *list = json_object_get(m->facts, "objects");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *j = json_array_get(list, i);
+    DR_JSON_EACH (j, json_object_get(m->facts, "objects")) {
         const char *checksum = dr_json_get_text(j, "checksum");
         const struct dr_archive_object object = {
             .id = archive_shift_step(location, (int64_t)get_count(j, "step")),

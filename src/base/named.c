@@ -171,8 +171,6 @@ enum dr_code dr_named_configure(const json_t *stores, const char *path, struct d
 {
     char given[PATH_MAX];
     char folder[PATH_MAX];
-    const char *name;
-    json_t *store;
     if (json_object_size(stores) > DR_NAMED_STORES_MAX) {
         return dr_fail(err, DR_INPUT, "%s.stores: has more than %d entries", path,
                        DR_NAMED_STORES_MAX);
@@ -184,8 +182,7 @@ enum dr_code dr_named_configure(const json_t *stores, const char *path, struct d
     }
     json_t *list = json_object();
     enum dr_code rc = DR_OK;
-    json_object_foreach((json_t *)stores, name, store)
-    {
+    DR_JSON_MEMBERS (name, store, stores) {
         if (rc == DR_OK && !dr_starts_with(name, "//")) {
             rc = add_store(list, name, store, path, folder, err);
         }
@@ -209,10 +206,7 @@ void dr_named_clear(void)
 static enum dr_code fail_unknown(const char *name, struct dr_err *err)
 {
     char known[160] = "";
-    const char *other;
-    json_t *store;
-    json_object_foreach(configured, other, store)
-    {
+    DR_JSON_MEMBERS (other, store, configured) {
         const size_t used = strlen(known);
         if (used + strlen(other) + sizeof ", , ..." > sizeof known) {
             (void)snprintf(known + used, sizeof known - used, ", ...");
@@ -394,10 +388,7 @@ static bool lacks_password(const char *url)
 /* The name of a store with the address and the user of `url`, or NULL. */
 static const char *find_twin(const char *url)
 {
-    const char *name;
-    json_t *store;
-    json_object_foreach(configured, name, store)
-    {
+    DR_JSON_MEMBERS (name, store, configured) {
         DR_AUTO(free) char *record = NULL;
         const bool is_twin =
             make_record(name, name, &record, NULL) == DR_OK &&
@@ -450,13 +441,10 @@ enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err)
 
 json_t *dr_named_list(void)
 {
-    const char *name;
-    json_t *store;
     DR_AUTO(json) json_t *list = json_array();
     int bad = 0;
     (void)pthread_mutex_lock(&mutex);
-    json_object_foreach(configured, name, store)
-    {
+    DR_JSON_MEMBERS (name, store, configured) {
         DR_AUTO(free) char *record = NULL;
         bad |= make_record(name, name, &record, NULL) == DR_NOMEM;
         if (record != NULL) {

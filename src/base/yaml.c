@@ -309,10 +309,7 @@ static void point_at_quoted(struct cursor *c, const json_t *object, const char *
 {
     const char *quote = strchr(what, '"');
     const char *found = quote != NULL ? key_at(c, quote + 1, "\"") : NULL;
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)object, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, object) {
         const size_t length = json_string_length(value);
         if (found == NULL && quote != NULL && length > 0 &&
             strncmp(quote + 1, json_string_value(value), length) == 0 && quote[1 + length] == '"') {

@@ -55,11 +55,7 @@ struct rules {
 /* Understands only conditions of the form {"properties": {KEY: {"const": VALUE}}}. */
 static bool is_satisfied(const json_t *condition, const json_t *value)
 {
-    json_t *properties = json_object_get(condition, "properties");
-    const char *key;
-    json_t *wanted;
-    json_object_foreach(properties, key, wanted)
-    {
+    DR_JSON_MEMBERS (key, wanted, json_object_get(condition, "properties")) {
         if (!json_equal(json_object_get(value, key), json_object_get(wanted, "const"))) {
             return false;
         }

@@ -73,14 +73,11 @@ static enum dr_code conclude(struct dr_cli *c, json_t *result, const char *sente
 enum dr_code dr_cli_collection_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *result = NULL;
-    json_t *item;
-    size_t i;
     DR_TRY(dr_cli_remote(c, "GET", "/collections", NULL, &result, err));
     if (c->is_json) {
         return dr_cli_put_json(json_incref(result), err);
     }
-    json_array_foreach(json_object_get(result, "collections"), i, item)
-    {
+    DR_JSON_EACH (item, json_object_get(result, "collections")) {
         (void)printf("%s\n", dr_json_get_text_or(item, "name", "?"));
     }
     return DR_OK;
@@ -140,8 +137,7 @@ enum dr_code dr_cli_collection_create(struct dr_cli *c, int *exit_out, struct dr
 static void print_shards(const json_t *list, const char *peer_label, long long own_peer)
 {
     char key[KEY_TEXT_BYTES];
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *shard = json_array_get(list, i);
+    DR_JSON_EACH (shard, list) {
         const json_t *k = json_object_get(shard, "shard_key");
         bool is_local = json_object_get(shard, "peer_id") == NULL;
         (void)printf("  shard %-6lld %s %-16lld %-20s %s\n", dr_json_get_integer(shard, "shard_id"),
@@ -243,18 +239,14 @@ enum dr_code dr_cli_collection_promote(struct dr_cli *c, int *exit_out, struct d
 static void print_routes(const json_t *list)
 {
     char key[KEY_TEXT_BYTES];
-    json_t *replica;
-    size_t k;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *route = json_array_get(list, i);
+    DR_JSON_EACH (route, list) {
         const json_t *shard_key = json_object_get(route, "shard_key");
         (void)printf(
             "%s: shard %lld%s%s\n", print_key(json_object_get(route, "id"), key, sizeof key),
             dr_json_get_integer(route, "shard_id"), shard_key != NULL ? " of key " : "",
             shard_key != NULL ? print_key(shard_key, (char[KEY_TEXT_BYTES]){0}, KEY_TEXT_BYTES)
                               : "");
-        json_array_foreach(json_object_get(route, "replicas"), k, replica)
-        {
+        DR_JSON_EACH (replica, json_object_get(route, "replicas")) {
             (void)printf("  peer %-16lld %-20s %s\n", dr_json_get_integer(replica, "peer_id"),
                          dr_json_get_text_or(replica, "state", "?"),
                          dr_json_get_text_or(replica, "uri", "-"));
@@ -323,8 +315,6 @@ enum dr_code dr_cli_collection_keys(struct dr_cli *c, int *exit_out, struct dr_e
 {
     char text[KEY_TEXT_BYTES];
     DR_AUTO(json) json_t *result = NULL;
-    json_t *item;
-    size_t i;
     const char *create = dr_args_text(c->args, "create", NULL);
     const char *drop = dr_args_text(c->args, "drop", NULL);
     if (create != NULL && drop != NULL) {
@@ -340,8 +330,7 @@ enum dr_code dr_cli_collection_keys(struct dr_cli *c, int *exit_out, struct dr_e
     if (c->is_json) {
         return dr_cli_put_json(json_incref(result), err);
     }
-    json_array_foreach(json_object_get(result, "shard_keys"), i, item)
-    {
+    DR_JSON_EACH (item, json_object_get(result, "shard_keys")) {
         (void)printf("%s\n", print_key(json_object_get(item, "key"), text, sizeof text));
     }
     return DR_OK;

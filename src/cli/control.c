@@ -115,8 +115,6 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
                                  struct dr_err *err)
 {
     struct dr_str out = {0};
-    const char *key;
-    json_t *value;
     if (tuning == NULL) {
         return dr_fail_text(err);
     }
@@ -124,8 +122,7 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
         return dr_cli_put_json(json_incref((json_t *)tuning), err);
     }
     dr_str_addf(&out, "tuning of operation %lld:\n", (long long)op_id);
-    json_object_foreach((json_t *)tuning, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, tuning) {
         if (json_is_string(value)) {
             dr_str_addf(&out, "  %-18s%s\n", key, json_string_value(value));
         } else if (json_is_array(value)) {

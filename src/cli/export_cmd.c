@@ -341,8 +341,7 @@ static void add_path(const struct job *job, const char *name, struct dr_str *pat
 static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str path = {0};
-    for (size_t i = 0; i < json_array_size(job->tables); i++) {
-        const json_t *file = json_array_get(job->tables, i);
+    DR_JSON_EACH (file, job->tables) {
         dr_str_clear(&path);
         add_path(job, dr_json_get_string(file, "name"), &path);
         DR_TRY(visit(job, file, path.data, err));
@@ -352,10 +351,7 @@ static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err
 
 static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err *err)
 {
-    const char *name = NULL;
-    json_t *text = NULL;
-    json_object_foreach(job->companions, name, text)
-    {
+    DR_JSON_MEMBERS (name, text, job->companions) {
         struct dr_str made = {0};
         add_folder(job, &made);
         dr_str_add(&made, name);

@@ -105,8 +105,7 @@ static void print_listed(const struct dr_cli *c, const char *message, struct dr_
 {
     DR_AUTO(str) struct dr_str options = {0}, items = {0}, warnings = {0};
     dr_cli_print_error("%.*s", (int)strcspn(message, "\n"), message);
-    for (size_t i = 0; i < json_array_size(c->refusals); i++) {
-        const json_t *one = json_array_get(c->refusals, i);
+    DR_JSON_EACH (one, c->refusals) {
         const bool is_warning = dr_json_get_flag(one, "warning");
         dr_str_addf(is_warning ? &warnings : &items, "%s %s\n", is_warning ? "warning:" : " ",
                     dr_json_get_string(one, "message"));

@@ -28,8 +28,6 @@ static const struct dr_context *context_of(struct dr_cli *c)
 static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, struct dr_err *err)
 {
     DR_AUTO(json) json_t *done = NULL;
-    size_t i;
-    json_t *one;
     DR_TRY(dr_cli_own(c, err));
     DR_TRY(dr_cli_open_catalog(c, false, err));
     DR_TRY(dr_health_recover(c->queue, &c->context, r, c->who, dr_args_text(c->args, "keep", ""),
@@ -37,17 +35,14 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
     if (c->is_json) {
         return dr_cli_put_json(json_incref(done), err);
     }
-    json_array_foreach(json_object_get(done, "actions_taken"), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(done, "actions_taken")) {
         (void)printf("done: %s\n", json_string_value(one));
     }
-    json_array_foreach(json_object_get(done, "failed"), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(done, "failed")) {
         (void)printf("failed: %s: %s\n", dr_json_get_text(one, "what"),
                      dr_json_get_text(one, "error"));
     }
-    json_array_foreach(json_object_get(done, "needs_a_person"), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(done, "needs_a_person")) {
         (void)printf("needs a person: %s: %s\n", dr_json_get_text(one, "what"),
                      dr_json_get_text(one, "why"));
     }
@@ -273,11 +268,8 @@ static void print_reasons(const json_t *list)
 
 static void print_cleanup(const json_t *j)
 {
-    size_t i;
-    json_t *one;
     bool is_empty = true;
-    json_array_foreach(json_object_get(j, "actions_taken"), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(j, "actions_taken")) {
         const json_t *errors = json_object_get(one, "errors");
         const json_t *left = json_object_get(one, "left");
         const json_int_t count = dr_json_get_integer(one, "cleaned_count");

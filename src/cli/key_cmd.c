@@ -234,8 +234,7 @@ static void print_rows(const struct dr_cli *c, const json_t *rows)
         return;
     }
     (void)printf("%-16s  %-9s  %10s\n", "KEY", "ROLE", "OPERATIONS");
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
+    DR_JSON_EACH (row, rows) {
         (void)printf("%-16s  %-9s  %10lld\n", dr_json_get_text(row, "id"),
                      dr_json_get_text(row, "role"), dr_json_get_integer(row, "operations"));
     }

@@ -126,8 +126,7 @@ enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
     enum dr_code rc = gaps == NULL ? dr_fail_text(err) : DR_OK;
     DR_AUTO(str) struct dr_str text = {0};
     (void)fflush(stdout);
-    for (size_t i = 0; i < json_array_size(gaps); i++) {
-        const json_t *gap = json_array_get(gaps, i);
+    DR_JSON_EACH (gap, gaps) {
         const json_t *op = json_object_get(gap, "operation");
         const char *code = dr_json_get_text(gap, "code");
         dr_str_clear(&text);

@@ -49,8 +49,7 @@ static bool has_daemon(struct dr_cli *c)
     dr_queue_owner(c->queue, &c->owner);
     bool has = !dr_queue_is_shared(c->queue) && c->owner.is_daemon;
     if (dr_queue_is_shared(c->queue) && dr_queue_daemons(c->queue, &list, NULL) == DR_OK) {
-        for (size_t i = 0; i < json_array_size(list); i++) {
-            const json_t *one = json_array_get(list, i);
+        DR_JSON_EACH (one, list) {
             has = has || (dr_json_get_flag(one, "alive") &&
                           strcmp(dr_json_get_string(one, "role"), "serve") == 0);
         }
@@ -602,10 +601,7 @@ enum dr_code dr_cli_policy_resume(struct dr_cli *c, int *exit_out, struct dr_err
 
 static void say_differences(const char *sign, json_t *job, const json_t *other)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(job, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, job) {
         char *text = json_equal(value, json_object_get(other, key)) != 0
                          ? NULL
                          : json_dumps(value, JSON_ENCODE_ANY);

@@ -251,8 +251,7 @@ static bool is_work_over(void *arg)
     struct session *s = arg;
     bool is_over = true;
     look(s);
-    for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
-        const json_t *one = json_array_get(s->progress.active, i);
+    DR_JSON_EACH (one, s->progress.active) {
         const int64_t op_id = dr_json_get_integer(one, "operation");
         if (op_id != 0 && dr_queue_may_work_on(s->c->queue, op_id)) {
             adopt(s, dr_json_get_integer(one, "run"));
@@ -323,8 +322,7 @@ static enum dr_code work_once(struct session *s, bool *has_more_out, struct dr_e
         *err = s->progress.err;
         return err->code;
     }
-    for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
-        const json_t *one = json_array_get(s->progress.active, i);
+    DR_JSON_EACH (one, s->progress.active) {
         *has_more_out = *has_more_out || is_mine(s, dr_json_get_integer(one, "run"));
         if (dr_json_get_integer(one, "operation") == 0) {
             continue;
@@ -361,8 +359,7 @@ static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
 {
     struct dr_cli *c = s->c;
     DR_AUTO(str) struct dr_str stops = {0};
-    for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
-        const json_t *one = json_array_get(s->progress.active, i);
+    DR_JSON_EACH (one, s->progress.active) {
         const int64_t op_id = dr_json_get_integer(one, "operation");
         struct dr_op op;
         if (op_id == 0 || !is_mine(s, dr_json_get_integer(one, "run"))) {
@@ -386,9 +383,7 @@ static enum dr_code find_postponed(struct session *s, const struct dr_policy_set
 {
     DR_AUTO(json) json_t *all = NULL;
     enum dr_code rc = dr_policy_list(s->c->queue, &all, err);
-    const json_t *list = json_object_get(all, "policies");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *policy = json_array_get(list, i);
+    DR_JSON_EACH (policy, json_object_get(all, "policies")) {
         const json_t *run = json_object_get(policy, "last_run");
         const char *name = dr_json_get_string(policy, "name");
         dr_wall_ms at = 0;

@@ -7,10 +7,7 @@
 
 static void print_lines(const json_t *one, const char *key, const char *head)
 {
-    size_t i;
-    json_t *line;
-    json_array_foreach(json_object_get(one, key), i, line)
-    {
+    DR_JSON_EACH (line, json_object_get(one, key)) {
         (void)printf("    %s %s\n", head, json_string_value(line));
     }
 }
@@ -25,8 +22,7 @@ static void print_rehearsal(const struct dr_rehearsal *r, int64_t op_id)
         (long long)op_id, (unsigned long long)r->steps,
         dr_human_ms(r->forward_us / 1000, forward, sizeof forward), (unsigned long long)r->undone,
         dr_human_ms(r->undo_us / 1000, undo, sizeof undo), (unsigned long long)r->differing);
-    for (size_t i = 0; i < json_array_size(r->differences); i++) {
-        const json_t *one = json_array_get(r->differences, i);
+    DR_JSON_EACH (one, r->differences) {
         (void)printf("  step %lld: %s\n", dr_json_get_integer(one, "step"),
                      dr_json_get_text(one, "title"));
         print_lines(one, "missing", "missing:");

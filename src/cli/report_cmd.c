@@ -210,10 +210,7 @@ static void log_parts(struct dr_cli *c, const struct dr_plan *plan)
 /* Logs the size of each shard and, at debug level, of each chunk. */
 static void log_chunks(struct dr_cli *c, const json_t *chunks)
 {
-    size_t i;
-    json_t *row;
-    json_array_foreach(json_object_get(chunks, "list"), i, row)
-    {
+    DR_JSON_EACH (row, json_object_get(chunks, "list")) {
         DR_AUTO(free) char *range = dr_json_text(json_object_get(row, "min"));
         dr_log(c->log, DR_LOG_DEBUG, "chunk",
                "collection=%s shard=%s chunk=%lld bytes=%lld documents=%lld min=%s",
@@ -221,8 +218,7 @@ static void log_chunks(struct dr_cli *c, const json_t *chunks)
                dr_json_get_integer(row, "chunk"), dr_json_get_integer(row, "bytes"),
                dr_json_get_integer(row, "documents"), range == NULL ? "?" : range);
     }
-    json_array_foreach(json_object_get(chunks, "shards"), i, row)
-    {
+    DR_JSON_EACH (row, json_object_get(chunks, "shards")) {
         dr_log(c->log, DR_LOG_INFO, "shard", "name=%s chunks=%lld mb=%.2f documents=%lld",
                dr_json_get_text(row, "shard"), dr_json_get_integer(row, "chunks"),
                (double)dr_json_get_integer(row, "bytes") / (1024.0 * 1024.0),

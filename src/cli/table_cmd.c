@@ -60,8 +60,7 @@ static void print_table(const json_t *t)
 
 static const json_t *find(const json_t *list, const char *name)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *one = json_array_get(list, i);
+    DR_JSON_EACH (one, list) {
         if (strcmp(dr_json_get_string(one, "name"), name) == 0) {
             return one;
         }
@@ -193,8 +192,7 @@ enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *
     if (c->is_json) {
         return dr_cli_put_json(json_incref(answer), err);
     }
-    for (size_t i = 0; i < json_array_size(answer); i++) {
-        const json_t *one = json_array_get(answer, i);
+    DR_JSON_EACH (one, answer) {
         size_t k;
         json_t *holder;
         const json_t *id = json_object_get(one, "id");

@@ -149,16 +149,13 @@ static enum dr_code read_entry(const char *path, const char *tenant, size_t byte
 static enum dr_code read_entries(const char *path, const json_t *ages, struct dr_arena *a,
                                  struct entry *entry, struct dr_err *err)
 {
-    const char *tenant = NULL;
-    const json_t *value = NULL;
     for (size_t i = 0; i < json_array_size(ages); i++) {
         const char *text = span_text(json_array_get(ages, i));
         const char *sign = strrchr(text, '=');
         DR_TRY(read_entry(path, text, sign == NULL ? 0 : (size_t)(sign - text),
                           sign == NULL ? "" : sign + 1, a, entry++, err));
     }
-    json_object_foreach((json_t *)ages, tenant, value)
-    {
+    DR_JSON_MEMBERS (tenant, value, ages) {
         DR_TRY(read_entry(path, tenant, strlen(tenant), span_text(value), a, entry++, err));
     }
     return DR_OK;

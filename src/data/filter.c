@@ -99,10 +99,7 @@ static enum dr_code parse_field(struct dr_filter *f, const char *field, const js
     if (json_object_size(j) == 0) {
         return dr_fail(err, DR_INPUT, "filter.%s: no comparison inside the braces", field);
     }
-    const char *name;
-    json_t *value;
-    json_object_foreach((json_t *)j, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, j) {
         enum dr_filter_op op = DR_F_EQ;
         if (!find_op(name, &op)) {
             return dr_fail(
@@ -128,10 +125,7 @@ enum dr_code dr_filter_parse(const json_t *j, struct dr_arena *a, const struct d
     }
     struct dr_filter *f = dr_arena_alloc(a, sizeof *f);
     f->term_count = 0;
-    const char *field;
-    json_t *value;
-    json_object_foreach((json_t *)j, field, value)
-    {
+    DR_JSON_MEMBERS (field, value, j) {
         DR_TRY(parse_field(f, field, value, a, err));
     }
     *out = f;

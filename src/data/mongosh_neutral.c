@@ -93,10 +93,7 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
         return convert_value(j, out, err);
     }
     *out = json_object();
-    const char *key;
-    json_t *operand;
-    json_object_foreach((json_t *)j, key, operand)
-    {
+    DR_JSON_MEMBERS (key, operand, j) {
         const char *name = neutral_operator(key);
         DR_AUTO(json) json_t *value = NULL;
         if (name != NULL && json_object_get(*out, name) != NULL) {
@@ -115,10 +112,7 @@ enum dr_code dr_mongosh_to_neutral(const json_t *query, json_t **out, struct dr_
 {
     DR_AUTO(json) json_t *filter = json_object();
     *out = NULL;
-    const char *field;
-    json_t *condition;
-    json_object_foreach((json_t *)query, field, condition)
-    {
+    DR_JSON_MEMBERS (field, condition, query) {
         DR_AUTO(json) json_t *value = NULL;
         if (field[0] == '$') {
             return fail_unsupported(field, err);

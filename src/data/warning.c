@@ -177,8 +177,7 @@ static enum dr_warning_code find_code(const char *name)
 
 void dr_warnings_add_json(struct dr_warnings *list, const json_t *records)
 {
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        const json_t *record = json_array_get(records, i);
+    DR_JSON_EACH (record, records) {
         const struct dr_warning w = {.code = find_code(dr_json_get_string(record, "code")),
                                      .is_hint = dr_json_get_flag(record, "hint"),
                                      .text = dr_json_get_string(record, "message"),

@@ -402,10 +402,7 @@ static void point(struct admin_script *x, struct admin_layout layout)
         put_back = unbinding(x, "1");
         admin_exec_all(x, unbinding(x, "-1"));
     }
-    const char *line;
-    const json_t *unused;
-    json_object_foreach(outdated, line, unused)
-    {
+    DR_JSON_MEMBERS (line, unused, outdated) {
         dr_sql_exec(&x->sql, "DROP FOREIGN TABLE \"%.*s\"", (int)strcspn(line, " "), line);
     }
     for (size_t i = 0; i < json_array_size(missing); i++) {

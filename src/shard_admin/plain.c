@@ -394,8 +394,7 @@ const json_t *admin_detach_all(struct admin_script *x)
     static const char *const keys[] = {"on", "check", "comment"};
     const json_t *all = find_obstacles(x);
     json_t *back = admin_keep(x, json_array());
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *one = json_array_get(all, i);
+    DR_JSON_EACH (one, all) {
         run_briefly(x, one, "off");
         for (size_t k = 0; dr_plain_is_carried(one) && k < sizeof keys / sizeof *keys; k++) {
             json_t *statement = json_object_get(one, keys[k]);

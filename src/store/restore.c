@@ -89,10 +89,7 @@ static bool is_list_of_names(const json_t *list)
 
 static bool is_map(json_t *map, bool is_of_names)
 {
-    const char *name;
-    json_t *value;
-    json_object_foreach(map, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, map) {
         if (name[0] == '\0' || !(is_of_names ? is_name(value) : json_is_string(value))) {
             return false;
         }
@@ -102,10 +99,7 @@ static bool is_map(json_t *map, bool is_of_names)
 
 enum dr_code dr_fit_check(const json_t *fit, struct dr_err *err)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)fit, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, fit) {
         bool is_list = strcmp(key, "drop_column") == 0 || strcmp(key, "convert_column") == 0;
         bool is_fill = strcmp(key, "fill_column") == 0;
         if (!is_list && !is_fill && strcmp(key, "rename_column") != 0 &&
@@ -167,11 +161,8 @@ static bool is_listed(const struct dr_fit_location *p, const char *option, const
 static const char *look_up(const struct dr_fit_location *p, const char *option, const char *column)
 {
     const char *found = NULL;
-    const char *name;
-    json_t *value;
     int best = 0;
-    json_object_foreach(json_object_get(p->fit, option), name, value)
-    {
+    DR_JSON_MEMBERS (name, value, json_object_get(p->fit, option)) {
         if (rank(name, p, column) > best) {
             best = rank(name, p, column);
             found = json_string_value(value);

@@ -210,8 +210,7 @@ static void read_names(struct dr_jr *r, const char *key, bool may_be_empty,
     if (!dr_jr_array(r, key, true, DR_TABLE_NAMES_MAX, &list)) {
         return;
     }
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *one = json_array_get(list, i);
+    DR_JSON_EACH (one, list) {
         const char *name = json_is_string(one) ? json_string_value(one) : "";
         check_node(r, key, name);
         if (r->rc == DR_OK && dr_table_names_has(out, name)) {

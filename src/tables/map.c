@@ -16,8 +16,7 @@ static json_t *list_shards(const json_t *record)
 {
     const json_t *shards = json_object_get(record, "shards");
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        const json_t *shard = json_array_get(shards, i);
+    DR_JSON_EACH (shard, shards) {
         const json_t *holders = json_object_get(shard, "holders");
         json_t *urls = json_array();
         for (size_t k = 0; k < json_array_size(holders); k++) {

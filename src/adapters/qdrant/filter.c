@@ -34,11 +34,8 @@ static bool is_listed(const char *word, const char *list)
 static enum dr_code check_members(const struct walk *w, const json_t *object, const char *what,
                                   const char *names, size_t least, size_t most)
 {
-    const char *name = NULL;
-    const json_t *value = NULL;
     size_t count = 0;
-    json_object_foreach((json_t *)object, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, object) {
         if (!json_is_null(value) && !is_listed(name, names)) {
             return dr_fail(w->err, DR_INPUT,
                            "%s: %s has no member \"%.64s\", only %s; write it like %s", w->path,

@@ -113,10 +113,7 @@ static enum agreement compare_fields(const struct qdrant_router *r, json_t *shar
                                      const json_t *name, const json_t *found)
 {
     enum agreement result = AGREES;
-    const char *path = NULL;
-    json_t *value = NULL;
-    json_object_foreach(shared, path, value)
-    {
+    DR_JSON_MEMBERS (path, value, shared) {
         const json_t *own = json_object_get(found, path);
         if (json_equal(value, name) && is_tenant_index(r->indexes, path)) {
             return json_equal(own, name) ? AGREES : STAYS;

@@ -145,8 +145,6 @@ static enum dr_code read_server(struct census *c, uint64_t keys_max, uint64_t ms
 static enum dr_code count_server(struct census *c, uint64_t keys_max, uint64_t ms_max,
                                  struct dr_err *err)
 {
-    const char *name = NULL;
-    const json_t *count = NULL;
     double share = 0;
     c->found = c->measured = c->measured_bytes = 0;
     (void)json_object_clear(c->own_prefixes);
@@ -159,8 +157,7 @@ static enum dr_code count_server(struct census *c, uint64_t keys_max, uint64_t m
     if (c->measured > 0) {
         c->bytes += (double)c->found * factor * (double)c->measured_bytes / (double)c->measured;
     }
-    json_object_foreach(c->own_prefixes, name, count)
-    {
+    DR_JSON_MEMBERS (name, count, c->own_prefixes) {
         is_added = is_added && add_count(c->prefixes, name,
                                          (json_int_t)((double)json_integer_value(count) * factor));
     }
@@ -170,10 +167,7 @@ static enum dr_code count_server(struct census *c, uint64_t keys_max, uint64_t m
 static json_t *commonest_prefixes(const struct census *c)
 {
     json_t *list = json_array();
-    const char *name = NULL;
-    json_t *count = NULL;
-    json_object_foreach(c->prefixes, name, count)
-    {
+    DR_JSON_MEMBERS (name, count, c->prefixes) {
         const size_t at = place_in_top(list, "keys", json_integer_value(count));
         if (at < TOP && name[0] != '\0' &&
             !insert_in_top(list, at, json_pack("{s:s, s:O}", "prefix", name, "keys", count))) {

@@ -27,10 +27,7 @@ struct restore {
 /* Encryption and storage class may come from the bucket's settings, and a missing type gets one. */
 static bool has_headers_of(const json_t *a, const json_t *b, bool is_archived)
 {
-    const char *name = NULL;
-    const json_t *value = NULL;
-    json_object_foreach(json_object_get(a, "headers"), name, value)
-    {
+    DR_JSON_MEMBERS (name, value, json_object_get(a, "headers")) {
         const json_t *other = json_object_get(json_object_get(b, "headers"), name);
         const bool is_default =
             dr_starts_with(name, "x-amz-s") || (!is_archived && strcmp(name, "content-type") == 0);

@@ -74,10 +74,7 @@ static const char *column_part(const char *option)
 
 static const char *name_before(const struct dr_fit_location *location, const char *today)
 {
-    const char *option;
-    json_t *value;
-    json_object_foreach(json_object_get(location->fit, "rename_column"), option, value)
-    {
+    DR_JSON_MEMBERS (option, value, json_object_get(location->fit, "rename_column")) {
         const char *now = dr_fit_column_name(location, column_part(option));
         if (now != NULL && sqlite3_stricmp(now, today) == 0) {
             return column_part(option);

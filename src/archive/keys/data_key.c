@@ -229,8 +229,7 @@ static enum dr_code open_entries(const struct dr_archive_location *location, con
     if (dr_keyring_own(&own, &why) == DR_NOMEM) {
         return dr_fail_nomem(err);
     }
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        const json_t *entry = json_array_get(entries, i);
+    DR_JSON_EACH (entry, entries) {
         const bool is_own =
             is_open(entry) || dr_public_keys_have(&own, dr_json_get_string(entry, "key"));
         if (is_own && open_entry(entry, location->op_uid, out)) {
@@ -283,8 +282,7 @@ static enum dr_code reseal(const struct dr_archive_location *location,
     DR_TRY(fetch_entries(location, &before, err));
     DR_TRY(open_entries(location, before, key, err));
     DR_TRY(add_entries(key, added, &after, err));
-    for (size_t i = 0; i < json_array_size(before); i++) {
-        json_t *entry = json_array_get(before, i);
+    DR_JSON_EACH (entry, before) {
         const bool is_added = dr_public_keys_have(added, dr_json_get_string(entry, "key"));
         const bool stays =
             is_open(entry) ? added->count == 0

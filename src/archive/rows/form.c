@@ -103,8 +103,7 @@ static enum dr_code add_sections(struct rows_contents *c, const json_t *sections
                                  struct dr_err *err)
 {
     c->is_family = true;
-    for (size_t i = 0; i < json_array_size(sections); i++) {
-        const json_t *s = json_array_get(sections, i);
+    DR_JSON_EACH (s, sections) {
         const uint64_t count = rows_number(s, "rows");
         if (count == 0 || !dr_json_get_flag(s, "stored")) {
             continue;

@@ -75,8 +75,7 @@ static enum dr_code add_family(struct rows_contents *c, json_t *progress, const 
     rows_contents_reset(c, json_array_size(sections) + 1);
     c->schema = progress;
     c->is_family = true;
-    for (size_t i = 0; i < json_array_size(sections); i++) {
-        const json_t *s = json_array_get(sections, i);
+    DR_JSON_EACH (s, sections) {
         if (rows_number(s, "rows") == 0 || !dr_json_get_flag(s, "stored")) {
             continue;
         }

@@ -90,10 +90,7 @@ static enum dr_code compile_term(const struct rows_table *table, const json_t *j
 static enum dr_code refuse_dollars(const json_t *filter, struct dr_err *err)
 {
     static const char *const names[] = {"$eq", "$ne", "$lt", "$lte", "$gt", "$gte", "$in"};
-    const char *field;
-    json_t *value;
-    json_object_foreach((json_t *)filter, field, value)
-    {
+    DR_JSON_MEMBERS (field, value, filter) {
         for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
             if (json_object_get(value, names[i]) != NULL) {
                 return dr_fail(
@@ -285,11 +282,8 @@ static enum dr_code create_state(const struct rows_form *form, const json_t *fil
  * by the type of its column. Elsewhere it is the text, or the number or boolean that it spells. */
 static json_t *resolve_typed(const json_t *filter, enum dr_archived_kind kind)
 {
-    const char *field;
-    json_t *value;
     json_t *resolved = json_copy((json_t *)filter);
-    json_object_foreach((json_t *)filter, field, value)
-    {
+    DR_JSON_MEMBERS (field, value, filter) {
         json_t *text = json_object_get(value, "as_typed");
         if (json_is_string(text) && json_object_size(value) == 1) {
             json_t *other = kind == DR_ARCHIVED_SQL_ROW || kind == DR_ARCHIVED_KEY

@@ -18,10 +18,7 @@ struct survey {
 static uint64_t count_progress(const json_t *state)
 {
     uint64_t rows = rows_number(state, "done");
-    const char *table;
-    json_t *count;
-    json_object_foreach(json_object_get(state, "changed"), table, count)
-    {
+    DR_JSON_MEMBERS (table, count, json_object_get(state, "changed")) {
         rows += (uint64_t)json_integer_value(count);
     }
     return rows;

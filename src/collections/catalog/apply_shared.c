@@ -114,8 +114,7 @@ void dr_apply_placement(struct dr_apply *a, const json_t *peers, const json_t *p
                         enum dr_replica_state state, struct dr_shard **out, uint32_t *count_out)
 {
     *out = NULL;
-    for (size_t i = 0; i < json_array_size(peers); i++) {
-        const json_t *id = json_array_get(peers, i);
+    DR_JSON_EACH (id, peers) {
         if (!json_is_integer(id) ||
             dr_catalog_peer(a->before, (uint64_t)json_integer_value(id)) == NULL) {
             dr_apply_refuse(a, DR_INPUT, "placement contains unknown peers: [%" PRId64 "]",

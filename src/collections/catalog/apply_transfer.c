@@ -452,8 +452,7 @@ enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
         return DR_OK;
     }
     dr_draft_begin(&d, a->arena, c, 0);
-    for (size_t i = 0; i < json_array_size(ids); i++) {
-        const json_t *id = json_array_get(ids, i);
+    DR_JSON_EACH (id, ids) {
         if (!json_is_integer(id) || (uint64_t)json_integer_value(id) > UINT32_MAX) {
             dr_apply_refuse(a, DR_INPUT, "entry.shards: expected shard ids");
             return DR_OK;

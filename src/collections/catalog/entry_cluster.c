@@ -47,8 +47,7 @@ static enum dr_code read_pool(const json_t *body, uint64_t *pool, uint32_t *coun
         return dr_fail(err, DR_INPUT, "placement: expected a list of at most %d peer ids",
                        DR_PEERS_MAX);
     }
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *id = json_array_get(list, i);
+    DR_JSON_EACH (id, list) {
         if (!json_is_integer(id) || json_integer_value(id) <= 0) {
             return dr_fail(err, DR_INPUT, "placement: expected a list of peer ids");
         }

@@ -117,10 +117,7 @@ bool dr_files_is_config_equal(const json_t *a, const json_t *b)
     if (a == NULL || b == NULL || json_object_size(a) != json_object_size(b)) {
         return false;
     }
-    const char *key = NULL;
-    const json_t *value = NULL;
-    json_object_foreach((json_t *)a, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, a) {
         if (strcmp(key, "log_index") != 0 && !json_equal(value, json_object_get(b, key))) {
             return false;
         }

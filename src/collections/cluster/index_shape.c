@@ -25,10 +25,7 @@ const char *dr_shape_index_type(const json_t *schema)
 json_t *dr_shape_payload_schema(const struct dr_collection_info *info)
 {
     json_t *all = json_object();
-    const char *key = NULL;
-    json_t *schema = NULL;
-    json_object_foreach((json_t *)info->metadata, key, schema)
-    {
+    DR_JSON_MEMBERS (key, schema, info->metadata) {
         if (dr_starts_with(key, prefix) && dr_shape_index_type(schema) != NULL) {
             dr_json_put(&all, key + strlen(prefix),
                         json_pack("{s:s, s:O*, s:i}", "data_type", dr_shape_index_type(schema),

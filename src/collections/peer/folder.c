@@ -134,9 +134,7 @@ void dr_folder_address(struct dr_cluster *c, uint64_t peer_id, struct peer_call 
     dr_peers_address(cat, peer_id, call);
     dr_catalog_unref(cat);
     (void)load(c, &file, NULL);
-    const json_t *peers = json_object_get(file, "peers");
-    for (size_t i = 0; i < json_array_size(peers); i++) {
-        const json_t *peer = json_array_get(peers, i);
+    DR_JSON_EACH (peer, json_object_get(file, "peers")) {
         const char *uri = dr_json_get_text(peer, "uri");
         if (dr_json_get_count(peer, "id") == peer_id && uri != NULL) {
             dr_copy_text(call->uri, sizeof call->uri, uri);

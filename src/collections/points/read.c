@@ -124,8 +124,7 @@ static char *key_text(const json_t *id, struct point_key *key)
 static enum dr_code note_points(struct read_verb *v, const json_t *points, uint32_t shard_id,
                                 struct dr_err *err)
 {
-    for (size_t i = 0; i < json_array_size(points); i++) {
-        const json_t *one = json_array_get(points, i);
+    DR_JSON_EACH (one, points) {
         struct point_key key;
         DR_AUTO(free) char *name = key_text(json_array_get(one, 0), &key);
         if (name == NULL) {

@@ -39,8 +39,7 @@ static json_t *agreed_points(const json_t *answers, uint32_t agree)
     for (size_t i = 0; i < json_array_size(answers); i++) {
         const json_t *answer = json_array_get(answers, i);
         const json_t *points = json_is_array(answer) ? answer : json_object_get(answer, "points");
-        for (size_t k = 0; k < json_array_size(points); k++) {
-            json_t *point = json_array_get(points, k);
+        DR_JSON_EACH (point, points) {
             uint32_t votes = vote(voters, point, i);
             if (votes == 0 || votes >= agree) {
                 dr_json_push(&agreed, votes == 0 ? NULL : json_incref(point));

@@ -88,8 +88,6 @@ static enum dr_code check_one(const struct dr_collection_info *info, const char 
 enum dr_code dr_vectors_check(const struct dr_collection_info *info, const json_t *vector,
                               struct dr_err *err)
 {
-    const char *name = NULL;
-    json_t *one = NULL;
     if (!declares_vectors(info)) {
         return DR_OK;
     }
@@ -99,8 +97,7 @@ enum dr_code dr_vectors_check(const struct dr_collection_info *info, const json_
     if (!json_is_object(vector)) {
         return check_one(info, "", vector, err);
     }
-    json_object_foreach((json_t *)vector, name, one)
-    {
+    DR_JSON_MEMBERS (name, one, vector) {
         DR_TRY(check_one(info, name, one, err));
     }
     return DR_OK;

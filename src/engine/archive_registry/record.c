@@ -51,11 +51,8 @@ static bool is_name(const char *key, const json_t *value)
  * UTF-8. */
 static bool hide_secrets(json_t *j) // NOLINT(misc-no-recursion)
 {
-    const char *key = NULL;
-    json_t *value = NULL;
     bool is_fine = true;
-    json_object_foreach(j, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, j) {
         is_fine = is_fine && (is_name(key, value) || hide_secrets(value));
     }
     for (size_t i = 0; i < json_array_size(j); i++) {

@@ -108,8 +108,7 @@ static void add_gaps(struct search *s, const struct visit *v)
     if (gaps == NULL) {
         dr_json_push(&s->gaps, NULL);
     }
-    for (size_t i = 0; i < json_array_size(gaps); i++) {
-        const json_t *gap = json_array_get(gaps, i);
+    DR_JSON_EACH (gap, gaps) {
         const char *code = dr_json_get_text(gap, "code");
         if (v->is_searched || strcmp(code, DR_LOOK_DAMAGED) == 0) {
             add_gap(s, v->about, code, dr_json_get_text(gap, "message"));

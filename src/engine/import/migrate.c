@@ -44,8 +44,6 @@ static bool add_replacement(struct stock *s, const json_t *url, const json_t *hi
 /* The two have the same shape, and differ only in passwords. False if a text is not UTF-8. */
 static bool compare(struct stock *s, const json_t *given, const json_t *hidden, bool is_needed)
 {
-    const char *key;
-    json_t *value;
     if (json_equal(given, hidden)) {
         return true;
     }
@@ -60,8 +58,7 @@ static bool compare(struct stock *s, const json_t *given, const json_t *hidden, 
     for (size_t i = 0; is_whole && i < json_array_size(given); i++) {
         is_whole = compare(s, json_array_get(given, i), json_array_get(hidden, i), is_needed);
     }
-    json_object_foreach((json_t *)given, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, given) {
         is_whole = is_whole && compare(s, value, json_object_get(hidden, key), is_needed);
     }
     return is_whole;

@@ -59,8 +59,7 @@ static enum dr_code sort_steps(struct import_past *p, struct dr_err *err)
 static enum dr_code take_listed(struct import_past *p, const char *member, struct dr_err *err)
 {
     const json_t *list = json_object_get(p->manifest.facts, member);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *j = json_array_get(list, i);
+    DR_JSON_EACH (j, list) {
         const char *kind = dr_json_get_string(j, "kind");
         struct dr_past_step s = {.plan = {.number = dr_json_get_integer(j, "step"),
                                           .kind = DR_STEP_COMMAND,

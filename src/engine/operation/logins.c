@@ -58,10 +58,7 @@ static enum dr_code visit_one(json_t *value, struct visitor *v, struct dr_err *e
 static enum dr_code each_url(const json_t *job, json_t *changed, struct visitor *v,
                              struct dr_err *err)
 {
-    const char *key;
-    json_t *given;
-    json_object_foreach((json_t *)job, key, given)
-    {
+    DR_JSON_MEMBERS (key, given, job) {
         if (!is_url_key(job, key, &v->takes_names)) {
             continue;
         }

@@ -29,8 +29,6 @@ static json_t *hide_text(const char *key, json_t *text)
 /* A copy of the value of `key`, without passwords. A value of COLUMN=VALUE is shown as typed. */
 static json_t *hide(const char *key, json_t *value)
 {
-    const char *name = NULL;
-    json_t *member = NULL;
     if (json_is_string(value)) {
         return hide_text(key, value);
     }
@@ -44,8 +42,7 @@ static json_t *hide(const char *key, json_t *value)
     for (size_t i = 0; i < json_array_size(value); i++) {
         dr_json_push(&copy, hide(key, json_array_get(value, i)));
     }
-    json_object_foreach(value, name, member)
-    {
+    DR_JSON_MEMBERS (name, member, value) {
         dr_json_put(&copy, name, hide(name, member));
     }
     return copy;
@@ -92,11 +89,8 @@ static void print_value(const json_t *value, struct dr_str *out)
 void dr_selection_print(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
     const char *lead = "selection:";
-    const char *key = NULL;
-    json_t *value = NULL;
     DR_AUTO(json) json_t *shown = dr_selection_json(q, op);
-    json_object_foreach(json_object_get(shown, "selection"), key, value)
-    {
+    DR_JSON_MEMBERS (key, value, json_object_get(shown, "selection")) {
         dr_str_addf(out, "%-10s %s: ", lead, key);
         print_value(value, out);
         lead = "";

@@ -131,8 +131,7 @@ static void print_reclaimed(const json_t *results, bool is_file, const char *lab
 {
     char before[SIZE_TEXT_BYTES], after[SIZE_TEXT_BYTES];
     DR_AUTO(str) struct dr_str skipped = {0};
-    for (size_t i = 0; i < json_array_size(results); i++) {
-        const json_t *one = json_array_get(results, i);
+    DR_JSON_EACH (one, results) {
         const char *name = is_file ? "the file" : dr_json_get_string(one, "table");
         (void)dr_human_bytes(dr_json_get_count(one, "before_bytes"), before, sizeof before);
         (void)dr_human_bytes(dr_json_get_count(one, "after_bytes"), after, sizeof after);

@@ -128,10 +128,7 @@ void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table)
 void dr_plan_hash_keys(struct dr_plan *p)
 {
     DR_AUTO(json) json_t *chosen = json_object();
-    const char *key;
-    json_t *value;
-    json_object_foreach(p->request->json, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, p->request->json) {
         const struct dr_option *o = dr_kind_key_find(p->request->kind, key);
         if (o != NULL && (o->traits & DR_KEY_HASHED) != 0) {
             p->has_failed |= json_object_set(chosen, key, value) != 0;

@@ -36,8 +36,7 @@ static bool is_detail(const struct dr_plan *p, const json_t *line)
 static void add_scope(const struct dr_plan *p, struct dr_str *out)
 {
     DR_AUTO(json) json_t *lines = json_array();
-    for (size_t i = 0; i < json_array_size(p->scope); i++) {
-        json_t *line = json_array_get(p->scope, i);
+    DR_JSON_EACH (line, p->scope) {
         if (!is_detail(p, line)) {
             (void)json_array_append(lines, line);
         }

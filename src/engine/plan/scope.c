@@ -137,10 +137,7 @@ enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, 
         .request = r, .scope = scope, .warnings = dr_warnings_create(arena), .step_count = 1};
     *out = NULL;
     DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(r->kind, r->json);
-    const char *key;
-    json_t *value;
-    json_object_foreach(shown, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, shown) {
         if ((dr_kind_key_find(r->kind, key)->traits & DR_KEY_IN_TARGET) == 0) {
             DR_AUTO(free) char *text = dr_json_text(value);
             p.has_failed |= text == NULL;
@@ -166,8 +163,7 @@ static void print_after(const char *lead, const char *text, struct dr_str *out)
 
 void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_str *out)
 {
-    for (size_t i = 0; i < json_array_size(scope); i++) {
-        const json_t *line = json_array_get(scope, i);
+    DR_JSON_EACH (line, scope) {
         const char *label = dr_json_get_string(line, "label");
         if (only_label == NULL ? strcmp(label, "warning") != 0 : strcmp(label, only_label) == 0) {
             print_after("", label, out);
@@ -189,8 +185,7 @@ void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out)
         w = w->next;
     }
     print_after("; ", w == NULL ? "" : w->text, out);
-    for (size_t i = 0; i < json_array_size(scope); i++) {
-        const json_t *line = json_array_get(scope, i);
+    DR_JSON_EACH (line, scope) {
         if (strcmp(dr_json_get_string(line, "label"), "held") == 0) {
             print_after("; ", dr_json_get_string(line, "text"), out);
         }

@@ -31,8 +31,6 @@ static json_t *hide_in_text(const char *text)
 /* A copy without passwords; NULL if a text is not UTF-8. */
 static json_t *hide_in_json(json_t *j)
 {
-    const char *key;
-    json_t *value;
     if (json_is_string(j)) {
         return hide_in_text(json_string_value(j));
     }
@@ -41,8 +39,7 @@ static json_t *hide_in_json(json_t *j)
     for (size_t i = 0; i < json_array_size(j); i++) {
         bad |= json_array_set_new(copy, i, hide_in_json(json_array_get(j, i)));
     }
-    json_object_foreach(j, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, j) {
         bad |= json_object_set_new(copy, key, hide_in_json(value));
     }
     if (bad != 0) {
@@ -93,8 +90,7 @@ static json_t *parts_json(const struct dr_plan *p)
 json_t *dr_plan_sum_by_table(const json_t *lines)
 {
     json_t *sums = json_object();
-    for (size_t i = 0; i < json_array_size(lines); i++) {
-        const json_t *line = json_array_get(lines, i);
+    DR_JSON_EACH (line, lines) {
         const bool is_part = json_object_get(line, "collection") != NULL;
         const char *table = dr_json_get_string(line, is_part ? "collection" : "table");
         const char *action = dr_json_get_text(line, "action");

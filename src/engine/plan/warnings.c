@@ -68,8 +68,7 @@ void plan_put_scope(const struct dr_plan *p, json_t **summary)
 /* Up to 0.4.0, a summary had only texts: in its parts, and as lines of its scope. */
 static void add_uncoded(struct dr_warnings *list, const json_t *lines)
 {
-    for (size_t i = 0; i < json_array_size(lines); i++) {
-        const json_t *line = json_array_get(lines, i);
+    DR_JSON_EACH (line, lines) {
         const bool is_labelled = strcmp(dr_json_get_string(line, "label"), "warning") == 0;
         const bool is_skipped = !is_labelled && dr_json_get_count(line, "steps") == 0;
         const struct dr_warning w = {.code = is_skipped ? DR_WARN_SKIPPED : DR_WARN_OTHER,

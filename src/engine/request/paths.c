@@ -130,8 +130,7 @@ enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
 
 static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
 {
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        json_t *node = json_array_get(nodes, i);
+    DR_JSON_EACH (node, nodes) {
         const char *url = dr_json_get_text(node, "url");
         const char *path = relative_path(url, DR_URL_FILE);
         if (path != NULL && json_object_get(node, "name") == NULL) {

@@ -74,8 +74,7 @@ static enum dr_code search_store(const char *store, const char *database, json_t
     }
     DR_AUTO(json) json_t *outline = NULL;
     const enum dr_code rc = dr_outline_read(store, database, false, &outline, &ignored);
-    for (size_t i = 0; i < dr_json_get_length(outline, "tables"); i++) {
-        const json_t *table = json_array_get(json_object_get(outline, "tables"), i);
+    DR_JSON_EACH (table, json_object_get(outline, "tables")) {
         remove_matching(&s, dr_json_get_text(table, "database"), dr_json_get_text(table, "name"));
     }
     return rc == DR_INPUT ? DR_UNSUPPORTED : rc;
@@ -139,8 +138,7 @@ static void warn_of_unmatched(struct dr_request *r, const struct dr_protect *pro
     }
     const bool is_listed =
         json_array_size(patterns) > 0 && search_store(r->store_url, r->database, patterns) == DR_OK;
-    for (size_t i = 0; i < json_array_size(patterns); i++) {
-        json_t *pattern = json_array_get(patterns, i);
+    DR_JSON_EACH (pattern, patterns) {
         const char *meant = find_meant(pattern, names);
         DR_AUTO(json) json_t *misspelt = meant == NULL ? NULL : json_pack("[O]", pattern);
         (void)search_named_stores(misspelt);

@@ -45,10 +45,7 @@ static const char *anomaly_of(json_t *j, bool is_name)
 void dr_request_check_spelling(struct dr_request *r)
 {
     DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(r->kind, r->json);
-    const char *key;
-    json_t *value;
-    json_object_foreach(shown, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, shown) {
         const char *found =
             anomaly_of(value, (dr_kind_key_find(r->kind, key)->traits & DR_KEY_NAMES) != 0);
         if (found == NULL) {

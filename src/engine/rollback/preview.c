@@ -58,8 +58,7 @@ static void take_lines(void *arg, const struct dr_str *lines)
     struct preview *p = arg;
     DR_AUTO(json) json_t *list = json_array();
     dr_conflicts_take(list, dr_str_text(lines), SIZE_MAX);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *line = json_array_get(list, i);
+    DR_JSON_EACH (line, list) {
         const char *cause = dr_json_get_text(line, "cause");
         json_int_t items =
             dr_json_get_integer(line, "items") + dr_json_get_integer(p->causes, cause);
@@ -303,12 +302,9 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
     p->lost = json_array();
     for (size_t i = json_array_size(ids); i-- > 0;) {
         struct dr_op child;
-        const char *table;
-        const json_t *is_absent;
         DR_TRY(dr_queue_op(q, json_integer_value(json_array_get(ids, i)), &child, err));
         DR_TRY(try_child(p, &child, err));
-        json_object_foreach(p->undo.restore.parents, table, is_absent)
-        {
+        DR_JSON_MEMBERS (table, is_absent, p->undo.restore.parents) {
             (void)json_object_set_new(p->undo.restore.parents, table, json_true());
         }
     }

@@ -82,8 +82,7 @@ void dr_rollback_print_differences(const json_t *preview, bool with_settled, str
 {
     const json_t *list = json_object_get(preview, "differences");
     DR_AUTO(str) struct dr_str line = {0};
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *d = json_array_get(list, i);
+    DR_JSON_EACH (d, list) {
         bool is_settled = dr_json_get_flag(d, "settled");
         if (json_object_get(d, "warning") != NULL) {
             dr_str_add(out, "warning: ");
@@ -111,8 +110,6 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
     const json_t *items = json_object_get(preview, "items");
     const json_t *causes = json_object_get(preview, "causes");
     const char *separator = "causes:    ";
-    const char *cause;
-    json_t *count;
     dr_str_addf(out, "restored:  %s, of which %s are missing now\n", count_of(items, "undone", a),
                 count_of(items, "missing", b));
     for (const char *const *key = (const char *[]){"conflicts", "misfits", "damaged", NULL};
@@ -125,8 +122,7 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
     if (dr_json_get_integer(items, "left_out") > 0) {
         dr_str_addf(out, "left out:  %s of erased people\n", count_of(items, "left_out", a));
     }
-    json_object_foreach((json_t *)causes, cause, count)
-    {
+    DR_JSON_MEMBERS (cause, count, causes) {
         dr_str_addf(out, "%s%s %s", separator, count_of(causes, cause, a), cause);
         separator = ", ";
     }

@@ -45,8 +45,7 @@ static int add_option(json_t *fit, const char *key, json_t *value)
         return json_object_update(own, value);
     }
     int bad = 0;
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        json_t *name = json_array_get(value, i);
+    DR_JSON_EACH (name, value) {
         bad |= has_member(own, name) ? 0 : json_array_append(own, name);
     }
     return bad;
@@ -55,8 +54,6 @@ static int add_option(json_t *fit, const char *key, json_t *value)
 static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_request *request,
                               struct dr_err *err)
 {
-    const char *key;
-    json_t *value;
     r->has_new_fit = request->resets_fit || request->keeps_dest || request->dest_url != NULL ||
                      request->undoes_later || json_object_size(request->fit) > 0;
     if (!r->has_new_fit) {
@@ -80,8 +77,7 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
     if (request->undoes_later) {
         bad |= json_object_set_new(r->fit, DR_LATER_OPTION, json_integer(dr_queue_now(r->queue)));
     }
-    json_object_foreach((json_t *)request->fit, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, request->fit) {
         bad |= add_option(r->fit, key, value);
     }
     return bad != 0 ? dr_fail_text(err) : DR_OK;

@@ -171,8 +171,6 @@ static void add_alternative(json_t **keys, const char *key, json_t *schema)
 static json_t *policies_schema(const json_t *parts)
 {
     const struct dr_kind *kind;
-    const char *key;
-    json_t *value;
     json_t *names = json_array();
     json_t *keys = json_copy(json_object_get(json_object_get(parts, "policy"), "properties"));
     for (size_t i = 0; keys != NULL && (kind = dr_kinds_at(i)) != NULL; i++) {
@@ -181,8 +179,7 @@ static json_t *policies_schema(const json_t *parts)
         }
         DR_AUTO(json) json_t *own = keys_of(parts, kind);
         dr_json_push(&names, own == NULL ? NULL : json_string(kind->name));
-        json_object_foreach(own, key, value)
-        {
+        DR_JSON_MEMBERS (key, value, own) {
             add_alternative(&keys, key, value);
         }
     }

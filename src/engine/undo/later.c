@@ -202,8 +202,6 @@ static bool is_named_in(struct look *k, const struct dr_archived_table *own, con
                         json_t *j)
 {
     static const char *const naming[] = {"target", "collection", "table"};
-    const char *key;
-    json_t *value;
     bool is_named = false;
     for (size_t i = 0; i < sizeof naming / sizeof naming[0]; i++) {
         const char *text = dr_json_get_text(j, naming[i]);
@@ -212,8 +210,7 @@ static bool is_named_in(struct look *k, const struct dr_archived_table *own, con
     for (size_t i = 0; i < json_array_size(j); i++) {
         is_named = is_named || is_named_in(k, own, schema, json_array_get(j, i));
     }
-    json_object_foreach(j, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, j) {
         is_named = is_named || is_named_in(k, own, schema, value);
     }
     return is_named;
@@ -291,12 +288,9 @@ static bool is_reset_column(const struct look *k, const struct dr_archived_table
 
 static bool masks_other_columns(const struct look *k, const struct dr_archived_table *own)
 {
-    const char *name;
-    json_t *rule;
     DR_AUTO(json) json_t *mask = read_job_member(k, k->other.id, "mask");
     bool are_others = json_object_size(mask) > 0;
-    json_object_foreach(mask, name, rule)
-    {
+    DR_JSON_MEMBERS (name, rule, mask) {
         are_others = are_others && !is_reset_column(k, own, name);
     }
     return are_others;

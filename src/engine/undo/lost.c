@@ -43,8 +43,7 @@ void dr_lost_aim(struct dr_undo *u, const char *store_url)
 {
     json_decref(u->restore.lost);
     u->restore.lost = json_object();
-    for (size_t i = 0; i < json_array_size(u->lost); i++) {
-        const json_t *part = json_array_get(u->lost, i);
+    DR_JSON_EACH (part, u->lost) {
         const json_t *lines =
             dr_json_has_text(part, "store", store_url) ? json_object_get(part, "lines") : NULL;
         for (size_t k = 0; k < json_array_size(lines); k++) {

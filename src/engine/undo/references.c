@@ -47,8 +47,7 @@ static enum dr_code visit_frame(struct dr_archive_reader *reader, struct dr_arch
     DR_AUTO(json) json_t *schema = json_loads(dr_archive_schema(reader), 0, NULL);
     const json_t *sections = json_object_get(schema, "sections");
     *is_family_out = schema == NULL || sections != NULL;
-    for (size_t i = 0; i < json_array_size(sections); i++) {
-        const json_t *s = json_array_get(sections, i);
+    DR_JSON_EACH (s, sections) {
         const uint64_t rows = dr_json_get_flag(s, "stored") ? dr_json_get_count(s, "rows") : 0;
         if (rows > count - at.item) {
             break;

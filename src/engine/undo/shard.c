@@ -19,9 +19,7 @@ static const char *fact_of(const json_t *summary, const char *key)
 
 static bool is_in_place(const json_t *map, const char *name, const char *url)
 {
-    const json_t *shards = json_object_get(map, "shards");
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        const json_t *shard = json_array_get(shards, i);
+    DR_JSON_EACH (shard, json_object_get(map, "shards")) {
         const json_t *urls = json_object_get(shard, "urls");
         if (strcmp(dr_json_get_text(shard, "table"), name) == 0) {
             return json_array_size(urls) == 1 &&

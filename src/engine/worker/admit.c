@@ -128,8 +128,7 @@ static enum dr_code refuse_overlap(void *arg, const struct dr_op *op, struct dr_
         return DR_OK;
     }
     DR_AUTO(json) json_t *taken = list_tables_of(a->queue, op);
-    for (size_t i = 0; i < json_array_size(a->tables); i++) {
-        const json_t *table = json_array_get(a->tables, i);
+    DR_JSON_EACH (table, a->tables) {
         for (size_t k = 0; k < json_array_size(taken); k++) {
             if (overlaps(table, json_array_get(taken, k))) {
                 return dr_fail(err, DR_BUSY,

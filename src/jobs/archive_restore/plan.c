@@ -120,8 +120,6 @@ enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
     const char *query = dr_plan_json_text(
         p, json_pack("{s:O, s:O, s:s}", RESTORE_RUNNER, json_object_get(p->extra, "aim"), "erased",
                      json_object_get(p->extra, "erased"), "rows", rows));
-    const char *node;
-    json_t *items;
     dr_plan_hash_keys(p);
     add_selection(p);
     dr_plan_add_scope(p, "items", "%s", rows);
@@ -129,8 +127,7 @@ enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
     add_creations(p);
     add_findings(p);
     const uint32_t stage = p->step_count > 0;
-    json_object_foreach(nodes, node, items)
-    {
+    DR_JSON_MEMBERS (node, items, nodes) {
         const struct dr_plan_step step = {.kind = DR_STEP_COPY,
                                           .node = node,
                                           .query = query,

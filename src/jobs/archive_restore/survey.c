@@ -62,11 +62,8 @@ static enum dr_code compare(struct surveyor *v, struct dr_err *err)
 
 static uint64_t count_rows(const struct restore_selection *s, const struct dr_archived_table *t)
 {
-    const char *name;
-    json_t *count;
     uint64_t rows = 0;
-    json_object_foreach(s->choice.counts, name, count)
-    {
+    DR_JSON_MEMBERS (name, count, s->choice.counts) {
         if (t == NULL || dr_rows_table_count(s->rows) == 1 || restore_is_named(t, name)) {
             rows += (uint64_t)json_integer_value(count);
         }
@@ -80,8 +77,7 @@ static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table
     const char *to = NULL;
     const char *create = NULL;
     DR_TRY(restore_location(v->request, &v->selection, &v->target, t, &to, &create, err));
-    for (size_t i = 0; i < json_array_size(v->tables); i++) {
-        const json_t *other = json_array_get(v->tables, i);
+    DR_JSON_EACH (other, v->tables) {
         if (strcmp(dr_json_get_text(other, "to"), to) == 0) {
             return dr_fail(err, DR_REFUSED,
                            "%s and %s would both go into %s; restore them one by one with \"into\"",

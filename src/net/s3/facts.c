@@ -108,10 +108,7 @@ enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *li
 static const char *tag_line(const json_t *tags, struct dr_arena *arena)
 {
     DR_AUTO(str) struct dr_str text = {0};
-    const char *key = NULL;
-    const json_t *value = NULL;
-    json_object_foreach((json_t *)tags, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, tags) {
         dr_str_add(&text, text.len == 0 ? "x-amz-tagging: " : "&");
         dr_str_add_percent(&text, key);
         dr_str_addc(&text, '=');

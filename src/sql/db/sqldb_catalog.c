@@ -321,8 +321,7 @@ static enum dr_code show_rows(const json_t *rows, dr_sqldb_row_fn row, void *arg
     if (rows == NULL) {
         return dr_fail_text(err);
     }
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *text = json_array_get(rows, i);
+    DR_JSON_EACH (text, rows) {
         struct dr_value value[COLUMNS_MAX] = {0};
         uint32_t count = 0;
         DR_TRY(dr_values_decode(json_string_value(text), json_string_length(text), value,
@@ -442,10 +441,7 @@ void dr_sqldb_catalog_expect_answers(struct dr_sqldb *db, const char *sql)
     json_t *answers = answers_to(db, sql), *notes = dr_sqldb_catalog_notes(db);
     const json_int_t seen = dr_json_get_integer(notes, sql);
     json_int_t count = 0;
-    const char *table;
-    json_t *rows;
-    json_object_foreach(answers, table, rows)
-    {
+    DR_JSON_MEMBERS (table, rows, answers) {
         if (++count > seen) {
             (void)show_rows(rows, expect, db, NULL);
         }

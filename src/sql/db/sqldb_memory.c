@@ -108,10 +108,7 @@ void dr_sqldb_catalog_end(void)
     if (--depth > 0) {
         return;
     }
-    const char *url;
-    json_t *memory;
-    json_object_foreach(memories, url, memory)
-    {
+    DR_JSON_MEMBERS (url, memory, memories) {
         if (dr_json_get_integer(memory, "version") != 0 &&
             json_object_set_new(memory, "is_inherited", json_true()) == 0) {
             json_incref(memory); /* only one thread at a time may count its references */

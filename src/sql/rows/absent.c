@@ -25,10 +25,7 @@ bool dr_sql_lacks_parents(const struct dr_restore *restore, const struct dr_sql_
 {
     bool lacks = false;
     if (table != NULL && table->is_partitioned) { /* its partitions may have keys of their own */
-        const char *name;
-        const json_t *is_absent;
-        json_object_foreach(parents_of(restore), name, is_absent)
-        {
+        DR_JSON_MEMBERS (name, is_absent, parents_of(restore)) {
             lacks |= json_is_true(is_absent);
         }
     }

@@ -53,10 +53,7 @@ static bool is_label_reused(struct sql_run *r, const struct sql_target *t, const
                             const char *label)
 {
     const char *prefix = dr_sql_format(&r->x, "%s:", column);
-    const char *option;
-    json_t *value;
-    json_object_foreach(json_object_get(t->location.fit, "rename_column"), option, value)
-    {
+    DR_JSON_MEMBERS (option, value, json_object_get(t->location.fit, "rename_column")) {
         const char *old = strstr(option, prefix);
         const char *new = old == NULL ? NULL : dr_fit_column_name(&t->location, old);
         if (new != NULL && strcmp(new, label) == 0) {

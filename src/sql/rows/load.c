@@ -430,10 +430,7 @@ static void clear_mention(const struct dr_sql_part *part, const json_t *mention)
 void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore)
 {
     json_t *mentions = restore != NULL ? restore->mentions : NULL;
-    const char *name;
-    json_t *mention;
-    json_object_foreach(mentions, name, mention)
-    {
+    DR_JSON_MEMBERS (name, mention, mentions) {
         const char *name_there = dr_json_get_text(mention, "into");
         if (strcmp(dr_json_get_string(mention, "table"), part->shape->table) == 0 ||
             (name_there != NULL && strcmp(name_there, part->shape->table) == 0)) {

@@ -105,10 +105,7 @@ static void add_parents(struct sql_run *r, struct sql_target *child,
                         const struct sql_relative *near)
 {
     const struct dr_sql_table *t = near == NULL ? child->table : near->target.table;
-    const char *name;
-    json_t *entry;
-    json_object_foreach(r->load->earlier, name, entry)
-    {
+    DR_JSON_MEMBERS (name, entry, r->load->earlier) {
         for (uint32_t i = 0; i < t->foreign_key_count; i++) {
             const struct dr_sql_foreign_key *k = &t->foreign_key[i];
             if (dr_sql_has_name(k->parent_table, todays_name(r, entry))) {
@@ -165,10 +162,7 @@ void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t)
     for (size_t i = 0; i < t->relative_count; i++) {
         add_parents(r, t, &t->relative[i]);
     }
-    const char *name;
-    json_t *entry;
-    json_object_foreach(r->load->earlier, name, entry)
-    {
+    DR_JSON_MEMBERS (name, entry, r->load->earlier) {
         add_sibling(r, t, entry);
     }
 }

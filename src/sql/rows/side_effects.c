@@ -122,11 +122,8 @@ static bool is_made_by(struct sql_run *r, const struct sql_target *parent,
 static void find_children(struct sql_run *r, struct branch parent, struct sql_list items,
                           struct tree *tree)
 {
-    const char *name;
     const char *schema = items.at[0]->target->part->shape->schema;
-    json_t *count;
-    json_object_foreach(r->load->purged, name, count)
-    {
+    DR_JSON_MEMBERS (name, count, r->load->purged) {
         const struct dr_sql_table *t =
             json_integer_value(count) > 0 ? sql_rows_find_table(r, schema, name) : NULL;
         for (size_t i = 0;

@@ -46,8 +46,7 @@ void selection_mark_new_rows(struct dr_sqldb *db, const json_t *links, const str
             add_equal(&x, t, t->column[i].name, t->column[i].name, &test);
         }
     }
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        const json_t *link = json_array_get(links, i);
+    DR_JSON_EACH (link, links) {
         const char *serial = dr_json_get_text(link, "serial");
         if (serial == NULL || strcmp(dr_json_get_text(link, "parent"), t->name) != 0) {
             continue;

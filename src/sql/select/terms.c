@@ -108,9 +108,7 @@ static bool is_unsteady_call(const struct judge *j, long i)
 
 static bool has_unsteady_operator(const struct judge *j, long i)
 {
-    const json_t *names = json_object_get(j->doubts, "operator");
-    for (size_t k = 0; k < json_array_size(names); k++) {
-        const json_t *name = json_array_get(names, k);
+    DR_JSON_EACH (name, json_object_get(j->doubts, "operator")) {
         if (strncmp(j->tokens.at[i].at, json_string_value(name), json_string_length(name)) == 0) {
             return true;
         }
@@ -122,8 +120,7 @@ static bool has_unsteady_operator(const struct judge *j, long i)
  * looks after a child's only link itself. */
 static bool is_reset(const struct judge *j, long i, bool is_query, bool is_proof)
 {
-    for (size_t k = 0; k < json_array_size(j->selection->reset_columns); k++) {
-        const json_t *pair = json_array_get(j->selection->reset_columns, k);
+    DR_JSON_EACH (pair, j->selection->reset_columns) {
         const char *table = json_string_value(json_array_get(pair, 0));
         if (!selection_is_name(j->tokens.at[i], json_string_value(json_array_get(pair, 1)))) {
             continue;

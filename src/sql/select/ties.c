@@ -207,8 +207,7 @@ const json_t *selection_only_link(const json_t *links, struct dr_sql_token child
 {
     const json_t *last[2] = {NULL, NULL};
     size_t count[2] = {0, 0};
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        const json_t *link = json_array_get(links, i);
+    DR_JSON_EACH (link, links) {
         if (selection_is_name(child, dr_json_get_text(link, "child"))) {
             last[dr_json_get_flag(link, "deletes")] = link;
             count[dr_json_get_flag(link, "deletes")]++;

@@ -120,8 +120,7 @@ enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_er
         return DR_OK;
     }
     enum dr_code rc = dr_seen_look(w->queue, w->context, w->wait_ms, &seen, err);
-    for (size_t i = 0; i < json_array_size(seen.orphans); i++) {
-        json_t *one = json_array_get(seen.orphans, i);
+    DR_JSON_EACH (one, seen.orphans) {
         json_int_t made = dr_json_get_integer(one, "created_at");
         if (rc != DR_OK || made > w->made_before) {
             continue;

@@ -102,15 +102,12 @@ static bool is_ready(const json_t *table)
 static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, json_t *message_text,
                                struct dr_err *err)
 {
-    const char *table;
-    const json_t *record;
     json_t *lost = json_array();
     DR_TRY(dr_json_set(message_text, "lost_fronts", lost, err));
     json_t *stale = json_array();
     DR_TRY(dr_json_set(message_text, "stale_fronts", stale, err));
     DR_TRY(dr_json_set(message_text, "tables", json_object(), err));
-    json_object_foreach(n->fronts, table, record)
-    {
+    DR_JSON_MEMBERS (table, record, n->fronts) {
         const char *owner = dr_json_get_string(record, "uuid");
         const struct dr_shard_id id = {
             .name = table, .table = table, .owner = owner, .operation = owner};
@@ -124,9 +121,7 @@ static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, jso
             DR_TRY(ask_facts(s, table, message_text, err));
         }
     }
-    const json_t *shard;
-    json_object_foreach(n->models, table, shard)
-    {
+    DR_JSON_MEMBERS (table, shard, n->models) {
         DR_TRY(ask_facts(s, json_string_value(shard), message_text, err));
     }
     return DR_OK;
@@ -136,12 +131,9 @@ static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, jso
 static enum dr_code ask_clusters(struct dr_store *s, json_t *message_text, struct dr_err *err)
 {
     DR_AUTO(json) json_t *facts = NULL;
-    const char *name;
-    json_t *ignored;
     DR_AUTO(json) json_t *clusters = json_array();
     DR_TRY(dr_shard_node_facts(s, "{}", &facts, err));
-    json_object_foreach(json_object_get(facts, "clusters"), name, ignored)
-    {
+    DR_JSON_MEMBERS (name, ignored, json_object_get(facts, "clusters")) {
         (void)ignored;
         (void)json_array_append_new(clusters, json_string(name));
     }
@@ -265,13 +257,9 @@ static enum dr_code add_node(struct round *r, size_t *room, const json_t *table,
 
 static enum dr_code add_nodes(struct round *r, const json_t *tables, struct dr_err *err)
 {
-    size_t n;
-    json_t *node;
     size_t room = 0;
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        json_t *table = json_array_get(tables, i);
-        json_array_foreach(json_object_get(table, "nodes"), n, node)
-        {
+    DR_JSON_EACH (table, tables) {
+        DR_JSON_EACH (node, json_object_get(table, "nodes")) {
             DR_TRY(add_node(r, &room, table, node, err));
         }
     }

@@ -173,8 +173,7 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
 static const char *lost_front(const struct dr_seen *seen, const json_t *nodes)
 {
     const char *lost = NULL;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    DR_JSON_EACH (node, nodes) {
         const json_t *message_text =
             dr_record_find(seen->nodes, "url", dr_json_get_string(node, "url"));
         if (dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
@@ -215,8 +214,6 @@ static void look_at_table(struct dr_queue *q, const struct dr_seen *seen, struct
 enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *context,
                                   uint32_t wait_ms, struct dr_table_health *out, struct dr_err *err)
 {
-    size_t i;
-    json_t *one;
     struct dr_seen seen;
     enum dr_code rc = dr_seen_look(q, context, wait_ms, &seen, err);
     if (rc != DR_OK) {
@@ -231,8 +228,7 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
                                     .locked = json_array(),
                                     .foreign = json_array(),
                                     .orphans = json_incref(seen.orphans)};
-    json_array_foreach(seen.nodes, i, one)
-    {
+    DR_JSON_EACH (one, seen.nodes) {
         if (!dr_json_get_flag(one, "answered")) {
             (void)json_array_append_new(
                 out->silent, json_pack("{s:s, s:s}", "node", dr_json_get_string(one, "name"), "why",
@@ -246,12 +242,10 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
                                         json_pack("{s:s, s:o}", "node", name, "why", why));
         }
     }
-    json_array_foreach(seen.tables, i, one)
-    {
+    DR_JSON_EACH (one, seen.tables) {
         look_at_table(q, &seen, out, one);
     }
-    json_array_foreach(out->orphans, i, one)
-    {
+    DR_JSON_EACH (one, out->orphans) {
         (void)json_object_del(one, "url"); /* it may hold a secret */
         (void)json_object_del(one, "is_copy");
     }

@@ -25,8 +25,7 @@ bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shar
     if (dr_record_lists(node, "system_tables", system)) {
         return true;
     }
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        const json_t *r = json_array_get(records, i);
+    DR_JSON_EACH (r, records) {
         if (strcmp(dr_json_get_string(r, "name"), shard) == 0 &&
             strcmp(dr_json_get_string(r, "role"), "shard") == 0 &&
             strcmp(dr_json_get_string(r, "owner"), dr_json_get_string(table, "uuid")) == 0 &&
@@ -149,8 +148,7 @@ static bool looks_like_holder(const struct dr_seen *s, const json_t *table, cons
     if (own != NULL && !dr_json_get_flag(own, "front")) {
         return false;
     }
-    for (size_t i = 0; i < json_array_size(s->nodes); i++) {
-        const json_t *other = json_array_get(s->nodes, i);
+    DR_JSON_EACH (other, s->nodes) {
         if (is_placed(table, shard, dr_json_get_string(other, "url")) &&
             json_equal(json_object_get(other, "records"), json_object_get(node, "records"))) {
             return true;
@@ -227,9 +225,7 @@ static enum dr_code add_orphan(struct dr_seen *s, const json_t *node, const json
 static enum dr_code add_records(struct dr_seen *s, const json_t *node, const json_t *recorded,
                                 struct dr_err *err)
 {
-    const json_t *list = json_object_get(node, "records");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *record = json_array_get(list, i);
+    DR_JSON_EACH (record, json_object_get(node, "records")) {
         char key[NAME_BYTES * 2];
         bool is_copy = false;
         (void)snprintf(key, sizeof key, "%.128s %.128s", dr_json_get_string(node, "name"),
@@ -259,10 +255,7 @@ static bool is_temporary(const char *cluster, char *hex, size_t hex_bytes)
 /* Whether the UUID of an unfinished operation begins with these digits. */
 static bool is_hex_busy(const struct dr_seen *s, const char *hex)
 {
-    const char *uuid;
-    json_t *ignored;
-    json_object_foreach(s->busy, uuid, ignored)
-    {
+    DR_JSON_MEMBERS (uuid, ignored, s->busy) {
         char digits[8] = "";
         size_t used = 0;
         (void)ignored;
@@ -336,8 +329,7 @@ static enum dr_code find_orphans(struct dr_queue *q, struct dr_seen *s, struct d
 {
     DR_AUTO(json) json_t *recorded = NULL;
     DR_TRY(read_recorded(q, &recorded, err));
-    for (size_t i = 0; i < json_array_size(s->nodes); i++) {
-        const json_t *node = json_array_get(s->nodes, i);
+    DR_JSON_EACH (node, s->nodes) {
         if (!dr_json_get_flag(node, "answered")) {
             continue;
         }

@@ -14,10 +14,7 @@ enum { QUORUM_LOOKS = 20, QUORUM_STEP_MS = 100 };
 
 const char *dr_copies_cluster(const json_t *facts, const char *shard)
 {
-    const char *name;
-    json_t *cluster;
-    json_object_foreach(json_object_get(facts, "clusters"), name, cluster)
-    {
+    DR_JSON_MEMBERS (name, cluster, json_object_get(facts, "clusters")) {
         if (dr_record_lists(cluster, "tables", shard)) {
             return name;
         }
@@ -235,11 +232,8 @@ static struct site_name next_to_delete(const struct manticore_site *s, const str
                                        const json_t *names)
 {
     struct site_name next = {""};
-    const char *name;
-    json_t *cluster;
     dr_copy_text(next.text, sizeof next.text, site_noted(s, n, "deleting"));
-    json_object_foreach(json_object_get(n->facts, "clusters"), name, cluster)
-    {
+    DR_JSON_MEMBERS (name, cluster, json_object_get(n->facts, "clusters")) {
         if (next.text[0] == '\0' && is_ours(s, name, names) && is_empty(s, name)) {
             dr_copy_text(next.text, sizeof next.text, name);
         }

@@ -136,10 +136,7 @@ static enum dr_code dissolve_clusters(struct repair *r, struct manticore_site *s
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < s->node_count; i++) {
-        const char *name;
-        json_t *cluster;
-        json_object_foreach(json_object_get(s->node[i].facts, "clusters"), name, cluster)
-        {
+        DR_JSON_MEMBERS (name, cluster, json_object_get(s->node[i].facts, "clusters")) {
             bool is_bad = false;
             for (size_t shard = 0; !is_bad && shard < s->shard_count; shard++) {
                 is_bad = s->only[shard] != NULL &&

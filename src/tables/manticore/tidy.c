@@ -74,8 +74,7 @@ static const char *name_in(const json_t *record, const char *url)
 {
     const json_t *nodes = json_object_get(record, "nodes");
     const struct dr_url_part host = dr_url_split(url, true).hosts;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    DR_JSON_EACH (node, nodes) {
         const struct dr_url_part other = dr_url_split(dr_json_get_string(node, "url"), true).hosts;
         if (other.len == host.len && memcmp(other.at, host.at, host.len) == 0) {
             return dr_json_get_string(node, "name");

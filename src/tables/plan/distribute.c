@@ -85,8 +85,7 @@ static void add_detach(const struct course *c, bool is_early)
 {
     const json_t *all = json_object_get(c->facts, "obstacles");
     DR_AUTO(json) json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_t *one = json_array_get(all, i);
+    DR_JSON_EACH (one, all) {
         if (dr_json_get_string(one, "off")[0] != '\0' &&
             dr_json_get_flag(one, "early") == is_early) {
             dr_json_push(&list, json_incref(one));

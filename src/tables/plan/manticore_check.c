@@ -71,10 +71,7 @@ static const json_t *clusters_of(const struct table_plan_planner *p, uint32_t no
 
 static bool has_cluster(const struct table_plan_planner *p, const struct table_plan_nodes *members)
 {
-    const char *name;
-    json_t *cluster;
-    json_object_foreach((json_t *)clusters_of(p, members->node[0]), name, cluster)
-    {
+    DR_JSON_MEMBERS (name, cluster, clusters_of(p, members->node[0])) {
         bool fits = dr_starts_with(name, DR_MC_CLUSTER_PREFIX) &&
                     dr_json_get_length(cluster, "nodes_view") == members->count;
         for (uint32_t i = 0; fits && i < members->count; i++) {
@@ -107,8 +104,7 @@ struct added {
 static void count_way_back(struct table_plan_planner *p, const json_t *shards, struct added *added)
 {
     DR_AUTO(json) json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_origin);
-    for (size_t g = 0; g < json_array_size(groups); g++) {
-        const json_t *group = json_array_get(groups, g);
+    DR_JSON_EACH (group, groups) {
         const struct manticore_plan_move m =
             manticore_plan_move_of(p, manticore_plan_shard_at(group, 0));
         if (m.from.count > 1 &&
@@ -190,8 +186,7 @@ static void warn_of_updates(struct table_plan_planner *p)
     }
     DR_AUTO(json) json_t *shards = manticore_plan_job_shards(p);
     DR_AUTO(json) json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_transfer);
-    for (size_t g = 0; g < json_array_size(groups); g++) {
-        const json_t *group = json_array_get(groups, g);
+    DR_JSON_EACH (group, groups) {
         const struct manticore_plan_move m =
             manticore_plan_move_of(p, manticore_plan_shard_at(group, 0));
         if (m.members.count > 1) {

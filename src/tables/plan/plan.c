@@ -417,8 +417,7 @@ static enum dr_code check_name(const struct table_plan_planner *p, struct dr_err
 static bool add_effects(struct table_plan_planner *p, const json_t *list, bool are_obstacles)
 {
     bool is_open = false;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *one = json_array_get(list, i);
+    DR_JSON_EACH (one, list) {
         const char *name = dr_json_get_string(one, "name");
         const char *effect = dr_json_get_string(one, "effect");
         const bool has_option = !are_obstacles || json_object_get(one, "off") != NULL;

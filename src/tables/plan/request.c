@@ -75,16 +75,13 @@ static enum dr_code read_node(struct dr_request *r, const char *where, const jso
 {
     const char *url = json_is_string(j) ? json_string_value(j) : dr_json_get_text(j, "url");
     const char *name = dr_json_get_text(j, "name");
-    const char *key;
-    const json_t *value;
     if (url == NULL || strlen(url) > NODE_URL_BYTES_MAX || dr_table_engine_of(url) == NULL) {
         return dr_fail(err, DR_INPUT,
                        "%s: expected {\"url\": a sqlite:, mysql://, postgres:// or manticore:// "
                        "URL, \"name\": optional}",
                        where);
     }
-    json_object_foreach((json_t *)j, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, j) {
         if (strcmp(key, "url") != 0 && strcmp(key, "name") != 0) {
             return dr_fail(err, DR_INPUT, "%s.%.40s: unknown key; known are: url name", where, key);
         }

@@ -79,13 +79,10 @@ static enum dr_code print_catalog(struct stage *t, struct dr_set *lines, json_t 
         return DR_OK;
     }
     DR_TRY(rc);
-    size_t i;
-    json_t *node;
     (void)json_object_del(record, "version");
     (void)json_object_del(record, "options"); /* the note of the last hold stays */
     (void)json_object_del(record, "changed_at_index");
-    json_array_foreach(json_object_get(record, "nodes"), i, node)
-    {
+    DR_JSON_EACH (node, json_object_get(record, "nodes")) {
         (void)json_object_del(node, "url"); /* it may hold a secret */
     }
     *record_out = json_incref(record);

@@ -73,14 +73,11 @@ static enum dr_code read_location(struct fleet *f, const struct dr_table_command
                                   enum location *out, struct dr_err *err)
 {
     json_t *record = NULL;
-    size_t i;
-    const json_t *one;
     const json_t *holders = NULL;
     struct dr_table_names living = living_of(c);
     *out = LOCATION_FROM;
     DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
-    json_array_foreach(json_object_get(record, "shards"), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(record, "shards")) {
         if (strcmp(dr_json_get_string(one, "table"), c->shard.name) == 0 &&
             dr_json_get_count(one, "shard") == c->number) {
             holders = json_object_get(one, "holders");

@@ -126,8 +126,7 @@ bool fleet_creation_meets_down(struct fleet *f, const char *node)
     if (f->catalog->list(f->catalog->arg, &all, &ignored) != DR_OK) {
         return false;
     }
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *record = json_array_get(all, i);
+    DR_JSON_EACH (record, all) {
         const char *state = dr_json_get_string(record, "state");
         if (dr_record_node_url(record, node) != NULL && strcmp(state, "ready") != 0) {
             stored++;

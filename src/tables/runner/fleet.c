@@ -113,8 +113,7 @@ static enum dr_code find_table_of(struct fleet *f, const char *node, char **tabl
     DR_AUTO(json) json_t *all = NULL;
     *table_out = NULL;
     DR_TRY(f->catalog->list(f->catalog->arg, &all, err));
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *one = json_array_get(all, i);
+    DR_JSON_EACH (one, all) {
         if (dr_record_node_url(one, node) != NULL) {
             *table_out = dr_strdup(dr_json_get_string(one, "name"));
             return DR_OK;

@@ -69,8 +69,7 @@ static struct dr_front describe(const json_t *record, const struct dr_shard_id *
         dr_json_push(&front.tables, json_string(shard_name(record, i)));
         dr_json_push(&front.urls, json_string(dr_record_node_url(record, first_holder(record, i))));
     }
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    DR_JSON_EACH (node, nodes) {
         if (!dr_json_get_flag(node, "front")) {
             dr_json_push(&front.node_urls, json_string(dr_json_get_string(node, "url")));
         } else if (strcmp(dr_json_get_string(node, "name"), name) != 0 &&
@@ -140,9 +139,7 @@ enum dr_code fleet_fronts_lock(struct fleet *f, const struct dr_shard_id *id, dr
         return DR_OK;
     }
     DR_TRY(fleet_read_record(f, id->table, &f->locked_record, err));
-    const json_t *nodes = json_object_get(f->locked_record, "nodes");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    DR_JSON_EACH (node, json_object_get(f->locked_record, "nodes")) {
         if (!is_front_in_use(node)) {
             continue;
         }
@@ -233,8 +230,7 @@ enum dr_code fleet_fronts_reach(struct fleet *f, const json_t *record, const str
                                 const char *node, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(record, "nodes");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *front = json_array_get(nodes, i);
+    DR_JSON_EACH (front, nodes) {
         if (is_front_in_use(front)) {
             DR_TRY(reach(f, id, dr_json_get_string(front, "name"),
                          dr_record_find(nodes, "name", node), err));
@@ -324,8 +320,7 @@ static enum dr_code complete_new(struct fleet *f, const json_t *record,
     struct dr_front front = {.id = *id};
     struct dr_store *s = NULL;
     struct dr_store *model = NULL;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    DR_JSON_EACH (node, nodes) {
         if (!dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
             DR_TRY(reach(f, id, name, node, err));
         } else if (model == NULL && is_front_in_use(node) && !is_new(record, node)) {

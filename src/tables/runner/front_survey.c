@@ -133,8 +133,7 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
                                     .owner = dr_json_get_string(survey, "uuid"),
                                     .operation = dr_json_get_string(survey, "operation")}};
     bool has_new_front = false;
-    for (size_t i = 0; i < json_array_size(v.nodes); i++) {
-        const json_t *node = json_array_get(v.nodes, i);
+    DR_JSON_EACH (node, v.nodes) {
         v.front_count += dr_json_get_flag(node, "is_front");
         has_new_front |= dr_json_get_flag(node, "is_front") && dr_json_get_flag(node, "is_new");
     }

@@ -158,8 +158,7 @@ static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
     if (t->has_front) {
         DR_TRY(dr_plain_obstacles(p->swap.store, &t->id, &obstacles, err));
     }
-    for (size_t i = 0; i < json_array_size(obstacles); i++) {
-        const json_t *found = json_array_get(obstacles, i);
+    DR_JSON_EACH (found, obstacles) {
         if (json_string_length(json_object_get(found, "off")) > 0 ||
             json_object_get(found, "off") == NULL) {
             return dr_fail(err, DR_CONFLICT, "%s was given %s during the copy", t->id.table,
@@ -181,8 +180,7 @@ static enum dr_code note_loss(const struct task *t, const char *what, struct dr_
 
 static enum dr_code check_unbound(const struct task *t, const json_t *obstacles, struct dr_err *err)
 {
-    for (size_t i = 0; i < json_array_size(obstacles); i++) {
-        const json_t *one = json_array_get(obstacles, i);
+    DR_JSON_EACH (one, obstacles) {
         if (dr_json_get_flag(one, "bound") || (!t->has_front && dr_json_get_flag(one, "follows"))) {
             return dr_fail(err, DR_CONFLICT,
                            "%s would keep using the old table; drop it, repeat the rollback, and "
@@ -211,8 +209,7 @@ static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
         const char *trait = json_string_value(json_array_get(traits, i));
         DR_TRY(dr_record_lists(coming, "traits", trait) ? DR_OK : note_loss(t, trait, err));
     }
-    for (size_t i = 0; i < json_array_size(obstacles); i++) {
-        const json_t *one = json_array_get(obstacles, i);
+    DR_JSON_EACH (one, obstacles) {
         const json_t *off = json_object_get(one, "off");
         if ((off == NULL || json_string_length(off) > 0) &&
             !(t->has_front && dr_plain_is_carried(one))) {

@@ -134,8 +134,7 @@ static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id
     DR_AUTO(json) json_t *definition = NULL;
     DR_TRY(dr_front_check_table(s, id->table, err));
     DR_TRY(dr_plain_definition(s, id, dr_shard_stem(id->table, "_dr_try").text, &definition, err));
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    DR_JSON_EACH (node, nodes) {
         if (dr_json_get_flag(node, "is_alive") && !dr_json_get_flag(node, "is_front")) {
             DR_TRY(check_node(node, s, definition, err));
         }

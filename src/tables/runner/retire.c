@@ -109,13 +109,9 @@ static enum dr_code close_log(struct fleet *f, const struct dr_table_command *c,
 static enum dr_code close_logs(struct fleet *f, const json_t *record,
                                const struct dr_table_command *c, struct dr_err *err)
 {
-    size_t i;
-    const json_t *holder;
     bool is_safe = false;
     enum dr_code rc = DR_OK;
-    json_array_foreach(json_object_get(dr_record_shard(record, c->shard.name), "holders"), i,
-                       holder)
-    {
+    DR_JSON_EACH (holder, json_object_get(dr_record_shard(record, c->shard.name), "holders")) {
         struct dr_shard_facts facts = {0};
         const char *node = json_string_value(holder);
         rc = close_log(f, c, node, &facts, err);
@@ -238,10 +234,7 @@ static enum dr_code clean_node(const struct dr_table_command *c, struct dr_store
 /* Whether the record has a holder of the shard with this URL. */
 static bool is_stored_at(const json_t *record, const struct dr_table_command *c)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(json_object_get(record, "nodes"), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(record, "nodes")) {
         if (is_of(one, "url", c->url) &&
             dr_record_is_holder(record, c->shard.name, dr_json_get_string(one, "name"))) {
             return true;

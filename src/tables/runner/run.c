@@ -142,8 +142,7 @@ static void forget_on_nodes(struct fleet *f, const json_t *entry)
         strcmp(dr_json_get_string(record, "routing"), "front") != 0) {
         return;
     }
-    for (size_t i = 0; i < dr_json_get_length(record, "nodes"); i++) {
-        const json_t *one = json_array_get(json_object_get(record, "nodes"), i);
+    DR_JSON_EACH (one, json_object_get(record, "nodes")) {
         const char *node = dr_json_get_string(one, "name");
         struct dr_store *s = NULL;
         if ((is_gone || dr_json_get_flag(one, "leaving")) && !dr_record_is_down(record, node) &&

@@ -312,10 +312,7 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
 
 static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *err)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(json_object_get(p->request, key), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(p->request, key)) {
         const char *url =
             json_is_string(one) ? json_string_value(one) : dr_json_get_string(one, "url");
         const char *given = dr_json_get_string(one, "name");
@@ -334,10 +331,7 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
 
 static enum dr_code probe_record(struct prober *p, struct dr_err *err)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(json_object_get(p->record, "nodes"), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(p->record, "nodes")) {
         const char *name = dr_json_get_string(one, "name");
         bool is_given = fails_over(p, name) && json_object_get(p->request, "url") != NULL;
         DR_TRY(probe(p, name, dr_json_get_string(is_given ? p->request : one, "url"), false,
@@ -350,11 +344,8 @@ static enum dr_code probe_record(struct prober *p, struct dr_err *err)
 static json_t *copy_record(const json_t *record)
 {
     char shown[URL_BYTES];
-    size_t i;
-    json_t *one;
     json_t *copy = record == NULL ? json_null() : json_deep_copy(record);
-    json_array_foreach(json_object_get(copy, "nodes"), i, one)
-    {
+    DR_JSON_EACH (one, json_object_get(copy, "nodes")) {
         const char *url = dr_url_redact(dr_json_get_string(one, "url"), shown, sizeof shown);
         if (json_object_set_new(one, "url", json_string(url)) != 0) {
             json_decref(copy);
@@ -366,13 +357,9 @@ static json_t *copy_record(const json_t *record)
 
 static uint64_t rows_of(const struct prober *p, const char *shard)
 {
-    size_t k;
-    const json_t *one;
     json_int_t rows = 0;
-    for (size_t i = 0; i < json_array_size(p->nodes); i++) {
-        const json_t *node = json_array_get(p->nodes, i);
-        json_array_foreach(json_object_get(node, "shards"), k, one)
-        {
+    DR_JSON_EACH (node, p->nodes) {
+        DR_JSON_EACH (one, json_object_get(node, "shards")) {
             json_int_t here = dr_json_get_integer(one, "rows");
             bool is_it = strcmp(dr_json_get_string(one, "name"), shard) == 0;
             rows = is_it && here > rows ? here : rows;
@@ -383,20 +370,16 @@ static uint64_t rows_of(const struct prober *p, const char *shard)
 
 static void fill(const struct prober *p, struct dr_survey *out)
 {
-    size_t i;
-    const json_t *one;
     struct dr_arena *a = out->arena;
     const json_t *shards = json_object_get(p->record, "shards");
     size_t count = json_array_size(shards);
     out->database = dr_arena_strdup(a, p->table);
     out->node = dr_arena_alloc(a, (json_array_size(p->nodes) + 1) * sizeof *out->node);
     out->collection = dr_arena_alloc(a, (count + 1) * sizeof *out->collection);
-    json_array_foreach(p->nodes, i, one)
-    {
+    DR_JSON_EACH (one, p->nodes) {
         out->node[out->node_count++] = dr_arena_strdup(a, dr_json_get_string(one, "name"));
     }
-    json_array_foreach(shards, i, one)
-    {
+    DR_JSON_EACH (one, shards) {
         uint64_t rows = rows_of(p, dr_json_get_string(one, "table"));
         const char *name = dr_arena_printf(a, "%s.%s", p->table, dr_json_get_string(one, "table"));
         out->collection[out->collection_count++] = (struct dr_collection){

@@ -110,9 +110,7 @@ static enum dr_code stop_writes(const struct turn *t, struct dr_err *err)
 
 static enum dr_code publish(const struct turn *t, struct dr_err *err)
 {
-    const json_t *nodes = json_object_get(t->record, "nodes");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
+    DR_JSON_EACH (node, json_object_get(t->record, "nodes")) {
         if (!dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
             DR_TRY(fleet_publish(t->f, &t->c->shard, dr_json_get_string(node, "name"), err));
         }

@@ -20,11 +20,8 @@ static bool is_operator(const json_t *j, const char *name, bool is_filter)
 
 static bool has_operator(const json_t *j, const char *name, bool is_filter)
 {
-    const char *key = NULL;
-    json_t *member = NULL;
     bool is_found = is_operator(j, name, is_filter);
-    json_object_foreach((json_t *)j, key, member)
-    {
+    DR_JSON_MEMBERS (key, member, j) {
         is_found = is_found || has_operator(member, key, is_filter);
     }
     for (size_t i = 0; !is_found && i < json_array_size(j); i++) {

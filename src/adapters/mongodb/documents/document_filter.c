@@ -142,13 +142,10 @@ static void filter_destroy(struct dr_document_filter *f)
 static enum dr_code read_filter(struct dr_document_filter *f, const json_t *json,
                                 const struct dr_document_keys *ids, struct dr_err *err)
 {
-    const char *path = NULL;
-    json_t *value = NULL;
     if (json_object_size(json) == 0) {
         return dr_fail(err, DR_INPUT, "filter: an object like {\"field\": value} is needed");
     }
-    json_object_foreach((json_t *)json, path, value)
-    {
+    DR_JSON_MEMBERS (path, value, json) {
         enum dr_code rc = add_field(f, path, value, err);
         if (rc != DR_OK) {
             dr_wrap(err, "filter.%.128s", path);

@@ -54,8 +54,7 @@ static bool is_wanted(const struct work *w, const char *name)
     if (w->only == NULL || json_array_size(w->only) == 0) {
         return true;
     }
-    for (size_t i = 0; i < json_array_size(w->only); i++) {
-        const json_t *one = json_array_get(w->only, i);
+    DR_JSON_EACH (one, w->only) {
         const char *text = json_string_value(one);
         if (text != NULL && strcmp(text, name) == 0) {
             return true;

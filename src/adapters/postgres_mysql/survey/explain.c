@@ -152,9 +152,7 @@ static double cost_of(const json_t *plan)
 
 static const json_t *main_child(const json_t *plan)
 {
-    const json_t *plans = json_object_get(plan, "Plans");
-    for (size_t i = 0; i < json_array_size(plans); i++) {
-        const json_t *child = json_array_get(plans, i);
+    DR_JSON_EACH (child, json_object_get(plan, "Plans")) {
         const char *as = dr_json_get_text(child, "Parent Relationship");
         if (as != NULL && (strcmp(as, "Outer") == 0 || strcmp(as, "Member") == 0)) {
             return child;

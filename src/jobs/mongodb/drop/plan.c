@@ -171,10 +171,7 @@ static void walk_chunks(struct dr_plan *p, struct dr_walk *w, enum dr_strategy s
 /* The first field that the filter compares, also inside of its $and. */
 static const char *first_field(const json_t *filter)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)filter, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, filter) {
         const char *inner = NULL;
         if (key[0] != '$') {
             return key;

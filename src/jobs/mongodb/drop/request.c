@@ -48,14 +48,11 @@ static const char *find_bad_operator(const json_t *json, unsigned depth)
 {
     static const char *const bad[] = {"$where", "$function",   "$text",
                                       "$near",  "$nearSphere", "$geoNear"};
-    const char *key;
-    json_t *value;
     const char *found = NULL;
     if (depth > DEPTH_MAX) {
         return "nesting of more than 64 levels";
     }
-    json_object_foreach((json_t *)json, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, json) {
         for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
             if (strcmp(key, bad[i]) == 0) {
                 return bad[i];

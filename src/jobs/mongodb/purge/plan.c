@@ -29,11 +29,8 @@ static void describe_collection(struct dr_plan *p, const char *name, const json_
 enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     const json_t *selection = json_object_get(p->extra, "selection");
-    const char *name = NULL;
-    json_t *facts = NULL;
     dr_plan_hash_keys(p); /* not the cut-off, so that the hash can confirm the plan later */
-    json_object_foreach(json_object_get(selection, "facts"), name, facts)
-    {
+    DR_JSON_MEMBERS (name, facts, json_object_get(selection, "facts")) {
         describe_collection(p, name, facts);
     }
     for (struct dr_warning *w = dr_warnings_first(p->warnings); w != NULL; w = w->next) {

@@ -144,15 +144,12 @@ enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *e
 static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
     DR_AUTO(json) json_t *extra = NULL;
-    json_t *facts = NULL;
-    const char *name = NULL;
     struct dr_age *age = r->age;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_t *selection = json_object_get(extra, "selection");
     DR_AUTO(json) json_t *among = json_object();
     dr_age_fix(age, dr_json_get_integer(selection, "now_ms"), 0);
-    json_object_foreach(json_object_get(selection, "facts"), name, facts)
-    {
+    DR_JSON_MEMBERS (name, facts, json_object_get(selection, "facts")) {
         const int64_t overdue_s = dr_json_get_integer(facts, "overdue_s");
         dr_age_note_oldest(age, dr_json_get_integer(facts, "oldest_ms"),
                            (struct dr_age_span){.is_forever = true});

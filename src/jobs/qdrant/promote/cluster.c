@@ -179,17 +179,14 @@ static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view,
                                 struct dr_set *reached, struct dr_err *err)
 {
     DR_AUTO(json) json_t *telemetry = NULL;
-    const char *peer;
-    json_t *report;
     enum dr_code rc = get(client, "/cluster/telemetry?timeout=20", &telemetry, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         return DR_OK;
     }
     DR_TRY(rc);
-    json_object_foreach(json_object_get(json_object_get(telemetry, "cluster"), "peers"), peer,
-                        report)
-    {
+    DR_JSON_MEMBERS (peer, report,
+                     json_object_get(json_object_get(telemetry, "cluster"), "peers")) {
         DR_TRY(check_reported(peer, report, view, err));
         (void)dr_set_add_text(reached, peer);
     }

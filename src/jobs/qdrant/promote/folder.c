@@ -212,8 +212,7 @@ enum dr_code promote_folder_read(struct promote_folder *f, struct dr_err *err)
 static bool has_all_shards(const struct promote_folder *f, const json_t *entry)
 {
     const json_t *ids = json_object_get(entry, "shard_ids");
-    for (size_t i = 0; i < json_array_size(ids); i++) {
-        const json_t *id = json_array_get(ids, i);
+    DR_JSON_EACH (id, ids) {
         if (!json_is_integer(id) || (uint64_t)json_integer_value(id) >= f->shards) {
             return false;
         }
@@ -223,8 +222,7 @@ static bool has_all_shards(const struct promote_folder *f, const json_t *entry)
 
 bool promote_folder_has_key(const struct promote_folder *f, const json_t *key)
 {
-    for (size_t i = 0; i < json_array_size(f->mapping); i++) {
-        const json_t *entry = json_array_get(f->mapping, i);
+    DR_JSON_EACH (entry, f->mapping) {
         if (json_equal(json_object_get(entry, "key"), key)) {
             return has_all_shards(f, entry);
         }
@@ -276,11 +274,8 @@ enum dr_code promote_folder_replicas(const struct promote_folder *f, json_t **ou
 static enum dr_code check_versions(const struct promote_folder *f, struct dr_err *err)
 {
     json_t *peers = json_object_get(f->raft, "peer_metadata_by_id");
-    const char *id;
-    json_t *metadata;
     DR_TRY(json_object_size(peers) > 0 ? DR_OK : promote_check_version("unknown", err));
-    json_object_foreach(peers, id, metadata)
-    {
+    DR_JSON_MEMBERS (id, metadata, peers) {
         DR_TRY(promote_check_version(dr_json_get_string(metadata, "version"), err));
     }
     return DR_OK;
@@ -349,16 +344,13 @@ static enum dr_code check_shard(const struct promote_folder *f, uint32_t id, jso
 {
     char config[NAME_BYTES];
     char flag[NAME_BYTES];
-    const char *peer;
-    json_t *value;
     (void)snprintf(config, sizeof config, "%" PRIu32 "/shard_config.json", id);
     (void)snprintf(flag, sizeof flag, "shard_%" PRIu32 ".initializing", id);
     if (!promote_exists(f->path, config) || promote_exists(f->path, flag) ||
         json_object_size(replicas) == 0) {
         return dr_fail(err, DR_REFUSED, "shard %" PRIu32 " is incomplete; " RUN_AGAIN, id);
     }
-    json_object_foreach(replicas, peer, value)
-    {
+    DR_JSON_MEMBERS (peer, value, replicas) {
         const char *state = dr_json_get_string(replicas, peer);
         if (strcmp(state, "Active") != 0 && strcmp(state, "Listener") != 0) {
             return dr_fail(err, DR_REFUSED, "shard %" PRIu32 " is %s on peer %s; " RUN_AGAIN, id,

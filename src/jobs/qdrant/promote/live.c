@@ -33,11 +33,8 @@ static enum dr_code take_sample(const struct promote_question *q, const json_t *
 static bool has_first_shards(const json_t *cluster, const json_t *key)
 {
     const json_int_t count = dr_json_get_integer(cluster, "shard_number");
-    const char *id;
-    json_t *own;
     json_int_t found = 0;
-    json_object_foreach(json_object_get(cluster, "shards"), id, own)
-    {
+    DR_JSON_MEMBERS (id, own, json_object_get(cluster, "shards")) {
         int64_t number = 0;
         const bool is_first = dr_parse_i64(id, &number) && number < count;
         if (is_first != (json_equal(own, key) != 0)) {

@@ -11,10 +11,7 @@ enum { CONNECT_MS = 400, PROBE_MS = 600, PEERS_SHOWN = 12 };
 
 static bool has_same_members(const json_t *a, const json_t *b)
 {
-    const char *id;
-    json_t *address;
-    json_object_foreach((json_t *)a, id, address)
-    {
+    DR_JSON_MEMBERS (id, address, a) {
         if (json_object_get(b, id) == NULL) {
             return false;
         }
@@ -83,11 +80,8 @@ json_t *promote_other_peers(const json_t *receipts)
 
 void promote_print_peers(const json_t *peers, struct dr_str *out)
 {
-    const char *id;
-    json_t *address;
     size_t shown = 0;
-    json_object_foreach((json_t *)peers, id, address)
-    {
+    DR_JSON_MEMBERS (id, address, peers) {
         if (shown == PEERS_SHOWN) {
             dr_str_addf(out, " and %zu more", json_object_size(peers) - shown);
             return;

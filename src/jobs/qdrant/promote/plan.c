@@ -12,8 +12,7 @@ static void add_peers(struct dr_plan *p)
     const json_t *folders = json_object_get(p->extra, "folders");
     const json_t *others = json_object_get(p->extra, "others");
     struct dr_str names = {0};
-    for (size_t i = 0; i < json_array_size(folders); i++) {
-        const json_t *folder = json_array_get(folders, i);
+    DR_JSON_EACH (folder, folders) {
         dr_plan_add_scope(p, "peer", "%s in %s", dr_json_get_string(folder, "peer"),
                           dr_json_get_string(folder, "storage"));
     }

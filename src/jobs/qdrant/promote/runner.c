@@ -344,11 +344,8 @@ static enum dr_code check_revert(const struct folder_set *s, size_t i, struct dr
 {
     const struct promote_folder *f = &s->folder[i];
     const json_t *planned = json_array_get(s->planned, i);
-    const char *peer;
-    json_t *address;
     DR_TRY(check_identity(f, planned, err));
-    json_object_foreach(json_object_get(f->raft, "peer_address_by_id"), peer, address)
-    {
+    DR_JSON_MEMBERS (peer, address, json_object_get(f->raft, "peer_address_by_id")) {
         if (json_object_get(json_object_get(planned, "peers"), peer) == NULL) {
             return dr_fail(
                 err, DR_REFUSED,

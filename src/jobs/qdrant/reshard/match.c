@@ -28,10 +28,7 @@ static enum dr_code change_named(struct reshard_run *run, const char *method, co
 static enum dr_code remove_extra(struct reshard_run *run, const char *list, json_t *wanted,
                                  json_t *found, struct dr_err *err)
 {
-    const char *name;
-    json_t *value;
-    json_object_foreach(found, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, found) {
         if (json_object_get(wanted, name) == NULL) {
             DR_TRY(change_named(run, "DELETE", list, name, json_object(), err));
         }
@@ -72,10 +69,7 @@ static enum dr_code mend_indexes(struct reshard_run *run, bool may_remove, struc
     json_t *wanted = json_object_get(run->collection[run->from].info, "payload_schema");
     json_t *found = json_object_get(run->collection[run->to].info, "payload_schema");
     DR_TRY(may_remove ? remove_extra(run, "/index/", wanted, found, err) : DR_OK);
-    const char *field;
-    const json_t *index;
-    json_object_foreach(wanted, field, index)
-    {
+    DR_JSON_MEMBERS (field, index, wanted) {
         if (!json_equal(schema_of(index), schema_of(json_object_get(found, field)))) {
             DR_TRY(reshard_change(
                 run, "PUT", "/index?wait=true",

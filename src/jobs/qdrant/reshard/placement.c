@@ -51,10 +51,7 @@ static json_t *list_shards(const struct dr_qdrant_collection *c, const json_t *k
 static size_t count_ready(json_t *replicas)
 {
     size_t count = 0;
-    const char *peer;
-    json_t *is_ready;
-    json_object_foreach(replicas, peer, is_ready)
-    {
+    DR_JSON_MEMBERS (peer, is_ready, replicas) {
         count += json_is_true(is_ready);
     }
     return count;
@@ -237,10 +234,7 @@ static const char *find_peer(json_t *peers, const json_t *others)
 static bool has_only_shrunk(const struct placement *p)
 {
     DR_AUTO(json) json_t *former = json_object();
-    json_t *replicas;
-    const char *shard;
-    json_object_foreach(p->shards, shard, replicas)
-    {
+    DR_JSON_MEMBERS (shard, replicas, p->shards) {
         (void)json_object_update(former, replicas);
     }
     return p->total < json_object_size(former) &&
@@ -257,10 +251,7 @@ static void find_repair(const struct reshard_run *run, const struct placement *p
                         struct repair *out)
 {
     const bool is_pinned = p->is_pinned && (run->to == RESHARD_NEW || !has_only_shrunk(p));
-    const char *shard;
-    json_t *replicas;
-    json_object_foreach(p->shards, shard, replicas)
-    {
+    DR_JSON_MEMBERS (shard, replicas, p->shards) {
         const char *stray = is_pinned ? find_peer(replicas, p->peers) : NULL;
         const char *vacant = find_peer(p->peers, replicas);
         if (stray != NULL && vacant == NULL &&

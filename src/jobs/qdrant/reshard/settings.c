@@ -51,8 +51,6 @@ static bool member_differs(json_t *wanted, json_t *found, const char *name, bool
 
 static bool differs(json_t *wanted, json_t *found, bool is_literal, struct dr_str *path_out)
 {
-    const char *name;
-    json_t *value;
     if (json_is_real(wanted) && json_is_real(found)) { /* Qdrant's parser rounds the last digit */
         return fabs(json_real_value(wanted) - json_real_value(found)) >
                1e-15 * fabs(json_real_value(wanted));
@@ -67,14 +65,12 @@ static bool differs(json_t *wanted, json_t *found, bool is_literal, struct dr_st
     if (!json_is_object(wanted) || !json_is_object(found)) {
         return wanted != found && !json_equal(wanted, found);
     }
-    json_object_foreach(wanted, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, wanted) {
         if (member_differs(wanted, found, name, is_literal, path_out)) {
             return true;
         }
     }
-    json_object_foreach(found, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, found) {
         if (json_object_get(wanted, name) == NULL &&
             member_differs(wanted, found, name, is_literal, path_out)) {
             return true;

@@ -33,8 +33,7 @@ static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char 
     DR_TRY(dr_qdrant_ask(q, &(struct dr_qdrant_call){.method = "GET", .path = path}, &result, err));
     const json_t *list = json_object_get(result, path + 1);
     *out = json_object();
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *entry = json_array_get(list, i);
+    DR_JSON_EACH (entry, list) {
         dr_json_put(out, dr_json_get_text(entry, key), json_string(dr_json_get_text(entry, value)));
     }
     if (!json_is_array(list)) {
@@ -60,10 +59,7 @@ enum dr_code reshard_list_aliases(struct dr_qdrant *q, json_t **out, struct dr_e
 size_t reshard_count_aliases(json_t *aliases, const char *collection)
 {
     size_t count = 0;
-    const char *alias;
-    const json_t *target;
-    json_object_foreach(aliases, alias, target)
-    {
+    DR_JSON_MEMBERS (alias, target, aliases) {
         count += strcmp(json_string_value(target), collection) == 0;
     }
     return count;
@@ -105,11 +101,8 @@ enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err *err)
 {
     DR_AUTO(json) json_t *aliases = NULL;
     DR_AUTO(json) json_t *actions = json_array();
-    const char *alias;
-    const json_t *target;
     DR_TRY(reshard_list_aliases(run->client, &aliases, err));
-    json_object_foreach(aliases, alias, target)
-    {
+    DR_JSON_MEMBERS (alias, target, aliases) {
         if (strcmp(json_string_value(target), run->task.name[RESHARD_OLD]) == 0 ||
             strcmp(json_string_value(target), run->task.name[RESHARD_NEW]) == 0) {
             dr_json_push(&actions, alias_action(alias, run->task.name[run->to]));

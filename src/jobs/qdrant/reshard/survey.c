@@ -184,8 +184,7 @@ static json_t *list_first_keys(const struct surveyor *v, json_t *default_key, js
 {
     const json_t *dedicated = json_object_get(v->request->json, "dedicated");
     json_t *keys = json_pack("[O]", default_key);
-    for (size_t i = 0; i < json_array_size(dedicated); i++) {
-        json_t *name = json_array_get(dedicated, i);
+    DR_JSON_EACH (name, dedicated) {
         const char *text = json_string_value(name);
         const bool is_number = text[0] != '"' && dr_set_has_text(&v->tenants, text);
         json_t *key = is_number ? json_incref(name) : keyword_of(text);
@@ -226,10 +225,7 @@ static json_t *make_task(const struct surveyor *v, json_t **unseen)
 static json_t *list_aliases(const struct surveyor *v)
 {
     json_t *list = json_array();
-    const char *alias;
-    const json_t *target;
-    json_object_foreach(v->aliases, alias, target)
-    {
+    DR_JSON_MEMBERS (alias, target, v->aliases) {
         if (strcmp(json_string_value(target), v->name[RESHARD_OLD]) == 0) {
             dr_json_push(&list, json_string(alias));
         }

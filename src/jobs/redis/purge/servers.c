@@ -83,8 +83,7 @@ enum dr_code dr_redis_read_database(struct dr_jr *jr, struct dr_request *r, stru
 
 static bool owns_slot(const json_t *ranges, uint32_t slot)
 {
-    for (size_t i = 0; i < json_array_size(ranges); i++) {
-        const json_t *range = json_array_get(ranges, i);
+    DR_JSON_EACH (range, ranges) {
         const json_t *from = json_array_get(range, 0);
         const json_t *upto = json_array_get(range, 1);
         if (json_is_integer(from) && json_is_integer(upto) && slot >= json_integer_value(from) &&

@@ -40,8 +40,7 @@ json_t *family_counts_to_json(const struct dr_set *c)
 
 void family_counts_from_json(struct family_db *db, const json_t *list, struct dr_set *c)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *pair = json_array_get(list, i);
+    DR_JSON_EACH (pair, list) {
         family_counts_set(db, c, (uint64_t)json_integer_value(json_array_get(pair, 0)),
                           (uint64_t)json_integer_value(json_array_get(pair, 1)));
     }

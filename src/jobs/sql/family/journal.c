@@ -39,10 +39,7 @@ json_t *family_state_json(struct family_run *r)
 uint64_t family_state_progress(const json_t *state)
 {
     uint64_t rows = dr_json_get_count(state, "done");
-    const char *table;
-    json_t *count;
-    json_object_foreach(json_object_get(state, "changed"), table, count)
-    {
+    DR_JSON_MEMBERS (table, count, json_object_get(state, "changed")) {
         rows += (uint64_t)json_integer_value(count);
     }
     return rows;

@@ -32,8 +32,7 @@ static uint64_t salt_of(const json_t *parent)
     const json_t *names = json_object_get(parent, "columns");
     uint64_t salt = hash_name(hash_name(DR_FNV_START, dr_json_get_text(parent, "schema")),
                               dr_json_get_text(parent, "table"));
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const json_t *name = json_array_get(names, i);
+    DR_JSON_EACH (name, names) {
         salt = hash_caseless(salt, json_string_value(name), json_string_length(name));
     }
     return salt;
@@ -147,10 +146,7 @@ static uint64_t hash_value(uint64_t hash, const struct dr_value *v, bool ignores
 static bool meets_when(struct family_db *db, const struct family_section *s, const json_t *link,
                        const struct dr_value *value)
 {
-    const char *name;
-    json_t *wanted;
-    json_object_foreach(json_object_get(link, "when"), name, wanted)
-    {
+    DR_JSON_MEMBERS (name, wanted, json_object_get(link, "when")) {
         const struct dr_value text = {.type = DR_V_TEXT,
                                       .data = json_string_value(wanted),
                                       .len = json_string_length(wanted)};

@@ -94,8 +94,7 @@ static void set_resets(struct family_db *db, json_t *links, const json_t *relati
     const char *action = dr_json_get_text(relation, "on_delete");
     const json_t *own = json_array_get(links, json_array_size(links) - 1);
     json_t *resets = json_boolean(action != NULL && strcmp(action, "set null") == 0);
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        json_t *link = json_array_get(links, i);
+    DR_JSON_EACH (link, links) {
         if (link == own ||
             (!json_is_object(json_object_get(link, "when")) &&
              json_equal(json_object_get(link, "child"), json_object_get(own, "child")) &&
@@ -134,8 +133,7 @@ json_t *family_links_json(struct family_model *m, const json_t *job)
         dr_json_push(&links, relation_json(m, json_array_get(relations, i)));
         set_resets(m->db, links, json_array_get(relations, i));
     }
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        json_t *link = json_array_get(links, i);
+    DR_JSON_EACH (link, links) {
         if (is_unlinked(m, json_object_get(link, "child"))) {
             family_have(m->db, json_object_set(link, "resets", json_true()) == 0);
         }
@@ -162,10 +160,7 @@ static const char *last_part(const char *name)
 
 static void rename_table_back(struct family_db *db, json_t *end, const json_t *fit)
 {
-    const char *old_name;
-    json_t *new_name;
-    json_object_foreach(json_object_get(fit, "rename_table"), old_name, new_name)
-    {
+    DR_JSON_MEMBERS (old_name, new_name, json_object_get(fit, "rename_table")) {
         const char *wanted = json_string_value(new_name);
         if (strcmp(last_part(wanted), dr_json_get_text(end, "table")) == 0) {
             family_have(db,
@@ -180,11 +175,8 @@ static void rename_columns_back(struct family_db *db, json_t *end, const json_t 
     const struct dr_fit_location location = {fit, dr_json_get_text(end, "schema"),
                                              dr_json_get_text(end, "table"), NULL};
     json_t *columns = json_object_get(end, "columns");
-    const char *old_name;
-    json_t *new_name;
     for (size_t i = 0; i < json_array_size(columns); i++) {
-        json_object_foreach(json_object_get(fit, "rename_column"), old_name, new_name)
-        {
+        DR_JSON_MEMBERS (old_name, new_name, json_object_get(fit, "rename_column")) {
             if (json_equal(new_name, json_array_get(columns, i)) &&
                 dr_fit_column_name(&location, last_part(old_name)) == json_string_value(new_name)) {
                 family_have(db,

@@ -282,8 +282,6 @@ static void add_relation(struct family_model *m, struct family_table *parent,
     struct family_db *db = m->db;
     const json_t *references = json_object_get(relation, "references");
     const char *rule = dr_json_get_text(relation, "on_delete");
-    const char *name;
-    json_t *value;
     struct family_link l = {.parent = parent,
                             .child = need_table(m, dr_json_get_text(relation, "table")),
                             .action = FAMILY_DELETE,
@@ -306,8 +304,7 @@ static void add_relation(struct family_model *m, struct family_table *parent,
             l.child->shown, parent->shown, l.child->shown, parent->shown);
         return;
     }
-    json_object_foreach((json_t *)l.when_values, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, l.when_values) {
         l.when = dr_sql_format(&db->x, "%s AND %s", l.when,
                                family_has_value(db, l.child, name, json_string_value(value)));
     }

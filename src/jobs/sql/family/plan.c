@@ -46,8 +46,7 @@ static void add_tree(struct dr_plan *p, json_t *tree)
                      tree, &text);
     p->about = dr_plan_take_text(p, &text);
     p->is_described_by_scope = true;
-    for (size_t i = 0; i < json_array_size(tree); i++) {
-        const json_t *line = json_array_get(tree, i);
+    DR_JSON_EACH (line, tree) {
         if (dr_json_get_text(line, "advice") != NULL) {
             dr_warn(p->warnings, DR_WARN_CHILD_NEEDS_INDEX,
                     "each batch may read all of %s; this index would help: %s;",
@@ -62,10 +61,7 @@ static void add_tables(struct dr_plan *p, const json_t *tree)
     DR_AUTO(json) json_t *tables = dr_plan_sum_by_table(tree);
     struct dr_str text = {0};
     size_t count = 0;
-    const char *table;
-    json_t *rows;
-    json_object_foreach(tables, table, rows)
-    {
+    DR_JSON_MEMBERS (table, rows, tables) {
         if (++count <= TABLES_NAMED_MAX) {
             dr_str_addf(&text, "%s%s of %s", count > 1 ? ", " : "",
                         dr_plan_count_text(p, (uint64_t)json_integer_value(rows)), table);

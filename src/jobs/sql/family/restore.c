@@ -42,8 +42,7 @@ static void add_relations(struct family_restorer *x, struct dr_sql_load *request
 {
     struct dr_sql_foreign_key *k = family_alloc(x->db, json_array_size(x->links), sizeof *k);
     request->relation = k;
-    for (size_t i = 0; i < json_array_size(x->links); i++) {
-        const json_t *link = json_array_get(x->links, i);
+    DR_JSON_EACH (link, x->links) {
         const json_t *child = json_object_get(link, "child");
         const json_t *parent = json_object_get(link, "parent");
         if (!dr_json_get_flag(link, "enforced") && !dr_json_get_flag(link, "resets") &&

@@ -177,10 +177,7 @@ static bool note_resets(struct family_run *r, const struct family_entry *e)
 
 static bool has_reset_and_deleted_rows(const struct family_state *s)
 {
-    const char *table;
-    json_t *count;
-    json_object_foreach(s->changed, table, count)
-    {
+    DR_JSON_MEMBERS (table, count, s->changed) {
         if (json_object_get(s->deleted, table) != NULL) {
             return true;
         }
@@ -200,16 +197,13 @@ static uint64_t difference(uint64_t a, uint64_t b)
 static void list_gap(struct family_run *r, const json_t *after)
 {
     const struct family_walk *w = &r->walk;
-    const char *table;
-    json_t *count;
     uint64_t rows = difference(w->done, dr_json_get_count(after, "done"));
     if (rows == 0 && w->state != NULL) {
         rows = difference(family_state_progress(w->state), family_state_progress(after));
     } else if (rows == 0) {
         rows = w->has_damage && dr_json_get_flag(after, "begun");
     } else if (w->state != NULL) {
-        json_object_foreach(json_object_get(w->state, "deleted"), table, count)
-        {
+        DR_JSON_MEMBERS (table, count, json_object_get(w->state, "deleted")) {
             uint64_t own = difference((uint64_t)json_integer_value(count),
                                       dr_json_get_count(json_object_get(after, "deleted"), table));
             if (own > 0 && own <= rows) {

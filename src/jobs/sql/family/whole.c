@@ -63,14 +63,10 @@ static void note_children(struct family_db *db, const char *schema, const char *
 static json_t *find_linked(struct family_db *db, const char *schema, struct links *l)
 {
     json_t *linked = json_array();
-    const char *name;
-    json_t *rows;
-    json_object_foreach(l->wanted, name, rows)
-    {
+    DR_JSON_MEMBERS (name, rows, l->wanted) {
         note_children(db, schema, name, l);
     }
-    json_object_foreach(l->wanted, name, rows)
-    {
+    DR_JSON_MEMBERS (name, rows, l->wanted) {
         bool is_parent = json_object_get(l->parents, name) != NULL;
         bool is_child = json_object_get(l->children, name) != NULL;
         bool is_keyless = json_object_get(l->keyless, name) != NULL && json_integer_value(rows) > 0;

@@ -88,8 +88,7 @@ static json_int_t ask(struct family_db *db, const json_t *witness, const char *l
 
 void family_witness_complete(struct family_run *r)
 {
-    for (size_t i = 0; i < json_array_size(r->frame.witnesses); i++) {
-        const json_t *witness = json_array_get(r->frame.witnesses, i);
+    DR_JSON_EACH (witness, r->frame.witnesses) {
         if (json_integer_value(json_array_get(witness, 1)) < 0) {
             (void)json_integer_set(json_array_get(witness, 1), ask(&r->db, witness, ""));
         }
