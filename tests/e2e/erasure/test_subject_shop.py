@@ -402,6 +402,20 @@ def an_erased_person_does_not_return_under_another_name(shop):
 
 
 @case
+def an_erased_person_does_not_return_under_the_name_from_before_a_reshard(shop):
+    target = ("--url", shop.qdrant.url, "--collection", "notes", "--yes")
+    shop.qdrant.call("PUT", "/collections/notes", {"vectors": {"size": 2, "distance": "Dot"}})
+    put_points(shop, {1: {"u": "ann", "old": True}, 2: {"u": "bob", "old": True}, 3: {"u": "ann"}}, "notes")
+    write_map(shop, "  notes_live: {store: search, find: {u: id}}")
+    shop.run("qdrant", "purge", *target, "--filter", '{"must": [{"key": "old", "match": {"value": true}}]}')
+    shop.run("qdrant", "reshard", *target, "--alias", "notes_live", "--shards", "2", "--writes-stopped", "--hold", "0")
+    shop.run("subject", "erase", "id=ann", "--yes")
+    shop.run("subject", "finalize", "3", "--yes")
+    shop.run("rollback", "1", "--yes")
+    assert [n for _, n in shop.qdrant.points("notes_live")] == [2]
+
+
+@case
 def a_new_field_of_a_masked_document_needs_a_review_although_the_sample_lacks_it(shop):
     shop.documents.insert("club", "members", [
         {"_id": n, "nick": "x", "seen": {f"{n}": 1}, **({"home": [{"door": 1}]} if n == 150 else {})}
