@@ -90,8 +90,8 @@ struct listing {
 static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct listing *l = arg;
-    l->open += e->state == DR_ERASURE_OPEN;
-    l->overdue += dr_erasure_is_overdue(e, dr_wall_now());
+    l->open += dr_erasure_is_open(l->queue, e);
+    l->overdue += dr_erasure_is_overdue(l->queue, e);
     if (e->op_id > 0 && e->op_id < l->before && (int64_t)json_array_size(l->erasures) < l->limit) {
         dr_json_push(&l->erasures, dr_erasure_json(l->queue, e));
     }

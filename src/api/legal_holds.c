@@ -18,6 +18,9 @@ enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_add_legal_hold(struct dr_call *c, struct dr_err *err)
 {
+    if (json_object_get(c->json, "map") != NULL) {
+        return dr_fail(err, DR_INPUT, "body.map: a hold uses the daemon's map; leave it out");
+    }
     DR_TRY(dr_api_begin_plan(c->api, err));
     c->error_source = DR_AT_STORE;
     c->status = MHD_HTTP_OK;

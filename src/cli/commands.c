@@ -13,6 +13,7 @@
 #include "cli/policy_cmd.h"
 #include "cli/subject_cmd.h"
 #include "engine/option_shared.h"
+#include "engine/privacy/subject/map.h"
 
 enum { FORM_WORDS_MAX = 32 };
 
@@ -594,7 +595,8 @@ static const struct dr_command other_commands[] = {
      "columns and references to MAP.reviewed. If the check has other findings, it writes nothing "
      "and exits with 13 (docs/guides/erasure.md).",
      dr_cli_subject_review_options, .action = dr_cli_subject_review, .reach.why_local = drafts},
-    {"legal-hold add", "NAME", 1, 1, "keep chosen items from every deletion",
+    {"legal-hold add", "NAME [IDENTITY=VALUE...]", 1, 1 + DR_SUBJECT_IDENTITIES_MAX,
+     "keep chosen items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "
      "deletes or masks them, their parents stay, and archives that may contain them do not expire.",
      .action = dr_cli_legal_add, .reach = {DR_WAY_SENT, DR_ROLE_HOLDS, .is_heavy = true}},

@@ -29,6 +29,8 @@ const struct dr_option dr_cli_replay_options[] = {
     DR_OPTION_MAP,
     {"since", "DATE", "when the backup was taken; earlier erasures are not repeated", DR_OPT_TEXT,
      .key = "since"},
+    {"finish", "OP", "only erase what legal holds kept from this erasure", DR_OPT_U64,
+     .key = "finish"},
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
     {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS,
      .key = "archive_days"},

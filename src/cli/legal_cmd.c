@@ -7,7 +7,9 @@
 #include "base/words.h"
 #include "engine/expiry/erasures.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/option_shared.h"
 #include "engine/plan/columns.h"
+#include "engine/privacy/subject/subject.h"
 #include "engine/queue/shared.h"
 #include "engine/request/paths.h"
 #include "store/description.h"
@@ -15,7 +17,8 @@
 /* A help text that begins with a colon gets the stores that take the option in front of it. */
 static struct dr_option add_options[] = {
     {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,
-     .key = "store", .is_required = true, .is_url = true},
+     .key = "store", .is_url = true},
+    DR_OPTION_MAP,
     {"reason", "TEXT", "why the items must be kept, for the record", DR_OPT_TEXT, .key = "reason",
      .is_required = true, .shown_as = "note"},
     {"database", "NAME", "the database or schema; without a table, all of it is held", DR_OPT_TEXT,
@@ -68,10 +71,14 @@ const struct dr_option *dr_cli_legal_add_options(void)
 
 static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_err *err)
 {
-    if (url == NULL || !dr_args_has(c->args, "reason")) {
+    const bool is_missing = url == NULL && c->word_count == 1;
+    if (is_missing || !dr_args_has(c->args, "reason")) {
         return dr_fail(err, DR_USAGE,
                        "drover legal-hold add needs --%s; see drover help legal-hold add",
-                       url == NULL ? "url" : "note");
+                       is_missing ? "url or a person" : "note");
+    }
+    if (url != NULL && (c->word_count > 1 || dr_args_has(c->args, "map"))) {
+        return dr_fail(err, DR_USAGE, "with --url, a hold takes one name, and no person or --map");
     }
     if (c->served != NULL && dr_url_is_relative(url)) {
         return dr_fail(err, DR_USAGE, "with a daemon, --url needs an absolute path on its machine");
@@ -120,6 +127,14 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
     }
     DR_TRY(check_address(c, dr_args_text(c->args, "url", NULL), err));
     DR_TRY(dr_cli_add_options(c, request, err));
+    if (c->word_count > 1) {
+        DR_AUTO(json) json_t *words = NULL, *person = NULL;
+        DR_TRY(dr_cli_take_words(c, &words, err));
+        (void)json_array_remove(words, 0);
+        DR_TRY(dr_subject_people_given(words, NULL, &person, err));
+        (void)json_object_update_new(request, json_pack("{s:O, s:s*}", "person", person, "map",
+                                                        dr_args_text(c->args, "map", NULL)));
+    }
     DR_TRY(open_state(c, err));
     c->error_source = DR_AT_STORE;
     DR_TRY(dr_legal_hold_add(c->queue, request, c->who, &record, err));

@@ -233,7 +233,9 @@ static enum dr_code tell_ops(const struct ops_look *l, struct dr_health_report *
         {"owner_missing", true, l->ownerless_count, l->ownerless,
          "no process is working on this data folder: start drover serve, or drover run OPERATION"},
         {"failed_operations", true, l->failed_count, l->failed,
-         "fix the cause, then drover quarantine retry OPERATION, or drover rollback OPERATION"},
+         "if the tables have changed since the plan, drover stop OPERATION and run its job or "
+         "policy again; otherwise fix the cause, then drover quarantine retry OPERATION, or drover "
+         "rollback OPERATION"},
         {"rollback_failures", true, l->rollback_count, l->rollbacks,
          "fix the cause, then drover quarantine retry OPERATION"},
         {"incomplete_rollbacks", true, l->incomplete_count, l->incomplete,

@@ -32,6 +32,9 @@ DR_MUST enum dr_code dr_findings_of_protect(const struct dr_job_rules *rules,
 /* health_erasures.c */
 DR_MUST enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report *r,
                                              struct dr_err *err);
+/* Starts the rest of each held erasure if a hold was released after *tried_at, and advances that.
+ */
+void dr_finish_erasures(const struct dr_scheduler_config *c, dr_wall_ms *tried_at);
 /* health_holds.c */
 DR_MUST enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores,
                                           struct dr_health_report *r, struct dr_err *err);

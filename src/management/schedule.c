@@ -9,7 +9,8 @@
 #include "base/bell.h"
 #include "base/mem.h"
 #include "engine/queue/daemons.h"
-#include "management/health.h"
+#include "engine/queue/legal_holds.h"
+#include "management/health_private.h"
 #include "obs/metrics.h"
 #include "tables/health/manticore.h"
 
@@ -41,6 +42,8 @@ struct dr_scheduler {
     pthread_t thread;
     struct dr_bell bell; /* closed to stop the thread */
     bool has_led;
+    int64_t holds_seen; /* the stamp of the legal holds, as this process knew them */
+    dr_wall_ms finished_at;
     dr_mono_ms next_mono[ROUNDS]; /* HEALTH, QUORUM, CLUSTERS */
     dr_wall_ms next_wall[ROUNDS]; /* DAILY, WEEKLY */
 };
@@ -384,6 +387,7 @@ static void do_round(struct dr_scheduler *t, enum round round)
 {
     switch (round) {
     case HEALTH:
+        dr_finish_erasures(&t->config, &t->finished_at);
         look(t);
         return;
     case QUORUM:
@@ -435,6 +439,11 @@ static void *scheduler_main(void *arg)
 {
     struct dr_scheduler *t = arg;
     while (dr_bell_wait(&t->bell, wait_ms_of(t))) {
+        const int64_t holds = dr_queue_legal_watch(t->config.queue)->compared;
+        if (holds != t->holds_seen && dr_queue_is_leader(t->config.queue)) {
+            t->holds_seen = holds;
+            dr_finish_erasures(&t->config, &t->finished_at);
+        }
         for (int r = 0; r < ROUNDS && dr_bell_wait(&t->bell, 0); r++) {
             if (is_due(t, (enum round)r)) {
                 try_round(t, (enum round)r);

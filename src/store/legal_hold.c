@@ -58,7 +58,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
     }
     json_object_foreach(stored, key, value)
     {
-        if (!dr_is_listed(key, store->holds->keys)) {
+        if (!dr_is_listed(key, store->holds->keys) && strcmp(key, "own") != 0) {
             return dr_fail(err, DR_INPUT, "\"%s\" does not apply to %s; a hold there takes: %s",
                            key, s->shown_url, store->holds->keys);
         }
@@ -67,6 +67,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
     struct dr_legal_hold hold = {.arena = arena, .archived = archived, .is_exact = true};
     dr_legal_hold_read(&hold, stored);
     DR_TRY(s->ops->legal->examine(s->impl, &hold, out, err));
+    hold.is_exact = !hold.is_strict || out->undecided == 0;
     return json_object_update_new(stored, dr_legal_hold_json(&hold)) == 0 ? DR_OK
                                                                           : dr_fail_text(err);
 }

@@ -29,7 +29,7 @@ struct dr_legal_hold {
 
     /* Only SQL stores use the rest, which sql/legal/README.md explains. */
     bool with_children, has_children, is_sharded, is_partitioned, is_tree;
-    bool is_child, is_later, is_again;
+    bool is_child, is_later, is_again, is_strict, is_erasing;
     const char *own, *held, *moving, *zone, *path, *nulls, *parts, *newest, *sample, *sample_keys;
     struct dr_legal_list columns, pinned, copies;
     struct dr_legal_hold *next_child; /* a chain from the hold through its dependent tables */
@@ -40,6 +40,7 @@ struct dr_legal_holds {
     struct dr_legal_hold *first; /* NULL: there are none */
     json_t *stored;              /* what they were read from, for another handle */
     bool is_inverted;            /* for a count: select only what is held */
+    bool is_erasing;             /* the list was made for a part of an erasure */
     int64_t version;             /* the engine's, of the list */
 };
 

@@ -25,7 +25,8 @@ static const struct field {
     {"oid", TEXT, AT(oid)}, {"parts", TEXT, AT(parts)}, {"newest", TEXT, AT(newest)},
     {"nulls", TEXT, AT(nulls)}, {"pinned", LIST, AT(pinned)}, {"sample", TEXT, AT(sample)},
     {"copies", LIST, AT(copies)}, {"sample_keys", TEXT, AT(sample_keys)},
-    {"sharded", FLAG, AT(is_sharded)}, {"is_exact", FLAG, AT(is_exact)}, {0}};
+    {"sharded", FLAG, AT(is_sharded)}, {"is_exact", FLAG, AT(is_exact)},
+    {"is_strict", FLAG, AT(is_strict)}, {"is_erasing", FLAG, AT(is_erasing)}, {0}};
 /* clang-format on */
 
 void dr_legal_list_add(struct dr_legal_list *list, const char *text)
@@ -59,6 +60,8 @@ void dr_legal_hold_read(struct dr_legal_hold *hold, const json_t *stored)
         struct dr_legal_hold child = {.arena = hold->arena,
                                       .name = hold->name,
                                       .is_certain = hold->is_certain,
+                                      .is_strict = hold->is_strict,
+                                      .is_erasing = hold->is_erasing,
                                       .is_child = true,
                                       .next_child = hold->next_child};
         dr_legal_hold_read(&child, json_array_get(children, i));

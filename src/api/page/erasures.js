@@ -20,12 +20,12 @@ const needsPerson = ({state, status, overdue}) => overdue || status === 'rollbac
 const row = (erasure, note) => [
   h('div.name', operationLink(erasure.operation, note ? h('bdi', note) : undefined),
     h('small', joined([note && `#${erasure.operation}`, erasure.people === 1 ? '1 person' : `${count(erasure.people)} people`]))),
-  h('div', badge(erasure.state === 'open' ? erasure.status ?? 'open' : erasure.state), erasure.state === 'done' && erasure.waits_because && h('small', erasure.waits_because),
+  h('div', badge(erasure.state === 'open' && erasure.status !== 'done' ? erasure.status ?? 'open' : erasure.state), erasure.status === 'done' && erasure.waits_because && h('small', erasure.waits_because),
     erasure.caveat && h('small.warn', erasure.caveat)),
   when(erasure.received_at),
   due(erasure),
   erasure.final_at && h('div', when(erasure.final_at), erasure.state === 'done' && h('small', 'can be rolled back until then')),
-  ['done', 'final'].includes(erasure.state) && button('Certificate', () => saveCertificate(erasure.operation)),
+  (erasure.status === 'done' || erasure.state === 'final') && button('Certificate', () => saveCertificate(erasure.operation)),
 ];
 
 export function erasuresView({query, signal}) {

@@ -104,7 +104,10 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
     }
     if (e->state != DR_ERASURE_OPEN) {
         DR_TRY(each_of_family(q, e->op_id, guard_archive, NULL, err));
-        return guard_evidence(q, e, err);
+        DR_TRY(guard_evidence(q, e, err));
+        DR_AUTO(json) json_t *rest = NULL; /* a person may accept a doubt, but not held items */
+        DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
+        return dr_json_get_integer(rest, "held") > 0 ? dr_erasure_check_work(q, e, err) : DR_OK;
     }
     DR_TRY(dr_queue_op(q, e->op_id, &op, err));
     return dr_fail(err, DR_REFUSED,
@@ -203,18 +206,18 @@ struct succession {
 };
 
 /* An identity's name has no dot. */
-static bool has_all_identities(const struct tombstones *m, const struct tombstones *other)
+int64_t erasure_count_common(const struct tombstones *m, const struct tombstones *other)
 {
-    size_t count = 0;
+    int64_t count = 0;
     DR_EACH_SET (set, &other->sets) {
         DR_EACH_MEMBER (hash, strchr(set->name, '.') == NULL ? set : NULL) {
             count++;
             if (!erasure_sets_have(&m->sets, set->name, hash.text)) {
-                return false;
+                return -1;
             }
         }
     }
-    return count > 0;
+    return count;
 }
 
 static bool is_half_removed(struct dr_queue *q, int64_t op_id)
@@ -234,7 +237,7 @@ static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struc
         return DR_OK;
     }
     DR_TRY(tombstones_add(s->queue, e, false, &other, err));
-    if (has_all_identities(s->tombstones, other) && tombstones_cover(s->tombstones, other) &&
+    if (erasure_count_common(s->tombstones, other) > 0 && tombstones_cover(s->tombstones, other) &&
         dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why) != DR_OK &&
         (why.code != DR_REFUSED || is_half_removed(s->queue, e->op_id))) {
         return dr_fail(err, why.code, "%s", why.msg);
@@ -310,7 +313,8 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
         return DR_OK;
     }
     DR_TRY(dr_queue_op(s->queue, e->op_id, &op, err));
-    if (dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED) {
+    if (dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED ||
+        (!e->is_closing && dr_erasure_is_open(s->queue, e))) {
         return DR_OK; /* the list and health say why it waits */
     }
     enum dr_code rc = x->is_dry_run ? DR_OK : close_erasure(s->queue, e, &r, &failure);

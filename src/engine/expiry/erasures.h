@@ -14,10 +14,25 @@ DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t 
                                                dr_erasure_person_visit visit, void *arg,
                                                struct dr_err *err);
 
+/* If items may be left that holds kept from an erasure, *out is the certificate of the last attempt
+ * at them, and otherwise NULL. Release it. */
+DR_MUST enum dr_code dr_erasure_read_rest(struct dr_queue *q, const struct dr_erasure *e,
+                                          json_t **out, struct dr_err *err);
+/* Records `e`, whose certificate is `facts`, in the earlier erasures whose work it has continued.
+ */
+DR_MUST enum dr_code dr_erasure_note_attempt(struct dr_queue *q, const struct dr_erasure *e,
+                                             const json_t *facts, struct dr_err *err);
+json_int_t dr_erasure_count_at(const json_t *facts, const char *place, const char *count);
+#define DR_ERASURE_JOB                                                                             \
+    "archive/op-%lld/job.json" /* the document with a held erasure's sealed job */
+
 /* --- showing ---------------------------------------------------------------------------------- */
 
-/* Whether it is still open after its due date. Pure. */
-bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now);
+/* DR_REFUSED, with the remedy, if its operation is done and it still has work left. */
+DR_MUST enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *e,
+                                           struct dr_err *err);
+bool dr_erasure_is_open(struct dr_queue *q, const struct dr_erasure *e); /* also with work left */
+bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e); /* and open */
 
 /* {"operation", "state", "status", "people", "received_at", "due_at", "done_at", "final_at",
  * "overdue", "waits_because", "held", "caveat"}. `status` is the operation's, `final_at` lies ahead
@@ -28,8 +43,7 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
  * erasures of that person. */
 DR_MUST enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t **out,
                                      struct dr_err *err);
-/* No later run makes up for an erasure, as one does for a policy. So the record of a released legal
- * hold gets "warnings" with the erasures that have left held items since it was added. */
+/* Gives the record of a released legal hold "warnings" with the erasures that wait for one. */
 void dr_erasure_remind(struct dr_queue *q, json_t *hold);
 
 /* The hashes of all erasures that are done, with their keys. An import takes them as final, and

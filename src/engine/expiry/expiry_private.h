@@ -5,6 +5,9 @@
 #include "engine/expiry/erasures.h"
 #include "engine/privacy/erasure/trace.h"
 
+/* The number of identities in `other` if `m` has them all, and otherwise -1. */
+int64_t erasure_count_common(const struct tombstones *m, const struct tombstones *other);
+
 /* ---- emptied.c ---- */
 
 DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstones *tombstones,

@@ -2,7 +2,6 @@
 /* Shows erasures, and copies their hashes out of the state and into it. No state; any thread. */
 #include <string.h>
 
-#include "base/date.h"
 #include "base/json_build.h"
 #include "base/version.h"
 #include "engine/archive_registry/certificate.h"
@@ -22,9 +21,14 @@ static const char *state_name(enum dr_erasure_state state)
     return names[state];
 }
 
-bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now)
+bool dr_erasure_is_open(struct dr_queue *q, const struct dr_erasure *e)
 {
-    return e->state == DR_ERASURE_OPEN && e->due_at < now;
+    return e->state == DR_ERASURE_OPEN || dr_erasure_check_work(q, e, NULL) != DR_OK;
+}
+
+bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e)
+{
+    return e->due_at < dr_queue_now(q) && dr_erasure_is_open(q, e);
 }
 
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
@@ -32,8 +36,11 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     struct dr_op op;
     struct dr_err why = {0};
     const bool has_op = e->op_id != 0 && dr_queue_op(q, e->op_id, &op, NULL) == DR_OK;
+    const bool has_work = dr_erasure_check_work(q, e, &why) != DR_OK;
+    const bool is_done = erasure_is_done(e) && !has_work;
     bool is_waiting =
-        e->state != DR_ERASURE_ROLLED_BACK && dr_erasure_check_final(q, e, &why) == DR_REFUSED;
+        (e->state != DR_ERASURE_ROLLED_BACK && dr_erasure_check_final(q, e, &why) == DR_REFUSED) ||
+        has_work;
     if (!is_waiting && e->is_closing && !e->is_closed) {
         is_waiting = true;
         (void)dr_fail(&why, DR_REFUSED,
@@ -52,17 +59,20 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
                  ? json_sprintf("%s did not come back%s",
                                 dr_show_items(&op, dr_show_not_restored(&op), items),
                                 e->is_closed ? ", and the archives are gone" : "")
+             : is_done && json_object_get(facts, "finished_by") != NULL
+                 ? json_sprintf("for its held items, see operation %lld",
+                                dr_json_get_integer(facts, "finished_by"))
                  : json_incref(caveat);
     json_t *j = json_object();
     dr_json_put(&j, "operation", e->op_id != 0 ? json_integer(e->op_id) : json_null());
-    dr_json_put(&j, "state", json_string(state_name(e->state)));
+    dr_json_put(&j, "state", json_string(state_name(has_work ? DR_ERASURE_OPEN : e->state)));
     dr_json_put(&j, "status", has_op ? json_string(dr_op_status_name(op.status)) : json_null());
     dr_json_put(&j, "people", json_integer((json_int_t)e->people));
     dr_json_put(&j, "received_at", dr_json_time(e->received_at));
     dr_json_put(&j, "due_at", dr_json_time(e->due_at));
-    dr_json_put(&j, "done_at", dr_json_time(erasure_is_done(e) ? e->done_at : 0));
-    dr_json_put(&j, "final_at", dr_json_time(erasure_is_done(e) ? e->final_at : 0));
-    dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(e, dr_queue_now(q))));
+    dr_json_put(&j, "done_at", dr_json_time(is_done ? e->done_at : 0));
+    dr_json_put(&j, "final_at", dr_json_time(is_done ? e->final_at : 0));
+    dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(q, e)));
     dr_json_put(&j, "waits_because", is_waiting ? dr_show_text_json(why.msg) : json_null());
     dr_json_put(&j, "held", json_integer(held));
     dr_json_put(&j, "caveat", caveat != NULL ? caveat : json_null());
@@ -199,23 +209,16 @@ enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t 
     return rc;
 }
 
-struct reminder {
-    struct dr_queue *queue;
-    dr_wall_ms since;
-    json_t *warnings;
-};
-
 static enum dr_code remind(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
-    struct reminder *r = arg;
-    DR_AUTO(json) json_t *facts = NULL;
-    struct dr_err ignored = {0};
-    if (erasure_is_done(e) && e->op_id != 0 && e->done_at >= r->since &&
-        dr_certificate_read(r->queue, e->op_id, &facts, &ignored) == DR_OK &&
-        dr_json_get_integer(facts, "held") > 0) {
-        dr_json_push(&r->warnings, json_sprintf("erasure %" PRId64 " has left items because of "
-                                                "legal holds; erase its people again",
-                                                e->op_id));
+    struct listing *l = arg;
+    DR_AUTO(json) json_t *rest = NULL;
+    DR_TRY(dr_erasure_read_rest(l->queue, e, &rest, err));
+    if (dr_json_get_integer(rest, "held") > 0) {
+        dr_json_push(&l->list,
+                     json_sprintf("erasure %" PRId64 " has left items under legal holds; finish it "
+                                  "with drover subject replay --finish %" PRId64,
+                                  e->op_id, e->op_id));
     }
     return DR_OK;
 }
@@ -223,15 +226,13 @@ static enum dr_code remind(void *arg, const struct dr_erasure *e, struct dr_err 
 /* The hold is released by now, so a failure is only a warning too. */
 void dr_erasure_remind(struct dr_queue *q, json_t *hold)
 {
-    struct dr_date added = {0};
     struct dr_err why = {0};
-    (void)dr_parse_date(dr_json_get_string(hold, "added_at"), &added);
-    struct reminder r = {q, added.seconds * DR_SECOND_MS, json_array()};
+    struct listing r = {q, .list = json_array()};
     if (dr_queue_each_erasure(q, 0, remind, &r, &why) != DR_OK) {
-        dr_json_push(&r.warnings, json_string("erasures could not be checked for held items; see "
-                                              "drover subject list"));
+        dr_json_push(&r.list, json_string("erasures could not be checked for held items; see "
+                                          "drover subject list"));
     }
-    (void)json_object_set_new(hold, "warnings", r.warnings);
+    (void)json_object_set_new(hold, "warnings", r.list);
 }
 
 /* ---- a copy outside the state ---- */

@@ -56,7 +56,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
 {
     struct dr_job_rules rules = {0};
     enum dr_error_source error_source = DR_AT_NOTHING;
-    *out = (struct dr_prepared){0};
+    const bool is_erasing = out->is_erasing;
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue) &&
         dr_logins_have_password(job)) {
         return dr_fail(err, DR_REFUSED,
@@ -73,6 +73,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     }
     DR_TRY(dr_job_parse(&rules, copy, "job", out, err));
     out->parent_id = parent_id;
+    out->is_erasing = is_erasing;
     out->request->is_preview = purpose == TO_PREVIEW;
     out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
     dr_sqldb_catalog_begin();
@@ -197,7 +198,7 @@ static enum dr_code confirm_store(const struct call *c, const json_t *job,
 static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
                                 json_t **summary_out, struct dr_err *err)
 {
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_AUTO(prepared) struct dr_prepared p = {.is_erasing = dr_uid_is_private(c->lease->op_uid)};
     DR_AUTO(json) json_t *tuning = NULL;
     DR_AUTO(free) char *text = NULL;
     DR_TRY(dr_queue_texts(c->queue, c->lease->op_id, NULL, NULL, &text, err));

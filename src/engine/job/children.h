@@ -26,7 +26,7 @@ struct dr_child {
 int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child);
 
 /* Plans `job` as its step would, for a parent's own plan. Only reads; blocks. Release *out with
- * dr_prepared_fini, also on failure. */
+ * dr_prepared_fini, also on failure. It must be zeroed, except for `is_erasing`. */
 DR_MUST enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
                                       struct dr_prepared *out, struct dr_err *err);
 

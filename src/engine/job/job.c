@@ -95,7 +95,8 @@ static enum dr_code open_session(const struct dr_context *context, struct dr_pre
         DR_TRY(dr_legal_hold_compare(context->queue, err));
     }
     if (context != NULL && p->session.store != NULL) {
-        DR_TRY(dr_legal_hold_apply(context->queue, r->store_url, p->session.store, err));
+        DR_TRY(dr_legal_hold_apply_for(context->queue, r->store_url, p->is_erasing,
+                                       p->session.store, err));
     }
     return dr_legal_hold_guard_session(&p->session, err);
 }

@@ -22,6 +22,7 @@ struct dr_prepared {
     struct dr_plan *plan;
     const char *archive_url; /* the context's, if the operation needs it */
     int64_t parent_id;       /* of a child that is planned in order to run, or 0 */
+    bool is_erasing;         /* it is a part of an erasure */
 };
 
 /* Parses `job` with the configuration's defaults, then guards, surveys and plans. Only reads;

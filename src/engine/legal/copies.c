@@ -148,6 +148,12 @@ static enum dr_code fill_copy_location(const struct dr_queue *q, const struct co
                 return s->confirmed == NULL ? DR_OK : rc;
             }
         }
+        (void)snprintf(strrchr(path, '.'), sizeof ".added", ".added"); /* which names the person */
+        if (dr_json_has_text(row, "store", DR_LEGAL_PERSON) &&
+            dr_json_get_integer(row, "released_ms") != 0 &&
+            dr_set_has_text(&s->sizes, path + strlen(FOLDER))) {
+            (void)s->repository.ops->remove(&s->repository, path, NULL);
+        }
         is_confirmed = is_confirmed || (strcmp(dr_json_get_text(row, "name"), s->confirmed) == 0 &&
                                         strcmp(strrchr(id, '.'), ".added") == 0);
     }

@@ -27,7 +27,7 @@ static void take_active(void *arg, const struct dr_legal_row *row)
 static enum dr_code list_active(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
     *out = json_array();
-    DR_TRY(dr_queue_legal_holds(q, false, take_active, out, err));
+    DR_TRY(legal_each_part(q, take_active, out, err));
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
@@ -259,7 +259,8 @@ enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out
         const json_t *one = json_array_get(active, i);
         json_t *state = json_object();
         (void)json_object_update(state, json_object_get(saved, dr_json_get_text(one, "mark")));
-        dr_json_put(&state, "hold", json_string(dr_json_get_text(one, "name")));
+        const char *name = dr_json_get_text(one, "name");
+        dr_json_put(&state, "hold", json_stringn(name, strcspn(name, "/")));
         if (asks_stores) {
             recount(q, &c, one, &state);
         }

@@ -17,9 +17,10 @@
 struct dr_plan;
 struct dr_session;
 
-/* `request` has "name", "store", "reason" and the keys of a selection. Returns when no batch that
- * was begun without the hold can commit any more. *out is the record, with "warnings". Repeating it
- * is harmless; DR_EXISTS if an active hold of that name selects something else. */
+/* `request` has "name", "store", "reason" and the keys of a selection; or in place of store and
+ * selection "person", and perhaps the path "map". Returns when no batch that was begun without the
+ * hold can commit any more. *out is the record, with "warnings". Repeating it is harmless;
+ * DR_EXISTS if an active hold of that name selects something else. */
 DR_MUST enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
                                        json_t **out, struct dr_err *err);
 /* `reason` may be NULL. DR_NOT_FOUND unless a hold of that name is active. */
@@ -33,6 +34,9 @@ DR_MUST enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, 
  * The engine does this for every plan and every step. After a failure nothing may be deleted. */
 DR_MUST enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url,
                                          struct dr_store *store, struct dr_err *err);
+/* The same for a job that may be a part of an erasure; see `is_strict` in sql/legal/README.md. */
+DR_MUST enum dr_code dr_legal_hold_apply_for(struct dr_queue *q, const char *url, bool is_erasing,
+                                             struct dr_store *store, struct dr_err *err);
 /* A number that changes with the holds. 0 if there has never been one, or `q` is NULL. It first
  * calls dr_legal_hold_compare if the holds or the state's history are new to this process. */
 DR_MUST enum dr_code dr_legal_hold_version(struct dr_queue *q, int64_t *out, struct dr_err *err);

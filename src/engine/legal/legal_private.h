@@ -7,6 +7,12 @@
 
 enum legal_match { LEGAL_OTHER, LEGAL_PERHAPS, LEGAL_SAME };
 
+#define legal_is_person(row) (strcmp((row)->store_url, DR_LEGAL_PERSON) == 0)
+/* Visits the active holds, and for that of a person its parts, which are named NAME/NUMBER. */
+typedef void (*legal_take)(void *arg, const struct dr_legal_row *row);
+DR_MUST enum dr_code legal_each_part(struct dr_queue *q, legal_take take, void *arg,
+                                     struct dr_err *err);
+
 const struct dr_store_holds *legal_rules(const char *url); /* never NULL */
 /* Whether a store, given by its URL and its identity's words, is that of a hold. Pure. */
 enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *url,

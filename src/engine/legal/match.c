@@ -61,9 +61,40 @@ enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *
     return is_proven_other ? LEGAL_OTHER : LEGAL_PERHAPS;
 }
 
+struct expansion {
+    legal_take take;
+    void *arg;
+};
+
+/* A person's record without parts is passed on as it is, and counts as damaged. */
+static void expand(void *arg, const struct dr_legal_row *row)
+{
+    const struct expansion *x = arg;
+    DR_AUTO(json) json_t *whole = legal_is_person(row) ? json_loads(row->selection, 0, NULL) : NULL;
+    if (dr_json_get_length(whole, "parts") == 0) {
+        x->take(x->arg, row);
+    }
+    for (size_t i = 0; i < dr_json_get_length(whole, "parts"); i++) {
+        const json_t *part = json_array_get(json_object_get(whole, "parts"), i);
+        DR_AUTO(free)
+        char *name = dr_asprintf("%s/%lld", row->name, dr_json_get_integer(part, "number"));
+        x->take(x->arg, &(struct dr_legal_row){name, dr_json_get_string(part, "store"),
+                                               dr_json_get_string(part, "identity"),
+                                               dr_json_get_string(part, "selection"),
+                                               .items = dr_json_get_count(part, "items"),
+                                               .added_at = row->added_at});
+    }
+}
+
+enum dr_code legal_each_part(struct dr_queue *q, legal_take take, void *arg, struct dr_err *err)
+{
+    return dr_queue_legal_holds(q, false, expand, &(struct expansion){take, arg}, err);
+}
+
 struct search {
     const char *url, *identity;
     json_t *found;
+    bool is_erasing;
 };
 
 /* A selection that cannot be read ends the list. */
@@ -72,33 +103,42 @@ static void take_match(void *arg, const struct dr_legal_row *row)
     struct search *s = arg;
     char when[WHEN_BYTES];
     const enum legal_match match = legal_match_store(row, s->url, s->identity);
-    if (match == LEGAL_OTHER) {
+    if (match == LEGAL_OTHER && !legal_is_person(row)) {
         return;
     }
-    json_t *hold = json_loads(row->selection, 0, NULL);
+    json_t *hold = legal_is_person(row) ? NULL : json_loads(row->selection, 0, NULL);
     if (!dr_identity_shares_word(row->identity, s->identity)) {
         (void)json_object_del(hold, "oid"); /* a restored dump numbers its tables anew */
     }
     dr_json_put(&hold, "name", json_string(row->name));
+    dr_json_put(&hold, "is_erasing", json_boolean(s->is_erasing));
     dr_json_put(&hold, "certain", json_boolean(match == LEGAL_SAME));
     dr_json_put(&hold, "added_at", json_string(dr_wall_text(row->added_at, when, sizeof when)));
     dr_json_push(&s->found, hold);
 }
 
-enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity,
-                            struct dr_legal_holds *out, struct dr_err *err)
+static enum dr_code find_holds(struct dr_queue *q, struct search s, json_t **out,
+                               struct dr_err *err)
 {
-    struct search s = {url, identity, json_array()};
-    enum dr_code rc = dr_queue_legal_holds(q, false, take_match, &s, err);
+    s.found = json_array();
+    enum dr_code rc = legal_each_part(q, take_match, &s, err);
     if (rc == DR_OK && s.found == NULL) {
         rc = dr_fail(err, DR_CORRUPT, "a stored selection is damaged");
     }
     if (rc != DR_OK) {
         dr_wrap(err, "the legal holds cannot be read, so nothing is deleted");
     }
-    dr_legal_holds_read(out, rc == DR_OK ? s.found : NULL);
-    json_decref(s.found);
+    *out = s.found;
     return rc;
+}
+
+enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity,
+                            struct dr_legal_holds *out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *list = NULL;
+    DR_TRY(find_holds(q, (struct search){url, .identity = identity}, &list, err));
+    dr_legal_holds_read(out, list);
+    return DR_OK;
 }
 
 static enum dr_code read_version(struct dr_queue *q, bool is_forced, int64_t *out,
@@ -122,24 +162,32 @@ enum dr_code dr_legal_hold_compare(struct dr_queue *q, struct dr_err *err)
     return read_version(q, true, &(int64_t){0}, err);
 }
 
-enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url, struct dr_store *store,
-                                 struct dr_err *err)
+enum dr_code dr_legal_hold_apply_for(struct dr_queue *q, const char *url, bool is_erasing,
+                                     struct dr_store *store, struct dr_err *err)
 {
     struct dr_legal_holds *holds = dr_store_legal_holds(store);
     struct dr_store_identity identity;
-    DR_AUTO(holds) struct dr_legal_holds list = {0};
+    DR_AUTO(json) json_t *list = NULL;
     int64_t version = 0;
     DR_TRY(dr_legal_hold_version(q, &version, err));
-    if (version == holds->version) {
+    if (version == holds->version && is_erasing == holds->is_erasing) {
         return DR_OK;
     }
     if (version > 0) {
         DR_TRY(dr_store_identify(store, NULL, &identity, err));
-        DR_TRY(legal_holds_on(q, url, identity.database, &list, err));
+        DR_TRY(
+            find_holds(q, (struct search){url, identity.database, NULL, is_erasing}, &list, err));
     }
-    dr_store_set_legal_holds(store, list.stored);
+    dr_store_set_legal_holds(store, list);
     holds->version = version;
+    holds->is_erasing = is_erasing;
     return DR_OK;
+}
+
+enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url, struct dr_store *store,
+                                 struct dr_err *err)
+{
+    return dr_legal_hold_apply_for(q, url, false, store, err);
 }
 
 enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, const char *table,

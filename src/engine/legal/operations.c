@@ -57,7 +57,10 @@ enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struc
     }
     p->legal_holds = json_array();
     for (const struct dr_legal_hold *hold = first; hold != NULL; hold = hold->next) {
-        dr_str_addf(&names, "%s%s", hold != first ? ", " : "", hold->name);
+        const size_t bytes = strcspn(hold->name, "/");
+        if (hold->next == NULL || strncmp(hold->name, hold->next->name, bytes + 1) != 0) {
+            dr_str_addf(&names, "%s%.*s", names.len > 0 ? ", " : "", (int)bytes, hold->name);
+        }
         dr_json_push(&p->legal_holds,
                      json_pack("{s:s, s:s}", "name", hold->name, "added_at", hold->added_at));
     }

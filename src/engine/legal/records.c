@@ -9,6 +9,7 @@
 #include "base/words.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/logins.h"
+#include "engine/privacy/subject/subject.h"
 #include "engine/request/paths.h"
 #include "obs/log.h"
 
@@ -30,6 +31,8 @@ static const struct {
                  {"filter", JSON_OBJECT},   {"match", JSON_ARRAY},       {"prefixes", JSON_ARRAY},
                  {"keys", JSON_ARRAY},      {"with_children", JSON_TRUE}};
 enum { SELECTING_COUNT = sizeof selecting / sizeof selecting[0] };
+
+static const char person_text[] = "the places of one person";
 
 /* ---- records ---- */
 
@@ -83,10 +86,12 @@ static void take_record(void *arg, const struct dr_legal_row *row)
         arg, json_pack("{s:s, s:b, s:s, s:o, s:o, s:s, s:I, s:s, s:s, s:s?, s:s?, s:s?}", "name",
                        row->name, "active", is_active, "store", row->store_url, "selection",
                        written_part(selection), "selection_text",
-                       selection == NULL ? json_string("(damaged)") : describe(selection), "reason",
-                       row->reason, "items", (json_int_t)row->items, "added_by", row->added_by,
-                       "added_at", dr_wall_text(row->added_at, added, sizeof added), "released_by",
-                       is_active ? NULL : row->released_by, "released_at",
+                       selection == NULL      ? json_string("(damaged)")
+                       : legal_is_person(row) ? json_string(person_text)
+                                              : describe(selection),
+                       "reason", row->reason, "items", (json_int_t)row->items, "added_by",
+                       row->added_by, "added_at", dr_wall_text(row->added_at, added, sizeof added),
+                       "released_by", is_active ? NULL : row->released_by, "released_at",
                        is_active ? NULL : dr_wall_text(row->released_at, released, sizeof released),
                        "release_reason", row->release_reason[0] ? row->release_reason : NULL));
 }
@@ -156,7 +161,9 @@ enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const c
 
 struct addition {
     json_t *request, *selection;
-    const char *url;
+    const json_t *person; /* or NULL */
+    json_t *earlier;      /* the selections of the active rows with its name */
+    const char *url, *map;
     char shown_url[DR_URL_BYTES];
     struct dr_store_identity identity;
     struct dr_legal_count count;
@@ -232,8 +239,9 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     DR_TRY(dr_logins_record_names(a->request, err));
     DR_TRY(read_query(a->request, err));
     dr_jr_init(&jr, a->request, "legal hold", err);
-    if (!dr_jr_string(&jr, "name", true, &a->row.name) ||
-        !dr_jr_string(&jr, "store", true, &a->url) ||
+    (void)(dr_jr_any(&jr, "person", false, &a->person) ? dr_jr_string(&jr, "map", false, &a->map)
+                                                       : dr_jr_string(&jr, "store", true, &a->url));
+    if (jr.rc != DR_OK || !dr_jr_string(&jr, "name", true, &a->row.name) ||
         !dr_jr_string(&jr, "reason", true, &a->row.reason)) {
         return jr.rc;
     }
@@ -246,7 +254,7 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
                        NAME_BYTES_MAX);
     }
     DR_TRY(check_reason(a->row.reason, err));
-    return read_selection(&jr, a->selection, err);
+    return a->person != NULL ? dr_jr_finish(&jr) : read_selection(&jr, a->selection, err);
 }
 
 static enum dr_code examine_store(struct dr_queue *q, struct dr_store *store, struct addition *a,
@@ -270,6 +278,79 @@ static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_er
     a->row.identity = a->identity.database;
     a->row.items = a->count.items;
     return rc;
+}
+
+static void take_earlier(void *arg, const struct dr_legal_row *row)
+{
+    struct addition *a = arg;
+    if (strcmp(row->name, a->row.name) == 0) {
+        dr_json_push(&a->earlier, json_loads(row->selection, 0, NULL));
+    }
+}
+
+/* Adds a selection with its "store" to a person's hold, unless an earlier row has it. */
+static enum dr_code add_part(struct dr_queue *q, struct addition *a, const json_t *given,
+                             struct dr_err *err)
+{
+    DR_AUTO(json) json_t *asked = json_deep_copy(given), *selection = NULL, *ignored = json_array();
+    json_t *parts = json_object_get(a->selection, "parts");
+    json_int_t number = (json_int_t)json_array_size(parts) + 1;
+    DR_TRY(dr_job_resolve_paths(asked, err));
+    DR_AUTO(json) json_t *url = json_incref(json_object_get(asked, "store"));
+    (void)json_object_del(asked, "store");
+    if (json_object_get(asked, "keys") != NULL) {
+        DR_TRY(dr_json_set(asked, "keys", sorted_names(json_object_get(asked, "keys")), err));
+    }
+    selection = json_copy(asked);
+    struct addition p = {.selection = selection, .url = json_string_value(url)};
+    p.count.warnings = json_object_get(asked, "own") != NULL ? ignored : a->count.warnings;
+    DR_TRY(examine(q, &p, err));
+    a->row.items = a->count.items += p.count.items;
+    for (size_t i = 0; i < json_array_size(a->earlier); i++) {
+        const json_t *old = json_object_get(json_array_get(a->earlier, i), "parts");
+        for (size_t k = 0; k < json_array_size(old); k++, number++) {
+            if (json_equal(json_object_get(json_array_get(old, k), "asked"), asked) &&
+                dr_json_has_text(json_array_get(old, k), "store", p.shown_url)) {
+                return DR_OK;
+            }
+        }
+    }
+    DR_AUTO(free) char *text = dr_json_text_in_order(selection);
+    return dr_json_add(parts,
+                       json_pack("{s:I, s:s, s:s, s:O, s:s, s:I}", "number", number, "store",
+                                 p.shown_url, "identity", p.row.identity, "asked", asked,
+                                 "selection", text, "items", (json_int_t)p.count.items),
+                       err);
+}
+
+/* All parts go into one row, so they are stored, copied and released together. */
+static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struct dr_err *err)
+{
+    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
+    DR_AUTO(json) json_t *people = NULL, *found = NULL;
+    DR_TRY(dr_subject_map_load(a->map, &map, err));
+    DR_TRY(dr_subject_people_read(map, a->person, NULL, &people, err));
+    if (json_array_size(people) != 1) {
+        return dr_fail(err, DR_INPUT, "a hold names one person; give each identity once");
+    }
+    DR_TRY(dr_subject_service()->find(q, map, people, DR_SUBJECT_HOLDS, &found, err));
+    if (dr_json_get_integer(found, "found") != 1 || dr_json_get_length(found, "holds") == 0) {
+        return dr_fail(err, DR_NOT_FOUND, "the map does not find this person, so nothing is held");
+    }
+    DR_TRY(dr_queue_legal_holds(q, false, take_earlier, a, err));
+    const json_t *before = json_object_get(json_array_get(a->earlier, 0), "people");
+    if (!json_equal(before, people)) {
+        (void)json_array_clear(a->earlier);
+    }
+    a->row.earlier = (int64_t)json_array_size(a->earlier);
+    a->row.store_url = DR_LEGAL_PERSON;
+    a->row.identity = "";
+    (void)json_array_extend(a->count.warnings, json_object_get(found, "warnings"));
+    (void)json_object_update_new(a->selection, json_pack("{s:O, s:[]}", "people", people, "parts"));
+    for (size_t i = 0; i < dr_json_get_length(found, "holds"); i++) {
+        DR_TRY(add_part(q, a, json_array_get(json_object_get(found, "holds"), i), err));
+    }
+    return DR_OK;
 }
 
 /* After DR_EXISTS: DR_OK if the active hold is this very one. */
@@ -297,7 +378,8 @@ static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, s
 static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
     DR_AUTO(free) char *selection = dr_json_text_in_order(a->selection);
-    DR_AUTO(json) json_t *shown = describe(a->selection);
+    DR_AUTO(json)
+    json_t *shown = a->person != NULL ? json_string(person_text) : describe(a->selection);
     DR_AUTO(free)
     char *line = shown == NULL ? NULL
                                : dr_asprintf("added legal hold %s on %.*s: %s", a->row.name,
@@ -306,7 +388,7 @@ static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *
     enum dr_code rc = selection == NULL || line == NULL
                           ? dr_fail_text(err)
                           : dr_queue_add_legal_hold(q, &a->row, line, err);
-    return rc == DR_EXISTS ? check_repeat(q, a, err) : rc;
+    return rc == DR_EXISTS && a->person == NULL ? check_repeat(q, a, err) : rc;
 }
 
 /* A step reads the holds after it was leased, and is given back before its next batch if they have
@@ -325,7 +407,7 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
         const json_t *step = json_array_get(steps, i);
         const char *url = dr_json_get_text(step, "store");
         bool is_busy = false;
-        if (dr_url_engine(url) == NULL || legal_is_same_kind(a->url, url)) {
+        if (a->person != NULL || dr_url_engine(url) == NULL || legal_is_same_kind(a->url, url)) {
             rc = dr_queue_is_still_deleting(q, step, &is_busy, err);
         }
         if (!is_busy) {
@@ -360,6 +442,7 @@ static json_t *warnings_of(const struct addition *a)
 static void dr_auto_addition(struct addition *a)
 {
     json_decref(a->request);
+    json_decref(a->earlier);
     json_decref(a->selection);
     json_decref(a->count.warnings);
 }
@@ -406,13 +489,15 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
     DR_AUTO(addition)
     struct addition a = {.request = json_copy((json_t *)request),
                          .selection = json_object(),
+                         .earlier = json_array(),
                          .count.warnings = json_array(),
                          .row.added_by = by};
     *out = NULL;
     DR_TRY(a.request == NULL ? dr_fail_text(err) : read_request(&a, err));
-    DR_TRY(examine(q, &a, err));
     try_compare(q);
-    DR_TRY(keep(q, &a, err));
+    DR_TRY((a.person != NULL ? examine_person : examine)(q, &a, err));
+    const bool is_repeat = a.person != NULL && dr_json_get_length(a.selection, "parts") == 0;
+    DR_TRY(is_repeat ? DR_OK : keep(q, &a, err));
     DR_TRY(await_batches(q, &a, err));
     return copy_and_confirm(q, &a, out, err);
 }

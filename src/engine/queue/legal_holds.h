@@ -4,6 +4,9 @@
 
 #include "engine/queue/queue.h"
 
+#define DR_LEGAL_PERSON                                                                            \
+    "subject:" /* the store of a person's hold; a release empties its selection */
+
 struct dr_legal_row {
     const char *name, *store_url, *identity;
     const char *selection; /* JSON */
@@ -11,6 +14,7 @@ struct dr_legal_row {
     const char *released_by, *release_reason;
     uint64_t items;
     dr_wall_ms added_at, released_at; /* set by the queue; 0: not yet */
+    int64_t earlier; /* when it is added: the active rows of its name, which it extends */
 };
 
 /* Both are durable, and write `line` to the audit. DR_EXISTS if a hold of that name is active. */

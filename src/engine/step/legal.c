@@ -3,6 +3,7 @@
  * change, so that nothing it has read or cached outlives them. Runs on the step's thread. */
 #include <string.h>
 
+#include "archive/keys/keys.h"
 #include "engine/legal/counts.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/step/step_private.h"
@@ -33,7 +34,8 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
         DR_TRY(dr_legal_hold_version(q, &run->legal_version, err));
         return yield_to_add(run, err);
     }
-    const enum dr_code rc = dr_legal_hold_apply(q, run->lease->store_url, s->store, err);
+    const enum dr_code rc = dr_legal_hold_apply_for(
+        q, run->lease->store_url, dr_uid_is_private(run->lease->op_uid), s->store, err);
     run->legal_version = dr_store_legal_holds(s->store)->version;
     DR_TRY(rc);
     DR_TRY(yield_to_add(run, err));

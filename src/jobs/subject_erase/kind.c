@@ -10,8 +10,8 @@
 
 enum { TELLING_DIGITS_MIN = 6 };
 
-static enum dr_code read_map(const json_t *given, const char *name, struct dr_subject_map **out,
-                             struct dr_err *err)
+enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_subject_map **out,
+                              struct dr_err *err)
 {
     if (given == NULL || json_is_string(given)) {
         const char *text = json_string_value(given);
@@ -78,6 +78,9 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     const bool is_stored = dr_jr_u64(jr, "people_count", false, 0, DR_SUBJECT_PEOPLE_MAX, &count);
     (void)dr_jr_object(jr, "known", false, &known);
     (void)dr_jr_bool(jr, "replay", false, &e->is_replay);
+    (void)dr_jr_u64(jr, "finish", false, 1, INT64_MAX, &e->finishes);
+    e->is_replay |= e->finishes != 0;
+    e->job = subject_finish_job(jr->object);
     const bool has_since = dr_jr_date(jr, "since", false, &since);
     (void)dr_jr_any(jr, "people", !is_stored && known == NULL && !e->is_replay, &people);
     (void)dr_jr_string(jr, "identity", false, &identity);
@@ -87,7 +90,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_any(jr, "map_logins", false, &ignored); /* in older stored jobs */
     (void)dr_jr_date(jr, "received", false, &received);
     e->received_ms = received.seconds * DR_SECOND_MS;
-    e->replay_since_ms = since.seconds * DR_SECOND_MS;
+    e->replay_since_ms = e->finishes != 0 ? 0 : since.seconds * DR_SECOND_MS;
     DR_TRY(jr->rc);
     if (e->is_replay ? people != NULL || known != NULL : has_since) {
         return dr_fail(err, DR_INPUT, "\"replay\" takes no people, and \"since\" needs \"replay\"");
@@ -96,7 +99,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
         return make_stored_job(jr->object, count, r, err);
     }
     e->known = e->is_replay ? json_object() : json_incref((json_t *)known);
-    enum dr_code rc = read_map(map, name, &e->map, err);
+    enum dr_code rc = subject_read_map(map, name, &e->map, err);
     if (rc != DR_OK && map == NULL) { /* a client parses too, and only its daemon has the map */
         e->no_map = *err;
         dr_err_clear(err);
@@ -139,6 +142,8 @@ static void release(void *details)
     dr_subject_map_destroy(e->map);
     json_decref(e->people);
     json_decref(e->known);
+    json_decref(e->job);
+    json_decref(e->rest);
     json_decref(e->retired);
     json_decref(e->unreviewed);
     json_decref(e->unmasked);
@@ -181,7 +186,9 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
     subject_archives_search(&s, q, &archives);
     subject_archives_fini(&s, &archives);
     subject_tables_close(&s);
+    json_t *holds = detail == DR_SUBJECT_HOLDS ? subject_holds(&s) : NULL;
     *out = subject_ok(&s) ? subject_search_json(&s) : NULL;
+    (void)json_object_set_new(*out, "holds", holds);
     const enum dr_code rc = subject_have(&s, *out != NULL) ? DR_OK : s.rc;
     if (rc != DR_OK && err != NULL) {
         *err = s.err;

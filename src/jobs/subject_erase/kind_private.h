@@ -35,6 +35,10 @@ struct subject_erasure {
     int64_t received_ms;           /* 0: now */
     bool is_replay;                /* replay.c fills `people` and `known` */
     int64_t replay_since_ms;
+    uint64_t finishes,
+        doubted;        /* the held erasure that it replays; items that it may have missed */
+    json_t *job, *rest; /* see subject_finish_job and dr_erasure_read_rest */
+    bool has_spared;    /* the replay has taken items for a new person's */
     struct subject_search search;
     struct subject_step *step; /* in their order */
     size_t step_count, step_room;
@@ -73,6 +77,17 @@ void subject_review(struct subject_erasure *e);
 /* replay.c */
 enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_context *context,
                                     struct dr_err *err);
+/* finish.c. The first returns what must be saved of a job in order to finish it later. */
+json_t *subject_finish_job(const json_t *job);
+enum dr_code subject_finish_save(struct dr_queue *q, const struct dr_lease *l, const json_t *job,
+                                 struct dr_err *err);
+enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, struct dr_err *err);
+bool subject_finish_is_emptied(const struct subject_search *s, const json_t *rest,
+                               const struct subject_site *site);
+void subject_finish_judge(struct subject_erasure *e);
+json_t *subject_holds(struct subject_search *s); /* holds.c; see DR_SUBJECT_HOLDS */
+enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_subject_map **out,
+                              struct dr_err *err);
 /* plan.c */
 enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err);
 /* verify_plan.c: the commands of the independent search. They contain the people's values. */

@@ -165,6 +165,10 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                   json_object_get(p->facts, "found"), "note", p->request->note, "undo_days",
                   (json_int_t)(p->request->irreversible ? 0 : p->request->archive_days), "sites",
                   sites, "steps", steps);
+    dr_json_put(&command, e->finishes != 0 ? "finish" : "job",
+                e->finishes != 0 ? json_pack("{s:I, s:I}", "finishes", (json_int_t)e->finishes,
+                                             "doubted", (json_int_t)e->doubted)
+                                 : json_incref(e->job));
     dr_json_put(&command, "searches", json_integer((json_int_t)searches));
     dr_json_put(&command, "left_parents", json_incref(s->left_parents));
     dr_json_put(&command, "left_copies", json_incref(s->left_copies));
@@ -238,7 +242,7 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     for (size_t i = 0; i < e->step_count; i++) {
         estimated += e->step[i].estimated;
     }
-    if (e->is_replay && estimated == 0) {
+    if (e->is_replay && estimated == 0 && e->finishes == 0) {
         return DR_OK; /* nobody is back */
     }
     DR_AUTO(free) size_t *chain = find_chains(e);

@@ -12,6 +12,7 @@
 struct walk {
     struct subject_search *search; /* for nobody: it gives the sites and their tables */
     struct dr_recall *recall;
+    const json_t *rest; /* see subject_erasure */
     const struct subject_site *site;
     struct dr_recall_place place;
     struct dr_archived_table table;
@@ -141,6 +142,7 @@ static void walk_site(struct walk *w, const struct subject_site *site, struct er
         }
     }
     w->site = site;
+    w->place.is_emptied = subject_finish_is_emptied(s, w->rest, site);
     if (subject_ok(s) && dr_recall_is_needed(w->recall, &w->place)) {
         (void)subject_check(s, site,
                             site->table != NULL ? walk_table(w, &s->err) : walk_items(w, &s->err));
@@ -227,6 +229,7 @@ static void walk_all(struct walk *w, struct dr_request *r)
                     json_integer((json_int_t)json_array_size(s->people)));
     }
     if (subject_ok(s) && spared > 0) {
+        ((struct subject_erasure *)r->details)->has_spared = true;
         dr_warn(
             r->warnings, DR_WARN_ITEMS_STAY,
             "items that have an identifier of an erased person, but stay because they seem to be "
@@ -241,7 +244,7 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
 {
     struct subject_erasure *e = r->details;
     struct subject_search s = {.map = e->map, .people = e->people, .keeps_connections = true};
-    struct walk w = {.search = &s};
+    struct walk w = {.search = &s, .rest = e->rest};
     bool has_erasures = false;
     if (context != NULL && context->queue != NULL) {
         DR_TRY(dr_queue_has_erasures(context->queue, &has_erasures, err));
@@ -251,7 +254,8 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
                        "no erasure is on record here; name the right data folder, or "
                        "use drover subject import");
     }
-    s.rc = dr_recall_create(context->queue, e->replay_since_ms, &w.recall, &s.err);
+    s.rc = dr_recall_create(context->queue, e->replay_since_ms, (int64_t)e->finishes, &w.recall,
+                            &s.err);
     if (subject_ok(&s)) {
         subject_search_run(&s);
     }

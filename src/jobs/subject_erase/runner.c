@@ -9,6 +9,7 @@
 #include "base/words.h"
 #include "engine/address/address.h"
 #include "engine/archive_registry/certificate.h"
+#include "engine/expiry/erasures.h"
 #include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/stored.h"
@@ -348,6 +349,10 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
         return "NOT VERIFIED. Some lines of the request were refused, because their identifiers "
                "lead to two people. Nothing was erased for those lines.";
     }
+    if (dr_json_get_integer(facts, "doubted") > 0) {
+        return "NOT VERIFIED. Items that were held may remain, because their id or address seems "
+               "to be somebody else's now.";
+    }
     if (c->left_parents > 0) {
         return "NOT VERIFIED. Rows stay that look personal, and that were tied only to the "
                "person's rows. Roll back, add their tables to the map or to \"not_personal\", and "
@@ -391,7 +396,7 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
     }
     if (dr_json_get_integer(facts, "held") > 0) {
         return "Erased, except what is listed as held or kept, which still identifies the person. "
-               "Erase again when the legal hold is released.";
+               "The erasure stays open until the held items are erased.";
     }
     return is_all_email
                ? "Erased, except what is listed as kept, which still holds the person's email."
@@ -401,7 +406,7 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
 static const char *result_of(const json_t *facts)
 {
     if (dr_json_get_integer(facts, "held") > 0) {
-        return "Verified, except for items under a legal hold. Erase again when it is released.";
+        return "Verified, except for items under a legal hold. The erasure stays open for them.";
     }
     if (dr_json_get_length(facts, "unmasked") > 0 && !dr_json_get_flag(facts, "schema_reviewed")) {
         return "Verified, except what is listed as kept or unmasked. Nobody has reviewed whether "
@@ -457,6 +462,13 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
                 c->older_archives > 0 ? day_json(c->older_until) : json_null());
     dr_json_put(&facts, "others", json_integer(dr_json_get_integer(command, "others")));
     dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
+    (void)json_object_update(facts, json_object_get(command, "finish"));
+    if (dr_json_get_integer(facts, "held") > 0) {
+        const json_int_t first = dr_json_get_integer(facts, "finishes");
+        dr_json_put(&facts, "finish_with",
+                    json_sprintf("drover subject replay --finish %lld",
+                                 first != 0 ? first : c->lease->op_id));
+    }
     const char *doubt = doubt_of(c, facts);
     dr_json_put(&facts, "verified", json_boolean(doubt == NULL));
     dr_json_put(&facts, "still_found", json_incref(c->found));
@@ -512,6 +524,10 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     DR_TRY(
         dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
     DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
+    if (dr_json_get_count(facts, "held") > 0 && json_object_get(command, "job") != NULL) {
+        DR_TRY(subject_finish_save(c->queue, c->lease, json_object_get(command, "job"), c->err));
+    }
+    DR_TRY(dr_erasure_note_attempt(c->queue, &record, facts, c->err));
     /* A rollback needs to know that, and withdraws the certificate. */
     DR_TRY(dr_queue_note_held(c->queue, c->lease, dr_json_get_count(facts, "held"), c->err));
     enum dr_code rc = facts == NULL

@@ -11,4 +11,5 @@ subject.erase:
     map_name: {<<: *text, description: the map's name in messages}
     map_reviewed: {<<: *text, description: the text of the reviewed schema of "map"}
     replay: {<<: *flag, description: erase again whoever was erased before}
+    finish: {type: integer, minimum: 1, description: only erase what legal holds kept from this erasure}
     since: {<<: *id, description: only the erasures since this date}

@@ -90,7 +90,7 @@ static void take_summary(struct preparer *p, struct subject_site *site, const st
 static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *job)
 {
     struct subject_search *s = p->search;
-    DR_AUTO(prepared) struct dr_prepared child = {0};
+    DR_AUTO(prepared) struct dr_prepared child = {.is_erasing = true};
     DR_AUTO(json) json_t *summary = NULL;
     uint64_t estimated = 0;
     if (p->request->irreversible) {
@@ -342,7 +342,7 @@ static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasu
     h->last_op = p->is_on_record[person] ? h->last_op : e->op_id;
     h->last_id = p->is_on_record[person] ? h->last_id : e->id;
     h->is_undoable |= e->state == DR_ERASURE_DONE;
-    h->is_final |= e->state == DR_ERASURE_FINAL;
+    h->is_final |= e->state == DR_ERASURE_FINAL || (e->done_at != 0 && e->final_at == e->done_at);
     p->is_on_record[person] = h->is_undoable || h->is_final;
     if (e->state != DR_ERASURE_OPEN || p->request->is_dry_run ||
         dr_queue_op(p->context->queue, e->op_id, &op, NULL) != DR_OK || op.ended_at != 0 ||
@@ -564,6 +564,9 @@ static void prepare(struct preparer *p, bool has_holds)
         subtract_overlaps(p->erasure);
         subject_review(e);
     }
+    if (subject_ok(s) && e->rest != NULL) {
+        subject_finish_judge(e);
+    }
     if (subject_ok(s)) {
         e->record = record_new_people(p);
         p->request->erasure = &e->record;
@@ -575,6 +578,9 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
 {
     struct subject_erasure *e = r->details;
     struct subject_search *s = &e->search;
+    if (e->finishes != 0 && context != NULL && context->queue != NULL) {
+        DR_TRY(subject_finish_begin(r, context->queue, err));
+    }
     if (e->map == NULL) {
         return dr_fail(err, e->no_map.code, "%s", e->no_map.msg);
     }

@@ -274,6 +274,8 @@ static void add_later(struct dr_legal_hold *hold, const struct dr_legal_hold *ch
                                         .held = dr_arena_strdup(hold->arena, child->held),
                                         .zone = hold->zone,
                                         .is_certain = hold->is_certain,
+                                        .is_strict = hold->is_strict,
+                                        .is_erasing = hold->is_erasing,
                                         .is_child = true,
                                         .is_later = true,
                                         .is_again = is_again};

@@ -115,6 +115,8 @@ static enum dr_code DR_PRINTF(3, 4)
 static void add_held(const struct dr_legal_hold *hold, const char *table, struct dr_str *out)
 {
     const char *text = hold->held != NULL ? hold->held : hold_own_condition(hold);
+    DR_AUTO(str) struct dr_str strict = {0};
+    text = hold->is_erasing ? hold_tighten(hold, text, &strict) : text;
     const char *own = hold->table;
     const bool is_renamed =
         own != NULL && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);

@@ -90,6 +90,12 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
     if (hold->where == NULL) {
         return DR_OK;
     }
+    struct dr_sql_token word = {m.fixed, 0}; /* these can tell NULL from false */
+    while ((word = dr_sql_token_after(word)).len > 0 &&
+           !dr_sql_token_is(word, "false unknown coalesce ifnull isnull distinct") &&
+           !(word.at[0] == ')' && dr_sql_token_is(dr_sql_token_after(word), "is"))) {
+    }
+    hold->is_strict = word.len == 0;
     hold->own = m.fixed;
     const char *moving = NULL;
     DR_TRY(dr_sql_qualify(&m, t, &hold->own, x->arena, err));

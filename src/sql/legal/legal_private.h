@@ -31,6 +31,8 @@ enum dr_code hold_probe(struct dr_sqldb *db, const char *table, struct dr_err *e
 bool hold_has_many_pins(const struct dr_sqldb *db, const struct dr_legal_hold *hold);
 /* The condition for a session with the hold's settings. It may be NULL for a row. */
 const char *hold_own_condition(const struct dr_legal_hold *hold);
+/* For a hold that `is_strict`: makes "column = x" and "column IN" false for NULL, in `buffer`. */
+const char *hold_tighten(const struct dr_legal_hold *hold, const char *text, struct dr_str *buffer);
 bool hold_has_columns(const struct dr_legal_hold *hold, const struct dr_sql_table *t);
 /* PostgreSQL: the rows of postgres_held.sql. `t` may be NULL. */
 enum { HELD_OID, HELD_QUOTED, HELD_IS_TOP, HELD_IS_GUESSED, HELD_PLACE };

@@ -62,6 +62,25 @@ const char *hold_own_condition(const struct dr_legal_hold *hold)
     return hold->own != NULL ? hold->own : hold->where != NULL ? hold->where : "1 = 1";
 }
 
+const char *hold_tighten(const struct dr_legal_hold *hold, const char *text, struct dr_str *buffer)
+{
+    const char *name = text; /* the start of the current operand, while it is only a name */
+    for (struct dr_sql_token last = {text, 0}, t; (t = dr_sql_token_after(last)).len > 0;
+         last = t) {
+        const char *from = last.at + last.len;
+        if (name != NULL && name != from && dr_sql_token_is(t, "= in") && t.at[1] != '>') {
+            dr_str_addf(buffer, " IS NOT NULL AND %.*s", (int)(from - name), name);
+        }
+        dr_str_addn(buffer, from, (size_t)(t.at - from) + t.len);
+        if (dr_sql_token_is(t, "( and or where") && !dr_sql_token_is(last, "position")) {
+            name = t.at + t.len;
+        } else if (name != from && t.at[0] != '.' && last.at[0] != '.') {
+            name = NULL;
+        }
+    }
+    return hold->is_strict ? dr_str_text(buffer) : text;
+}
+
 bool hold_has_columns(const struct dr_legal_hold *hold, const struct dr_sql_table *t)
 {
     bool has_all = hold->columns.count > 0;

@@ -52,6 +52,10 @@ static enum dr_code count_location(struct dr_sqldb *db, const struct dr_legal_ho
     const char *nulls = how == COUNT_LASTING ? NULL : hold->nulls;
     const char *moving = how == COUNT_LASTING ? NULL : hold->moving;
     const char *condition = moving != NULL ? moving : hold_own_condition(hold);
+    DR_AUTO(str) struct dr_str strict = {0};
+    if (how == COUNT_LASTING || hold->is_erasing) {
+        condition = hold_tighten(hold, condition, &strict);
+    }
     const char *what = how == SUM_VALUES ? "*" : "count(*)";
     struct dr_str sql = {0};
     DR_AUTO(str) struct dr_str keys = {0};

@@ -233,7 +233,7 @@ def a_held_person_is_not_listed_as_simply_erased(site):
     ann = erase(shop, "email=ann@x")
     said = shop.vault.run("legal-hold", "release", "case", "--note", "over", "--yes").stderr
     assert said.count("erasure ") == 1 and f"erasure {ann} " in said, said
-    shop.json("subject", "finalize", ann, "--yes")
+    shop.json("subject", "finalize", ann, "--yes", code=REFUSED)
     held, whole = shop.json("subject", "list")["erasures"]
     assert held["held"] > 0 and held["caveat"] in shop.vault.run("subject", "list", "email=ann@x").stdout
     assert (whole["held"], whole["caveat"]) == (0, None)
@@ -312,6 +312,7 @@ def a_held_erasure_does_not_lock_archived_evidence_away(site):
     purge(shop, "orders", 1)
     held = erase(shop, "email=ann@x")
     shop.json("legal-hold", "release", "case")
+    shop.replay("--finish", held)
     shop.json("subject", "finalize", held, "--yes")
 
 

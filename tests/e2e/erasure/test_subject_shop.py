@@ -565,6 +565,25 @@ def held_items_stay_and_are_counted(shop):
     assert not about(shop.dump(), 4)
 
 
+@case
+def a_hold_on_a_person_covers_every_store_until_its_release(shop):
+    shop.run("legal-hold", "add", "case", f"email={email(4)}", "--note", "x")
+    shop.redis("SET", "session:4:late", mark(4))
+    shop.documents.insert("shop", "carts", [{"_id": "late", "owner": {"id": 4, "name": mark(4)}}])
+    before = shop.dump()
+    shop.run(*erase(4))
+    shop.run("s3", "purge", "--url", "s3://uploads", "--prefix", "users/4", "--yes")
+    assert shop.dump() == before
+    shop.run(*erase(44))
+    assert not about(shop.dump(), 44)
+    shop.run("legal-hold", "release", "case")
+    rest = shop.json("subject", "replay", "--finish", "1", "--yes")["id"]
+    after = shop.dump()
+    assert not about(after, 4) and about(after, 42) == about(before, 42) and certificate(shop, rest)["verified"]
+    shop.run("subject", "finalize", "1", "--yes")
+    assert not traces(shop, 4)
+
+
 def killed_at_every_point_there_and_back(shop):
     before = shop.dump()
     for point in ("child.planned", "child.stored", "archive.put.synced", "erase.before", "erase.after"):

@@ -11,6 +11,7 @@
 struct dr_recall {
     struct dr_queue *queue;
     dr_wall_ms since;
+    int64_t op_id;
     struct tombstones *list;
     uint64_t erasures;
     struct erasure_listing spared; /* items of new people */
@@ -23,18 +24,18 @@ struct dr_recall {
 static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct dr_recall *r = arg;
-    if (!erasure_is_done(e) || e->done_at < r->since) {
+    if (!erasure_is_done(e) || e->done_at < r->since || (r->op_id != 0 && r->op_id != e->op_id)) {
         return DR_OK;
     }
     r->erasures++;
     return tombstones_add(r->queue, e, true, &r->list, err);
 }
 
-enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_recall **out,
-                              struct dr_err *err)
+enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, int64_t op_id,
+                              struct dr_recall **out, struct dr_err *err)
 {
     struct dr_recall *r = *out = dr_malloc(sizeof *r);
-    *r = (struct dr_recall){.queue = q, .since = since, .found = json_object()};
+    *r = (struct dr_recall){.queue = q, .since = since, .op_id = op_id, .found = json_object()};
     DR_TRY(dr_erasure_trace(q, err));
     return dr_queue_each_erasure(q, since, add_erasure, r, err);
 }
@@ -157,7 +158,7 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
         if (!erasure_item_fits(item, m, way) && !item->is_successor) {
             continue;
         }
-        if (item->is_successor || item->is_unconfirmed ||
+        if (item->is_successor || item->is_unconfirmed || place->is_emptied ||
             (place->starts_at_identity && !has_values(m, key) && collects(m, key))) {
             note_values(&r->taken, item->fitting);
             *is_spared_out = true;

@@ -19,11 +19,13 @@ struct dr_recall_place {
     struct erasure_place *places; /* the ways in which one table is matched */
     struct erasure_names key;     /* the columns of its key */
     bool starts_at_identity;
+    bool is_emptied; /* the erased people have no item here, so one that fits is a new person's */
 };
 
-/* Loads the erasures that were done at or after `since`. Release *out also after a failure. */
-DR_MUST enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_recall **out,
-                                      struct dr_err *err);
+/* Loads the erasures that were done at or after `since`, or only `op_id` unless that is 0. Release
+ * *out also after a failure. */
+DR_MUST enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, int64_t op_id,
+                                      struct dr_recall **out, struct dr_err *err);
 void dr_recall_destroy(struct dr_recall *r); /* accepts NULL */
 /* Whether the record has a value of every identifier that one of the places compares. */
 bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place *place);

@@ -241,8 +241,11 @@ static enum dr_code copy_document(const struct document_copy *c, const char *nam
     if (document == NULL) {
         return DR_OK;
     }
-    json_t *op_id = json_object_get(document, "operation");
-    (void)json_integer_set(op_id, json_integer_value(op_id) + c->op_shift);
+    for (const char *const *key = (const char *[]){"operation", "finishes", "finished_by", NULL};
+         *key != NULL; key++) {
+        json_t *op_id = json_object_get(document, *key);
+        (void)json_integer_set(op_id, json_integer_value(op_id) + c->op_shift);
+    }
     DR_AUTO(free) char *text = dr_json_text_in_order(document);
     return text == NULL ? dr_fail_text(err) : dr_queue_save_document(c->to, new_name, text, err);
 }

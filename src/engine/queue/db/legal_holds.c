@@ -32,12 +32,13 @@ static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr
     static const char sql[] =
         "INSERT INTO legal_holds(name, store_url, identity_words, selection, reason, items,"
         " added_by, added_at) SELECT ?1,?2,?3,?4,?5,?6,?7,?8"
-        " WHERE NOT EXISTS(SELECT 1 FROM legal_holds WHERE name=?1 AND released_at=0)";
+        " WHERE ?9=(SELECT count(*) FROM legal_holds WHERE name=?1 AND released_at=0)";
     const struct hold_work *w = job->arg;
     const struct dr_legal_row *r = w->row;
     uint64_t changed = 0;
-    DR_TRY(dr_q_change(&q->w, &changed, err, sql, "sssssisi", r->name, r->store_url, r->identity,
-                       r->selection, r->reason, (int64_t)r->items, r->added_by, dr_queue_now(q)));
+    DR_TRY(dr_q_change(&q->w, &changed, err, sql, "sssssisii", r->name, r->store_url, r->identity,
+                       r->selection, r->reason, (int64_t)r->items, r->added_by, dr_queue_now(q),
+                       r->earlier));
     if (changed == 0) {
         return dr_fail(err, DR_EXISTS, "legal hold %s exists already", r->name);
     }
@@ -52,10 +53,14 @@ enum dr_code dr_queue_add_legal_hold(struct dr_queue *q, const struct dr_legal_r
     return dr_q_commit(q, run_add, &w, err);
 }
 
+#define RELEASE                                                                                    \
+    "UPDATE legal_holds SET selection=CASE store_url WHEN '" DR_LEGAL_PERSON                       \
+    "' THEN '{}' ELSE selection END,"
+
 static enum dr_code run_release(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char sql[] = "UPDATE legal_holds SET released_at=?, released_by=?,"
-                              " release_reason=? WHERE name=? AND released_at=0";
+    static const char sql[] = RELEASE " released_at=?, released_by=?,"
+                                      " release_reason=? WHERE name=? AND released_at=0";
     const struct hold_work *w = job->arg;
     const struct dr_legal_row *r = w->row;
     uint64_t changed = 0;
@@ -85,8 +90,9 @@ static enum dr_code run_restore(struct dr_queue *q, struct queue_job *job, struc
         " items, added_by) SELECT ?1 || coalesce((SELECT '~' || CAST(?2 AS TEXT) FROM legal_holds"
         " WHERE name=?1 AND released_at=0 AND ?9=0 LIMIT 1), ''),?2,?3,?4,?5,?6,?7,?8"
         " WHERE NOT EXISTS(SELECT 1 FROM legal_holds WHERE " SAME_HOLD ")";
-    static const char release[] = "UPDATE legal_holds SET released_at=?3, released_by=?4,"
-                                  " release_reason=?5 WHERE ?3>0 AND released_at=0 AND " SAME_HOLD;
+    static const char release[] =
+        RELEASE " released_at=?3, released_by=?4,"
+                " release_reason=?5 WHERE ?3>0 AND released_at=0 AND " SAME_HOLD;
     const struct hold_work *w = job->arg;
     const struct dr_legal_row *r = w->row;
     char name[DR_ERR_BYTES];

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps an erasure open until the items are gone that legal holds kept from it. Its certificate
+ * names the last attempt in "finished_by". That counts only while it is done, so its rollback opens
+ * the erasure again. Any thread. */
+#include "base/json_build.h"
+#include "engine/archive_registry/certificate.h"
+#include "engine/expiry/expiry_private.h"
+#include "engine/queue/legal_holds.h"
+
+enum dr_code dr_erasure_read_rest(struct dr_queue *q, const struct dr_erasure *e, json_t **out,
+                                  struct dr_err *err)
+{
+    DR_AUTO(json) json_t *own = NULL, *last = NULL;
+    struct dr_erasure attempt = {0};
+    uint64_t held = 0;
+    *out = NULL;
+    DR_TRY(erasure_is_done(e) && e->op_id != 0 ? dr_queue_held(q, e->op_id, &held, err) : DR_OK);
+    DR_TRY(held > 0 ? dr_certificate_read(q, e->op_id, &own, err) : DR_OK);
+    const int64_t by = dr_json_get_integer(own, "finished_by");
+    if (by != 0 && dr_queue_erasure(q, by, &attempt, NULL) == DR_OK && erasure_is_done(&attempt)) {
+        DR_TRY(dr_certificate_read(q, attempt.op_id, &last, err));
+    }
+    json_t *rest = last != NULL ? last : own;
+    if (json_object_get(own, "finishes") == NULL &&
+        (dr_json_get_integer(rest, "held") > 0 ||
+         (!e->is_closing && dr_json_get_integer(rest, "doubted") > 0))) {
+        *out = json_incref(rest);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *e,
+                                   struct dr_err *err)
+{
+    DR_AUTO(json) json_t *rest = NULL;
+    DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
+    return rest == NULL
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED,
+                         dr_json_get_integer(rest, "held") > 0
+                             ? "erasure %lld has left items under legal holds; after their "
+                               "release, drover subject replay --finish %lld erases them"
+                             : "erasure %lld has left items whose id or address may be somebody "
+                               "else's by now; check them, then run drover subject finalize %lld",
+                         (long long)e->op_id, (long long)e->op_id);
+}
+
+json_int_t dr_erasure_count_at(const json_t *facts, const char *place, const char *count)
+{
+    json_int_t sum = 0;
+    for (size_t i = 0; i < dr_json_get_length(facts, "places"); i++) {
+        const json_t *row = json_array_get(json_object_get(facts, "places"), i);
+        sum += dr_json_has_text(row, "place", place) ? dr_json_get_integer(row, count) : 0;
+    }
+    return sum;
+}
+
+struct attempt {
+    struct dr_queue *queue;
+    const struct dr_erasure *record;
+    const json_t *facts;
+};
+
+static enum dr_code point_to(const struct attempt *a, int64_t op_id, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_TRY(dr_certificate_read(a->queue, op_id, &facts, err));
+    dr_json_put(&facts, "finished_by", json_integer(a->record->op_id));
+    return facts == NULL ? DR_OK : dr_certificate_write(a->queue, op_id, facts, err);
+}
+
+/* A new erasure of the same people counts if it has erased as much in each place as was held. */
+static enum dr_code note_repeat(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct attempt *a = arg;
+    DR_AUTO(json) json_t *rest = NULL;
+    DR_AUTO(tombstones) struct tombstones *own = NULL, *earlier = NULL;
+    DR_TRY(dr_erasure_read_rest(a->queue, e, &rest, err));
+    bool has_all = dr_json_get_integer(rest, "held") > 0;
+    for (size_t i = 0; has_all && i < dr_json_get_length(rest, "places"); i++) {
+        const char *place =
+            dr_json_get_string(json_array_get(json_object_get(rest, "places"), i), "place");
+        has_all = dr_erasure_count_at(a->facts, place, "deleted") +
+                      dr_erasure_count_at(a->facts, place, "masked") >=
+                  dr_erasure_count_at(rest, place, "held");
+    }
+    if (!has_all) {
+        return DR_OK;
+    }
+    DR_TRY(tombstones_add(a->queue, a->record, false, &own, err));
+    DR_TRY(tombstones_add(a->queue, e, false, &earlier, err));
+    return erasure_count_common(own, earlier) >= 0 && tombstones_cover(own, earlier)
+               ? point_to(a, e->op_id, err)
+               : DR_OK;
+}
+
+enum dr_code dr_erasure_note_attempt(struct dr_queue *q, const struct dr_erasure *e,
+                                     const json_t *facts, struct dr_err *err)
+{
+    struct attempt a = {q, e, facts};
+    const int64_t first = dr_json_get_integer(facts, "finishes");
+    DR_TRY(first != 0 ? point_to(&a, first, err) : DR_OK);
+    return dr_json_get_integer(facts, "held") > 0
+               ? DR_OK
+               : dr_queue_each_erasure(q, INT64_MAX, note_repeat, &a, err);
+}

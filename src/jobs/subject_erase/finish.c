@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Erases what legal holds kept from an erasure. That is a replay of this erasure alone, with its
+ * saved job, so it needs neither the people's values nor an archive. Blocks; any thread. */
+#include <limits.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "engine/encryption/encryption.h"
+#include "engine/expiry/erasures.h"
+#include "engine/privacy/subject/review.h"
+#include "engine/queue/documents.h"
+#include "jobs/subject_erase/kind_private.h"
+
+json_t *subject_finish_job(const json_t *job)
+{
+    char folder[PATH_MAX] = "";
+    const char *name = dr_json_get_string(job, "map_name");
+    const char *slash = name[0] != '/' && getcwd(folder, sizeof folder) != NULL ? "/" : "";
+    return json_pack("{s:O*, s:o*, s:O*, s:O*, s:O*, s:O*}", "map", json_object_get(job, "map"),
+                     "map_name", json_sprintf("%s%s%s", folder, slash, name), "map_reviewed",
+                     json_object_get(job, "map_reviewed"), "note", json_object_get(job, "note"),
+                     "irreversible", json_object_get(job, "irreversible"), "archive_days",
+                     json_object_get(job, "archive_days"));
+}
+
+enum dr_code subject_finish_save(struct dr_queue *q, const struct dr_lease *l, const json_t *job,
+                                 struct dr_err *err)
+{
+    DR_AUTO(free) char *name = dr_asprintf(DR_ERASURE_JOB, (long long)l->op_id);
+    DR_AUTO(secret) char *text = dr_json_text_in_order(job);
+    DR_AUTO(free) char *sealed = dr_cipher_seal_text(&l->key, "job", text);
+    DR_AUTO(free) char *document = dr_asprintf("{\"sealed\":\"%s\"}", sealed);
+    return dr_queue_save_document(q, name, document, err);
+}
+
+static enum dr_code load_job(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+{
+    DR_AUTO(free) char *name = dr_asprintf(DR_ERASURE_JOB, (long long)op_id);
+    DR_AUTO(json) json_t *document = NULL;
+    DR_AUTO(secret) char *text = NULL;
+    struct dr_cipher_key key;
+    DR_TRY(dr_queue_load_document(q, name, &document, err));
+    if (document == NULL) {
+        return DR_OK;
+    }
+    DR_TRY(dr_encryption_key(q, op_id, &key, err));
+    const enum dr_code rc =
+        dr_cipher_open_text(&key, "job", dr_json_get_text(document, "sealed"), &text, err);
+    dr_cipher_key_wipe(&key);
+    *out = json_loads(text, 0, NULL);
+    return rc;
+}
+
+enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, struct dr_err *err)
+{
+    struct subject_erasure *e = r->details;
+    DR_AUTO(json) json_t *job = NULL;
+    struct dr_erasure first;
+    DR_TRY(dr_queue_erasure(q, (int64_t)e->finishes, &first, err));
+    DR_TRY(dr_erasure_read_rest(q, &first, &e->rest, err));
+    if (e->rest == NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "erasure %lld has no held items to finish; see drover subject list",
+                       (long long)first.op_id);
+    }
+    DR_TRY(load_job(q, first.op_id, &job, err));
+    e->received_ms = first.received_at;
+    if (json_object_get(e->job, "archive_days") == NULL) {
+        r->irreversible |= dr_json_get_flag(job, "irreversible");
+        const uint32_t days = (uint32_t)dr_json_get_count(job, "archive_days");
+        r->archive_days = days > 0 ? days : r->archive_days;
+    }
+    if (r->note == NULL && dr_json_get_text(job, "note") != NULL) {
+        r->note = dr_arena_strdup(r->arena, dr_json_get_text(job, "note"));
+    }
+    const json_t *source = json_object_get(e->job, "map") != NULL ? e->job : job;
+    dr_subject_map_destroy(e->map);
+    e->map = NULL;
+    e->people = e->people != NULL ? e->people : json_array();
+    const json_t *map = json_object_get(source, "map");
+    DR_TRY(subject_read_map(map, dr_json_get_string(source, "map_name"), &e->map, err));
+    return map != NULL ? dr_review_parse(e->map, dr_json_get_text(source, "map_reviewed"), err)
+                       : DR_OK;
+}
+
+/* While a person's own item is held, their account may be in use, and new items are theirs. */
+bool subject_finish_is_emptied(const struct subject_search *s, const json_t *rest,
+                               const struct subject_site *site)
+{
+    bool is_emptied =
+        rest != NULL && site->action == DR_SUBJECT_DELETE && subject_site_starts_at_identity(site);
+    for (size_t i = 0; is_emptied && i < s->site_count; i++) {
+        is_emptied = (s->site[i] != site && !s->site[i]->is_person) ||
+                     dr_erasure_count_at(rest, s->site[i]->name, "held") == 0;
+    }
+    return is_emptied;
+}
+
+/* Held items may also have expired, so a smaller count is a doubt only if the replay spared some.
+ */
+void subject_finish_judge(struct subject_erasure *e)
+{
+    struct subject_search *s = &e->search;
+    uint64_t mapped = 0, held = 0, due = 0;
+    for (size_t i = 0; i < s->site_count; i++) {
+        struct subject_site *site = s->site[i];
+        const uint64_t left = (uint64_t)dr_erasure_count_at(e->rest, site->name, "held");
+        mapped += left;
+        held += site->held;
+        e->doubted += e->has_spared && site->count < left ? left - site->count : 0;
+        site->is_searched = true; /* by the replay's walk */
+        site->is_partial = false;
+    }
+    for (size_t i = 0; i < e->step_count; i++) {
+        due += e->step[i].site->count > e->step[i].site->held ? e->step[i].estimated : 0;
+    }
+    e->doubted += e->has_spared ? dr_json_get_count(e->rest, "doubted") : 0;
+    if (mapped < dr_json_get_count(e->rest, "held")) {
+        subject_fail(s, DR_REFUSED,
+                     "the map lacks a place with held items; give the erasure's map");
+    } else if (held > 0 && due == 0) {
+        subject_fail(s, DR_REFUSED, "all that is left is still held; see drover legal-hold list");
+    }
+}
