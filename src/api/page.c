@@ -129,9 +129,9 @@ const char *dr_page_refusal(const struct dr_call *c)
 
 enum dr_code dr_api_session(struct dr_call *c, struct dr_err *err)
 {
-    c->reply =
-        json_pack("{s:s, s:s, s:b, s:b, s:b, s:s}", "name", c->who, "role", dr_role_name(c->role),
-                  "rows", c->has_rows, "catalog", c->api->serve->cluster != NULL, "shared",
-                  (int)dr_queue_is_shared(c->api->serve->queue), "version", DROVER_VERSION);
+    c->reply = json_pack("{s:s, s:s, s:b, s:b, s:b, s:b, s:s}", "name", c->who, "role",
+                         dr_role_name(c->role), "rows", c->has_rows, "holds", c->has_holds,
+                         "catalog", c->api->serve->cluster != NULL, "shared",
+                         (int)dr_queue_is_shared(c->api->serve->queue), "version", DROVER_VERSION);
     return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -77,11 +77,15 @@ static enum dr_code finish(void *arg, const struct dr_erasure *e, struct dr_err 
     DR_AUTO(free)
     char *key = dr_asprintf("finish %lld at %lld", (long long)e->op_id, (long long)f->released_at);
     enum dr_error_source source = DR_AT_NOTHING;
-    if (f->released_at >= e->started_at &&
-        (f->released_at >= f->tried_at || e->done_at >= f->tried_at)) {
+    if (f->released_at >= e->started_at) {
         DR_TRY(dr_erasure_read_rest(q, e, &rest, err));
     }
-    if (dr_json_get_integer(rest, "held") > 0 && json_object_get(rest, "finished_by") == NULL) {
+    if (dr_json_get_integer(rest, "held") == 0 || json_object_get(rest, "finished_by") != NULL) {
+        return DR_OK;
+    }
+    struct dr_erasure last; /* it may have been running during the release */
+    DR_TRY(dr_queue_erasure(q, dr_json_get_integer(rest, "operation"), &last, err));
+    if (f->released_at >= f->tried_at || last.done_at >= f->tried_at) {
         DR_TRY(dr_queue_load_document(q, name, &saved, err));
     }
     if (saved != NULL &&

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // All retention policies: what needs a person first, then the list, the nights and the legal holds.
-import {get, poll, request} from './api.js';
+import {askForName} from './actions.js';
+import {get, poll, post, request, session} from './api.js';
 import {VERBATIM, button, card, dialog, field, figure, h, render, saveBlob, table} from './dom.js';
 import {count, when, who} from './format.js';
 import {healthLink} from './health.js';
@@ -41,16 +42,31 @@ function figures(policies, holds) {
     figure('Legal holds', holds && count(holds.length))));
 }
 
+const showWarnings = (title, {warnings}) => warnings.length > 0 && dialog(title, warnings.map(text => h('p.note', text)));
+
+function holdPerson() {
+  const [name, identity, value, reason] = ['', 'email', '', ''].map(text => h('input', {...VERBATIM, required: true, value: text}));
+  const content = h('div.fields', field('Name of the hold', name, 'Such as case-17'), field('Reason', reason, 'Do not name the person here'),
+    field('Identity', identity, 'As in the daemon’s map'), field('Value', value));
+  dialog('Hold a person', content, 'Add hold', async () => showWarnings('The hold is in force',
+    await post('legal-holds', {name: name.value, reason: reason.value, person: {[identity.value]: value.value}})));
+}
+
+const release = ({name}) => askForName('Release', name, h('p', 'Policies and open erasures can then delete its items.'),
+  async () => showWarnings('The hold is released', await post(`legal-holds/${encodeURIComponent(name)}/release`, {})));
+
 const holdRow = hold => [
   h('strong', h('bdi', hold.name)),
   h('div', hold.selection_text, h('small', storeName(hold.store))),
   hold.reason,
   h('div', when(hold.added_at), h('small', `by ${who(hold.added_by)}`)),
+  session.holds && button('Release', () => release(hold), {'data-key': `release ${hold.name}`}),
 ];
 
 function holdsCard(holds) {
   if (!holds) return h('p.note.bad', 'The legal holds cannot be read.');
-  return card('Legal holds', holds.length === 0 ? h('p.muted', 'None in force.') : table(['Hold', 'Data', 'Reason', 'Added'], holds.map(holdRow)));
+  return card('Legal holds', holds.length === 0 ? h('p.muted', 'None in force.') : table(['Hold', 'Data', 'Reason', 'Added', ''], holds.map(holdRow)),
+    session.holds && h('div.buttons', button('Hold a person', holdPerson)));
 }
 
 export function policiesView({signal}) {

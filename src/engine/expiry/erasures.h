@@ -18,13 +18,12 @@ DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t 
  * at them, and otherwise NULL. Release it. */
 DR_MUST enum dr_code dr_erasure_read_rest(struct dr_queue *q, const struct dr_erasure *e,
                                           json_t **out, struct dr_err *err);
-/* Records `e`, whose certificate is `facts`, in the earlier erasures whose work it has continued.
- */
+/* Records `e`, whose certificate is `facts`, in the earlier erasures that it has continued. */
 DR_MUST enum dr_code dr_erasure_note_attempt(struct dr_queue *q, const struct dr_erasure *e,
                                              const json_t *facts, struct dr_err *err);
 json_int_t dr_erasure_count_at(const json_t *facts, const char *place, const char *count);
-#define DR_ERASURE_JOB                                                                             \
-    "archive/op-%lld/job.json" /* the document with a held erasure's sealed job */
+/* The document with a held erasure's sealed job. */
+#define DR_ERASURE_JOB "archive/op-%lld/job.json"
 
 /* --- showing ---------------------------------------------------------------------------------- */
 

@@ -294,6 +294,11 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
 {
     char shown[URL_BYTES];
     *error_source_out = DR_AT_STORE;
+    const struct dr_request *r = p->request;
+    if (context != NULL && context->queue != NULL && p->parent_id == 0 && !r->is_preview &&
+        !r->is_dry_run && r->store_url != NULL) {
+        DR_TRY(dr_legal_hold_extend(context->queue, r->store_url, r->warnings, err));
+    }
     DR_TRY(locate(rules, context, p, err));
     const struct dr_kind *kind = p->request->kind;
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue)) {

@@ -16,6 +16,7 @@
 
 struct dr_plan;
 struct dr_session;
+struct dr_warnings;
 
 /* `request` has "name", "store", "reason" and the keys of a selection; or in place of store and
  * selection "person", and perhaps the path "map". Returns when no batch that was begun without the
@@ -23,6 +24,10 @@ struct dr_session;
  * DR_EXISTS if an active hold of that name selects something else. */
 DR_MUST enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
                                        json_t **out, struct dr_err *err);
+/* Before a job on `url` is planned: adds to each person's hold what their new items lead to in
+ * such a store, like the receipt of a new order. A search that fails gives a warning. */
+DR_MUST enum dr_code dr_legal_hold_extend(struct dr_queue *q, const char *url,
+                                          struct dr_warnings *warnings, struct dr_err *err);
 /* `reason` may be NULL. DR_NOT_FOUND unless a hold of that name is active. */
 DR_MUST enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const char *reason,
                                            const char *by, json_t **out, struct dr_err *err);

@@ -66,12 +66,12 @@ struct expansion {
     void *arg;
 };
 
-/* A person's record without parts is passed on as it is, and counts as damaged. */
+/* A person's record that cannot be read is passed on as it is, and counts as damaged. */
 static void expand(void *arg, const struct dr_legal_row *row)
 {
     const struct expansion *x = arg;
     DR_AUTO(json) json_t *whole = legal_is_person(row) ? json_loads(row->selection, 0, NULL) : NULL;
-    if (dr_json_get_length(whole, "parts") == 0) {
+    if (!json_is_array(json_object_get(whole, "parts"))) {
         x->take(x->arg, row);
     }
     for (size_t i = 0; i < dr_json_get_length(whole, "parts"); i++) {

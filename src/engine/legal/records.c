@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Adds, releases and lists legal holds. Any thread. */
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "data/warning.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/logins.h"
 #include "engine/privacy/subject/subject.h"
@@ -81,6 +84,17 @@ static void take_record(void *arg, const struct dr_legal_row *row)
     char added[WHEN_BYTES];
     char released[WHEN_BYTES];
     const bool is_active = row->released_at == 0;
+    const json_t *list = *(json_t **)arg;
+    const char *end = is_active ? NULL : dr_wall_text(row->released_at, released, sizeof released);
+    for (size_t i = 0; legal_is_person(row) && i < json_array_size(list); i++) {
+        const json_t *first = json_array_get(list, i); /* a later row only extends it */
+        if (dr_json_has_text(first, "name", row->name) &&
+            dr_json_has_text(first, "store", DR_LEGAL_PERSON) &&
+            (is_active ? dr_json_get_flag(first, "active")
+                       : dr_json_has_text(first, "released_at", end))) {
+            return;
+        }
+    }
     DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, NULL);
     dr_json_push(
         arg, json_pack("{s:s, s:b, s:s, s:o, s:o, s:s, s:I, s:s, s:s, s:s?, s:s?, s:s?}", "name",
@@ -91,8 +105,7 @@ static void take_record(void *arg, const struct dr_legal_row *row)
                                               : describe(selection),
                        "reason", row->reason, "items", (json_int_t)row->items, "added_by",
                        row->added_by, "added_at", dr_wall_text(row->added_at, added, sizeof added),
-                       "released_by", is_active ? NULL : row->released_by, "released_at",
-                       is_active ? NULL : dr_wall_text(row->released_at, released, sizeof released),
+                       "released_by", is_active ? NULL : row->released_by, "released_at", end,
                        "release_reason", row->release_reason[0] ? row->release_reason : NULL));
 }
 
@@ -163,6 +176,7 @@ struct addition {
     json_t *request, *selection;
     const json_t *person; /* or NULL */
     json_t *earlier;      /* the selections of the active rows with its name */
+    bool is_extension;    /* it only adds to the indirect places of an active hold */
     const char *url, *map;
     char shown_url[DR_URL_BYTES];
     struct dr_store_identity identity;
@@ -288,39 +302,67 @@ static void take_earlier(void *arg, const struct dr_legal_row *row)
     }
 }
 
-/* Adds a selection with its "store" to a person's hold, unless an earlier row has it. */
-static enum dr_code add_part(struct dr_queue *q, struct addition *a, const json_t *given,
+/* Adds a selection to a person's hold, unless an earlier row has it. */
+static enum dr_code add_part(struct dr_queue *q, struct addition *a, const char *url, json_t *asked,
                              struct dr_err *err)
 {
-    DR_AUTO(json) json_t *asked = json_deep_copy(given), *selection = NULL, *ignored = json_array();
     json_t *parts = json_object_get(a->selection, "parts");
     json_int_t number = (json_int_t)json_array_size(parts) + 1;
-    DR_TRY(dr_job_resolve_paths(asked, err));
-    DR_AUTO(json) json_t *url = json_incref(json_object_get(asked, "store"));
-    (void)json_object_del(asked, "store");
+    struct addition p = {.url = url};
+    (void)dr_url_redact(url, p.shown_url, sizeof p.shown_url);
     if (json_object_get(asked, "keys") != NULL) {
         DR_TRY(dr_json_set(asked, "keys", sorted_names(json_object_get(asked, "keys")), err));
     }
-    selection = json_copy(asked);
-    struct addition p = {.selection = selection, .url = json_string_value(url)};
-    p.count.warnings = json_object_get(asked, "own") != NULL ? ignored : a->count.warnings;
-    DR_TRY(examine(q, &p, err));
-    a->row.items = a->count.items += p.count.items;
     for (size_t i = 0; i < json_array_size(a->earlier); i++) {
         const json_t *old = json_object_get(json_array_get(a->earlier, i), "parts");
         for (size_t k = 0; k < json_array_size(old); k++, number++) {
-            if (json_equal(json_object_get(json_array_get(old, k), "asked"), asked) &&
-                dr_json_has_text(json_array_get(old, k), "store", p.shown_url)) {
+            const json_t *part = json_array_get(old, k);
+            if (json_equal(json_object_get(part, "asked"), asked) &&
+                dr_json_has_text(part, "store", p.shown_url)) {
+                a->count.items += dr_json_get_count(part, "items");
                 return DR_OK;
             }
         }
     }
+    DR_AUTO(json) json_t *selection = json_copy(asked), *ignored = json_array();
+    p.selection = selection;
+    p.count.warnings = json_object_get(asked, "own") != NULL ? ignored : a->count.warnings;
+    DR_TRY(examine(q, &p, err));
+    a->count.items += p.count.items;
     DR_AUTO(free) char *text = dr_json_text_in_order(selection);
     return dr_json_add(parts,
                        json_pack("{s:I, s:s, s:s, s:O, s:s, s:I}", "number", number, "store",
                                  p.shown_url, "identity", p.row.identity, "asked", asked,
                                  "selection", text, "items", (json_int_t)p.count.items),
                        err);
+}
+
+static enum dr_code add_place(struct dr_queue *q, struct addition *a, json_t *place,
+                              struct dr_err *err)
+{
+    char shown[DR_URL_BYTES];
+    DR_TRY(dr_job_resolve_paths(place, err));
+    const char *url = dr_json_get_text(place, "store");
+    if (dr_json_get_flag(place, "indirect")) {
+        DR_TRY(dr_json_add(json_object_get(a->selection, "indirect"),
+                           json_string(dr_url_redact(url, shown, sizeof shown)), err));
+    } else if (a->is_extension) {
+        return DR_OK;
+    }
+    for (size_t i = 0; i < dr_json_get_length(place, "selections"); i++) {
+        DR_TRY(add_part(q, a, url, json_array_get(json_object_get(place, "selections"), i), err));
+    }
+    return DR_OK;
+}
+
+/* Links are not resolved, since one may lead to another release of the application later. */
+static json_t *absolute_path(const char *path)
+{
+    char folder[PATH_MAX];
+    if (path == NULL || path[0] == '/' || getcwd(folder, sizeof folder) == NULL) {
+        return json_string(path);
+    }
+    return json_sprintf("%s/%s", folder, path);
 }
 
 /* All parts go into one row, so they are stored, copied and released together. */
@@ -334,7 +376,7 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
         return dr_fail(err, DR_INPUT, "a hold names one person; give each identity once");
     }
     DR_TRY(dr_subject_service()->find(q, map, people, DR_SUBJECT_HOLDS, &found, err));
-    if (dr_json_get_integer(found, "found") != 1 || dr_json_get_length(found, "holds") == 0) {
+    if (dr_json_get_integer(found, "found") != 1) {
         return dr_fail(err, DR_NOT_FOUND, "the map does not find this person, so nothing is held");
     }
     DR_TRY(dr_queue_legal_holds(q, false, take_earlier, a, err));
@@ -346,10 +388,13 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
     a->row.store_url = DR_LEGAL_PERSON;
     a->row.identity = "";
     (void)json_array_extend(a->count.warnings, json_object_get(found, "warnings"));
-    (void)json_object_update_new(a->selection, json_pack("{s:O, s:[]}", "people", people, "parts"));
+    (void)json_object_update_new(a->selection,
+                                 json_pack("{s:O, s:o*, s:[], s:[]}", "people", people, "map",
+                                           absolute_path(a->map), "parts", "indirect"));
     for (size_t i = 0; i < dr_json_get_length(found, "holds"); i++) {
-        DR_TRY(add_part(q, a, json_array_get(json_object_get(found, "holds"), i), err));
+        DR_TRY(add_place(q, a, json_array_get(json_object_get(found, "holds"), i), err));
     }
+    a->row.items = a->count.items;
     return DR_OK;
 }
 
@@ -496,8 +541,70 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
     DR_TRY(a.request == NULL ? dr_fail_text(err) : read_request(&a, err));
     try_compare(q);
     DR_TRY((a.person != NULL ? examine_person : examine)(q, &a, err));
-    const bool is_repeat = a.person != NULL && dr_json_get_length(a.selection, "parts") == 0;
-    DR_TRY(is_repeat ? DR_OK : keep(q, &a, err));
+    DR_TRY(keep(q, &a, err));
     DR_TRY(await_batches(q, &a, err));
     return copy_and_confirm(q, &a, out, err);
+}
+
+/* ---- a person's later items ---- */
+
+/* The newest row of each name wins. */
+static void take_person(void *by_name, const struct dr_legal_row *row)
+{
+    if (legal_is_person(row)) {
+        json_t *selection = json_loads(row->selection, 0, NULL);
+        dr_json_put(&selection, "reason", json_string(row->reason));
+        (void)json_object_set_new(by_name, row->name, selection);
+    }
+}
+
+static bool is_indirect_in(const json_t *selection, const char *url)
+{
+    const json_t *stores = json_object_get(selection, "indirect");
+    for (size_t i = 0; i < json_array_size(stores); i++) {
+        if (strcmp(url, DR_LEGAL_PERSON) == 0 ||
+            legal_is_same_kind(json_string_value(json_array_get(stores, i)), url)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum dr_code extend(struct dr_queue *q, const char *name, const json_t *selection,
+                           struct dr_err *err)
+{
+    DR_AUTO(addition)
+    struct addition a = {
+        .selection = json_object(),
+        .person = json_object_get(selection, "people"),
+        .earlier = json_array(),
+        .is_extension = true,
+        .map = dr_json_get_text(selection, "map"),
+        .count.warnings = json_array(),
+        .row = {name, .reason = dr_json_get_string(selection, "reason"), .added_by = DR_BY_GUARD}};
+    DR_TRY(examine_person(q, &a, err));
+    const bool is_released = a.row.earlier == 0;
+    return is_released || dr_json_get_length(a.selection, "parts") == 0 ? DR_OK : keep(q, &a, err);
+}
+
+enum dr_code dr_legal_hold_extend(struct dr_queue *q, const char *url, struct dr_warnings *warnings,
+                                  struct dr_err *err)
+{
+    DR_AUTO(json) json_t *by_name = json_object();
+    const char *name;
+    json_t *selection;
+    DR_TRY(dr_queue_legal_holds(q, false, take_person, by_name, err));
+    json_object_foreach(by_name, name, selection)
+    {
+        struct dr_err why = {0}; /* its text may name the person */
+        const enum dr_code rc =
+            is_indirect_in(selection, url) ? extend(q, name, selection, &why) : DR_OK;
+        if (rc != DR_OK && rc != DR_EXISTS) { /* another job may have extended it just now */
+            dr_warn(warnings, DR_WARN_NOT_SEARCHED,
+                    "legal hold %s may lack its person's newest items, because the search with its "
+                    "map failed (%s); repeat its drover legal-hold add",
+                    name, dr_code_text(rc));
+        }
+    }
+    return DR_OK;
 }

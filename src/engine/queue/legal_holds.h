@@ -4,8 +4,8 @@
 
 #include "engine/queue/queue.h"
 
-#define DR_LEGAL_PERSON                                                                            \
-    "subject:" /* the store of a person's hold; a release empties its selection */
+/* The store of a person's hold, as of an erasure. A release empties its selection. */
+#define DR_LEGAL_PERSON "subject:"
 
 struct dr_legal_row {
     const char *name, *store_url, *identity;

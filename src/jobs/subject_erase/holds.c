@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the selections of a legal hold on the people of a search. They ask by values, and in SQL
  * by subqueries too, so that they also select items that are written later. Pure. */
-#include "data/warning.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/select/select.h"
 
@@ -89,37 +88,45 @@ static void add_items(struct subject_search *s, const struct subject_site *site,
         if (json_object_size(hold) == 0) {
             subject_fail(s, DR_UNSUPPORTED, "%s: this store cannot hold single items", p->where);
         }
-        (void)json_object_update_new(hold, json_pack("{s:s, s:s*, s:s*}", "store", p->url,
-                                                     "database", p->database, "table", p->table));
+        (void)json_object_update_new(
+            hold, json_pack("{s:s*, s:s*}", "database", p->database, "table", p->table));
         subject_push(s, holds, hold);
     }
 }
 
+/* Whether its lookups take values from items of which the person can get more, such as orders. */
+static bool is_indirect(const struct subject_search *s, const struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->root->place;
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        if (p->lookup[i].source != NULL && !s->site[p->lookup[i].source->index]->is_person) {
+            return true;
+        }
+    }
+    return false;
+}
+
 json_t *subject_holds(struct subject_search *s)
 {
-    json_t *holds = json_array();
-    DR_AUTO(str) struct dr_str fixed = {0};
+    json_t *places = json_array();
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        DR_AUTO(str) struct dr_str sql = {0};
-        if (site->table != NULL && !site->is_mention) {
+        if (site->is_mention) {
+            continue;
+        }
+        json_t *holds = json_array();
+        if (site->table != NULL) {
+            DR_AUTO(str) struct dr_str sql = {0};
             add_condition(s, site, 0, &sql);
             subject_push(s, holds,
-                         json_pack("{s:s, s:s, s:s, s:s}", "store", site->place->url, "database",
-                                   site->table->schema, "table", site->table->listed_name, "own",
-                                   sql.data));
-        } else if (!site->is_mention) {
+                         json_pack("{s:s, s:s, s:s}", "database", site->table->schema, "table",
+                                   site->table->listed_name, "own", sql.data));
+        } else {
             add_items(s, site, holds);
         }
-        if (site->wanted.count > 0 && !site->is_person) {
-            dr_str_addf(&fixed, "%s%s", fixed.len > 0 ? ", " : "", site->name);
-        }
+        subject_push(s, places,
+                     json_pack("{s:s, s:b, s:o}", "store", site->place->url, "indirect",
+                               is_indirect(s, site), "selections", holds));
     }
-    if (fixed.len > 0) {
-        dr_warn(
-            s->warnings, DR_WARN_NOT_SEARCHED,
-            "new items in %s can lead to items in other places; add this hold again to cover those",
-            fixed.data);
-    }
-    return holds;
+    return places;
 }

@@ -35,8 +35,8 @@ struct subject_erasure {
     int64_t received_ms;           /* 0: now */
     bool is_replay;                /* replay.c fills `people` and `known` */
     int64_t replay_since_ms;
-    uint64_t finishes,
-        doubted;        /* the held erasure that it replays; items that it may have missed */
+    uint64_t finishes;  /* the held erasure that it replays, or 0 */
+    uint64_t doubted;   /* held items that it may have missed */
     json_t *job, *rest; /* see subject_finish_job and dr_erasure_read_rest */
     bool has_spared;    /* the replay has taken items for a new person's */
     struct subject_search search;

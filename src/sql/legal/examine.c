@@ -224,6 +224,18 @@ static void record_table(const struct dr_sql_table *t, struct dr_legal_hold *hol
     }
 }
 
+static bool is_reference(const struct dr_sql_table *t, const char *column)
+{
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        for (uint32_t k = 0; k < t->foreign_key[i].columns.count; k++) {
+            if (strcmp(t->foreign_key[i].child_column[k], column) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* The rows among which the condition can be NULL. That is any row if it reads JSON, or is NULL
  * for some already. */
 static void record_nulls(const struct dr_sql_table *t, struct dr_legal_hold *hold,
@@ -237,6 +249,8 @@ static void record_nulls(const struct dr_sql_table *t, struct dr_legal_hold *hol
         is_plain = is_plain && !(is_named && c->logical == DR_LOGICAL_JSON);
         if (is_named && c->is_nullable) {
             nulls = dr_arena_printf(hold->arena, "%s OR %s IS NULL", nulls, c->quoted);
+            /* In a reference, NULL means nobody. Elsewhere it may mean unknown. */
+            hold->is_strict &= undecided == 0 || is_reference(t, c->name);
         }
     }
     hold->nulls = is_plain ? nulls : NULL;

@@ -8,7 +8,8 @@ import sys
 import paths  # noqa: F401
 from test_erasure_final import ids, later, open_site
 from test_erasure_identity import ORDERS, erase, open_shop, roll_back
-from harness import KILLED, REFUSED, UNHEALTHY, case, cases, run_cases
+from client_lib import Folder
+from harness import DROVER, KILLED, NOT_FOUND, REFUSED, UNHEALTHY, ask, ask_json, case, cases, run_cases, until
 
 cases.clear()  # those of the imported suites
 
@@ -100,6 +101,99 @@ def erasing_again_finishes_it_too(site):
     assert shop.states() == ["done", "open"]
     erase(shop, "email=ann@x")
     assert shop.states() == ["done"] * 3
+
+
+@case("sqlite")
+def it_outlasts_the_cleanup_and_survives_a_changed_map(site):
+    shop = open_shop(site, NOTES)
+    op = erase_under_hold(shop, "notes", "--irreversible")
+    shop.json("cleanup", **later(300))
+    shop.map.write_text(shop.map.read_text().replace('"notes"', '"orders"'))
+    shop.replay("--finish", op, code=REFUSED)
+    shop.replay("--finish", 99, code=NOT_FOUND)
+    finish(shop, op, **later(300))
+    assert ids(shop, "notes") == [1]
+
+
+@case("sqlite")
+def one_that_an_older_version_made_final_is_reported_and_finished(site):
+    shop = open_shop(site, NOTES)
+    op = erase_under_hold(shop, "orders")
+    certificate = shop.vault.data / f"certificates/op-{op}.json"
+    facts = certificate.read_text()
+    certificate.write_text(json.dumps(json.loads(facts) | {"held": 0}))  # which those versions ignored
+    shop.json("subject", "finalize", op, "--yes")
+    certificate.write_text(facts)
+    assert shop.json("health")["checks"]["unfinalized_erasures"]["count"] == 1
+    shop.replay("--finish", op)
+    assert ids(shop, "users") == [1, 2]
+    assert shop.json("health")["checks"]["unfinalized_erasures"]["count"] == 0
+
+
+@case("sqlite")
+def a_cleared_reference_is_not_held_but_an_unknown_value_is(site):
+    shop = open_shop(site, """
+        CREATE TABLE carts (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users);
+        CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT REFERENCES users,
+                             cart_id INT REFERENCES carts ON DELETE SET NULL);
+        CREATE TABLE notes (id INTEGER PRIMARY KEY, user_id INT, country TEXT);
+        INSERT INTO carts SELECT id, id FROM users;
+        INSERT INTO orders VALUES (1, 1, 1), (3, 3, 3), (4, NULL, NULL);
+        INSERT INTO notes VALUES (3, 3, NULL);""")
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"]["users"]["children"] = {
+        "carts": "delete", "orders": {"owners": ["user_id"], "mentions": ["cart_id"], "mask": {"user_id": None}}}
+    shop.map.write_text(json.dumps(the_map))
+    hold(shop, "bob", "orders", "user_id = 1")
+    hold(shop, "germany", "notes", "country = 'DE'")
+    roll_back(shop, erase(shop, "email=ann@x"))
+    erase(shop, "email=ann@x", "email=bob@x")
+    assert (ids(shop, "users"), ids(shop, "notes")) == ([1, 2], [3])
+    shop.json("health")
+
+
+@case("sqlite")
+def a_persons_hold_grows_and_outlasts_its_map_and_the_state(site):
+    shop = open_shop(site, ORDERS + "CREATE TABLE parcels (id INTEGER PRIMARY KEY, order_id INT);")
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"]["users"]["children"] = {"orders": "delete"}
+    the_map["places"]["parcels"] = {"store": shop.db.url, "find": {"order_id": "orders.id"}}
+    shop.map.write_text(json.dumps(the_map))
+    add = "legal-hold", "add", "case", "--map", shop.map, "--note", "x"
+    shop.json(*add, "email=nobody@x", code=NOT_FOUND)
+    queue = shop.vault.data / "queue.db"
+    backup = queue.read_bytes()
+    assert shop.json(*add, "email=ann@x") == shop.json(*add, "email=ann@x")
+    shop.db.sql("INSERT INTO orders VALUES (7, 3); INSERT INTO items VALUES (1, 1), (7, 7);"
+                "INSERT INTO parcels SELECT * FROM items;")
+    shop.purge("parcels", "id > 0")
+    shop.map.unlink()
+    shop.purge("items", "id > 0")
+    assert ids(shop, "parcels") == ids(shop, "items") == [7]
+    queue.write_bytes(backup)
+    assert [one["name"] for one in shop.json("legal-hold", "list")] == ["case"]
+    shop.json("legal-hold", "release", "case")
+    assert [one["active"] for one in shop.json("legal-hold", "list", "--all")] == [False]
+
+
+@case("sqlite")
+def a_daemon_holds_a_person_and_finishes_after_the_release(site):
+    shop = open_shop(site, NOTES)
+    shop.map.rename(shop.vault.data / "subject-map.json")
+    request = {"name": "case", "reason": "x", "person": {"email": "ann@x"}}
+    with Folder(DROVER, shop.vault.folder).daemon("--data", shop.vault.data, "--no-catalog") as port:
+        assert ask_json(port, "/legal-holds", request)["items"] == 4
+        for wrong in {"map": "map.json"}, {"table": "users"}, {"person": {}}, {"person": {"phone": "1"}}:
+            assert ask(port, "POST", "/legal-holds", request | wrong)[0] == 400, wrong
+        assert ask(port, "POST", "/legal-holds", request | {"person": {"id": 1}})[0] == 409
+        shop.json("--server", f"http://127.0.0.1:{port}", "legal-hold", "add", "bob", "id=1", "--note", "x")
+        ask_json(port, "/erasures", {"people": request["person"]})
+        until(lambda: ask_json(port, "/erasures/1")["status"] == "done")
+        assert (ask_json(port, "/erasures")["open"], ids(shop, "users")) == (1, [1, 2, 3])
+        assert "ann@x" not in ask(port, "GET", "/legal-holds")[1]
+        ask_json(port, "/legal-holds/case/release", {})
+        until(lambda: ask_json(port, "/erasures/1")["state"] == "done")
+    assert (ids(shop, "users"), ids(shop, "notes")) == ([1, 2], [1])
 
 
 if __name__ == "__main__":

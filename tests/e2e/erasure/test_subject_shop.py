@@ -567,20 +567,30 @@ def held_items_stay_and_are_counted(shop):
 
 @case
 def a_hold_on_a_person_covers_every_store_until_its_release(shop):
+    def order(number):
+        shop.postgres.sql(f"INSERT INTO orders VALUES ({number}, 4, '{mark(4)}');")
+        send("PUT", f"/uploads/receipts/{number}", mark(4).encode())
+
+    (shop.data / "subject-map.yaml").write_text(MAP + '  receipts: {store: "s3://uploads", keys: "receipts/{orders.id}"}')
+    order(1)
     shop.run("legal-hold", "add", "case", f"email={email(4)}", "--note", "x")
+    order(2)
+    shop.run("s3", "purge", "--url", "s3://uploads", "--prefix", "receipts", "--yes")
+    assert sum("receipts/" in line for line in shop.dump()) == 2
+    order(3)
     shop.redis("SET", "session:4:late", mark(4))
     shop.documents.insert("shop", "carts", [{"_id": "late", "owner": {"id": 4, "name": mark(4)}}])
     before = shop.dump()
-    shop.run(*erase(4))
+    held = str(shop.json(*erase(4))["id"])
     shop.run("s3", "purge", "--url", "s3://uploads", "--prefix", "users/4", "--yes")
     assert shop.dump() == before
     shop.run(*erase(44))
     assert not about(shop.dump(), 44)
     shop.run("legal-hold", "release", "case")
-    rest = shop.json("subject", "replay", "--finish", "1", "--yes")["id"]
+    rest = shop.json("subject", "replay", "--finish", held, "--yes")["id"]
     after = shop.dump()
     assert not about(after, 4) and about(after, 42) == about(before, 42) and certificate(shop, rest)["verified"]
-    shop.run("subject", "finalize", "1", "--yes")
+    shop.run("subject", "finalize", held, "--yes")
     assert not traces(shop, 4)
 
 

@@ -32,7 +32,7 @@ writeFile();
 fs.writeFileSync(`${top}/data/subject-map.json`, JSON.stringify({
   identities: ['email'], places: {users: {store, table: 'users', find: {email: 'email'}}},
 }));
-fs.writeFileSync(`${top}/tokens`, ['read', 'operate', 'admin'].map(role => `${role}:kim-${role}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
+fs.writeFileSync(`${top}/tokens`, ['read', 'operate', 'admin'].map(role => `${role.replace('admin', 'admin+holds')}:kim-${role}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
 const daemon = await startDaemon(0, '--tokens', `${top}/tokens`);
 const drover = (...words) => run(`${build}/drover`, '--data', `${top}/data`, ...words);
 const browser = await startBrowser();
@@ -173,6 +173,25 @@ await travel({
     const answers = await Promise.all(['/erasures', '/operations', ...[operation, operation + 1].flatMap(
       id => ['', '/plan', '/steps', '/explain'].map(part => `/operations/${id}${part}`))].map(path => daemon.json(path)));
     assert.ok(![JSON.stringify(answers), fs.readFileSync(certificate), daemon.log()].join().includes(EMAIL));
+  },
+
+  async 'a person is held on the page, and erased after the release'() {
+    const email = 'person8@example.com';
+    await visit('');
+    await press('Hold a person');
+    await page.getByLabel('Name of the hold').fill('case-18');
+    await page.getByLabel('Reason').fill('Dispute');
+    await enter('Value', email);
+    await see('case-18', 'table');
+    const {operation} = await (await submit({people: {email}}, 'c')).json();
+    await until(async () => (await daemon.json(`/erasures/${operation}`)).status === 'done');
+    await visit('erasures');
+    await see(`--finish ${operation}`);
+    await visit('');
+    await page.locator('tr', {hasText: 'case-18'}).getByRole('button').click();
+    await enter('to go on', 'case-18');
+    await until(async () => (await daemon.json(`/erasures/${operation}`)).state === 'done');
+    assert.equal(rowsOf('users'), 7);
   },
 
   async 'the dashboard asks only for metrics that exist'() {

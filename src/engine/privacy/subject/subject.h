@@ -14,7 +14,7 @@ enum { DR_SUBJECT_PEOPLE_MAX = 100000, DR_SUBJECT_VALUE_BYTES_MAX = 1000 };
 enum dr_subject_detail {
     DR_SUBJECT_COUNTS,
     DR_SUBJECT_ITEMS, /* adds "items" to each place */
-    DR_SUBJECT_HOLDS, /* adds "holds": selections of legal holds, each with its "store" */
+    DR_SUBJECT_HOLDS, /* adds "holds": [{"store", "indirect", "selections"}], for a legal hold */
 };
 
 struct dr_subject_service {

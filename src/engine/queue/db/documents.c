@@ -278,10 +278,14 @@ static enum dr_code copy_entry(const struct document_copy *c, const char *folder
     if (op_id == 0 || op_id > INT64_MAX / 2 || (rest[0] != '\0' && strcmp(rest, ".json") != 0)) {
         return DR_OK;
     }
-    const char *tail = rest[0] != '\0' ? rest : "/twins.json";
-    (void)snprintf(name, sizeof name, "%s/op-%lld%s", folder, op_id, tail);
-    (void)snprintf(new_name, sizeof new_name, "%s/op-%lld%s", folder, op_id + c->op_shift, tail);
-    DR_TRY(copy_document(c, name, new_name, err));
+    const char *tails[] = {rest[0] != '\0' ? rest : "/twins.json", "/job.json"};
+    for (size_t i = 0; i < (rest[0] != '\0' ? 1U : 2U); i++) {
+        const char *tail = tails[i];
+        (void)snprintf(name, sizeof name, "%s/op-%lld%s", folder, op_id, tail);
+        (void)snprintf(new_name, sizeof new_name, "%s/op-%lld%s", folder, op_id + c->op_shift,
+                       tail);
+        DR_TRY(copy_document(c, name, new_name, err));
+    }
     return rest[0] == '\0' ? copy_conflicts(c, op_id, err) : DR_OK;
 }
 

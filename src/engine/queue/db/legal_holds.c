@@ -88,7 +88,8 @@ static enum dr_code run_restore(struct dr_queue *q, struct queue_job *job, struc
     static const char add[] =
         "INSERT INTO legal_holds(name, added_at, store_url, identity_words, selection, reason,"
         " items, added_by) SELECT ?1 || coalesce((SELECT '~' || CAST(?2 AS TEXT) FROM legal_holds"
-        " WHERE name=?1 AND released_at=0 AND ?9=0 LIMIT 1), ''),?2,?3,?4,?5,?6,?7,?8"
+        " WHERE name=?1 AND released_at=0 AND ?9=0"
+        " AND (?10='' OR substr(selection,1,length(?10))<>?10) LIMIT 1), ''),?2,?3,?4,?5,?6,?7,?8"
         " WHERE NOT EXISTS(SELECT 1 FROM legal_holds WHERE " SAME_HOLD ")";
     static const char release[] =
         RELEASE " released_at=?3, released_by=?4,"
@@ -101,9 +102,14 @@ static enum dr_code run_restore(struct dr_queue *q, struct queue_job *job, struc
     (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(r->name, "~"), r->name);
     (void)snprintf(line, sizeof line, "restored %slegal hold %s from %s",
                    r->released_at > 0 ? "the release of " : "", name, w->line);
-    DR_TRY(dr_q_change(&q->w, &changed, err, add, "sissssisi", name, r->added_at, r->store_url,
+    /* The rows of a person's hold keep their common name. Each selection begins with the person. */
+    const char *end =
+        strcmp(r->store_url, DR_LEGAL_PERSON) == 0 ? strstr(r->selection, "}]") : NULL;
+    DR_AUTO(free)
+    char *person = dr_strndup(r->selection, end != NULL ? (size_t)(end - r->selection) : 0);
+    DR_TRY(dr_q_change(&q->w, &changed, err, add, "sissssisis", name, r->added_at, r->store_url,
                        r->identity, r->selection, r->reason, (int64_t)r->items, r->added_by,
-                       r->released_at));
+                       r->released_at, person));
     DR_TRY(dr_q_change(&q->w, &changed, err, release, "siiss", name, r->added_at, r->released_at,
                        r->released_by, r->release_reason));
     return changed > 0 ? dr_q_audit(q, 0, DR_BY_GUARD, line, err) : DR_OK;
