@@ -136,7 +136,8 @@ place:
     owners: {<<: *name_or_names, description: columns whose reference makes a row the person's}
     mentions: {<<: *name_or_names, description: columns that only name the person in somebody else's row}
     shared: {<<: *text, enum: [erase, keep], description: what happens to items that also belong to others}
-    review: {<<: *text, description: what a draft could not judge; plans repeat it and `subject check` fails}
+    review: {<<: *text, description: an open question; `subject check` fails and with version 2 the place does nothing}
+    not_exported: {<<: *name_or_names, description: columns or fields that the access report leaves out}
     relations:
       type: array
       description: references that the database does not declare
@@ -166,6 +167,7 @@ map: &map
   title: drover's map of where a person is
   required: [identities, places]
   properties:
+    version: {type: integer, minimum: 1, maximum: 2, description: with 2 a place that has a review does nothing}
     identities: {<<: *texts, description: what a request names a person by}
     stores: {<<: *object, description: URLs by name, additionalProperties: *text}
     places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {required: [store]}]}}

@@ -141,10 +141,12 @@ static void decide(struct subject_search *s, struct subject_link *l,
     const bool takes_rows =
         is_deleted && listed != NULL && !resets && !subject_key_is_nullable(l->table, l->key) &&
         subject_role_rank(s, r) != SUBJECT_RANK_WEAK && subject_is_plainly_deleted(s, l->table);
-    if (listed != NULL && listed->is_mention
-            ? listed->root == listed || !subject_mask_releases(listed, l->key)
-            : leads_back(s, l, subject_role_given(s, r) == SUBJECT_OWNER) ||
-                  !(takes_rows || subject_role_owns(s, r))) {
+    if (subject_pending_place(s, l) != NULL) {
+        l->rule = is_deleted ? SUBJECT_GONE_BEFORE : SUBJECT_AS_DECLARED;
+    } else if (listed != NULL && listed->is_mention
+                   ? listed->root == listed || !subject_mask_releases(listed, l->key)
+                   : leads_back(s, l, subject_role_given(s, r) == SUBJECT_OWNER) ||
+                         !(takes_rows || subject_role_owns(s, r))) {
         clear_mention(l);
         l->is_unclear = !resets && subject_role_is_unclear(s, r) && !leads_back(s, l, false);
     } else if (listed != NULL) {
@@ -278,7 +280,7 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
         }
     }
     for (size_t i = 0; i < s->link_count; i++) {
-        if (s->link[i]->child == site) {
+        if (s->link[i]->child == site || subject_pending_place(s, s->link[i]) != NULL) {
             return;
         }
     }
@@ -439,7 +441,13 @@ void subject_links_check(struct subject_search *s)
             subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples,
                               count_third_party, &c);
         }
-        if (c.third_parties > 0 && l->is_unclear) {
+        const struct dr_subject_place *pending = subject_pending_place(s, l);
+        if (c.third_parties > 0 && pending != NULL) {
+            subject_fail(s, DR_REFUSED,
+                         "%s: this place is not confirmed, but its rows refer to rows of %s, which "
+                         "are deleted; answer the \"review\", and remove it",
+                         pending->where, l->parent->name);
+        } else if (c.third_parties > 0 && l->is_unclear) {
             subject_fail(s, DR_REFUSED,
                          "%s: %" PRIu64
                          " rows of %s refer to the person's %s by %s, which may be NULL; under "

@@ -79,6 +79,20 @@ static void compare_store(struct subject_erasure *e, const struct subject_site *
     }
 }
 
+/* A draft has no place for a table that it cannot link. Only `subject review` shows that a person
+ * has decided about such tables. */
+static void report_missing_review(struct subject_search *s, const struct dr_subject_place *p)
+{
+    DR_AUTO(json) json_t *scope = dr_review_scope(s->map, p); /* NULL after a store's first place */
+    dr_warn(s->warnings, DR_WARN_NOT_REVIEWED, DR_REVIEW_IS_MISSING "%s", s->map->name,
+            s->map->version > 1 ? ", or the erasure will not be verified" : "");
+    if (s->map->version > 1 && scope != NULL) {
+        subject_push(s, s->unsearched,
+                     json_pack("{s:s, s:s, s:s}", "store", p->store, "table", "*", "reason",
+                               "the map may lack tables; run drover subject review"));
+    }
+}
+
 void subject_review(struct subject_erasure *e)
 {
     struct subject_search *s = &e->search;
@@ -89,7 +103,7 @@ void subject_review(struct subject_erasure *e)
         if (e->map->reviewed != NULL) {
             compare_store(e, site);
         } else if (site->place->traits->has_outline) {
-            dr_warn(s->warnings, DR_WARN_NOT_REVIEWED, DR_REVIEW_IS_MISSING, e->map->name);
+            report_missing_review(s, site->place);
         }
         if (site->action == DR_SUBJECT_MASK && !site->is_mention && site->count > 0) {
             list_unmasked(e, site);

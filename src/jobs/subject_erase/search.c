@@ -386,6 +386,7 @@ static void run_passes(struct subject_search *s)
         count_shared(s, s->site[i]);
         warn_about(s, s->site[i]);
     }
+    subject_omit(s);
     if (s->is_erasing) {
         subject_links_check(s);
         subject_traces_follow(s);
@@ -442,6 +443,7 @@ void subject_search_fini(struct subject_search *s)
         struct subject_site *site = s->site[i];
         fini_items(site);
         dr_set_fini(&site->names);
+        dr_set_fini(&site->not_exported);
         dr_set_fini(&site->fields);
         dr_set_fini(&site->wanted);
         json_decref(site->spellings);
@@ -494,6 +496,10 @@ static json_t *site_json(const struct subject_search *s, const struct subject_si
     if (s->wants_items) {
         dr_json_put(&j, "items", json_incref(site->items));
     }
+    for (size_t i = 0; s->wants_items && i < site->not_exported.count; i++) {
+        (void)json_array_append_new(subject_member(j, "not_exported", json_array),
+                                    json_string(dr_set_key(&site->not_exported, i, NULL)));
+    }
     return j;
 }
 
@@ -508,6 +514,15 @@ json_t *subject_search_json(const struct subject_search *s)
                 dr_json_push(&places, site_json(s, s->site[k]));
             }
         }
+    }
+    for (uint32_t i = 0; i < s->map->inactive_count; i++) {
+        const struct dr_subject_place *p = s->map->place[s->map->place_count + i];
+        DR_AUTO(json) json_t *none = json_array();
+        struct subject_site site = {
+            .place = p, .root = &site, .name = p->name, .action = p->action, .items = none};
+        json_t *row = p->is_pending ? site_json(s, &site) : NULL;
+        dr_json_put(&row, "pending", json_true());
+        (void)json_array_append_new(places, row);
     }
     for (size_t i = 0; i < people; i++) {
         if (!s->is_found[i] && json_object_size(json_array_get(s->people, i)) > 0) {

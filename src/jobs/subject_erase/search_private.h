@@ -60,7 +60,8 @@ struct subject_site {
                              time of a row's creation, or NULL */
     struct dr_set names;  /* the fields with the name of its person, or else of a guest */
     struct dr_set fields; /* all paths of the documents that are to be masked */
-    struct dr_set wanted; /* the paths that other places take values from */
+    struct dr_set not_exported;
+    struct dr_set wanted;       /* the paths that other places take values from */
     const char **wanted_by;     /* for each of those, its line in the map */
     struct dr_set traced;       /* the columns that traces.c needs, each with a SUBJECT_TRACE_* */
     struct subject_rowset seen; /* the items that were read */
@@ -229,6 +230,14 @@ bool subject_is_deleted(const struct subject_search *s, const struct dr_sql_tabl
                         const char *id, size_t bytes);
 /* The answer of dr_subject_service.find. NULL if a text is not UTF-8. */
 json_t *subject_search_json(const struct subject_search *s);
+
+/* ---- omitted.c ---- */
+
+/* The pending place that would say what happens to the link's rows, or NULL. */
+const struct dr_subject_place *subject_pending_place(const struct subject_search *s,
+                                                     const struct subject_link *l);
+/* After the last pass: reports the pending places, and applies "not_exported" to the items. */
+void subject_omit(struct subject_search *s);
 
 /* ---- values.c ---- */
 

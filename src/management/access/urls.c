@@ -228,7 +228,7 @@ static void compare_files(const struct dr_serve *s, struct comparison *x)
     const enum dr_code rc = dr_yaml_load(path, DR_YAML_BYTES_MAX, &policies, &ignored);
     x->is_partial |= rc != DR_OK && rc != DR_NOT_FOUND;
     compare_texts(x, rc == DR_OK ? dr_yaml_root(policies) : NULL);
-    if (dr_subject_map_load(NULL, &map, &ignored) != DR_OK) {
+    if (dr_subject_map_load_whole(NULL, &map, &ignored) != DR_OK) {
         x->is_partial |= dr_subject_map_has_default();
     }
     for (uint32_t i = 0; map != NULL && i < map->place_count; i++) {

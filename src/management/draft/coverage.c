@@ -49,11 +49,12 @@ static bool has_type(const json_t *types, const char *type)
     return dr_json_lists(types, type) || dr_json_lists(types, "all");
 }
 
-/* The keys that say whose a row is came together with these types, and so imply them. */
+/* The keys that say whose a row is came together with these types, and so imply them until
+ * version 2. */
 static bool map_fails_on(const struct dr_subject_map *m, const char *type)
 {
     bool has_roles = false;
-    for (uint32_t i = 0; m->fail_on == NULL && i < m->place_count; i++) {
+    for (uint32_t i = 0; m->fail_on == NULL && m->version < 2 && i < m->place_count; i++) {
         const struct dr_subject_place *p = m->place[i];
         has_roles |= p->people != NULL || p->owners != NULL || p->mentions != NULL;
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the columns in which a map may miss a person. Drafts and checks report the same. Pure. */
+/* Finds the columns in which a map may miss a person. Pure. */
 #include "management/draft/draft_private.h"
 
 static bool has_column_like(const json_t *table, const char *words)

@@ -42,6 +42,9 @@ void draft_add_name(struct dr_str *out, const char *name);
 void draft_add_names(struct dr_str *out, const char *lead, const json_t *names);
 /* "INDENTkey: NAME\n" */
 void draft_add_key(struct dr_str *out, const char *indent, const char *key, const char *name);
+/* On one line. It has no number, and no empty list or object. */
+void draft_add_value(struct dr_str *out, json_t *value);
+bool draft_is_in_default(const json_t *outline, const json_t *table);
 /* The table's name, after its database unless that is the outline's default. */
 void draft_add_table(struct dr_str *out, const json_t *outline, const json_t *table);
 void draft_add_column(struct dr_str *out, const json_t *outline, const json_t *table,

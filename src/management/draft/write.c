@@ -63,7 +63,35 @@ void draft_add_key(struct dr_str *out, const char *indent, const char *key, cons
     dr_str_addc(out, '\n');
 }
 
-static bool is_in_default(const json_t *outline, const json_t *table)
+// NOLINTNEXTLINE(misc-no-recursion)
+void draft_add_value(struct dr_str *out, json_t *value)
+{
+    const char *key, *separator = "{";
+    json_t *member;
+    if (json_is_string(value)) {
+        draft_add_name(out, json_string_value(value));
+    } else if (json_is_array(value)) {
+        for (size_t i = 0; i < json_array_size(value); i++) {
+            dr_str_add(out, i == 0 ? "[" : ", ");
+            draft_add_value(out, json_array_get(value, i));
+        }
+        dr_str_addc(out, ']');
+    } else if (json_is_object(value)) {
+        json_object_foreach(value, key, member)
+        {
+            dr_str_add(out, separator);
+            draft_add_name(out, key);
+            dr_str_add(out, ": ");
+            draft_add_value(out, member);
+            separator = ", ";
+        }
+        dr_str_addc(out, '}');
+    } else {
+        dr_str_add(out, json_is_null(value) ? "null" : json_is_true(value) ? "true" : "false");
+    }
+}
+
+bool draft_is_in_default(const json_t *outline, const json_t *table)
 {
     const struct dr_sql_traits *sql = draft_store(outline)->sql;
     return strcmp(database_of(table), database_of(outline)) == 0 &&
@@ -72,7 +100,7 @@ static bool is_in_default(const json_t *outline, const json_t *table)
 
 void draft_add_table(struct dr_str *out, const json_t *outline, const json_t *table)
 {
-    if (!is_in_default(outline, table)) {
+    if (!draft_is_in_default(outline, table)) {
         draft_add_name(out, database_of(table));
         dr_str_addc(out, '.');
     }
@@ -90,7 +118,7 @@ void draft_add_column(struct dr_str *out, const json_t *outline, const json_t *t
 void draft_add_address(struct dr_str *out, const char *indent, const json_t *outline,
                        const json_t *table, const char *implied)
 {
-    if (!is_in_default(outline, table)) {
+    if (!draft_is_in_default(outline, table)) {
         draft_add_key(out, indent, "database", database_of(table));
     }
     if (implied == NULL || strcmp(implied, name_of(table)) != 0) {

@@ -395,13 +395,12 @@ static enum dr_code read_sql(const char *url, const char *database, bool is_meas
 
 /* ---- all stores ---- */
 
-static enum dr_code ask_adapter(const char *url, const char *database, json_t *outline,
+static enum dr_code ask_adapter(const char *url, const char *database, json_t *tables,
                                 struct dr_err *err)
 {
     struct dr_store *store = NULL;
     DR_TRY(dr_store_open(url, &store, err));
-    const enum dr_code rc =
-        store->ops->outline(store->impl, database, json_object_get(outline, "tables"), err);
+    const enum dr_code rc = store->ops->outline(store->impl, database, tables, err);
     dr_store_close(store);
     return rc;
 }
@@ -417,7 +416,7 @@ static enum dr_code read_collections(const char *url, const char *database, json
         return dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database");
     }
     DR_TRY(dr_json_set(outline, "database", json_string(usual), err));
-    return ask_adapter(url, database, outline, err);
+    return ask_adapter(url, database, json_object_get(outline, "tables"), err);
 }
 
 enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured, json_t **out,
@@ -438,7 +437,7 @@ enum dr_code dr_outline_read(const char *url, const char *database, bool is_meas
     } else if (rc == DR_OK && form == DR_OUTLINE_COLLECTIONS) {
         rc = read_collections(url, database, *out, err);
     } else if (rc == DR_OK && form == DR_OUTLINE_PREFIXES && is_measured) {
-        rc = ask_adapter(url, "", *out, err);
+        rc = ask_adapter(url, "", json_object_get(*out, "tables"), err);
     } else if (rc == DR_OK) {
         rc = dr_fail(err, DR_INPUT, "expected the URL or the name of an SQL database%s",
                      is_measured ? ", MongoDB or Redis" : " or MongoDB");
@@ -448,4 +447,44 @@ enum dr_code dr_outline_read(const char *url, const char *database, bool is_meas
         *out = NULL;
     }
     return rc;
+}
+
+static enum dr_code take_evidence(void *link, const struct dr_value *v, uint32_t count,
+                                  struct dr_err *err)
+{
+    DR_TRY(dr_json_set(link, "sampled", json_integer(v[0].i), err));
+    return dr_json_set(link, "found", json_integer(v[1].i), err);
+}
+
+static enum dr_code test_link(struct dr_sqldb *db, json_t *link, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str sql = {0};
+    dr_str_add(&sql, "SELECT count(*), count((SELECT 1 FROM ");
+    dr_sql_quote_table(&sql, dr_json_get_text(link, "database"), dr_json_get_text(link, "table"));
+    dr_str_add(&sql, " p WHERE s.v = p.");
+    dr_sql_quote_name(&sql, dr_json_get_text(link, "references"));
+    dr_str_add(&sql, " LIMIT 1)) FROM (SELECT DISTINCT v FROM (SELECT ");
+    dr_sql_quote_name(&sql, dr_json_get_text(link, "column"));
+    dr_str_add(&sql, " AS v FROM ");
+    dr_sql_quote_table(&sql, dr_json_get_text(link, "database"), dr_json_get_text(link, "child"));
+    dr_str_addf(&sql, " LIMIT %d) r WHERE v IS NOT NULL LIMIT %d) s", DR_OUTLINE_LINK_ROWS,
+                DR_OUTLINE_SAMPLE_ROWS);
+    return dr_sqldb_query(db, sql.data, NULL, 0, take_evidence, link, err);
+}
+
+enum dr_code dr_outline_test_links(const char *url, json_t *links, struct dr_err *err)
+{
+    DR_AUTO(free) char *record = NULL;
+    struct dr_sqldb *db = NULL;
+    DR_TRY(dr_named_record(url, &record, err));
+    url = record != NULL ? record : url;
+    if (dr_sql_traits_of(url) == NULL) {
+        return ask_adapter(url, NULL, links, err);
+    }
+    DR_TRY(dr_sqldb_open_any(url, &db, err));
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        (void)test_link(db, json_array_get(links, i), &(struct dr_err){0});
+    }
+    dr_sqldb_close(db);
+    return DR_OK;
 }

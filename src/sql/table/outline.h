@@ -21,13 +21,19 @@
 #include "data/age.h"
 #include "store/store.h"
 
-enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100 };
+enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100, DR_OUTLINE_LINK_ROWS = 5000 };
 
 /* Only reads, and blocks. `url` may be a store's name. Without `database`: all schemas of
  * PostgreSQL, and otherwise the URL's database. Unless `is_measured`, no SQL table is read, so
  * sizes are 0 and times are known only by their type. DR_INPUT for a store that has no tables. */
 DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured,
                                      json_t **out, struct dr_err *err);
+
+/* Tests [{"database", "child", "column", "table", "references": its column}] on the first
+ * rows of each child. Adds how many different values were "sampled", and how many were "found" in
+ * the table, unless the store cannot tell. An adapter's `outline` gets them with a NULL database.
+ */
+DR_MUST enum dr_code dr_outline_test_links(const char *url, json_t *links, struct dr_err *err);
 
 struct dr_sql_table;
 /* Its COLUMNs, unmeasured. NULL on a failure. Pure. */

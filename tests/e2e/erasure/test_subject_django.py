@@ -238,25 +238,25 @@ def a_finished_map_erases_what_django_deletes(site):
 
 
 @case("sqlite", "postgres")
-def a_draft_deletes_what_django_keeps_only_after_naming_the_table(site):
-    def drafted(app, may_refuse=True):
-        text = app.drafted_map()
-        app.map.write_text(text, encoding="utf-8")
-        site.drover("subject", "find", "--map", str(app.map), f"email={ANN}")
+def a_draft_deletes_what_django_keeps_only_after_a_review(site):
+    def lost_by(app, text, may_refuse=True):
+        """The tables that lose rows which Django keeps, or None after a refusal."""
+        shutil.rmtree(site.data, ignore_errors=True)
         has_erased, said = app.erase(text)
-        assert "shared:" not in text and (has_erased or may_refuse), said
-        if has_erased:
-            found = app.dump()
-            lost = {table for table, rows in app.expected.items() if rows.keys() - found[table].keys()}
-            named = {word for line in said.splitlines() if "review" in line for word in re.findall(r"\w+", line)}
-            assert 1 not in found["shop_user"] and len(found["shop_user"]) == USERS - 1, said
-            assert lost & (app.protected or lost) <= named, f"{lost - named}\n{said}"
-            # Only RESTRICT and guests' addresses can mislead the draft.
-            assert not lost or app.protected or "guest_email" in text, f"{lost}\n{said}"
-            app.roll_back()
-        else:
-            drafted(App(site, app.seed, is_contested=False), may_refuse=False)
-        return has_erased
+        assert has_erased or may_refuse, said
+        if not has_erased:
+            return None
+        found = app.dump()
+        assert 1 not in found["shop_user"] and len(found["shop_user"]) == USERS - 1, said
+        app.roll_back()
+        return {table for table, rows in app.expected.items() if rows.keys() - found[table].keys()}
+
+    def drafted(app):
+        lost = lost_by(app, app.drafted_map())
+        assert not lost or app.protected, lost  # RESTRICT does not show in the schema
+        app = App(site, app.seed, is_contested=False)
+        lost_by(app, re.sub(r"(?m)^( +)review: >-\n(\1 .*\n)+", "", app.drafted_map()), may_refuse=False)
+        return lost is not None
     for_each_seed(site, drafted)
 
 

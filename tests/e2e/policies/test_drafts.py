@@ -5,6 +5,7 @@
 import contextlib
 import json
 import pathlib
+import re
 import sqlite3
 import sys
 
@@ -13,7 +14,7 @@ import sql_site
 import yaml
 from mongo_bson import Date, Long, Oid
 from redis_site import Site as RedisSite
-from harness import DROVER, INPUT, STORE, USAGE, case, run_cases, run_drover
+from harness import DROVER, INPUT, REFUSED, STORE, USAGE, case, run_cases, run_drover
 
 FOUND = 13
 ODD = ["no", "010", "a: b #c", "it's \"x\" {y}", "two\nlines\u202e", "größe"]
@@ -34,7 +35,7 @@ INSERT INTO parcels VALUES (1, 1, 'a'), (2, 2, 'b');
 INSERT INTO articles VALUES (1, 1);
 """
 LEFT_BY_DRAFT = {("unmapped", "suppliers"), ("unmapped", "parcels"),
-                 *(("review", table) for table in ("users", "orders", "events", *ODD))}
+                 *(("review", table) for table in ("parcels", "orders", "events", *ODD))}
 DOUBTFUL = {
     "gifts": "user_id int, guest_email text, FOREIGN KEY (user_id) REFERENCES users (id) ON DELETE CASCADE",
     "letters": "a int NOT NULL, b int NOT NULL, body text, FOREIGN KEY (a) REFERENCES users (id), "
@@ -54,6 +55,22 @@ def draft(folder, name, *words):
     assert "example.org" not in answer["text"]
     pathlib.Path(folder, name).write_text(answer["text"], encoding="utf-8")
     return answer["file"]
+
+
+def confirm(folder):
+    """Removes the reviews of the saved draft, and returns its values."""
+    path = pathlib.Path(folder, "map.yaml")
+    path.write_text(re.sub(r"(?m)^( +)review: >-\n(\1 .*\n)+", "", path.read_text("utf-8")), "utf-8")
+    return yaml.safe_load(path.read_text("utf-8"))
+
+
+def comments(folder):
+    return "".join(re.findall(r"(?m)^#.*", pathlib.Path(folder, "map.yaml").read_text("utf-8")))
+
+
+def evidence(place):
+    """The values that were found and sampled."""
+    return [int(number) for number in re.findall(r"\b\d+\b", place["review"])]
 
 
 def findings(folder, *words, code=FOUND):
@@ -86,7 +103,7 @@ class Shop(sql_site.Site):
     def reset(self):
         self.home = self.folder + "-home"
         self.sql(SHOP)
-        self.fill("events", "user_id int, ts int, body text", "n, 1500000000 + n, 'some text that takes room'", 900)
+        self.fill("events", "user_id int, ts int, body text", "n % 3, 1500000000 + n, 'some text that takes room'", 900)
         quote = "`" if self.dialect == "mariadb" else '"'
         for name in ODD:
             table = quote + name.replace(quote, quote * 2) + quote
@@ -158,7 +175,9 @@ def a_drafted_map_finds_a_person_and_the_check_finds_the_rest(site):
     assert values["identities"] == ["email", "user_id"]
     assert places["users"]["find"] == [{"id": "user_id"}, {"email": {"from": "email", "ignore_case": True}}]
     assert decisions(places["users"]) == {"articles": {"mentions": ["created_by"]}, "likes": {"mentions": ["user_id"]},
-                                          "orders": {"mentions": ["user_id"], "review": True}}, places
+                                          "orders": {"owners": ["user_id"], "action": "delete", "review": True},
+                                          "parcels": {"mentions": ["order_id"], "review": True}}, places
+    assert evidence(places["events"]) == [2, 3] and list(places)[-1] == "users"
     assert {place.get("table", name) for name, place in places.items()} == {"users", "events", *ODD}
     assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT
     drover(site.home, "subject", "find", "--map", "map.yaml", "email=ann@example.org")
@@ -195,9 +214,8 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
     settled["tags"]["review"] = "ask the team"
     assert check(settled, "admin_log") == {("review", "tags")}
     users = draft(site.home, "map.yaml", "subject", "map", "--url", "shop")["places"]["users"]
-    assert all(f"{table}." in users["review"] for _, table in doubts), users
-    assert decisions(users)["gifts"] == {"owners": ["user_id"], "action": "delete"}
-    assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | doubts | {
+    assert decisions(users)["gifts"] == {"owners": ["user_id"]}
+    assert findings(site.home, "--map", "map.yaml", "--fail-on", "all") == LEFT_BY_DRAFT | doubts | {
         ("review", "letters"), ("review", "gifts")}
 
 
@@ -220,8 +238,7 @@ def doubts_are_warnings_unless_the_map_or_an_option_asks_for_them(site):
         assert check("--fail-on", "unmapped", "--fail-on", "json", code=FOUND) == [doubts - {"tags"}, {"tags"}]
         assert check("--fail-on", "all", code=FOUND) == check(place={"people": True}, code=FOUND) == [doubts, set()]
         assert check(place={"review": "ask the team"}, code=FOUND) == [{"users"}, doubts]
-        asked = draft(site.home, "map.yaml", "subject", "map", "--url", "shop", "--database", "blog")["fail_on"]
-        assert check(fail_on=asked, code=FOUND) == [doubts, set()]
+        assert check(place={"people": True}, version=2) == [set(), doubts]
         check("--fail-on", "jsno", code=USAGE)
         check(fail_on=["jsno"], code=INPUT)
     finally:
@@ -229,7 +246,7 @@ def doubts_are_warnings_unless_the_map_or_an_option_asks_for_them(site):
 
 
 @case("sqlite")
-def one_edit_makes_an_owner_and_a_second_address_is_not_overlooked(site):
+def a_second_address_is_not_overlooked(site):
     with contextlib.closing(sqlite3.connect(f"{site.home}/allauth.db")) as db:
         db.executescript("""CREATE TABLE people (id int PRIMARY KEY, email text);
             CREATE TABLE account_emailaddress (id int PRIMARY KEY, user_id int NOT NULL REFERENCES people, email text);
@@ -237,9 +254,8 @@ def one_edit_makes_an_owner_and_a_second_address_is_not_overlooked(site):
             INSERT INTO people VALUES (1, 'ann@home'); INSERT INTO account_emailaddress VALUES (1, 1, 'ann@work');
             INSERT INTO reviews VALUES (1, 1, ''), (2, NULL, 'ann@work');""")
         values = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:allauth.db")
-        children = values["places"]["people"]["children"]
-        assert "review" in children["account_emailaddress"]
-        children["reviews"] = {"owners": children["reviews"]["mentions"]}
+        assert "review" in values["places"]["reviews"]
+        values = confirm(site.home)
         answer = drover(site.home, "subject", "erase", "--map", save(site.home, "m.json", values), "email=ann@home",
                         "--yes", "--quiet", "--json")
         assert db.execute("SELECT id FROM reviews").fetchall() == [(2,)]
@@ -254,13 +270,14 @@ def people_without_an_address_are_found_from_the_table_of_addresses(site):
                 CREATE TABLE user_emails (id int PRIMARY KEY, user_id int NOT NULL {key}, email text);
                 INSERT INTO user_emails VALUES (1, 1, 'ann@home'), (2, 1, 'ann@work'), (3, 2, 'bob@home');""")
             draft(site.home, "map.yaml", "subject", "map", "--url", f"sqlite:{name}.db")
+            confirm(site.home)
             drover(site.home, "subject", "erase", "--map", "map.yaml", "email=Ann@work", "--yes")
             assert db.execute("SELECT * FROM app_users, user_emails").fetchall() == [(2, 3, 2, "bob@home")]
 
 
 @case("sqlite")
 def an_unclear_id_is_reviewed_and_an_address_book_has_no_people(site):
-    unclear = ("provider_user_id", "modified_user_id", "uid", "wl_user", "useridfrom", "ship_address_id")
+    unclear = ("provider_user_id", "modified_user_id", "uid", "wl_user", "useridfrom")
     with contextlib.closing(sqlite3.connect(f"{site.home}/mail.db")) as db:
         db.executescript(f"""CREATE TABLE users (id int PRIMARY KEY);
             CREATE TABLE contacts (id int PRIMARY KEY, user_id int NOT NULL, email text);
@@ -269,7 +286,8 @@ def an_unclear_id_is_reviewed_and_an_address_book_has_no_people(site):
             CREATE TABLE history (id int PRIMARY KEY, order_id int);""")
     places = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:mail.db")["places"]
     assert places["orders"]["find"] == [{"user_id": "users.id"}] and not places["contacts"]["people"]
-    assert all(f".{name} " in places["users"]["review"] for name in (*unclear, "order_id"))
+    assert all(f".{name}:" in comments(site.home) for name in unclear)
+    assert places["history"]["find"] == [{"order_id": "orders.id"}] and evidence(places["history"]) == []
 
 
 @case("sqlite")
@@ -283,9 +301,10 @@ def a_role_without_a_foreign_key_is_reviewed_and_owns_nothing(site):
                                    recipient_user_id int NOT NULL REFERENCES users);""")
     places = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:forum.db")["places"]
     assert places["posts"]["find"] == [{"user_id": "users.id"}]
-    assert all(name in places["users"]["review"] for name in ("reply_to_user_id", "last_post_user_id", "link_owner"))
-    assert "follow_id" in places["users"]["review"]
-    assert "author_user_id" in places["users"]["children"]["messages"]["review"]
+    assert [place["mask"] for place in places.values() if "mask" in place and "review" in place] == [
+        {"reply_to_user_id": None}, {"last_post_user_id": None}]
+    assert all(name in comments(site.home) for name in ("follow_id", "link_owner"))
+    assert "review" in places["users"]["children"]["messages"]
 
 
 def draft_of(site, name, script):
@@ -295,9 +314,87 @@ def draft_of(site, name, script):
     return db, draft(site.home, "map.yaml", "subject", "map", "--url", f"sqlite:{name}.db")
 
 
+def review(site, values, code=0):
+    drover(site.home, "subject", "review", "--map", save(site.home, "m.json", values), code=code)
+
+
 def verdict(site, values, person):
+    save(site.home, "data/drover.json", {"stores": {"shop": site.url}})  # without "protect"
     return json.loads(drover(site.home, "subject", "erase", "--map", save(site.home, "m.json", values), person,
                              "--yes", "--quiet", "--json"))["verdict"]
+
+
+@case("sqlite")
+def a_guess_does_nothing_until_it_is_confirmed(site):
+    def ids():
+        return [[row[0] for row in db.execute(f"SELECT id FROM {table}")] for table in ("cart", "line", "address")]
+    db, values = draft_of(site, "loose", """CREATE TABLE customer (id int PRIMARY KEY, email text, address_id int);
+        CREATE TABLE address (id int PRIMARY KEY, street text); CREATE TABLE cart (id int PRIMARY KEY, customer_id int);
+        CREATE TABLE line (id int PRIMARY KEY, cart_id int);
+        CREATE TABLE imports (customer_id int); CREATE TABLE charges (customer_id text);
+        INSERT INTO customer VALUES (1, 'ann@home', 5), (2, 'bob@home', 6); INSERT INTO cart VALUES (3, 1), (4, 2);
+        INSERT INTO address VALUES (5, 'a'), (6, 'b'); INSERT INTO line VALUES (7, 3), (8, 4);
+        INSERT INTO imports VALUES (2), (80), (90); INSERT INTO charges VALUES ('2');""")
+    assert list(values["places"]) == ["cart", "line", "address", "customer"]
+    del values["places"]["line"]["review"]
+    report = json.loads(drover(site.home, "subject", "export", "--map", save(site.home, "m.json", values),
+                               "email=ann@home"))
+    assert [place["items"] for place in report["places"] if place.get("pending")] == [[]] * 3
+    result = verdict(site, values, "email=ann@home")
+    assert not result["verified"]
+    assert [row["table"] for row in result["not_searched"]] == ["cart", "line", "address", "*"]
+    assert ids() == [[3, 4], [7, 8], [5, 6]]
+    with db:
+        db.execute("INSERT INTO customer VALUES (1, 'ann@home', 5)")  # from a backup
+    drover(site.home, "subject", "replay", "--map", "m.json", "--yes")
+    assert ids() == [[3, 4], [7, 8], [5, 6]]
+    drover(site.home, "rollback", "last", "--yes")
+    confirmed = confirm(site.home)
+    review(site, confirmed, code=FOUND)
+    confirmed["not_personal"] = {"db": {"imports": "other ids", "charges": "other ids"}}
+    review(site, confirmed)
+    assert verdict(site, confirmed, "email=ann@home")["verified"] and ids() == [[4], [8], [6]]
+    del values["version"]  # then a review is only a warning
+    verdict(site, values, "email=bob@home")
+    assert ids() == [[], [], []]
+
+
+@case("postgres")
+def a_guess_stays_within_its_schema(site):
+    for name in "north", "south":
+        site.sql(f"""CREATE SCHEMA {name} CREATE TABLE users (id int PRIMARY KEY, email text)
+            CREATE TABLE visits (user_id int); INSERT INTO {name}.users VALUES (1, 'one@{name}');
+            INSERT INTO {name}.visits VALUES (1);""")
+    assert "database" not in draft(site.home, "map.yaml", "subject", "map", "--url", "shop")["places"]["users"]
+    verdict(site, confirm(site.home), "email=one@north")
+    assert [site.number(f"SELECT count(*) FROM {name}") for name in ("north.visits", "south.visits", "events")] == [
+        0, 1, 900]
+
+
+@case("sqlite")
+def a_child_with_a_review_keeps_its_parent_and_secrets_are_not_exported(site):
+    def export(*words, code=0):
+        return drover(site.home, "subject", "export", "--map", save(site.home, "m.json", values), "user_id=1", *words,
+                      code=code)
+    db, values = draft_of(site, "auth", """CREATE TABLE users (id int PRIMARY KEY, Password text, prefs text);
+        CREATE TABLE tokens (id int PRIMARY KEY, user_id int REFERENCES users, key text);
+        CREATE TABLE uses (id int PRIMARY KEY, token_id int NOT NULL REFERENCES tokens);
+        INSERT INTO users VALUES (1, 'HIDDEN', '{"pin": "HIDDEN", "theme": "dark"}');
+        INSERT INTO tokens VALUES (1, 1, 'HIDDEN'); INSERT INTO uses VALUES (1, 1);""")
+    save(site.home, "data/drover.json", {})
+    drover(site.home, "subject", "erase", "--map", "map.yaml", "user_id=1", "--yes", code=REFUSED)
+    assert [place["place"] for place in json.loads(export())["places"] if place["items"]] == ["users"]
+    values = confirm(site.home)
+    users = values["places"]["users"]
+    users["not_exported"].append("PREFS.pin")
+    for text in export(), export("--format", "html"):
+        assert "HIDDEN" not in text and all(word in text for word in ("dark", "Password", "prefs.pin", "token_id"))
+    users.update(action="mask", mask={"Password": None}, children={"tokens": {"not_exported": "key"}})
+    assert "HIDDEN" not in export()
+    users["not_exported"] = "pasword"
+    export(code=INPUT)
+    verdict(site, values, "user_id=1")  # listing the tokens for the report does not delete them
+    assert db.execute("SELECT Password, key FROM users, tokens").fetchall() == [(None, "HIDDEN")]
 
 
 @case("sqlite")
@@ -309,7 +406,8 @@ def a_column_with_the_name_of_the_key_refers_to_the_people(site):
             INSERT INTO ps_customer VALUES (1, 'ann@home'); INSERT INTO carts VALUES (1, 1, 1);""")
         assert values["places"].pop("carts")["find"] == [{column: f"ps_customer.{key}"}]
         assert list(values["places"]) == ["ps_customer"]
-        assert "carts" in {table for _, table in findings(site.home, "--map", save(site.home, "m.json", values))}
+        assert "carts" in {table for _, table in findings(site.home, "--map", save(site.home, "m.json", values),
+                                                          "--fail-on", "all")}
         assert [row["column"] for row in verdict(site, values, "email=ann@home")["still_found"]] == [column]
 
 
@@ -317,9 +415,9 @@ def a_column_with_the_name_of_the_key_refers_to_the_people(site):
 def a_role_may_be_a_text_if_the_key_is_one(site):
     for kind in "text", "int":
         _, values = draft_of(site, kind, f"""CREATE TABLE users (id {kind} PRIMARY KEY, email text);
-            CREATE TABLE files (id int PRIMARY KEY, creatorid text, created_by text);""")
-        review = values["places"]["users"].get("review", "")
-        assert ("creatorid" in review, "created_by" in review) == (kind == "text",) * 2
+            CREATE TABLE files (id int PRIMARY KEY, creatorid text, created_by text);
+            INSERT INTO users VALUES ('1', 'ann@home'); INSERT INTO files VALUES (1, '1', '1');""")
+        assert ("creatorid" in str(values), "created_by" in str(values)) == (kind == "text",) * 2
 
 
 @case("sqlite")
@@ -327,9 +425,11 @@ def a_further_address_of_an_account_that_stays_is_not_verified(site):
     db, values = draft_of(site, "forge", """CREATE TABLE user (id int PRIMARY KEY, email text);
         CREATE TABLE email_address (id int PRIMARY KEY, uid int NOT NULL, email text);
         INSERT INTO user VALUES (9, 'eve@work'); INSERT INTO email_address VALUES (1, 9, 'eve@home');""")
+    values = confirm(site.home)
+    review(site, values)
     assert not verdict(site, values, "email=eve@home")["verified"]
     assert db.execute("SELECT count(*) FROM user, email_address").fetchall() == [(1,)]
-    values["places"]["user"]["find"].append({"id": "email_address.uid"})  # as the review suggests
+    values["places"]["user"]["find"].append({"id": "email_address.uid"})
     assert verdict(site, values, "email=eve@home")["verified"]
     assert db.execute("SELECT id FROM user UNION SELECT id FROM email_address").fetchall() == []
 
@@ -340,7 +440,7 @@ def a_user_id_that_cascades_is_an_owner_in_any_table(site):
         CREATE TABLE categories (id int PRIMARY KEY, user_id int NOT NULL REFERENCES users ON DELETE CASCADE);
         CREATE TABLE teams (id int PRIMARY KEY, owner_id int NOT NULL REFERENCES users ON DELETE CASCADE);""")
     assert decisions(values["places"]["users"]) == {
-        "categories": {"owners": ["user_id"], "action": "delete", "review": True},
+        "categories": {"owners": ["user_id"], "action": "delete"},
         "teams": {"mentions": ["owner_id"], "review": True}}
 
 
@@ -353,13 +453,14 @@ def a_table_that_joins_is_not_taken_for_the_people(site):
             CREATE TABLE email_addresses (id int PRIMARY KEY, user_id int NOT NULL, address text);
             INSERT INTO wp_users VALUES (1, 'A'), (2, 'B'); INSERT INTO email_addresses VALUES (1, 1, 'ann@home');""")
         places = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:tracker.db")["places"]
-        assert "members.user_id " in places["members"]["review"]
+        assert "members.user_id" in places["members"]["review"]
+        confirm(site.home)
         drover(site.home, "subject", "erase", "--map", "map.yaml", "email=ann@home", "--yes")
         assert db.execute("SELECT id FROM wp_users").fetchall() == [(2,)]
 
 
 @case("sqlite")
-def the_review_has_the_place_for_a_row_that_the_person_refers_to(site):
+def the_draft_has_a_place_for_a_row_that_the_person_refers_to(site):
     with contextlib.closing(sqlite3.connect(f"{site.home}/social.db")) as db:
         db.executescript("""CREATE TABLE accounts (id int PRIMARY KEY, display_name text);
             CREATE TABLE wp_users (id int PRIMARY KEY, email text,
@@ -367,9 +468,8 @@ def the_review_has_the_place_for_a_row_that_the_person_refers_to(site):
             INSERT INTO accounts VALUES (7, 'Ann'), (8, 'Bob');
             INSERT INTO wp_users VALUES (1, 'a@x', 7), (2, 'b@x', 8);""")
         values = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:social.db")
-        assert list(values["places"]) == ["wp_users"]
-        review = values["places"]["wp_users"]["review"]
-        values["places"]["accounts"] = yaml.safe_load(review[review.index("{"):review.rindex("}") + 1])
+        assert list(values["places"]) == ["accounts", "wp_users"] and "review" in values["places"]["accounts"]
+        values = confirm(site.home)
         drover(site.home, "subject", "erase", "--map", save(site.home, "m.json", values), "email=a@x", "--yes")
         assert db.execute("SELECT id FROM accounts").fetchall() == [(8,)]
 
@@ -381,8 +481,9 @@ def materialized_views_and_arrays_are_named_but_get_no_place(site):
         CREATE MATERIALIZED VIEW top_users AS SELECT id AS user_id, email, now() AS at FROM users;""")
     places = draft(site.home, "map.yaml", "subject", "map", "--url", "shop", "--database", "chat")["places"]
     assert list(places) == ["users"]
-    assert all(name in places["users"]["review"] for name in ("top_users", "rooms.user_ids", "rooms.customer_id"))
-    assert {("unmapped", "top_users"), ("unsearched", "rooms")} <= findings(site.home, "--map", "map.yaml")
+    assert all(name in comments(site.home) for name in ("top_users", "user_ids", "customer_id"))
+    assert {("unmapped", "top_users"), ("unsearched", "rooms")} <= findings(
+        site.home, "--map", "map.yaml", "--fail-on", "all")
     assert "top_users" not in drover(site.home, "policy", "suggest", "--url", "shop", "--database", "chat")
 
 
@@ -437,12 +538,21 @@ def on_mongodb(folder, servers):
     assert {p["collection"]: p["older_than"]["field"] for p in policies.values()} == {
         "carts": "meta.updatedAt", "no": "_id", "werte": "wann"}
     assert planned(folder, policies) == {"old-carts": 300, "old-no": 1, "old-werte": 1}
+    client.insert("app", "werte", [{"_id": 2, "price": 1}, {"_id": 3, "price": 2, "wann": None}, {"_id": 4}])
+    save(folder, "all.json", {"policies": {"p": policies["old-werte"] | {"filter": {"price": {"$gt": 0}}}}})
+    answer = json.loads(drover(folder, "--policies", "all.json", "policy", "plan", "--json"))
+    assert answer["policies"][0]["plan"]["undated"] == 2
     places = draft(folder, "map.yaml", "subject", "map", "--url", url)["places"]
     assert {name: place["find"] for name, place in places.items()} == {
         "users": [{"_id": "user_id"}, {"contact.eMail": {"from": "email", "ignore_case": True}}],
         "carts": [{"userId": "users._id"}]}
-    assert findings(folder, "--map", "map.yaml") == {("unmapped", "leads"), ("review", "users"), ("review", "carts"),
-                                                     ("unmapped", "chats"), ("unsearched", "chats")}
+    assert findings(folder, "--map", "map.yaml", "--fail-on", "all") == {
+        ("unmapped", "leads"), ("review", "carts"), ("unmapped", "chats"), ("unsearched", "chats")}
+    assert evidence(places["carts"]) == [1, 1]
+    values = confirm(folder)
+    values["places"]["carts"]["not_exported"] = "items.addedAt"
+    report = json.loads(drover(folder, "subject", "export", "--map", save(folder, "m.json", values), "user_id=1"))
+    assert report["places"][1]["items"][0]["items"] == [{}]
     client.insert("app", "notes", [{"_id": 1, "": "unnamed", "text": "call Ann@example.org"}])
     answer = drover(folder, "subject", "erase", "--map", "map.yaml", "user_id=1", "--yes", "--quiet", "--json")
     assert [(row["table"], row["column"]) for row in json.loads(answer)["verdict"]["still_found"]] == [
@@ -450,11 +560,18 @@ def on_mongodb(folder, servers):
     for name, key in ("texts", "X7kq0z3c9xw21bAnn"), ("oids", Oid(bytes.fromhex("5a" * 12))):
         client.insert(name, "users", [{"_id": key, "email": "ann@example.org"}])
         client.insert(name, "messages", [{"_id": 1, "u": {"_id": key}}, {"_id": 2, "u": {"_id": "bob"}}])
-        draft(folder, "map.yaml", "subject", "map", "--url", url, "--database", name)
+        values = draft(folder, "map.yaml", "subject", "map", "--url", url, "--database", name)
+        assert evidence(values["places"]["messages"]) == [1, 2]
         answer = drover(folder, "subject", "erase", "--map", "map.yaml", "email=ann@example.org", "--yes", "--quiet",
                         "--json")
         assert [(row["column"], row["items"]) for row in json.loads(answer)["verdict"]["still_found"]] == [
             ("u._id", 1)], answer
+    client.insert("own", "users", [{"_id": "a", "id": 7, "email": "ann@example.org", "address_id": 3}])
+    client.insert("own", "orders", [{"_id": 1, "user_id": 7}])
+    client.insert("own", "addresses", [{"_id": 3, "street": "High Street"}])
+    places = draft(folder, "map.yaml", "subject", "map", "--url", url, "--database", "own")["places"]
+    assert places["orders"]["find"] + places["addresses"]["find"] == [
+        {"user_id": "users.id"}, {"_id": "users.address_id"}]
 
 
 if __name__ == "__main__":

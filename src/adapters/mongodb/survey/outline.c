@@ -9,7 +9,7 @@
 #include "adapters/mongodb/survey/survey_private.h"
 #include "base/json_build.h"
 
-enum { FIELDS_MAX = 2000, DEPTH_MAX = 6, PATH_BYTES = 512 };
+enum { FIELDS_MAX = 2000, DEPTH_MAX = 6, PATH_BYTES = 512, LINK_MS_MAX = 5000 };
 
 static const char *class_of(const bson_iter_t *it)
 {
@@ -145,11 +145,50 @@ static enum dr_code add_collection(struct mongodb_store *s, json_t *tables, stru
                                 err);
 }
 
+/* An ObjectId is often stored as a string in the documents that refer to it. */
+static void test_link(struct mongodb_store *s, json_t *link)
+{
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
+    DR_AUTO(free) char *path = dr_asprintf("$%s", dr_json_get_text(link, "column"));
+    DR_AUTO(bson)
+    bson_t *command = BCON_NEW("aggregate", BCON_UTF8(dr_json_get_text(link, "child")), "cursor",
+                               "{", "}", "maxTimeMS", BCON_INT32(LINK_MS_MAX));
+    // clang-format off
+    BCON_APPEND(command, "pipeline", "[",
+        "{", "$limit", BCON_INT32(DR_OUTLINE_LINK_ROWS), "}",
+        "{", "$group", "{", "_id", BCON_UTF8(path), "}", "}",
+        "{", "$match", "{", "_id", "{", "$ne", BCON_NULL, "}", "}", "}",
+        "{", "$limit", BCON_INT32(DR_OUTLINE_SAMPLE_ROWS), "}",
+        "{", "$project", "{", "v", "[", "$_id", "{", "$convert",
+            "{", "input", "$_id", "to", "objectId", "onError", "$_id", "}", "}", "]", "}", "}",
+        "{", "$lookup", "{", "from", BCON_UTF8(dr_json_get_text(link, "table")),
+            "localField", "v", "foreignField", BCON_UTF8(dr_json_get_text(link, "references")),
+            "as", "parents", "}", "}",
+        "{", "$group", "{", "_id", BCON_NULL, "sampled", "{", "$sum", BCON_INT32(1), "}",
+            "found", "{", "$sum", "{", "$min",
+                "[", BCON_INT32(1), "{", "$size", "$parents", "}", "]", "}", "}", "}", "}", "]");
+    // clang-format on
+    double sampled = 0, found = 0;
+    if (mongodb_run(s, dr_json_get_text(link, "database"), command, false, false, &reply,
+                    "aggregate", &(struct dr_err){0}) == DR_OK) {
+        (void)mongodb_number(&reply, "cursor.firstBatch.0.sampled", &sampled);
+        (void)mongodb_number(&reply, "cursor.firstBatch.0.found", &found);
+        (void)json_object_set_new(link, "sampled", json_integer((json_int_t)sampled));
+        (void)json_object_set_new(link, "found", json_integer((json_int_t)found));
+    }
+}
+
 enum dr_code mongodb_outline(void *impl, const char *database, json_t *tables, struct dr_err *err)
 {
     struct mongodb_store *s = impl;
     char ns[MONGODB_NS_BYTES];
     bson_error_t e;
+    if (database == NULL) {
+        for (size_t i = 0; i < json_array_size(tables); i++) {
+            test_link(s, json_array_get(tables, i));
+        }
+        return DR_OK;
+    }
     mongoc_database_t *d = mongoc_client_get_database(s->client, database);
     char **names = mongoc_database_get_collection_names_with_opts(d, NULL, &e);
     enum dr_code rc =

@@ -306,6 +306,10 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     (void)dr_jr_object(&jr, "options", false, &p->option);
     (void)dr_jr_object(&jr, "children", false, &children);
     read_ownership(&jr, p);
+    p->not_exported = read_names(&jr, "not_exported", false);
+    p->only_limits_export =
+        p->not_exported != NULL &&
+        json_object_size(node) == 1U + (p->table != NULL) + (p->database != NULL);
     DR_TRY(finish_object(r, &jr));
     if (p->option != NULL) {
         DR_TRY(check_options(r, p->option));
@@ -563,6 +567,7 @@ static enum dr_code read_map(struct map_reader *r)
     json_t *url = NULL;
     dr_jr_init(&jr, m->json, "map", r->err);
     (void)dr_jr_string(&jr, "$schema", false, &name);
+    (void)dr_jr_u64(&jr, "version", false, 1, 2, &m->version);
     (void)dr_jr_array(&jr, "identities", true, DR_SUBJECT_IDENTITIES_MAX, &identities);
     (void)dr_jr_object(&jr, "stores", false, &r->stores);
     (void)dr_jr_object(&jr, "places", true, &places);
@@ -593,8 +598,8 @@ static enum dr_code read_map(struct map_reader *r)
     return sort_places(r);
 }
 
-enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_subject_map **out,
-                                  struct dr_err *err)
+static enum dr_code parse(const char *name, const char *text, bool is_whole,
+                          struct dr_subject_map **out, struct dr_err *err)
 {
     struct dr_subject_map *m = dr_calloc(1, sizeof *m);
     struct map_reader r = {.map = m, .indexes = json_object(), .nodes = json_array(), .err = err};
@@ -605,6 +610,9 @@ enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_
         m->name = dr_arena_strdup(m->arena, name);
         rc = read_map(&r);
     }
+    if (rc == DR_OK && !is_whole) {
+        rc = map_set_aside(m, err);
+    }
     dr_yaml_destroy(r.document);
     json_decref(r.indexes);
     json_decref(r.nodes);
@@ -613,6 +621,12 @@ enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_
     }
     *out = rc == DR_OK ? m : NULL;
     return rc;
+}
+
+enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_subject_map **out,
+                                  struct dr_err *err)
+{
+    return parse(name, text, false, out, err);
 }
 
 static const char *find_default(char path[PATH_MAX])
@@ -633,7 +647,8 @@ bool dr_subject_map_has_default(void)
     return find_default(found) != NULL;
 }
 
-enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, struct dr_err *err)
+static enum dr_code load(const char *path, bool is_whole, struct dr_subject_map **out,
+                         struct dr_err *err)
 {
     char found[PATH_MAX];
     DR_AUTO(secret) char *text = NULL;
@@ -650,11 +665,22 @@ enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, 
     const enum dr_code rc = dr_text_load(path, DR_YAML_BYTES_MAX, &text, err);
     DR_TRY(rc == DR_NOT_FOUND ? DR_INPUT : rc);
     DR_TRY(dr_review_load(path, &reviewed, err));
-    DR_TRY(dr_subject_map_parse(dr_text_source(path), text, &map, err));
+    DR_TRY(parse(dr_text_source(path), text, is_whole, &map, err));
     DR_TRY(dr_review_parse(map, reviewed, err));
     *out = map;
     map = NULL;
     return DR_OK;
+}
+
+enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, struct dr_err *err)
+{
+    return load(path, false, out, err);
+}
+
+enum dr_code dr_subject_map_load_whole(const char *path, struct dr_subject_map **out,
+                                       struct dr_err *err)
+{
+    return load(path, true, out, err);
 }
 
 void dr_subject_map_destroy(struct dr_subject_map *m)

@@ -87,7 +87,10 @@ struct dr_subject_place {
     const json_t *people;            /* true or false; NULL: the search decides */
     /* SQL, each a list or NULL. The first two name columns of the table's references. */
     const json_t *owners, *mentions;
-    bool only_lists_mentions; /* a child without owners or an action of its own */
+    const json_t *not_exported; /* fields that the access report leaves out; in any store */
+    bool only_limits_export;    /* a child that says nothing else */
+    bool is_pending;            /* see dr_subject_map_parse */
+    bool only_lists_mentions;   /* a child without owners or an action of its own */
     const json_t
         *relations; /* {"table" (optional), "column": [NAME], "of", "references": [NAME]} */
 };
@@ -97,7 +100,8 @@ struct dr_subject_map {
     const char *name; /* for messages; its path if it was loaded */
     json_t *json;     /* as it was read */
     json_t *reviewed; /* see review.h; or NULL */
-    uint32_t identity_count, place_count;
+    uint64_t version; /* 0 unless given */
+    uint32_t identity_count, place_count, inactive_count;
     const char *identity[DR_SUBJECT_IDENTITIES_MAX];
     struct dr_subject_place **place; /* sources and roots come before those that need them */
     /* "not_personal": {STORE: {TABLE: REASON}}, which `subject check` accepts; or NULL. */
@@ -110,12 +114,18 @@ struct dr_subject_map {
     "unmapped missing review unsearched polymorphic key_value json unreviewed changed all"
 
 /* Parses YAML or JSON. `name` is shown in messages. DR_INPUT, with the line, for a mistake, a
- * cycle, an unknown store, or a place that no identity reaches. */
+ * cycle, an unknown store, or a place that no identity reaches.
+ * From version 2 on, a place with a review is *pending*, and so are those found only from it.
+ * Pending places, and those that only limit the export, are *inactive*: they follow the first
+ * `place_count`. DR_REFUSED if no other place is left. */
 DR_MUST enum dr_code dr_subject_map_parse(const char *name, const char *text,
                                           struct dr_subject_map **out, struct dr_err *err);
 /* The same from a file, with its review. NULL: the default map, and DR_INPUT if there is none. */
 DR_MUST enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out,
                                          struct dr_err *err);
+/* Leaves every place active. It is for checks, and never for a search. */
+DR_MUST enum dr_code dr_subject_map_load_whole(const char *path, struct dr_subject_map **out,
+                                               struct dr_err *err);
 void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */
 DR_DEFINE_AUTO(subject_map, struct dr_subject_map *, dr_subject_map_destroy)
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the two files of the map's parser share. */
+/* What the files of the map's parser share. */
 #pragma once
 
 #include "base/yaml.h"
@@ -22,3 +22,5 @@ enum map_ability { MAP_ANY, MAP_MASKS, MAP_IGNORES_CASE, MAP_HAS_ONLY_NAMES };
 const char *map_list_stores(const struct map_reader *r, const char *sql, enum map_ability ability);
 /* Reads "find", "when", "keys", "patterns" and "prefixes", once all places have their names. */
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p);
+/* Moves the inactive places to the end; see dr_subject_map_parse. */
+enum dr_code map_set_aside(struct dr_subject_map *m, struct dr_err *err);

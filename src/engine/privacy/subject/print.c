@@ -27,7 +27,8 @@ static bool fill_place(void *places, uint64_t row, struct dr_str *cell)
     } else {
         dr_str_addc(&cell[3], '-');
     }
-    dr_str_add(&cell[4], dr_json_get_string(place, "action"));
+    dr_str_add(&cell[4], dr_json_get_flag(place, "pending") ? "none until it is reviewed"
+                                                            : dr_json_get_string(place, "action"));
     for (size_t i = 0; i < sizeof staying / sizeof staying[0]; i++) {
         if (dr_json_get_count(place, staying[i]) > 0) {
             dr_str_addf(&cell[4], ", %s ", staying[i]);
@@ -144,6 +145,10 @@ static void add_place(const json_t *place, struct dr_str *out)
     if (*dr_json_get_string(place, "reason") != '\0' && dr_json_get_count(place, "count") > 0) {
         dr_str_add(out, " Retained after an erasure: ");
         dr_html_add(out, "span", dr_json_get_string(place, "reason"));
+    }
+    if (dr_json_get_length(place, "not_exported") > 0 && json_array_size(items) > 0) {
+        dr_str_add(out, " Left out of this report: ");
+        add_value(json_object_get(place, "not_exported"), out);
     }
     dr_str_add(out, "</p>\n");
     for (size_t i = 0; i < json_array_size(items); i++) {
