@@ -47,6 +47,26 @@ enum dr_code dr_api_erasure(struct dr_call *c, struct dr_err *err)
     return read_erasure(c, c->op_id, &c->reply, err);
 }
 
+enum dr_code dr_api_erasure_tasks(struct dr_call *c, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *tasks = NULL;
+    DR_TRY(dr_erasure_tasks(c->api->serve->queue, c->op_id, true, &tasks, err));
+    DR_TRY(dr_api_audit(c, c->op_id, (char[]){"read the identifiers of tasks"}, err));
+    c->reply = json_pack("{s:O}", "tasks", tasks);
+    return DR_OK;
+}
+
+enum dr_code dr_api_erasure_confirm(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_jr body;
+    const char *place = NULL;
+    dr_jr_init(&body, c->json, "body", err);
+    (void)dr_jr_string(&body, "place", true, &place);
+    DR_TRY(dr_jr_finish(&body));
+    DR_TRY(dr_erasure_confirm(c->api->serve->queue, c->op_id, place, c->who, err));
+    return dr_api_erasure(c, err);
+}
+
 static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct dr_err *err)
 {
     struct dr_jr body;

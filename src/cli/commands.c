@@ -541,6 +541,15 @@ static const struct dr_command other_commands[] = {
      "ended. A daemon does that by itself. Ending a period early needs confirmation.",
      dr_cli_finalize_options, .action = dr_cli_subject_finalize, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
+    {"subject tasks", "[OP]", 0, 1, "list what erasures still need outside the stores",
+     "Shows the tasks that are due, and the commands and webhooks that have not succeeded. With "
+     "OP, it also shows their identifiers (docs/guides/erasure.md).",
+     no_options, .action = dr_cli_subject_tasks, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+    {"subject confirm", "OP PLACE", 2, 2, "record that an outside place was erased",
+     "Puts your name and the time into the certificate. A command or webhook is then no longer "
+     "called.",
+     no_options, .action = dr_cli_subject_confirm, .owns_briefly = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"subject replay", "", 0, 0, "erase people again after a database was restored",
      "Reads the identifying columns and keys in every place of the map, and erases those whose "
      "keyed hashes are on record. Give --since the time of the backup, so that somebody who has "

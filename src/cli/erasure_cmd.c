@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* subject list, finalize, replay, backup and import. The command's thread. */
+/* subject list, finalize, tasks, confirm, replay, backup and import. The command's thread. */
 #include "cli/erasure_cmd.h"
 
 #include <string.h>
@@ -221,6 +221,74 @@ enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_
     DR_TRY(dr_cli_queue(c, true, err));
     DR_TRY(is_due ? dr_cli_finalize_due(c, list, err) : finalize_one(c, list, err));
     return put_list(c, json_incref(list), "no erasure can become final now", err);
+}
+
+/* ---- tasks and confirm ---- */
+
+static bool fill_task(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *task = json_array_get(list, row), *sent = json_object_get(task, "identifiers");
+    dr_str_addf(&cell[0], "%lld", dr_json_get_integer(task, "operation"));
+    dr_str_add(&cell[1], dr_json_get_string(task, "place"));
+    dr_str_add(&cell[2],
+               dr_json_get_text_or(task, "task",
+                                   dr_json_get_text_or(task, "error", "its party will be called")));
+    if (sent != NULL) {
+        DR_AUTO(secret) char *text = dr_json_text_in_order(sent);
+        dr_str_addf(&cell[3], "  %s\n", text);
+    }
+    return true;
+}
+
+static enum dr_code read_tasks(struct dr_cli *c, json_t **out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *erasures = NULL;
+    struct dr_op op;
+    if (c->word_count > 0) {
+        DR_TRY(dr_cli_need(c, DR_ROLE_ROWS, "showing identifiers", err));
+        DR_TRY(dr_cli_op(c, &op, err));
+        DR_TRY(dr_erasure_tasks(c->queue, op.id, true, out, err));
+        return dr_cli_audit_rows(c, op.id, err);
+    }
+    DR_TRY(dr_erasure_list(c->queue, NULL, &erasures, err));
+    *out = json_array();
+    DR_JSON_EACH (erasure, erasures) {
+        (void)json_array_extend(*out, json_object_get(erasure, "tasks"));
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_cli_subject_tasks(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    static const struct dr_column columns[] = {
+        {.head = "operation", .is_number = true}, {.head = "place"}, {.head = "task"}};
+    DR_AUTO(json) json_t *tasks = NULL;
+    struct dr_str out = {0};
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(read_tasks(c, &tasks, err));
+    if (c->is_json) {
+        return dr_cli_put_json(json_pack("{s:O}", "tasks", tasks), err);
+    }
+    if (json_array_size(tasks) == 0) {
+        dr_str_add(&out, "no tasks are due\n");
+    } else {
+        dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(tasks),
+                         fill_task, tasks, &out);
+    }
+    dr_cli_put_text(&out);
+    return DR_OK;
+}
+
+enum dr_code dr_cli_subject_confirm(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *list = json_array();
+    struct dr_op op;
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(dr_cli_op(c, &op, err));
+    DR_TRY(dr_erasure_confirm(c->queue, op.id, c->word[1], c->who, err));
+    dr_cli_notify_final(c);
+    DR_TRY(add_record(c->queue, op.id, list, err));
+    return put_list(c, json_incref(list), "", err);
 }
 
 /* ---- replay ---- */

@@ -8,6 +8,8 @@ extern const struct dr_option dr_cli_finalize_options[], dr_cli_replay_options[]
 
 DR_MUST enum dr_code dr_cli_subject_list(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_subject_tasks(struct dr_cli *c, int *exit_out, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_subject_confirm(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_subject_replay(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_err *err);

@@ -148,6 +148,7 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
     json_t *report = json_pack("{s:O, s:s, s:O}", "about", json_array_get(people, 0), "created_at",
                                dr_wall_text(dr_wall_now(), when, sizeof when), "places",
                                json_object_get(found, "places"));
+    (void)json_object_set(report, "outside", json_object_get(found, "outside"));
     warn(c, found);
     DR_TRY(report == NULL ? dr_fail_text(err) : dr_cli_audit_rows(c, 0, err));
     if (folder != NULL) {

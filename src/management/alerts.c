@@ -193,8 +193,9 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
             judge_named(policy_alerts[i].name, is_file ? "error" : "policy", policy_alerts[i].text,
                         r, is_file ? rules->policies > 0 : rules->policies);
     }
-    alert[HOLD_ALERT + 1] = judge_finding("overdue_erasures", r, "overdue_erasures", 1,
-                                          "erasures are still open after their due date");
+    alert[HOLD_ALERT + 1] =
+        judge_finding("overdue_erasures", r, "overdue_erasures", 1,
+                      "erasures are overdue, or have an outside party that is late");
     alert[HOLD_ALERT] = judge_named("shrunken_holds", "hold", "legal holds have lost items", r, 1);
     const struct dr_alert uncounted =
         judge_named("uncounted_holds", "hold", "legal holds could not be counted", r, 1);
@@ -279,7 +280,7 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
                  "critical", "The archive of an operation is damaged or missing");
     }
     add_rule(out, "DroverOverdueErasures", "drover_alert_firing{alert=\"overdue_erasures\"} > 0",
-             "critical", "An erasure is still open after its due date");
+             "critical", "An erasure or its outside party is overdue");
     add_rule(out, "DroverShrunkenHolds", "drover_shrunken_holds > 0", "critical",
              "A legal hold has lost items");
     for (int i = 0; rules->policies > 0 && i < POLICY_ALERTS; i++) {

@@ -43,7 +43,8 @@ enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report
     DR_TRY(dr_queue_each_erasure(q, 0, look_at, &l, err));
     DR_TRY(dr_finding_add(
         r, "overdue_erasures", true, json_array_size(l.undone), json_incref(l.undone),
-        "these requests are past their due date; drover subject list says why. Finish one with "
+        "these requests are past their due date, or an outside party is late; drover subject list "
+        "says why. Finish one with "
         "drover run OPERATION, or after a legal hold with drover subject replay --finish OPERATION",
         err));
     return dr_finding_add(r, "unfinalized_erasures", false, json_array_size(l.unfinal),

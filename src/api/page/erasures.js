@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The requests to erase people, with their due dates. The daemon knows no identities to show.
-import {get, poll} from './api.js';
-import {button, h, render, table} from './dom.js';
+// The requests to erase people, with their due dates. Only a task shows identities.
+import {get, may, poll, post} from './api.js';
+import {button, dialog, errorNote, facts, h, render, table} from './dom.js';
 import {badge, count, duration, when} from './format.js';
 import {erasureNotes, joined, operationLink} from './names.js';
 import {saveCertificate} from './operation.js';
@@ -15,16 +15,23 @@ function due({state, due_at: at, done_at: done, overdue}) {
   return h('div', when(at), done > at && h('small.warn', 'answered late'));
 }
 
-const needsPerson = ({state, status, overdue}) => overdue || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
+const needsPerson = ({state, status, overdue, tasks}) => overdue || tasks?.length > 0 || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
+
+async function showTask({operation, place, task, error}) {
+  const identifiers = await post(`erasures/${operation}/tasks`, {}).then(({tasks}) => facts(
+    Object.entries(tasks.find(each => each.place === place)?.identifiers ?? {}).map(([name, values]) => [name, values.join(', ')])), errorNote);
+  dialog(place, [h('p', task ?? error ?? 'Its party will be called.'), identifiers], may('operate') && 'Confirm as erased',
+    () => post(`erasures/${operation}/confirm`, {place}));
+}
 
 const row = (erasure, note) => [
   h('div.name', operationLink(erasure.operation, note ? h('bdi', note) : undefined),
     h('small', joined([note && `#${erasure.operation}`, erasure.people === 1 ? '1 person' : `${count(erasure.people)} people`]))),
   h('div', badge(erasure.state === 'open' && erasure.status !== 'done' ? erasure.status ?? 'open' : erasure.state), erasure.status === 'done' && erasure.waits_because && h('small', erasure.waits_because),
-    erasure.caveat && h('small.warn', erasure.caveat)),
+    erasure.caveat && h('small.warn', erasure.caveat), erasure.tasks?.map(task => button(`Task: ${task.place}`, () => showTask(task)))),
   when(erasure.received_at),
   due(erasure),
-  erasure.final_at && h('div', when(erasure.final_at), erasure.state === 'done' && h('small', 'can be rolled back until then')),
+  erasure.final_at && h('div', when(erasure.final_at), erasure.state === 'done' && new Date(erasure.final_at) > Date.now() && h('small', 'can be rolled back until then')),
   (erasure.status === 'done' || erasure.state === 'final') && button('Certificate', () => saveCertificate(erasure.operation)),
 ];
 

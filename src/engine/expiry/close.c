@@ -16,6 +16,7 @@
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
+#include "engine/outside/outside.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/passwords.h"
 
@@ -105,6 +106,7 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
     if (e->state != DR_ERASURE_OPEN) {
         DR_TRY(each_of_family(q, e->op_id, guard_archive, NULL, err));
         DR_TRY(guard_evidence(q, e, err));
+        DR_TRY(erasure_guard_parties(q, e, err));
         DR_AUTO(json) json_t *rest = NULL; /* a person may accept a doubt, but not held items */
         DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
         return dr_json_get_integer(rest, "held") > 0 ? dr_erasure_check_work(q, e, err) : DR_OK;
@@ -118,6 +120,8 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
 
 struct removal {
     const char *by;
+    dr_wall_ms sweep_at; /* see dr_outside_call */
+    int64_t kept_op;     /* its key stays, because it seals what outside parties have yet to get */
     uint64_t bytes;
 };
 
@@ -130,8 +134,9 @@ static enum dr_code guard_expiry(struct dr_queue *q, const struct dr_op *op, voi
 static enum dr_code destroy_key(struct dr_queue *q, const struct dr_op *op, void *arg,
                                 struct dr_err *err)
 {
+    const struct removal *r = arg;
     const struct dr_archive_location location = dr_registry_location(q, op);
-    const enum dr_code rc = dr_data_key_destroy(&location, err);
+    const enum dr_code rc = op->id == r->kept_op ? DR_OK : dr_data_key_destroy(&location, err);
     dr_fault_point("erasure.key_destroyed");
     return rc;
 }
@@ -141,7 +146,8 @@ static enum dr_code remove_archive(struct dr_queue *q, const struct dr_op *op, v
 {
     struct removal *r = arg;
     uint64_t bytes = 0;
-    const enum dr_code rc = dr_registry_expire(q, op, r->by, &bytes, err);
+    const enum dr_code rc =
+        op->id == r->kept_op ? DR_OK : dr_registry_expire(q, op, r->by, &bytes, err);
     r->bytes += bytes;
     return rc;
 }
@@ -171,12 +177,15 @@ static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *
         DR_TRY(rc);
     }
     dr_fault_point("erasure.closing");
-    enum dr_code rc = each_of_family(q, e->op_id, destroy_key, NULL, err);
+    struct dr_err failure = {0};
+    const enum dr_code called = dr_erasure_call_parties(q, e->op_id, r->sweep_at, &failure);
+    r->kept_op = dr_outside_is_pending(q, e) ? e->op_id : 0;
+    enum dr_code rc = each_of_family(q, e->op_id, destroy_key, r, err);
     if (rc == DR_OK) {
         rc = each_of_family(q, e->op_id, remove_archive, r, err);
     }
     dr_fault_point("erasure.removed");
-    return rc;
+    return rc == DR_OK && called != DR_OK ? dr_fail(err, called, "%s", failure.msg) : rc;
 }
 
 enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *by,
@@ -250,7 +259,11 @@ static enum dr_code destroy_all(struct dr_queue *q, const struct dr_erasure *e, 
 {
     DR_AUTO(tombstones) struct tombstones *tombstones = NULL;
     DR_TRY(dr_erasure_check_final(q, e, err));
+    DR_TRY(erasure_is_done(e) ? dr_outside_recover(q, e->op_id, err) : DR_OK);
     DR_TRY(destroy_family(q, e, r, err));
+    if (r->kept_op != 0) {
+        return DR_OK;
+    }
     if (erasure_is_done(e)) {
         DR_TRY(tombstones_add(q, e, false, &tombstones, err));
         struct succession s = {.queue = q, .by = r->by, .tombstones = tombstones};
@@ -265,7 +278,7 @@ static enum dr_code close_erasure(struct dr_queue *q, const struct dr_erasure *e
 {
     const enum dr_code rc = destroy_all(q, e, r, err);
     (void)dr_queue_empty_log(q);
-    return rc == DR_OK ? dr_queue_end_closing(q, e->op_id, err) : rc;
+    return rc == DR_OK && r->kept_op == 0 ? dr_queue_end_closing(q, e->op_id, err) : rc;
 }
 
 enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *by,
@@ -285,12 +298,15 @@ enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op, int64_
     struct dr_erasure e;
     struct dr_err why = {0};
     *erasure_out = 0;
-    if (!dr_uid_is_private(op->uid) || op->is_archive_expired) {
+    if (!dr_uid_is_private(op->uid) || (op->is_archive_expired && op->parent_id != 0)) {
         return DR_OK;
     }
     const enum dr_code rc =
         dr_queue_erasure(q, op->parent_id != 0 ? op->parent_id : op->id, &e, &why);
-    *erasure_out = rc == DR_OK && !e.is_closing ? e.op_id : 0;
+    *erasure_out =
+        rc == DR_OK && (e.is_closing ? dr_outside_is_pending(q, &e) : !op->is_archive_expired)
+            ? e.op_id
+            : 0;
     return rc == DR_OK || rc == DR_NOT_FOUND ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }
 
@@ -303,21 +319,30 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
 {
     const struct sweep *s = arg;
     const struct dr_expiry *x = s->expiry;
-    struct removal r = {.by = x->by};
+    struct removal r = {.by = x->by, .sweep_at = x->is_automatic ? x->now : 0};
     struct dr_err failure = {0};
     struct dr_op op;
     const bool is_due = e->state != DR_ERASURE_OPEN && e->final_at <= x->now &&
                         e->op_id != x->spared_op &&
                         !(x->is_automatic && x->now - e->final_at > DR_REGISTRY_OVERDUE_MS_MAX);
-    if (e->is_closed || !(is_due || e->is_closing)) {
+    if (e->is_closed) {
         return DR_OK;
     }
     DR_TRY(dr_queue_op(s->queue, e->op_id, &op, err));
+    if (!is_due && !e->is_closing) { /* only early parties are due */
+        return x->is_dry_run ||
+                       dr_erasure_call_parties(s->queue, e->op_id, r.sweep_at, &failure) == DR_OK
+                   ? DR_OK
+                   : x->tell(x->arg, &op, 0, &failure, err);
+    }
     if (dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED ||
         (!e->is_closing && dr_erasure_is_open(s->queue, e))) {
         return DR_OK; /* the list and health say why it waits */
     }
     enum dr_code rc = x->is_dry_run ? DR_OK : close_erasure(s->queue, e, &r, &failure);
+    if (rc == DR_OK && r.kept_op != 0) {
+        return DR_OK;
+    }
     return x->tell(x->arg, &op, r.bytes, rc == DR_OK ? NULL : &failure, err);
 }
 

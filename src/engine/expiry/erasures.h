@@ -31,12 +31,12 @@ json_int_t dr_erasure_count_at(const json_t *facts, const char *place, const cha
 DR_MUST enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *e,
                                            struct dr_err *err);
 bool dr_erasure_is_open(struct dr_queue *q, const struct dr_erasure *e); /* also with work left */
-bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e); /* and open */
+bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e); /* or a party is */
 
 /* {"operation", "state", "status", "people", "received_at", "due_at", "done_at", "final_at",
- * "overdue", "waits_because", "held", "caveat"}. `status` is the operation's, `final_at` lies ahead
- * while it is done, and `caveat` is the certificate's result if something of the people may remain,
- * or tells what a rollback has left out. NULL on a failure. */
+ * "overdue", "waits_because", "held", "caveat", "tasks"}. `status` is the operation's, `final_at`
+ * lies ahead while it is done, and `caveat` is the certificate's result if something of the people
+ * may remain, or tells what a rollback has left out. NULL on a failure. */
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
 /* An array of those, newest first. With `identity`, such as {"email": "ann@example.com"}, only the
  * erasures of that person. */
@@ -67,6 +67,17 @@ DR_MUST enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const
 DR_MUST enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_expiry *expiry,
                                           struct dr_err *err);
 /* Makes the erasure of this operation final now, or destroys what is left of one that was rolled
- * back. DR_REFUSED says why it cannot. May be repeated. */
+ * back. DR_REFUSED says why it cannot. It stays closing while a task is open. May be repeated. */
 DR_MUST enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *by,
                                          struct dr_err *err);
+
+/* --- outside parties -------------------------------------------------------------------------- */
+
+/* These add the legal holds to dr_outside_due and dr_outside_call. */
+DR_MUST enum dr_code dr_erasure_tasks(struct dr_queue *q, int64_t op_id, bool with_identifiers,
+                                      json_t **out, struct dr_err *err);
+DR_MUST enum dr_code dr_erasure_call_parties(struct dr_queue *q, int64_t op_id, dr_wall_ms sweep_at,
+                                             struct dr_err *err);
+/* After the undo period, the last confirmation makes the erasure final. May be repeated. */
+DR_MUST enum dr_code dr_erasure_confirm(struct dr_queue *q, int64_t op_id, const char *place,
+                                        const char *by, struct dr_err *err);

@@ -12,3 +12,9 @@ int64_t erasure_count_common(const struct tombstones *m, const struct tombstones
 
 DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstones *tombstones,
                                             const char *by, struct dr_err *err);
+
+/* parties.c. The first is DR_REFUSED if a legal hold keeps pending parties from being told. */
+enum dr_code erasure_guard_parties(struct dr_queue *q, const struct dr_erasure *e,
+                                   struct dr_err *err);
+json_t *erasure_open_tasks(struct dr_queue *q, const struct dr_erasure *e); /* empty under a hold */
+bool erasure_has_late_party(struct dr_queue *q, const struct dr_erasure *e);

@@ -28,7 +28,8 @@ bool dr_erasure_is_open(struct dr_queue *q, const struct dr_erasure *e)
 
 bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e)
 {
-    return e->due_at < dr_queue_now(q) && dr_erasure_is_open(q, e);
+    return (e->due_at < dr_queue_now(q) && dr_erasure_is_open(q, e)) ||
+           erasure_has_late_party(q, e);
 }
 
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
@@ -41,6 +42,12 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     bool is_waiting =
         (e->state != DR_ERASURE_ROLLED_BACK && dr_erasure_check_final(q, e, &why) == DR_REFUSED) ||
         has_work;
+    json_t *tasks = erasure_open_tasks(q, e);
+    if (json_array_size(tasks) > 0) {
+        is_waiting = true;
+        (void)dr_fail(&why, DR_REFUSED, "outside places are due; see drover subject tasks %" PRId64,
+                      e->op_id);
+    }
     if (!is_waiting && e->is_closing && !e->is_closed) {
         is_waiting = true;
         (void)dr_fail(&why, DR_REFUSED,
@@ -74,6 +81,7 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     dr_json_put(&j, "final_at", dr_json_time(is_done ? e->final_at : 0));
     dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(q, e)));
     dr_json_put(&j, "waits_because", is_waiting ? dr_show_text_json(why.msg) : json_null());
+    dr_json_put(&j, "tasks", tasks);
     dr_json_put(&j, "held", json_integer(held));
     dr_json_put(&j, "caveat", caveat != NULL ? caveat : json_null());
     return j;

@@ -54,11 +54,9 @@ enum dr_code dr_outside_configure(json_t *section, const char *path, struct dr_e
     return DR_OK;
 }
 
-const char *dr_outside_type(const char *party)
+bool dr_outside_has_party(const char *name)
 {
-    const json_t *j = json_object_get(parties, party);
-    const char *called = json_object_get(j, "webhook") != NULL ? "webhook" : "command";
-    return j == NULL ? NULL : json_object_get(j, "task") != NULL ? "task" : called;
+    return json_object_get(parties, name) != NULL;
 }
 
 static json_t *find_row(const json_t *rows, const char *key, const char *text)
@@ -70,9 +68,20 @@ static json_t *find_row(const json_t *rows, const char *key, const char *text)
     return json_array_get(rows, i);
 }
 
-void dr_outside_certify(json_t *facts, json_t *rows)
+void dr_outside_certify(json_t *facts, const json_t *command)
 {
+    json_t *rows = json_object_get(command, "outside");
     (void)json_object_set(facts, "outside", rows);
+    (void)json_object_set(facts, "repeats", json_object_get(command, "repeats"));
+    DR_JSON_EACH (row, rows) {
+        if (!dr_json_get_flag(row, "complete") && dr_json_get_flag(facts, "verified")) {
+            (void)json_object_set(facts, "verified", json_false());
+            (void)json_object_set_new(
+                facts, "result",
+                json_string("NOT VERIFIED EVERYWHERE. An outside place needs values that are "
+                            "unknown, or that somebody else has too."));
+        }
+    }
     if (find_row(rows, "status", "pending") != NULL) {
         (void)json_object_set(facts, "stores_verified", json_object_get(facts, "verified"));
         (void)json_object_set(facts, "stores_result", json_object_get(facts, "result"));
@@ -80,6 +89,42 @@ void dr_outside_certify(json_t *facts, json_t *rows)
         (void)json_object_set_new(
             facts, "result", json_string("NOT COMPLETE. Outside parties have yet to confirm."));
     }
+}
+
+enum dr_code dr_outside_recover(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *facts = NULL, *command = NULL;
+    DR_TRY(dr_certificate_read(q, op_id, &facts, err));
+    if (facts != NULL ||
+        dr_encryption_last_command(q, op_id, &command, &(struct dr_err){0}) != DR_OK ||
+        json_object_get(command, "outside") == NULL) {
+        return DR_OK;
+    }
+    facts = json_pack("{ss sI sb sO}", "result", "NOT VERIFIED. The first certificate was lost.",
+                      "operation", (json_int_t)op_id, "verified", false, "outside",
+                      json_object_get(command, "outside"));
+    return dr_certificate_write(q, op_id, facts, err);
+}
+
+bool dr_outside_is_pending(struct dr_queue *q, const struct dr_erasure *e)
+{
+    DR_AUTO(json) json_t *facts = NULL;
+    return e->state == DR_ERASURE_DONE &&
+           (dr_certificate_read(q, e->op_id, &facts, &(struct dr_err){0}) != DR_OK ||
+            find_row(json_object_get(facts, "outside"), "status", "pending") != NULL);
+}
+
+/* After a restore, or the rollback of an erasure that this one has repeated. */
+static bool may_be_back(struct dr_queue *q, const json_t *facts)
+{
+    bool may = json_object_get(facts, "stores_verified") == NULL;
+    DR_JSON_EACH (row, json_object_get(facts, "repeats")) {
+        DR_AUTO(json) json_t *earlier = NULL;
+        may |= dr_certificate_read(q, dr_json_get_integer(row, "operation"), &earlier,
+                                   &(struct dr_err){0}) != DR_OK ||
+               earlier == NULL || dr_json_get_flag(earlier, "amended");
+    }
+    return may;
 }
 
 static bool edit_row(void *change, json_t *facts)
@@ -112,29 +157,15 @@ enum dr_code dr_outside_due(struct dr_queue *q, const struct dr_erasure *e, bool
             DR_TRY(dr_encryption_last_command(q, e->op_id, &command, err));
         }
         const json_t *party = json_object_get(parties, dr_json_get_string(row, "party"));
-        const char *task = json_object_get(facts, "stores_verified") == NULL
-                               ? "Items were restored. Erase by hand only those who stay erased."
-                               : dr_json_get_text(party, "task");
+        const char *task =
+            may_be_back(q, facts)
+                ? "People may have been restored. Erase by hand only those who stay erased."
+                : dr_json_get_text(party, "task");
+        (void)json_object_set_new(row, "operation", json_integer(e->op_id));
         (void)json_object_set_new(row, "task", json_pack("s?", task));
         (void)json_object_set(row, "identifiers",
                               json_array_get(json_object_get(command, "sent"), i));
         (void)json_array_append(*out, row);
-    }
-    return DR_OK;
-}
-
-enum dr_code dr_outside_check(struct dr_queue *q, const struct dr_erasure *e, int attempts,
-                              struct dr_err *err)
-{
-    DR_AUTO(json) json_t *due = NULL;
-    DR_TRY(dr_outside_due(q, e, false, &due, err));
-    for (size_t i = 0; i < json_array_size(due); i++) {
-        const json_t *row = json_array_get(due, i);
-        if (dr_json_get_integer(row, "attempts") >= attempts) {
-            return dr_fail(err, DR_REFUSED, "%s is pending: %s; see drover subject tasks %" PRId64,
-                           dr_json_get_string(row, "place"),
-                           dr_json_get_text_or(row, "error", "nobody has confirmed it"), e->op_id);
-        }
     }
     return DR_OK;
 }
@@ -166,7 +197,7 @@ static enum dr_code send_row(struct dr_queue *q, const struct dr_erasure *e, con
     DR_AUTO(json) json_t *due = NULL;
     struct dr_hook hook;
     struct dr_op op;
-    if (dr_outside_type(party) == NULL) {
+    if (!dr_outside_has_party(party)) {
         return dr_fail(err, DR_INPUT, "the configuration has no outside.%s", party);
     }
     DR_TRY(read_party(json_object_get(parties, party), party, &hook, err));
@@ -198,17 +229,15 @@ static bool must_wait(const json_t *row, dr_wall_ms sweep_at, dr_wall_ms now)
     return now - sweep_at > SWEEP_MS || (uint64_t)(now - last.seconds * DR_SECOND_MS) < pause;
 }
 
-enum dr_code dr_outside_call(struct dr_queue *q, const struct dr_erasure *e, dr_wall_ms sweep_at,
-                             struct dr_err *err)
+enum dr_code dr_outside_call(struct dr_queue *q, const struct dr_erasure *e, const json_t *due,
+                             dr_wall_ms sweep_at, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *due = NULL;
-    DR_TRY(dr_outside_due(q, e, false, &due, err));
-    for (size_t i = 0; i < json_array_size(due); i++) {
-        const json_t *row = json_array_get(due, i);
+    enum dr_code result = DR_OK;
+    DR_JSON_EACH (row, due) {
         const char *place = dr_json_get_string(row, "place"),
                    *party = dr_json_get_string(row, "party");
         struct dr_err why = {0};
-        if (dr_json_get_text(row, "task") != NULL || dr_json_has_text(row, "type", "task") ||
+        if (dr_json_get_text(row, "task") != NULL ||
             (sweep_at != 0 && must_wait(row, sweep_at, dr_wall_now()))) {
             continue;
         }
@@ -219,27 +248,16 @@ enum dr_code dr_outside_call(struct dr_queue *q, const struct dr_erasure *e, dr_
         DR_TRY(dr_certificate_edit(q, e->op_id, edit_row, change, err));
         const enum dr_code rc = send_row(q, e, place, party, &why);
         dr_fault_point("outside.called");
-        (void)json_object_set_new(change, "error", json_string(why.msg));
-        DR_TRY(rc == DR_OK ? dr_outside_confirm(q, e, place, party, err)
-                           : dr_certificate_edit(q, e->op_id, edit_row, change, err));
-    }
-    return DR_OK;
-}
-
-char *dr_outside_undo_warning(struct dr_queue *q, int64_t op_id)
-{
-    DR_AUTO(json) json_t *facts = NULL;
-    DR_AUTO(str) struct dr_str names = {0};
-    (void)(dr_certificate_read(q, op_id, &facts, &(struct dr_err){0}) == DR_OK);
-    for (size_t i = 0; i < dr_json_get_length(facts, "outside"); i++) {
-        const json_t *row = json_array_get(json_object_get(facts, "outside"), i);
-        if (dr_json_get_text(row, "at") != NULL) {
-            dr_str_addf(&names, "%s %s",
-                        names.len > 0
-                            ? ","
-                            : "outside places have no undo; put the person back yourself in",
-                        dr_json_get_string(row, "place"));
+        if (rc == DR_OK) {
+            DR_TRY(dr_outside_confirm(q, e, place, party, err));
+            continue;
         }
+        (void)json_object_set_new(change, "error", json_string(why.msg));
+        DR_TRY(dr_certificate_edit(q, e->op_id, edit_row, change, err));
+        result = dr_fail(err, DR_REFUSED,
+                         "%s has not confirmed erasure %" PRId64
+                         ": %s; drover subject finalize --due tries again",
+                         party, e->op_id, why.msg);
     }
-    return names.len > 0 ? dr_str_take(&names) : NULL;
+    return result;
 }

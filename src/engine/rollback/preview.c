@@ -9,7 +9,6 @@
 #include "engine/address/address.h"
 #include "engine/encryption/encryption.h"
 #include "engine/operation/steer.h"
-#include "engine/outside/outside.h"
 #include "engine/plan/reclaim.h"
 #include "engine/plan/walk.h"
 #include "engine/privacy/erasure/sieve.h"
@@ -308,13 +307,9 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
             (void)json_object_set_new(p->undo.restore.parents, table, json_true());
         }
     }
-    DR_AUTO(free) char *outside = dr_outside_undo_warning(q, p->rollback->op.id);
-    const char *note = outside;
     if (p->sum.conflicts > 0 && !dr_uid_is_private(p->rollback->op.uid)) {
-        note = "a dry run tries each statement alone, so it also lists as conflicts "
-               "the rows that a later one changed; the rollback restores those";
-    }
-    if (note != NULL) {
+        const char *note = "a dry run tries each statement alone, so it also lists as conflicts "
+                           "the rows that a later one changed; the rollback restores those";
         dr_json_push(&p->undo.restore.differences,
                      json_pack("{ss ss ss sn sn sn sb}", "kind", "parts", "warning", note, "table",
                                "", "column", "from", "to", "settled", 1));

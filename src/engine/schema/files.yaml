@@ -39,6 +39,17 @@ config:
       properties: &hooks
         webhook: {<<: *text, description: receives the JSON in a POST request}
         command: {<<: *text, description: receives the JSON on standard input; it is split at spaces and run without a shell}
+    outside:
+      <<: *object
+      description: the parties that the map of an erasure can name
+      additionalProperties:
+        <<: *closed
+        properties:
+          webhook: {<<: *text, description: receives the identifiers in a POST request}
+          command: {<<: *texts, description: a program and its arguments; it receives the identifiers on standard input}
+          task: {<<: *text, description: what a person has to do}
+          headers: {<<: *object, description: 'of a webhook; each is a text, or has env or file and perhaps a prefix'}
+          timeout: {<<: *span, description: of one call (default 30s)}
     alerts:
       <<: *closed
       description: thresholds; 0 turns an alert off
@@ -115,6 +126,9 @@ lookup: &lookup
 place:
   <<: *closed
   properties:
+    outside: {<<: *text, description: instead of a store the name of a party in the configuration}
+    send: {<<: *object, description: what that party gets; each value is an identity or PLACE.FIELD, additionalProperties: *text}
+    early: {<<: *flag, description: tell that party without waiting for the undo period}
     store: {<<: *text, description: a URL or the name of a store}
     database: {<<: *text, description: the database or schema}
     table: {<<: *text, description: by default the name of the place}
@@ -170,7 +184,7 @@ map: &map
     version: {type: integer, minimum: 1, maximum: 2, description: with 2 a place that has a review does nothing}
     identities: {<<: *texts, description: what a request names a person by}
     stores: {<<: *object, description: URLs by name, additionalProperties: *text}
-    places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {required: [store]}]}}
+    places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {anyOf: [{required: [store]}, {required: [outside, send]}]}]}}
     fail_on:
       type: array
       description: the findings that make `subject check` fail instead of warn

@@ -144,6 +144,7 @@ static void release(void *details)
     json_decref(e->known);
     json_decref(e->job);
     json_decref(e->rest);
+    json_decref(e->repeats);
     json_decref(e->retired);
     json_decref(e->unreviewed);
     json_decref(e->unmasked);

@@ -32,6 +32,7 @@ struct subject_erasure {
     json_t *people, *known;
     json_t *retired;               /* see engine/operation/retired.h; or NULL */
     json_t *unreviewed, *unmasked; /* rows of the certificate */
+    json_t *repeats;               /* likewise: erasures that had left nothing to do; or NULL */
     int64_t received_ms;           /* 0: now */
     bool is_replay;                /* replay.c fills `people` and `known` */
     int64_t replay_since_ms;

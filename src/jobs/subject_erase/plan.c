@@ -134,7 +134,7 @@ static size_t add_searches(struct dr_plan *p, struct subject_search *s)
     return count;
 }
 
-/* The last step knows all that the certificate needs, and no identifier. */
+/* The last step knows all that the certificate needs, and what outside parties get. */
 static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t searches)
 {
     struct subject_search *s = &e->search;
@@ -178,6 +178,10 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
     dr_json_put(&command, "unmasked", json_incref(e->unmasked));
     dr_json_put(&command, "others", json_integer((json_int_t)s->others));
     dr_json_put(&command, "refused", json_incref(s->refused));
+    if (e->map->outside_count > 0) {
+        (void)json_object_update_new(command, json_pack("{sO sO sO*}", "outside", s->outside,
+                                                        "sent", s->sent, "repeats", e->repeats));
+    }
     add_own_step(p, SUBJECT_STAGE_CERTIFY, "drover", "write the certificate", command);
 }
 

@@ -490,6 +490,16 @@ static void add_traces(struct subject_search *s, const struct subject_site *site
                         dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, site), column));
         }
     }
+    for (uint32_t i = 0; site->is_listed && i < s->map->outside_count; i++) {
+        for (uint32_t k = 0; k < s->map->outside[i].lookup_count; k++) {
+            const struct dr_subject_lookup *l = &s->map->outside[i].lookup[k];
+            const char *path = l->term->piece[0].text;
+            if (l->source == site->place) {
+                erasure_put(s->arena, gives, path,
+                            dr_arena_printf(s->arena, "%s.%s", site->name, path));
+            }
+        }
+    }
     place->gives = gives;
 }
 
@@ -497,7 +507,9 @@ void subject_record_traces(struct subject_search *s)
 {
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        const char *table = site->traced.count > 0 ? subject_record_table(s, site) : NULL;
+        const char *table = site->traced.count > 0 || s->map->outside_count > 0
+                                ? subject_record_table(s, site)
+                                : NULL;
         DR_EACH_PLACE (place, table != NULL ? s->recorded : NULL) {
             if (dr_is_same_text(place->table, table) && strcmp(place->name, site->name) == 0 &&
                 place->action == actions[site->action]) {

@@ -13,6 +13,7 @@
 #include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/stored.h"
+#include "engine/outside/outside.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/subject/review.h"
 #include "engine/queue/children.h"
@@ -482,6 +483,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "places", json_incref(c->places));
     dr_json_put(&facts, "reasons", reasons);
     dr_json_put(&facts, "result", json_string(doubt != NULL ? doubt : result_of(facts)));
+    dr_outside_certify(facts, command);
     return facts;
 }
 

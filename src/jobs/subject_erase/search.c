@@ -246,7 +246,7 @@ bool subject_is_lead(const struct subject_search *s, const struct subject_site *
 
 static void want_values(struct subject_search *s, const struct dr_subject_lookup *l)
 {
-    for (uint32_t t = 0; l->source != NULL && t < l->term_count; t++) {
+    for (uint32_t t = 0; l->source != NULL && !l->source->is_pending && t < l->term_count; t++) {
         for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
             if (l->term[t].piece[i].is_reference) {
                 subject_site_want(s->site[l->source->index], l->term[t].piece[i].text,
@@ -386,6 +386,7 @@ static void run_passes(struct subject_search *s)
         count_shared(s, s->site[i]);
         warn_about(s, s->site[i]);
     }
+    subject_outside_collect(s);
     subject_omit(s);
     if (s->is_erasing) {
         subject_links_check(s);
@@ -399,6 +400,8 @@ void subject_search_run(struct subject_search *s)
     s->warnings = dr_warnings_create(s->arena);
     s->lasting_warnings = dr_warnings_create(s->arena);
     s->refused = json_array();
+    s->outside = json_array();
+    s->sent = json_array();
     s->unsearched = json_array();
     s->left_copies = json_array();
     s->shared_values = json_object();
@@ -409,6 +412,11 @@ void subject_search_run(struct subject_search *s)
     }
     for (uint32_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         add_place(s, s->map->place[i]);
+    }
+    for (uint32_t i = 0; subject_ok(s) && i < s->map->outside_count; i++) {
+        for (uint32_t k = 0; k < s->map->outside[i].lookup_count; k++) {
+            want_values(s, &s->map->outside[i].lookup[k]);
+        }
     }
     dr_sqldb_catalog_begin();
     subject_tables_describe(s);
@@ -468,6 +476,8 @@ void subject_search_fini(struct subject_search *s)
     json_decref(s->left_copies);
     json_decref(s->other_addresses);
     json_decref(s->refused);
+    json_decref(s->outside);
+    json_decref(s->sent);
     json_decref(s->completed);
     json_decref(s->shared_values);
     json_decref(s->usable);
@@ -529,8 +539,17 @@ json_t *subject_search_json(const struct subject_search *s)
             dr_json_push(&missing, json_integer((json_int_t)i + 1));
         }
     }
-    return json_pack("{s:I, s:I, s:o, s:O, s:I, s:o, s:o}", "people", (json_int_t)people, "found",
-                     (json_int_t)(people - json_array_size(missing) - json_array_size(s->refused)),
-                     "not_found", missing, "refused", s->refused, "others", (json_int_t)s->others,
-                     "warnings", dr_warnings_to_texts(s->warnings), "places", places);
+    json_t *found =
+        json_pack("{s:I, s:I, s:o, s:O, s:I, s:o, s:o}", "people", (json_int_t)people, "found",
+                  (json_int_t)(people - json_array_size(missing) - json_array_size(s->refused)),
+                  "not_found", missing, "refused", s->refused, "others", (json_int_t)s->others,
+                  "warnings", dr_warnings_to_texts(s->warnings), "places", places);
+    DR_JSON_EACH (row, s->outside) {
+        (void)json_array_append_new(
+            subject_member(found, "outside", json_array),
+            json_pack("{sO sO sO sO}", "place", json_object_get(row, "place"), "party",
+                      json_object_get(row, "party"), "early", json_object_get(row, "early"),
+                      "values", json_object_get(row, "values")));
+    }
+    return found;
 }

@@ -165,8 +165,9 @@ struct subject_search {
     struct dr_warnings *warnings;
     json_t *left_parents, *other_addresses; /* see traces.c; or NULL */
     struct dr_str updated;                  /* see dr_erasure_list_updated */
-    json_t *left_copies; /* rows of the certificate's "still_found"; see items.c */
-    json_t *unsearched;  /* rows of the certificate's "not_searched" */
+    json_t *left_copies;    /* rows of the certificate's "still_found"; see items.c */
+    json_t *outside, *sent; /* of each outside place: its row in the certificate; {NAME: [VALUE]} */
+    json_t *unsearched;     /* rows of the certificate's "not_searched" */
 
     struct dr_warnings *lasting_warnings; /* those that do not depend on a pass */
     json_t *completed;     /* what `people` points to, if it is not the caller's list */
@@ -238,6 +239,8 @@ const struct dr_subject_place *subject_pending_place(const struct subject_search
                                                      const struct subject_link *l);
 /* After the last pass: reports the pending places, and applies "not_exported" to the items. */
 void subject_omit(struct subject_search *s);
+
+void subject_outside_collect(struct subject_search *s); /* outside.c; after the last pass */
 
 /* ---- values.c ---- */
 

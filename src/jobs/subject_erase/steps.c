@@ -473,6 +473,17 @@ static void compare_places(struct preparer *p)
     }
 }
 
+static void note_repeat(struct subject_erasure *e, int64_t op_id)
+{
+    DR_JSON_EACH (row, e->repeats) {
+        if (dr_json_get_integer(row, "operation") == op_id) {
+            return;
+        }
+    }
+    e->repeats = e->repeats != NULL ? e->repeats : json_array();
+    dr_json_push(&e->repeats, json_pack("{sI}", "operation", (json_int_t)op_id));
+}
+
 /* A repeated request that changes nothing must not stand in the way of the first one's rollback, so
  * its people are not recorded again, unless older archives need the further places of its map. */
 static struct dr_erasure_record record_new_people(struct preparer *p)
@@ -494,6 +505,9 @@ static struct dr_erasure_record record_new_people(struct preparer *p)
         const bool is_old = h->is_undoable && !has_more && !h->is_narrower;
         if (h->is_undoable && has_more) {
             note_again(s, i, &again);
+        }
+        if (is_old && h->last_op != 0) {
+            note_repeat(p->erasure, h->last_op);
         }
         subject_push(s, people, is_old ? json_object() : json_incref(json_array_get(all, i)));
         is_repeat = is_repeat && is_old && is_idle;
@@ -585,6 +599,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
         return dr_fail(err, e->no_map.code, "%s", e->no_map.msg);
     }
     if (e->is_replay) {
+        e->map->outside_count = 0; /* the first erasure tells them */
         DR_TRY(subject_replay_prepare(r, context, err));
     }
     DR_AUTO(json) json_t *holds = NULL;

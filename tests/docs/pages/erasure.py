@@ -42,7 +42,14 @@ def restore_backup(host):
     same(host.db.number("SELECT count(*) FROM users"), 3)
 
 
+def add_party(host):
+    host.db.sql("INSERT INTO users VALUES (4, 'dan@example.com')")
+    host.write("unsubscribe", "#!/bin/sh\ncat >told\n")
+    host.run("chmod +x unsubscribe")
+
+
 def check(host):
+    assert "dan@example.com" in host.run("cat told")
     same([host.db.number(f"SELECT count(*) FROM {table}") for table in ("users", "orders", "invoices")], [1, 2, 6])
     same(host.redis("DBSIZE"), ["1"])
     assert "final" in erasures_of_ann(host, "new-folder")

@@ -30,8 +30,9 @@ function writeFile(text = JSON.stringify({policies})) {
 fs.mkdirSync(`${top}/data`, {mode: 0o700});
 writeFile();
 fs.writeFileSync(`${top}/data/subject-map.json`, JSON.stringify({
-  identities: ['email'], places: {users: {store, table: 'users', find: {email: 'email'}}},
+  identities: ['email'], places: {users: {store, table: 'users', find: {email: 'email'}}, paper: {outside: 'office', send: {email: 'email'}}},
 }));
+fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({outside: {office: {task: 'Shred the file.'}}}));
 fs.writeFileSync(`${top}/tokens`, ['read', 'operate', 'admin'].map(role => `${role.replace('admin', 'admin+holds')}:kim-${role}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
 const daemon = await startDaemon(0, '--tokens', `${top}/tokens`);
 const drover = (...words) => run(`${build}/drover`, '--data', `${top}/data`, ...words);
@@ -173,6 +174,12 @@ await travel({
     const answers = await Promise.all(['/erasures', '/operations', ...[operation, operation + 1].flatMap(
       id => ['', '/plan', '/steps', '/explain'].map(part => `/operations/${id}${part}`))].map(path => daemon.json(path)));
     assert.ok(![JSON.stringify(answers), fs.readFileSync(certificate), daemon.log()].join().includes(EMAIL));
+    drover('subject', 'finalize', operation, '--yes');
+    await visit('erasures');
+    await press('Task: paper');
+    await see(EMAIL, 'dialog');
+    await press('Confirm as erased');
+    await until(async () => (await daemon.json(`/erasures/${operation}`)).state === 'final');
   },
 
   async 'a person is held on the page, and erased after the release'() {

@@ -39,7 +39,7 @@ const char *map_where(struct map_reader *r, const json_t *node, const char *key)
                            place.msg);
 }
 
-static enum dr_code finish_object(struct map_reader *r, struct dr_jr *jr)
+enum dr_code map_finish_object(struct map_reader *r, struct dr_jr *jr)
 {
     const enum dr_code rc = dr_jr_finish(jr);
     if (rc != DR_OK) {
@@ -186,7 +186,7 @@ static enum dr_code check_options(struct map_reader *r, const json_t *options)
     if (json_object_get(tuning, "throttle_query") != NULL) { /* a map needs no admin */
         jr.rc = dr_fail(r->err, DR_INPUT, "options: an erasure cannot have a throttle query");
     }
-    return finish_object(r, &jr);
+    return map_finish_object(r, &jr);
 }
 
 static enum dr_code check_mask(struct map_reader *r, const json_t *mask)
@@ -225,20 +225,25 @@ static enum dr_code check_relation(struct map_reader *r, const json_t *relation)
     (void)dr_jr_string(&jr, "of", true, &name);
     (void)read_names(&jr, "column", true);
     (void)read_names(&jr, "references", false);
-    return finish_object(r, &jr);
+    return map_finish_object(r, &jr);
 }
 
-/* The keys that say whose an item is. */
-static void read_ownership(struct dr_jr *jr, struct dr_subject_place *p)
+void map_read_sharing(struct dr_jr *jr, struct dr_subject_place *p)
 {
     const char *shared = NULL;
-    bool flag = false;
     if (dr_jr_string(jr, "shared", false, &shared)) {
         p->sharing = strcmp(shared, "keep") == 0 ? DR_SUBJECT_SHARED_KEEP : DR_SUBJECT_SHARED_ERASE;
         if (p->sharing == DR_SUBJECT_SHARED_ERASE && strcmp(shared, "erase") != 0) {
             jr->rc = dr_fail(jr->err, DR_INPUT, "%s.shared: expected erase or keep", jr->path);
         }
     }
+}
+
+/* The keys that say whose an item is. */
+static void read_ownership(struct dr_jr *jr, struct dr_subject_place *p)
+{
+    bool flag = false;
+    map_read_sharing(jr, p);
     p->people = dr_jr_bool(jr, "people", false, &flag) ? json_boolean(flag) : NULL;
     (void)dr_jr_string(jr, "review", false, &p->review);
     p->owners = read_names(jr, "owners", false);
@@ -310,7 +315,7 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     p->only_limits_export =
         p->not_exported != NULL &&
         json_object_size(node) == 1U + (p->table != NULL) + (p->database != NULL);
-    DR_TRY(finish_object(r, &jr));
+    DR_TRY(map_finish_object(r, &jr));
     if (p->option != NULL) {
         DR_TRY(check_options(r, p->option));
     }
@@ -339,6 +344,9 @@ static enum dr_code add_place(struct map_reader *r, const json_t *places, const 
         return dr_yaml_fail(r->document, places, name, r->err,
                             "each place needs a name of its own, without braces; give the table's "
                             "name under \"table\"");
+    }
+    if (parent == NULL && json_object_get(node, "outside") != NULL) {
+        return DR_OK; /* see map_read_outside */
     }
     if (m->place_count == DR_SUBJECT_PLACES_MAX) {
         return dr_yaml_fail(r->document, places, name, r->err, "a map has at most %d places",
@@ -573,7 +581,7 @@ static enum dr_code read_map(struct map_reader *r)
     (void)dr_jr_object(&jr, "places", true, &places);
     (void)dr_jr_object(&jr, "not_personal", false, &m->not_personal);
     (void)dr_jr_array(&jr, "fail_on", false, FAIL_ON_MAX, &m->fail_on);
-    DR_TRY(finish_object(r, &jr));
+    DR_TRY(map_finish_object(r, &jr));
     json_object_foreach((json_t *)r->stores, name, url)
     {
         if (json_string_length(url) == 0) {
@@ -587,6 +595,7 @@ static enum dr_code read_map(struct map_reader *r)
     }
     DR_TRY(read_identities(r, identities));
     DR_TRY(add_places(r, places, NULL));
+    DR_TRY(map_read_outside(r, places));
     for (uint32_t i = 0; i < m->place_count; i++) {
         if (m->place[i]->root == NULL) {
             DR_TRY(map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]));

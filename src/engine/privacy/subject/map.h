@@ -90,6 +90,7 @@ struct dr_subject_place {
     const json_t *not_exported; /* fields that the access report leaves out; in any store */
     bool only_limits_export;    /* a child that says nothing else */
     bool is_pending;            /* see dr_subject_map_parse */
+    bool is_early;              /* an outside place that does not wait for the undo period */
     bool only_lists_mentions;   /* a child without owners or an action of its own */
     const json_t
         *relations; /* {"table" (optional), "column": [NAME], "of", "references": [NAME]} */
@@ -104,6 +105,9 @@ struct dr_subject_map {
     uint32_t identity_count, place_count, inactive_count;
     const char *identity[DR_SUBJECT_IDENTITIES_MAX];
     struct dr_subject_place **place; /* sources and roots come before those that need them */
+    /* Their `store` is a party (engine/outside), and each lookup is one member of "send". */
+    struct dr_subject_place *outside;
+    uint32_t outside_count;
     /* "not_personal": {STORE: {TABLE: REASON}}, which `subject check` accepts; or NULL. */
     const json_t *not_personal;
     const json_t *fail_on; /* the types of finding that `subject check` fails for; or NULL */

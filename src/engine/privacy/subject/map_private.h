@@ -24,3 +24,7 @@ const char *map_list_stores(const struct map_reader *r, const char *sql, enum ma
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p);
 /* Moves the inactive places to the end; see dr_subject_map_parse. */
 enum dr_code map_set_aside(struct dr_subject_map *m, struct dr_err *err);
+enum dr_code map_read_outside(struct map_reader *r, const json_t *places); /* likewise */
+void map_read_sharing(struct dr_jr *jr, struct dr_subject_place *p);
+enum dr_code map_finish_object(struct map_reader *r,
+                               struct dr_jr *jr); /* adds the line to a mistake */

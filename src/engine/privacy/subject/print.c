@@ -50,6 +50,13 @@ void dr_subject_print_places(const json_t *found, struct dr_str *out)
     json_t *places = json_object_get(found, "places");
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(places),
                      fill_place, places, out);
+    DR_JSON_EACH (row, json_object_get(found, "outside")) {
+        dr_str_addf(out, "%s is outside, and has no undo. Values that %s gets %s: %lld\n",
+                    dr_json_get_string(row, "place"), dr_json_get_string(row, "party"),
+                    dr_json_get_flag(row, "early") ? "right after the erasure"
+                                                   : "after the undo period",
+                    dr_json_get_integer(row, "values"));
+    }
 }
 
 void dr_subject_print_not_found(const json_t *found, struct dr_str *out)
@@ -175,6 +182,12 @@ void dr_subject_print_page(const json_t *report, struct dr_str *out)
     add_value(json_object_get(report, "about"), out);
     for (size_t i = 0; i < json_array_size(places); i++) {
         add_place(json_array_get(places, i), out);
+    }
+    DR_JSON_EACH (row, json_object_get(report, "outside")) {
+        dr_html_add(out, "h2", dr_json_get_string(row, "place"));
+        dr_str_add(out, "\n<p>Not searched. An outside party may have data: ");
+        dr_html_add(out, "span", dr_json_get_string(row, "party"));
+        dr_str_add(out, "</p>\n");
     }
     dr_str_add(out, "</html>\n");
 }

@@ -22,7 +22,7 @@ struct dr_subject_service {
     /* Looks everywhere, also by the identifiers in the archives of `q`, which may be NULL.
      * `people` is [{IDENTITY: VALUE}]. Only reads; blocks. *out is
      *   {"people": N, "found": N, "not_found": [POSITION FROM 1], "refused": [POSITION],
-     *    "others": N, "warnings": [TEXT],
+     *    "others": N, "warnings": [TEXT], "outside": [{"place", "party", "early", "values": N}],
      *    "places": [{"place", "child_of", "store", "engine", "database", "table", "action",
      *                "reason", "searched": BOOL, "count": N, "shared": N}]} */
     enum dr_code (*find)(struct dr_queue *q, const struct dr_subject_map *map, const json_t *people,

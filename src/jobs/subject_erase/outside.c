@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Collects the values that outside places will get. It calls nobody. The search's thread. */
+#include "engine/outside/outside.h"
+#include "data/warning.h"
+#include "jobs/subject_erase/search_private.h"
+
+/* The values that the lookup would search a store for, so none that somebody else has too. */
+static json_t *collect(struct subject_search *s, const struct dr_subject_place *p, uint32_t lookup,
+                       bool *is_complete)
+{
+    DR_AUTO(json) json_t *tuples = json_array(), *people = json_object();
+    struct dr_subject_place one = *p;
+    one.lookup += lookup;
+    one.lookup_count = 1;
+    struct subject_values values = {.tuples = tuples, .people = people};
+    struct subject_site site = {.place = &one, .sharing = p->sharing, .values = &values};
+    const bool is_pending = one.lookup->source != NULL && one.lookup->source->is_pending;
+    if (!is_pending && subject_values_make(s, &site) && p->sharing == DR_SUBJECT_UNDECIDED) {
+        *is_complete = false;
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: values of %s are left out, because somebody else has them too; give the place "
+                "\"shared: keep\" or \"shared: erase\"",
+                p->name, one.lookup->term->field);
+    }
+    if (!site.is_searched || site.is_partial) {
+        *is_complete = false;
+        dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
+                "%s: %s is not known for everybody in this request", p->name,
+                one.lookup->term->field);
+    }
+    json_t *texts = json_array();
+    DR_JSON_EACH (tuple, tuples) {
+        json_t *text = json_array_get(tuple, 0);
+        if (!subject_is_mask(s, json_string_value(text))) {
+            subject_push(s, texts, json_incref(text));
+        }
+    }
+    return texts;
+}
+
+void subject_outside_collect(struct subject_search *s)
+{
+    (void)json_array_clear(s->outside);
+    (void)json_array_clear(s->sent);
+    for (uint32_t i = 0; subject_ok(s) && i < s->map->outside_count; i++) {
+        const struct dr_subject_place *p = &s->map->outside[i];
+        json_t *sent = json_object();
+        size_t count = 0;
+        bool is_complete = true;
+        for (uint32_t k = 0; k < p->lookup_count; k++) {
+            json_t *texts = collect(s, p, k, &is_complete);
+            count += json_array_size(texts);
+            subject_put(s, sent, p->lookup[k].term->field, texts);
+        }
+        subject_push(s, s->sent, sent);
+        subject_push(s, s->outside,
+                     json_pack("{ss ss sb sI sb ss sn sn si sn}", "place", p->name, "party",
+                               p->store, "early", p->is_early, "values", (json_int_t)count,
+                               "complete", is_complete, "status",
+                               count > 0 ? "pending" : "nothing to send", "confirmed_by", "at",
+                               "attempts", 0, "error"));
+        if (s->is_erasing && !dr_outside_has_party(p->store)) {
+            subject_fail(s, DR_INPUT, "%s: the configuration has no such party under \"outside\"",
+                         p->where);
+        }
+        if (s->is_erasing && p->is_early && count > 0) {
+            dr_warn(s->warnings, DR_WARN_INCOMPLETE_UNDO,
+                    "%s is outside the stores and is told early; a rollback cannot undo that",
+                    p->name);
+        }
+    }
+}
