@@ -96,7 +96,7 @@ static void report_missing_review(struct subject_search *s, const struct dr_subj
 void subject_review(struct subject_erasure *e)
 {
     struct subject_search *s = &e->search;
-    e->unreviewed = json_array();
+    e->unreviewed = dr_review_compare_places(e->map);
     e->unmasked = json_array();
     for (size_t i = 0; subject_ok(s) && i < e->map->place_count; i++) {
         const struct subject_site *site = s->site[i];

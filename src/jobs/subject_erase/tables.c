@@ -102,7 +102,10 @@ static void need_column(struct subject_search *s, const struct dr_sql_table *t, 
                         const char *name, bool is_there)
 {
     if (!is_there) {
-        subject_fail(s, DR_INPUT, "%s: the table %s has no column %s", where, t->name, name);
+        subject_fail(
+            s, DR_INPUT,
+            "%s: the table %s has no column %s; correct that name, or the place's \"table\"", where,
+            t->name, name);
     }
 }
 

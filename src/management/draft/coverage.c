@@ -267,6 +267,12 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
                                                            : " is in no map, but has ",
                         columns);
         dr_str_addc(text, '\n');
+    } else if (c->query->schemas != NULL && !is_reviewed) {
+        struct dr_str *text = add_finding(c, "unmapped", false, s->name, database_of(table),
+                                          name_of(table), json_array(), NULL);
+        dr_str_addf(text, "%s: ", s->name);
+        draft_add_table(text, s->outline, table);
+        dr_str_add(text, " is in no map, so erasures leave it as it is\n");
     }
     for (size_t i = 0;
          !dr_json_get_flag(table, "is_excused") && i < json_array_size(columns_of(table)); i++) {
@@ -409,7 +415,12 @@ static enum dr_code check_all(struct check *c, struct dr_err *err)
             DR_TRY(check_review(c, q->map[i], q->map[i]->place[k], err));
             DR_TRY(check_place(c, q->map[i]->place[k], err));
         }
-        if (q->map[i]->reviewed == NULL && q->schemas == NULL) {
+        DR_AUTO(json) json_t *changed = dr_review_compare_places(q->map[i]);
+        add_rows(c, changed, "unreviewed", q->schemas == NULL,
+                 " was added, removed or changed since the review: ");
+        if (q->schemas != NULL) {
+            DR_TRY(dr_json_set(q->schemas, DR_REVIEW_PLACES, dr_review_places(q->map[i]), err));
+        } else if (q->map[i]->reviewed == NULL) {
             dr_str_addf(c->warning_text, DR_REVIEW_IS_MISSING "\n", q->map[i]->name);
         }
     }

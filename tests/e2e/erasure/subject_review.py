@@ -5,6 +5,7 @@ import html
 import json
 import pathlib
 import shutil
+import sqlite3
 
 import paths  # noqa: F401
 from harness import ALL, INPUT, case, serving
@@ -38,6 +39,7 @@ def club(s):
     write()
     refusal = json.JSONDecoder().raw_decode(s.subject("review", "--json", code=FOUND))[0]
     assert not review.exists()
+    assert ("unmapped", "buoys") in {(row["type"], row["table"]) for row in refusal["warnings"]}
     others += [row["table"] for row in refusal["findings"]]
     write()
     try:
@@ -72,7 +74,7 @@ def a_migration_that_touches_the_person_needs_a_decision(s):
         assert check(s, FOUND) == {"docks.street", "blades.n"}
         s.subject("review")
         after = review.read_text().splitlines()
-        assert len(after) == len(before) + 8 and set(before) < set(after)
+        assert len(after) == len(before) + 9 and set(before) < set(after)
         facts = erase(s)
         assert check(s, 0) == set() and facts["verified"] and facts["schema_reviewed"]
 
@@ -109,3 +111,36 @@ def a_daemon_uses_the_review_of_its_own_map_and_of_a_clients(s):
             for words in ["email=a@row.example"], ["email=b@row.example", "--map", str(s.map)]:
                 said = s.drover("subject", "erase", *words, "--yes", "--json", "--server", daemon.url)
                 assert named(json.JSONDecoder().raw_decode(said)[0]["verdict"]["unreviewed"]) == {"rowers.zz"}
+
+
+@case("sqlite")
+def a_place_that_is_lost_or_changed_needs_a_review(s):
+    with club(s) as (review, write):
+        s.sql("INSERT INTO buoys VALUES (9001);")
+        write(", seat: null")
+        place = "  buoys: {store: db, find: {id: rowers.id}}\n"
+        right = s.map.read_text().replace("  rowers:", place + "  rowers:")
+        s.map.write_text(right)
+        s.subject("review")
+        for old, new, changed in ((place, "", {"buoys.store", "buoys.find", "buoys.action"}),
+                                  ("rowers.id", "oars.id", {"buoys.find"}),
+                                  (", seat: null", "", {"rowers.mask.seat"}),
+                                  ("rowers.id}", "rowers.id}, reason: none, shared: keep", set())):
+            s.map.write_text(right.replace(old, new))
+            facts = erase(s)
+            assert check(s, FOUND if changed else 0) == named(facts["unreviewed"]) == changed
+            assert facts["verified"] == (not changed)
+
+
+@case("sqlite")
+def without_foreign_keys_every_new_table_needs_a_decision(s):
+    path = s.map.with_name("loose.db")
+    with club(s), contextlib.closing(sqlite3.connect(path)) as db:
+        db.execute("CREATE TABLE users (id int PRIMARY KEY, email text)")
+        s.map.write_text(f"identities: [email]\nstores: {{db: 'sqlite:{path}'}}\n"
+                         "places: {users: {store: db, find: {email: email}}}\n")
+        s.subject("review")
+        db.execute("CREATE TABLE bags (tag text)")
+        assert check(s, FOUND) == {"bags.tag"}
+        s.map.write_text(s.map.read_text() + "not_personal: {db: {bags: stock}}\n")
+        assert check(s, 0) == set()

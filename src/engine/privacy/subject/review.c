@@ -3,8 +3,9 @@
  *
  * A map is right only for the schema that its author saw. A new column needs a decision if its
  * table has a person's rows, or if it refers to such a table. So does every changed foreign key,
- * since the search follows those. Elsewhere a name can only add to that: a wrong guess costs a
- * review, and deletes nothing. Each comparison reads the store's whole catalog. */
+ * since the search follows those, and every new table of a store without any. Elsewhere a name can
+ * only add to that: a wrong guess costs a review, and deletes nothing. Each comparison reads the
+ * store's whole catalog. */
 #include "engine/privacy/subject/review.h"
 
 #include <ctype.h>
@@ -153,6 +154,7 @@ struct comparison {
     json_t *tables;    /* of the outlines. Each gains "places", and "is_reached" */
     json_t *by_name;   /* the same, by their names in a SCHEMA */
     struct dr_review *out;
+    bool has_foreign_keys; /* otherwise nothing shows that a new table is unrelated */
 };
 
 /* The name of the table that `of` has under "database" and `key`. */
@@ -340,6 +342,7 @@ static void compare_table(const struct comparison *c, const char *name, const js
         if (strcmp(old, line.data) != 0 && (!is_decided || refers || strstr(old, REFERS))) {
             const bool touches = refers || strstr(old, REFERS) || !json_is_object(reviewed) ||
                                  dr_json_get_flag(table, "is_reached") ||
+                                 (before == NULL && !c->has_foreign_keys) ||
                                  sounds_personal(c, table, column);
             report(c, touches ? &c->out->unreviewed : &c->out->unrelated, table, path);
         }
@@ -356,7 +359,7 @@ enum dr_code dr_review_compare(const char *url, const json_t *scope, struct dr_r
 {
     char usual[NAME_BYTES] = "", buffer[NAME_BYTES];
     DR_AUTO(json) json_t *tables = json_array(), *by_name = json_object();
-    const struct comparison c = {scope, usual, tables, by_name, out};
+    struct comparison c = {scope, usual, tables, by_name, out, false};
     const char *name;
     json_t *table, *ignored;
     size_t i;
@@ -371,6 +374,7 @@ enum dr_code dr_review_compare(const char *url, const json_t *scope, struct dr_r
     json_array_foreach(tables, i, table)
     {
         if (!dr_glob_match("drover_*", dr_json_get_string(table, "name"))) {
+            c.has_foreign_keys |= dr_json_get_length(table, "parents") > 0;
             DR_TRY(dr_json_set(table, "places", json_array(), err));
             DR_TRY(dr_json_set(by_name, name_table(&c, table, "name", buffer), json_incref(table),
                                err));

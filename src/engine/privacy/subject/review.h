@@ -8,7 +8,8 @@
 #include "base/set.h"
 #include "engine/privacy/subject/map.h"
 
-#define DR_REVIEW_SUFFIX ".reviewed" /* after the map's path; the file is {STORE: SCHEMA} */
+#define DR_REVIEW_SUFFIX ".reviewed"         /* after the map's path; the file is {STORE: SCHEMA} */
+#define DR_REVIEW_PLACES "places of the map" /* a further key of that file */
 #define DR_REVIEW_IS_MISSING                                                                       \
     "%s has no reviewed schema, so new columns go unnoticed; run drover subject review"
 
@@ -39,6 +40,12 @@ DR_MUST enum dr_code dr_review_compare(const char *url, const json_t *scope, str
                                        struct dr_err *err);
 void dr_review_fini(struct dr_review *r);
 #define dr_auto_review dr_review_fini
+
+/* {PLACE: {KEY: TEXT}}, for DR_REVIEW_PLACES. Release it. */
+json_t *dr_review_places(const struct dr_subject_map *map);
+/* The places that were added, removed or changed since the review, as rows of `unreviewed` with the
+ * database "places" and their keys as columns. Empty without a review. Release it. */
+json_t *dr_review_compare_places(const struct dr_subject_map *map);
 
 /* Whether `names`, such as a mask, has the column or a field above it. Accepts NULL. */
 bool dr_review_covers(const json_t *names, const char *column);
