@@ -49,6 +49,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
                                     const struct dr_set *archived, struct dr_legal_count *out,
                                     struct dr_err *err)
 {
+    static const char from_maps[] = "own exact_types"; /* no request can have these */
     const char *key;
     json_t *value;
     const struct dr_store_description *store = dr_store_describe(s->shown_url);
@@ -58,7 +59,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
     }
     json_object_foreach(stored, key, value)
     {
-        if (!dr_is_listed(key, store->holds->keys) && strcmp(key, "own") != 0) {
+        if (!dr_is_listed(key, store->holds->keys) && !dr_is_listed(key, from_maps)) {
             return dr_fail(err, DR_INPUT, "\"%s\" does not apply to %s; a hold there takes: %s",
                            key, s->shown_url, store->holds->keys);
         }

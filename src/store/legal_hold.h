@@ -26,6 +26,7 @@ struct dr_legal_hold {
     const struct dr_set *archived; /* for `examine`: the tables of this store's archives */
     bool is_certain;               /* otherwise the store only may be the hold's */
     bool is_exact; /* its first count can be compared with later ones; not so in version 0.3 */
+    bool has_exact_types; /* the filter's values are not to be converted */
 
     /* Only SQL stores use the rest, which sql/legal/README.md explains. */
     bool with_children, has_children, is_sharded, is_partitioned, is_tree;

@@ -436,7 +436,7 @@ static enum dr_code examine_collection(struct mongodb_store *s, struct dr_legal_
                    : dr_fail(err, DR_NOT_FOUND, "%s: no such collection", ns);
     }
     hold->oid = e.uuid[0] != '\0' ? dr_arena_strdup(hold->arena, e.uuid) : NULL;
-    DR_TRY(hold->filter != NULL ? fit_filter(s, hold, err) : DR_OK);
+    DR_TRY(hold->filter != NULL && !hold->has_exact_types ? fit_filter(s, hold, err) : DR_OK);
     DR_TRY(query_of(hold, &query, err));
     DR_TRY(check_collation(s, &e, query, DR_INPUT, err));
     DR_TRY(find_kin(s, hold, err));

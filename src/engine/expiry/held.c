@@ -40,7 +40,8 @@ enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *
                          dr_json_get_integer(rest, "held") > 0
                              ? "erasure %lld has left items under legal holds; after their "
                                "release, drover subject replay --finish %lld erases them"
-                             : "erasure %lld has left items whose id or address may be somebody "
+                             : "erasure %lld could not find all held items again, or they may be "
+                               "somebody "
                                "else's by now; check them, then run drover subject finalize %lld",
                          (long long)e->op_id, (long long)e->op_id);
 }

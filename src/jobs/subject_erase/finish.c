@@ -96,8 +96,8 @@ bool subject_finish_is_emptied(const struct subject_search *s, const json_t *res
     return is_emptied;
 }
 
-/* Held items may also have expired, so a smaller count is a doubt only if the replay spared some.
- */
+/* Held items may also have expired, so a smaller count is a doubt only if the replay spared some,
+ * or in a child table, whose rows are found only as long as their parents are. */
 void subject_finish_judge(struct subject_erasure *e)
 {
     struct subject_search *s = &e->search;
@@ -107,14 +107,16 @@ void subject_finish_judge(struct subject_erasure *e)
         const uint64_t left = (uint64_t)dr_erasure_count_at(e->rest, site->name, "held");
         mapped += left;
         held += site->held;
-        e->doubted += e->has_spared && site->count < left ? left - site->count : 0;
+        if (site->count < left && (e->has_spared || site->root != site)) {
+            e->doubted += left - site->count;
+        }
         site->is_searched = true; /* by the replay's walk */
         site->is_partial = false;
     }
     for (size_t i = 0; i < e->step_count; i++) {
         due += e->step[i].site->count > e->step[i].site->held ? e->step[i].estimated : 0;
     }
-    e->doubted += e->has_spared ? dr_json_get_count(e->rest, "doubted") : 0;
+    e->doubted += dr_json_get_count(e->rest, "doubted");
     if (mapped < dr_json_get_count(e->rest, "held")) {
         subject_fail(s, DR_REFUSED,
                      "the map lacks a place with held items; give the erasure's map");

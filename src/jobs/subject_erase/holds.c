@@ -88,8 +88,9 @@ static void add_items(struct subject_search *s, const struct subject_site *site,
         if (json_object_size(hold) == 0) {
             subject_fail(s, DR_UNSUPPORTED, "%s: this store cannot hold single items", p->where);
         }
-        (void)json_object_update_new(
-            hold, json_pack("{s:s*, s:s*}", "database", p->database, "table", p->table));
+        (void)json_object_update_new(hold, json_pack("{s:O*, s:s*, s:s*}", "exact_types",
+                                                     json_object_get(job, "exact_types"),
+                                                     "database", p->database, "table", p->table));
         subject_push(s, holds, hold);
     }
 }

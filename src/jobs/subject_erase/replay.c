@@ -5,6 +5,7 @@
 
 #include "base/url.h"
 #include "data/warning.h"
+#include "engine/expiry/erasures.h"
 #include "engine/privacy/erasure/recall.h"
 #include "engine/queue/erasures.h"
 #include "jobs/subject_erase/kind_private.h"
@@ -12,7 +13,7 @@
 struct walk {
     struct subject_search *search; /* for nobody: it gives the sites and their tables */
     struct dr_recall *recall;
-    const json_t *rest; /* see subject_erasure */
+    json_t *rest, *known; /* see subject_erasure */
     const struct subject_site *site;
     struct dr_recall_place place;
     struct dr_archived_table table;
@@ -129,15 +130,19 @@ static enum dr_code walk_items(struct walk *w, struct dr_err *err)
 /* ---- all places ---- */
 
 /* The rows of a child table are found by their parents. It is read only to learn which of its keys
- * have been given out again. */
+ * have been given out again, or to find the masked parents of rows that were held. */
 static void walk_site(struct walk *w, const struct subject_site *site, struct erasure_place *all)
 {
     struct subject_search *s = w->search;
     w->place =
         (struct dr_recall_place){.starts_at_identity = subject_site_starts_at_identity(site)};
+    const bool was_held = dr_erasure_count_at(w->rest, site->name, "held") > 0;
+    if (was_held && site->root != site) {
+        subject_put(s, w->known, dr_arena_printf(s->arena, "%s.*", site->root->name), json_array());
+    }
     DR_EACH_PLACE (place, all) {
         if (strcmp(place->name, site->name) == 0 &&
-            (site->root == site || erasure_first(place->gives) != NULL)) {
+            (site->root == site || was_held || erasure_first(place->gives) != NULL)) {
             (void)erasure_places_add(s->arena, &w->place.places, *place);
         }
     }
@@ -244,7 +249,7 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
 {
     struct subject_erasure *e = r->details;
     struct subject_search s = {.map = e->map, .people = e->people, .keeps_connections = true};
-    struct walk w = {.search = &s, .rest = e->rest};
+    struct walk w = {.search = &s, .rest = e->rest, .known = e->known};
     bool has_erasures = false;
     if (context != NULL && context->queue != NULL) {
         DR_TRY(dr_queue_has_erasures(context->queue, &has_erasures, err));

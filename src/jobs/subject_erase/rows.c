@@ -598,9 +598,29 @@ static bool follow_links(struct subject_search *s, const struct subject_site *ro
     return has_moved;
 }
 
+/* An erasure may have masked the values that led to the parent of held rows. Its finish puts
+ * "PLACE.*" into `known`, and such parents are then read by what their children refer to. */
+static void read_masked_parents(struct subject_search *s, const struct subject_site *root)
+{
+    if (json_object_get(s->known, dr_arena_printf(s->arena, "%s.*", root->name)) == NULL) {
+        return;
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        struct subject_site *parent = s->link[i]->parent;
+        const struct dr_sql_foreign_key *k = s->link[i]->key;
+        if (parent->root == root && parent->action == DR_SUBJECT_MASK && k->columns.count == 1) {
+            const char *name =
+                dr_arena_printf(s->arena, "%s.%s", parent->name, k->parent_column[0]);
+            run_by_columns((struct query){.search = s, .site = parent, .table = parent->table},
+                           k->parent_column, 1, json_object_get(s->known, name));
+        }
+    }
+}
+
 /* A row that goes with one parent does not stay with another, so what goes is read first. */
 void subject_rows_follow(struct subject_search *s, const struct subject_site *root)
 {
+    read_masked_parents(s, root);
     while (root->place->elements == NULL &&
            (follow_links(s, root, false) || follow_links(s, root, true))) {
     }

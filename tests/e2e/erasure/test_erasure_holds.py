@@ -41,7 +41,7 @@ def it_stays_open_through_two_holds_a_kill_and_a_rollback(site):
     assert not shop.json("subject", "finalize", "--due", **later(40))["erasures"]
     assert shop.json("health", code=UNHEALTHY, **later(40))["checks"]["overdue_erasures"]["count"] == 1
     alerts = shop.json("alerts", "check", code=UNHEALTHY, **later(40))
-    assert [one["alert"] for one in alerts if one["state"] == "firing"] == ["overdue_erasures"]
+    assert [one["alert"] for one in alerts if one["firing"]] == ["overdue_erasures"]
     part = finish(shop, op)["id"]
     assert (ids(shop, "users"), ids(shop, "notes"), shop.states()[-1]) == ([1, 2], [1, 4], "open")
     finish(shop, op, code=REFUSED)
@@ -91,6 +91,15 @@ def the_children_of_a_masked_person_go(site):
         shop.map.write_text(json.dumps(the_map))
         finish(shop, erase_under_hold(shop, "orders"))
         assert (ids(shop, "orders"), shop.states()) == ([1, 2], ["done"] * 2), identities
+
+
+@case("sqlite")
+def held_children_that_are_not_found_again_are_not_verified(site):
+    shop = open_shop(site, identities=["email"])
+    op = erase_under_hold(shop, "orders")
+    shop.db.sql("PRAGMA foreign_keys = OFF; DELETE FROM users WHERE id = 3;")
+    for _ in 1, 2:
+        assert not finish(shop, op)["verdict"]["verified"] and shop.states()[-1] == "open"
 
 
 @case("sqlite")
@@ -171,9 +180,9 @@ def a_persons_hold_grows_and_outlasts_its_map_and_the_state(site):
     shop.purge("items", "id > 0")
     assert ids(shop, "parcels") == ids(shop, "items") == [7]
     queue.write_bytes(backup)
-    assert [one["name"] for one in shop.json("legal-hold", "list")] == ["case"]
+    assert [one["name"] for one in shop.json("legal-hold", "list")["legal_holds"]] == ["case"]
     shop.json("legal-hold", "release", "case")
-    assert [one["active"] for one in shop.json("legal-hold", "list", "--all")] == [False]
+    assert [one["active"] for one in shop.json("legal-hold", "list", "--all")["legal_holds"]] == [False]
 
 
 @case("sqlite")
