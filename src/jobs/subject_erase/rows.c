@@ -608,11 +608,12 @@ static void read_masked_parents(struct subject_search *s, const struct subject_s
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         struct subject_site *parent = s->link[i]->parent;
         const struct dr_sql_foreign_key *k = s->link[i]->key;
-        if (parent->root == root && parent->action == DR_SUBJECT_MASK && k->columns.count == 1) {
+        if (parent->root == root && parent->action != DR_SUBJECT_DELETE && k->columns.count == 1) {
             const char *name =
                 dr_arena_printf(s->arena, "%s.%s", parent->name, k->parent_column[0]);
             run_by_columns((struct query){.search = s, .site = parent, .table = parent->table},
                            k->parent_column, 1, json_object_get(s->known, name));
+            parent->looked_up = parent->seen.ids.count;
         }
     }
 }

@@ -351,8 +351,8 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "lead to two people. Nothing was erased for those lines.";
     }
     if (dr_json_get_integer(facts, "doubted") > 0) {
-        return "NOT VERIFIED. Items that were held may remain, because their id or address seems "
-               "to be somebody else's now.";
+        return "NOT VERIFIED. Items that were held may remain, because they were not found again, "
+               "or seem to be somebody else's now.";
     }
     if (c->left_parents > 0) {
         return "NOT VERIFIED. Rows stay that look personal, and that were tied only to the "

@@ -83,14 +83,15 @@ def a_newcomer_with_the_id_stays_and_a_person_must_decide(site):
 
 
 @case("sqlite")
-def the_children_of_a_masked_person_go(site):
-    for identities in ["email"], ["email", "id"]:
+def the_children_of_a_masked_or_kept_person_go(site):
+    mask, keep = {"mask": {"email": {"random": "@y"}}}, {"action": "keep", "reason": "x"}
+    for identities, action in (["email"], mask), (["email", "id"], mask), (["email"], keep):
         shop = open_shop(site, identities=identities)
         the_map = json.loads(shop.map.read_text())
-        the_map["places"]["users"] |= {"mask": {"email": {"random": "@y"}}, "children": {"orders": "delete"}}
+        the_map["places"]["users"] |= {**action, "children": {"orders": "delete"}}
         shop.map.write_text(json.dumps(the_map))
         finish(shop, erase_under_hold(shop, "orders"))
-        assert (ids(shop, "orders"), shop.states()) == ([1, 2], ["done"] * 2), identities
+        assert (ids(shop, "orders"), shop.states()) == ([1, 2], ["done"] * 2), (identities, action)
 
 
 @case("sqlite")
