@@ -243,7 +243,7 @@ static enum dr_code tell_ops(const struct ops_look *l, struct dr_health_report *
          "rollback OPERATION again, or give it up with drover archive expire OPERATION"},
         {"quarantine", false, l->quarantine_count, l->quarantine,
          "drover quarantine list shows the steps; fix the cause, then drover quarantine retry "
-         "OPERATION"},
+         "OPERATION; for a stopped operation, that only clears this warning"},
     };
     for (size_t i = 0; i < sizeof found / sizeof found[0]; i++) {
         const struct dr_finding *f = &found[i];

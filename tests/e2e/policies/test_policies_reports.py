@@ -12,8 +12,8 @@ from unittest import mock
 import paths  # noqa: F401
 from test_policies import BOTH, PolicySite, remote
 from redis_site import Site as RedisSite
-from harness import (BLOCKED, DROVER, EARLY, INPUT, KILLED, POOLS, REFUSED, SERVERS, case, cases, run_cases, running,
-                     until)
+from harness import (BLOCKED, DROVER, EARLY, INPUT, KILLED, POOLS, REFUSED, SERVERS, UNHEALTHY, case, cases, run_cases,
+                     running, until)
 
 cases.clear()  # those of test_policies.py
 BY_AGE = {"where": None, "older_than": {"column": "at", "age": "30d"}}
@@ -207,6 +207,21 @@ def a_block_that_needs_a_person_stays(site):
     assert site.due("2031-01-02T03:17", BLOCKED) == [("p", "blocked")]
     site.sql("ALTER TABLE other RENAME TO t;")
     assert site.due("2031-01-04T03:16", BLOCKED) == [("p", "blocked")] and site.left() == 100
+
+
+@case("sqlite")
+def health_names_the_way_out_of_a_run_that_a_migration_has_blocked(site):
+    site.write(p={"with_children": True})
+    site.policy("run", "p", code=KILLED, fault="policy.tied=kill")
+    site.sql("CREATE TABLE late (id INTEGER PRIMARY KEY REFERENCES t);")
+    site.policy("run", "--due", code=BLOCKED)
+    assert "drover stop" in site.drover("health", code=UNHEALTHY)
+    site.drover("stop", "1")
+    assert site.run(code=REFUSED)["cause"] == "new_child"
+    site.policy("approve", "p", "--yes")
+    assert site.run()["succeeded"]
+    site.drover("quarantine", "retry", "1")
+    assert "quarantine" not in site.drover("health")
 
 
 @case("postgres")
