@@ -375,7 +375,8 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "addresses too, or refresh their materialized view, and erase again.";
     }
     if (json_array_size(c->unsearched) > 0) {
-        return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards.";
+        return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards, or wait for "
+               "a review of the map.";
     }
     for (size_t i = 0; i < json_array_size(c->partly); i++) {
         if (json_is_false(json_object_get(json_array_get(c->partly, i), "not_personal"))) {

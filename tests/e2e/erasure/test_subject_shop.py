@@ -158,6 +158,15 @@ def find_and_export_show_one_person(shop):
     assert {stat.S_IMODE(path.stat().st_mode) for path in folder.iterdir()} == {0o600}
     shop.run("subject", "export", f"email={email(42)}", "--output", folder, code=INPUT)
 
+    write_map(shop, """
+      carts: {store: docs, database: shop, find: {owner.id: id}, not_exported: owner.name}
+      profile: {store: cache, keys: "user:{id}", not_exported: name}
+      sessions: {store: cache, patterns: "session:{id}:*", not_exported: value}
+      uploads: {store: "s3://uploads", prefixes: "users/{id}/", not_exported: headers}
+      embeddings: {store: search, find: {user_id: id}, not_exported: [text, vector]}""")
+    places = shop.json("subject", "export", "id=4")["places"]
+    assert mark(4) not in str(places) and all(place["items"] and "not_exported" in place for place in places), places
+
 
 @case
 def a_pattern_does_not_reach_a_name_that_begins_with_the_persons(shop):

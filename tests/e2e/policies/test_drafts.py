@@ -14,7 +14,8 @@ import sql_site
 import yaml
 from mongo_bson import Date, Long, Oid
 from redis_site import Site as RedisSite
-from harness import DROVER, INPUT, REFUSED, STORE, USAGE, case, run_cases, run_drover
+from client_lib import Folder
+from harness import DROVER, INPUT, REFUSED, STORE, USAGE, ask_json, case, run_cases, run_drover, until
 
 FOUND = 13
 ODD = ["no", "010", "a: b #c", "it's \"x\" {y}", "two\nlines\u202e", "größe"]
@@ -197,6 +198,17 @@ def the_check_counts_children_other_maps_and_reasons(site):
 
 
 @case(*ENGINES)
+def a_plan_counts_the_rows_without_a_time(site):
+    site.sql("CREATE TABLE pings (id int PRIMARY KEY, seen date);"
+             "INSERT INTO pings VALUES (1, NULL), (2, NULL), (3, '2001-01-01');")
+    save(site.home, "all.json", {"policies": {"p": {"store": "shop", "table": "pings", "where": "id > 1",
+                                                    "older_than": {"column": "seen", "age": "1y"},
+                                                    "schedule": "@daily"}}})
+    answer = json.loads(drover(site.home, "--policies", "all.json", "policy", "plan", "--json"))
+    assert answer["policies"][0]["plan"]["undated"] == 1
+
+
+@case(*ENGINES)
 def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
     def check(places, *excused, code=FOUND):
         places = {"users": {"find": {"email": "email"}}, **places}
@@ -357,6 +369,21 @@ def a_guess_does_nothing_until_it_is_confirmed(site):
     del values["version"]  # then a review is only a warning
     verdict(site, values, "email=bob@home")
     assert ids() == [[], [], []]
+
+
+@case("sqlite")
+def a_daemon_neither_holds_nor_erases_by_a_guess(site):
+    db, values = draft_of(site, "served", """CREATE TABLE customer (id int PRIMARY KEY, email text);
+        CREATE TABLE cart (id int PRIMARY KEY, customer_id int);
+        INSERT INTO customer VALUES (1, 'ann@home'), (2, 'bob@home'); INSERT INTO cart VALUES (3, 1), (4, 2);""")
+    save(site.home, "data/subject-map.json", values)
+    with Folder(DROVER, site.home).daemon("--data", f"{site.home}/data", "--no-catalog") as port:
+        hold = ask_json(port, "/legal-holds", {"name": "case", "reason": "x", "person": {"email": "bob@home"}})
+        assert hold["items"] == 1 and "cart" in str(hold["warnings"]), hold
+        ask_json(port, "/erasures", {"people": {"email": "ann@home"}})
+        until(lambda: ask_json(port, "/erasures/1")["status"] == "done")
+    assert not json.loads(pathlib.Path(site.home, "data/certificates/op-1.json").read_text())["verified"]
+    assert db.execute("SELECT id FROM customer UNION SELECT id FROM cart").fetchall() == [(2,), (3,), (4,)]
 
 
 @case("postgres")
