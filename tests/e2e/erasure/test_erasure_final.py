@@ -646,12 +646,14 @@ def migrate_an_erasure(machine, the_map):
 @case("postgres")
 def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     site.shop.sql(SHOP)
-    machine = daemons_site.Machine(site, has_key=False, config={"log_level": "debug"})
+    machine = daemons_site.Machine(site, has_key=False, config={"log_level": "debug", "outside": {"x": {"task": "Do"}}})
     the_map = site.folder / "map.json"
     the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop")}))
     pattern = Vault(DROVER, site.folder / "vault", has_key=False).pattern
     if IS_LONG:
         migrate_an_erasure(machine, the_map)
+    paper = {"paper": {"outside": "x", "send": {"email": "email"}}}
+    the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop") | paper}))
     old = machine.drover("sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes")["id"]
     op = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
 
@@ -665,6 +667,8 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     site.ask(f"UPDATE operations SET archive_until = ended_at WHERE id = {op}")
     site.ask(f"UPDATE audit SET what = 'asked by ' || $${ANN}$$ WHERE op_id = {op}")
     machine.start()
+    assert until(lambda: machine.drover("subject", "tasks", op)["tasks"])[0]["identifiers"] == {"email": [ANN]}
+    machine.drover("subject", "confirm", op, "paper")
     until(lambda: machine.drover("subject", "list")["erasures"][0]["state"] == "final")
     until(lambda: not leaks())
     machine.stop()

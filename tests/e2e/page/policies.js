@@ -177,7 +177,7 @@ await travel({
     drover('subject', 'finalize', operation, '--yes');
     await visit('erasures');
     await press('Task: paper');
-    await see(EMAIL, 'dialog');
+    await see('needs the role rows', 'dialog');
     await press('Confirm as erased');
     await until(async () => (await daemon.json(`/erasures/${operation}`)).state === 'final');
   },
