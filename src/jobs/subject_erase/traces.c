@@ -12,7 +12,6 @@
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/outline.h"
-#include "store/mask.h"
 
 enum { THIRD_PARTIES_PER_ROUND = 1000, MENTIONS_MAX = 10000 };
 
@@ -362,7 +361,7 @@ static bool has_addresses(const struct subject_site *site, const char *column)
 static void add_address(struct subject_search *s, const char *text)
 {
     DR_AUTO(str) struct dr_str folded = {0};
-    if (text != NULL && strchr(text, '@') != NULL && !dr_mask_is_token(text, strlen(text))) {
+    if (text != NULL && strchr(text, '@') != NULL && !subject_is_mask(s, text)) {
         dr_unicode_fold(text, strlen(text), &folded);
         subject_put(s, s->other_addresses, dr_str_text(&folded), json_true());
     }

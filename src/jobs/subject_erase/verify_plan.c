@@ -9,7 +9,6 @@
 #include "engine/privacy/subject/review.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/table/outline.h"
-#include "store/mask.h"
 
 enum {
     VALUES_PER_STEP = 25000, /* of each kind */
@@ -68,7 +67,7 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     }
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));
-        if (!subject_is_placeholder(text) && !dr_mask_is_token(text, strlen(text))) {
+        if (!subject_is_placeholder(text) && !subject_is_mask(s, text)) {
             kind = member(p->kinds, is_address ? SUBJECT_ADDRESSES : name);
             subject_put(s, member(kind, "values"), text, json_true());
         }
