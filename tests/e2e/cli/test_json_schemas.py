@@ -161,8 +161,8 @@ def the_schemas_and_the_other_readers_know_the_same_keys():
     schema, values = SCHEMAS["map"], {"identities": ["id"], "places": {"a": PLACE}}
     place = schema["definitions"]["place"]["properties"]
     assert_same("map", schema["properties"], known_keys("map", values) - {"$schema"})
-    outside = values | {"places": {"a": PLACE, "b": {"outside": "x", "send": {"id": "id"}}}}
-    assert_same("place", place, known_keys("map", values, "places", "a") | known_keys("map", outside, "places", "b"))
+    outside = values | {"places": {"a": PLACE, "z": {"outside": "x", "send": {"id": "id"}}}}
+    assert_same("place", place, known_keys("map", values, "places", "a") | known_keys("map", outside, "places", "z"))
     assert_same("party", SCHEMAS["config"]["properties"]["outside"]["additionalProperties"]["properties"],
                 known_keys("config", {}, "outside", "a"))
     assert_same("options", place["options"]["properties"], known_keys("map", values, "places", "a", "options"))

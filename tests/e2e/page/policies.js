@@ -178,7 +178,7 @@ await travel({
     await visit('erasures');
     await press('Task: paper');
     await see('needs the role rows', 'dialog');
-    await press('Confirm as erased');
+    await press('Confirm as erased', 'dialog');
     await until(async () => (await daemon.json(`/erasures/${operation}`)).state === 'final');
   },
 
