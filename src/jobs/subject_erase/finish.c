@@ -119,7 +119,7 @@ void subject_finish_judge(struct subject_erasure *e)
     e->doubted += dr_json_get_count(e->rest, "doubted");
     if (mapped < dr_json_get_count(e->rest, "held")) {
         subject_fail(s, DR_REFUSED,
-                     "the map lacks a place with held items; give the erasure's map");
+                     "the map lacks a place with held items; give the erasure's map with --map");
     } else if (held > 0 && due == 0) {
         subject_fail(s, DR_REFUSED, "all that is left is still held; see drover legal-hold list");
     }

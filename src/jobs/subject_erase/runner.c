@@ -365,7 +365,7 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "stopped, and erase again.";
     }
     if (json_array_size(c->unreviewed) > 0) {
-        return "NOT VERIFIED. Columns that touch the person are new or changed since the review. "
+        return "NOT VERIFIED. The map, or columns that touch the person, changed after the review. "
                "Roll back, correct the map or list them under \"not_personal\", run drover subject "
                "review, and erase again.";
     }

@@ -314,6 +314,8 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                 site->name, site->shared, site->place->name,
                 site->table == NULL && site->action == DR_SUBJECT_MASK
                     ? ", or \"elements\" to mask a part of an array"
+                : site->table != NULL
+                    ? ", or list a column that only names the other person under \"mentions\""
                     : "");
     }
     if (site->is_listed && site->place->review != NULL) {

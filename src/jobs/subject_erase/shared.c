@@ -318,10 +318,11 @@ static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
     for (size_t n = 1; n <= value.len; n++) {
         if (json_object_getn(c->stems, value.data, n) != NULL &&
             !subject_is_own(c->search, c->site->table, id, bytes)) {
-            subject_fail(c->search, DR_REFUSED,
-                         "%s: another %s begins with the person's and the same separator, so this "
-                         "could name what belongs to somebody else; list the keys, or use an id",
-                         c->where, c->column);
+            subject_fail(
+                c->search, DR_REFUSED,
+                "%s: another %s begins with the person's and the same separator, so this "
+                "could name what belongs to somebody else; list them under \"keys\", or use an id",
+                c->where, c->column);
         }
     }
 }

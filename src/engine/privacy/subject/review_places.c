@@ -11,8 +11,9 @@
 
 #define MASK_PREFIX "mask."
 
-static const char recorded_keys[] = "database table collection find when keys patterns prefixes "
-                                    "action elements owners mentions relations people review";
+static const char recorded_keys[] =
+    "database table collection find when keys patterns prefixes "
+    "action elements owners mentions relations people review outside send early";
 
 static void add_setting(json_t **settings, const char *key, const json_t *value)
 {
