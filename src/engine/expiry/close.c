@@ -106,10 +106,10 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
     if (e->state != DR_ERASURE_OPEN) {
         DR_TRY(each_of_family(q, e->op_id, guard_archive, NULL, err));
         DR_TRY(guard_evidence(q, e, err));
-        DR_TRY(erasure_guard_parties(q, e, err));
         DR_AUTO(json) json_t *rest = NULL; /* a person may accept a doubt, but not held items */
         DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
-        return dr_json_get_integer(rest, "held") > 0 ? dr_erasure_check_work(q, e, err) : DR_OK;
+        return dr_json_get_integer(rest, "held") > 0 ? dr_erasure_check_work(q, e, err)
+                                                     : erasure_guard_parties(q, e, err);
     }
     DR_TRY(dr_queue_op(q, e->op_id, &op, err));
     return dr_fail(err, DR_REFUSED,

@@ -545,6 +545,22 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
                          c->remaining);
 }
 
+/* Only the certificate knows which outside parties were told. A damaged one must go too. */
+static enum dr_code withdraw(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *verdict = dr_certificate_verdict(q, op_id);
+    DR_JSON_EACH (row, json_object_get(verdict, "outside")) {
+        if (dr_json_get_text(row, "at") != NULL) {
+            DR_AUTO(free)
+            char *text = dr_asprintf(
+                "%s is outside the stores, and has no undo; put the person back there yourself",
+                dr_json_get_string(row, "place"));
+            DR_TRY(dr_queue_note(q, op_id, DR_NOTE_LASTING, text, err));
+        }
+    }
+    return dr_certificate_withdraw(q, op_id, err);
+}
+
 /* ---- the runner ---- */
 
 static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
@@ -558,7 +574,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
         return report->is_done ? DR_OK : run_child(impl, env, lease, report, err);
     }
     enum dr_code rc = lease->is_undo
-                          ? dr_certificate_withdraw(env->queue, lease->op_id, err)
+                          ? withdraw(env->queue, lease->op_id, err)
                           : dr_json_parse_upto("step", lease->query, bytes, bytes, &command, err);
     if (rc == DR_OK && json_object_get(command, "kinds") != NULL) {
         rc = run_search(env->queue, lease, command, err);

@@ -162,8 +162,9 @@ def a_hold_on_a_person_counts_without_held_items(site):
     shop.map.write_text(json.dumps(the_map))
     shop.json("legal-hold", "add", "case", "id=2", "--map", shop.map, "--note", "x")
     shop.finalize(shop.erase(who="bob@x"), code=REFUSED)
-    shop.erase()
+    op = shop.erase()
     assert shop.told() == [OF_ANN]
+    assert "warning: list " in shop.vault.run("rollback", op, "--yes").stderr
 
 
 @case("sqlite")
