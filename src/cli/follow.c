@@ -527,14 +527,10 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     }
     switch (op->status) {
     case DR_O_BLOCKED:
-        dr_cli_say(c,
-                   "see drover quarantine list %lld; then drover quarantine retry %lld, or drover "
-                   "stop %lld if the job needs a new plan",
-                   (long long)op->id, (long long)op->id, (long long)op->id);
-        break;
     case DR_O_ROLLBACK_BLOCKED:
-        dr_cli_say(c, "see drover quarantine list %lld; then drover quarantine retry %lld",
-                   (long long)op->id, (long long)op->id);
+        dr_cli_say(c, "see drover quarantine list %lld; then drover quarantine retry %lld%s",
+                   (long long)op->id, (long long)op->id,
+                   op->status == DR_O_BLOCKED ? ", or stop it if the job needs a new plan" : "");
         break;
     case DR_O_PAUSED:
     case DR_O_PAUSING:
