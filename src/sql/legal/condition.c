@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "sql/db/script.h"
+#include "sql/db/sqldb_catalog.h"
 #include "sql/legal/legal_private.h"
 
 /* ---- how a hold relates to a table ---- */
@@ -58,6 +59,34 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const struct dr_legal_ho
     return r->covers ? DR_OK : hold_has_moved_to(db, hold, t->schema, t->name, &r->covers, err);
 }
 
+/* Most held tables have kept their name and have no relatives, so no other table has their rows.
+ * That answer is remembered with the tables' descriptions, which saves a query for each pair. */
+static enum dr_code relate_in_postgres(struct dr_sqldb *db, const struct dr_legal_hold *hold,
+                                       const struct dr_sql_table *t, struct relation *r,
+                                       struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT 'x'::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "
+        "relnamespace "
+        "WHERE nspname = ?::text AND relname = ?::text AND ?::text IN ('', c.oid::text) "
+        "AND ?::text IN ('', c.oid::text) AND relkind = 'r' AND NOT relhassubclass "
+        "AND NOT EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhrelid = c.oid)";
+    const struct dr_value param[] = {hold_parameter(hold->database), hold_parameter(hold->table),
+                                     hold_parameter(hold->oid), hold_parameter(hold->parts)};
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(HOLD_BLOCK_BYTES);
+    const char *alone = "";
+    if (hold->table != NULL && !dr_legal_names(hold, t->schema, t->name) &&
+        strcmp(hold->table, t->listed_name) != 0) {
+        DR_TRY(dr_sqldb_catalog_text(db, sql, param, sizeof param / sizeof *param, arena, &alone,
+                                     err));
+    }
+    if (alone[0] != '\0') {
+        return DR_OK;
+    }
+    r->is_missing = true;
+    return hold_find_tables(db, hold, t, take_table, r, err);
+}
+
 static enum dr_code relate(struct dr_sqldb *db, const struct dr_legal_hold *hold,
                            const struct dr_sql_table *t, struct relation *r, struct dr_err *err)
 {
@@ -66,8 +95,7 @@ static enum dr_code relate(struct dr_sqldb *db, const struct dr_legal_hold *hold
     } else if (hold->is_sharded) {
         r->covers = t->shard_of != NULL ? hold->table == NULL : dr_legal_names(hold, NULL, t->name);
     } else if (t->dialect == DR_SQL_POSTGRES) {
-        r->is_missing = true;
-        return hold_find_tables(db, hold, t, take_table, r, err);
+        return relate_in_postgres(db, hold, t, r, err);
     } else if (hold->table == NULL || dr_legal_names(hold, t->schema, t->name)) {
         r->covers = dr_legal_names(hold, t->schema, t->name);
     } else {
