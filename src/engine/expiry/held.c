@@ -42,7 +42,7 @@ enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *
                                "release, drover subject replay --finish %lld erases them"
                              : "erasure %lld could not find all held items again, or they may be "
                                "somebody "
-                               "else's by now; check them, then run drover subject finalize %lld",
+                               "else's; check them, then run drover subject finalize %lld",
                          (long long)e->op_id, (long long)e->op_id);
 }
 
