@@ -18,8 +18,10 @@ static const char recorded_keys[] =
 static void add_setting(json_t **settings, const char *key, const json_t *value)
 {
     DR_AUTO(free) char *text = json_is_string(value) ? NULL : dr_json_text(value);
-    for (char *at = text; at != NULL && (at = strchr(at, '"')) != NULL;) {
-        *at = '\''; /* so the file needs no backslashes */
+    for (char *at = text; at != NULL && *at != '\0'; at++) {
+        if (*at == '"') {
+            *at = '\''; /* so the file needs no backslashes */
+        }
     }
     dr_json_put(settings, key, json_string(text != NULL ? text : json_string_value(value)));
 }
