@@ -193,7 +193,7 @@ await travel({
     const {operation} = await (await submit({people: {email}}, 'c')).json();
     await until(async () => (await daemon.json(`/erasures/${operation}`)).status === 'done');
     await visit('erasures');
-    await see(`--finish ${operation}`);
+    await see('1 open');
     await visit('');
     await page.locator('tr', {hasText: 'case-18'}).getByRole('button').click();
     await enter('to go on', 'case-18');
