@@ -303,10 +303,9 @@ enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op, int64_
     }
     const enum dr_code rc =
         dr_queue_erasure(q, op->parent_id != 0 ? op->parent_id : op->id, &e, &why);
-    *erasure_out =
-        rc == DR_OK && (e.is_closing ? dr_outside_is_pending(q, &e) : !op->is_archive_expired)
-            ? e.op_id
-            : 0;
+    if (rc == DR_OK && (e.is_closing ? dr_outside_is_pending(q, &e) : !op->is_archive_expired)) {
+        *erasure_out = e.op_id;
+    }
     return rc == DR_OK || rc == DR_NOT_FOUND ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }
 
@@ -330,10 +329,11 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
     }
     DR_TRY(dr_queue_op(s->queue, e->op_id, &op, err));
     if (!is_due && !e->is_closing) { /* only early parties are due */
-        return x->is_dry_run ||
-                       dr_erasure_call_parties(s->queue, e->op_id, r.sweep_at, &failure) == DR_OK
-                   ? DR_OK
-                   : x->tell(x->arg, &op, 0, &failure, err);
+        if (x->is_dry_run ||
+            dr_erasure_call_parties(s->queue, e->op_id, r.sweep_at, &failure) == DR_OK) {
+            return DR_OK;
+        }
+        return x->tell(x->arg, &op, 0, &failure, err);
     }
     if (dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED ||
         (!e->is_closing && dr_erasure_is_open(s->queue, e))) {

@@ -2,7 +2,6 @@
 /* Keeps an erasure open until the items are gone that legal holds kept from it. Its certificate
  * names the last attempt in "finished_by". That counts only while it is done, so its rollback opens
  * the erasure again. Any thread. */
-#include "base/json_build.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/expiry/expiry_private.h"
 #include "engine/queue/legal_holds.h"
@@ -34,16 +33,20 @@ enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *
 {
     DR_AUTO(json) json_t *rest = NULL;
     DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
-    return rest == NULL
-               ? DR_OK
-               : dr_fail(err, DR_REFUSED,
-                         dr_json_get_integer(rest, "held") > 0
-                             ? "erasure %lld has left items under legal holds; after their "
-                               "release, drover subject replay --finish %lld erases them"
-                             : "erasure %lld could not find all held items again, or they may be "
-                               "somebody "
-                               "else's; check them, then run drover subject finalize %lld",
-                         (long long)e->op_id, (long long)e->op_id);
+    const long long op_id = e->op_id;
+    if (dr_json_get_integer(rest, "held") > 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "erasure %lld has left items under legal holds; after their release, "
+                       "drover subject replay --finish %lld erases them",
+                       op_id, op_id);
+    }
+    if (rest != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "erasure %lld could not find all held items again, or they may be somebody "
+                       "else's by now; check them, then run drover subject finalize %lld",
+                       op_id, op_id);
+    }
+    return DR_OK;
 }
 
 json_int_t dr_erasure_count_at(const json_t *facts, const char *place, const char *count)
@@ -62,12 +65,15 @@ struct attempt {
     const json_t *facts;
 };
 
+static bool set_finished_by(void *op_id, json_t *facts)
+{
+    return json_object_set_new(facts, "finished_by", json_integer(*(int64_t *)op_id)) == 0;
+}
+
 static enum dr_code point_to(const struct attempt *a, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
-    DR_TRY(dr_certificate_read(a->queue, op_id, &facts, err));
-    dr_json_put(&facts, "finished_by", json_integer(a->record->op_id));
-    return facts == NULL ? DR_OK : dr_certificate_write(a->queue, op_id, facts, err);
+    int64_t attempt = a->record->op_id;
+    return dr_certificate_edit(a->queue, op_id, set_finished_by, &attempt, err);
 }
 
 /* A new erasure of the same people counts if it has erased as much in each place as was held. */

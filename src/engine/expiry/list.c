@@ -32,6 +32,28 @@ bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e)
            erasure_has_late_party(q, e);
 }
 
+/* `op` and the certificate `facts` may be NULL, and so may the result. */
+static json_t *caveat_of(const struct dr_erasure *e, const struct dr_op *op, const json_t *facts,
+                         bool is_done)
+{
+    char items[DR_SHOW_ITEMS_BYTES];
+    const bool is_verified = dr_json_get_flag(facts, "verified");
+    if (op != NULL && e->state == DR_ERASURE_ROLLED_BACK && dr_show_not_restored(op) > 0) {
+        return json_sprintf("%s did not come back%s",
+                            dr_show_items(op, dr_show_not_restored(op), items),
+                            e->is_closed ? ", and the archives are gone" : "");
+    }
+    if (is_done && json_object_get(facts, "finished_by") != NULL) {
+        return json_sprintf("%sfor its held items, see operation %lld",
+                            is_verified ? "" : "its own certificate is not verified; ",
+                            dr_json_get_integer(facts, "finished_by"));
+    }
+    if (is_verified && dr_json_get_integer(facts, "held") == 0) {
+        return NULL;
+    }
+    return json_incref(json_object_get(facts, "result"));
+}
+
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
 {
     struct dr_op op;
@@ -59,17 +81,7 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     struct dr_err ignored = {0};
     (void)(has_op && dr_certificate_read(q, e->op_id, &facts, &ignored) == DR_OK);
     const json_int_t held = dr_json_get_integer(facts, "held");
-    json_t *caveat =
-        held > 0 || !dr_json_get_flag(facts, "verified") ? json_object_get(facts, "result") : NULL;
-    char items[DR_SHOW_ITEMS_BYTES];
-    caveat = has_op && e->state == DR_ERASURE_ROLLED_BACK && dr_show_not_restored(&op) > 0
-                 ? json_sprintf("%s did not come back%s",
-                                dr_show_items(&op, dr_show_not_restored(&op), items),
-                                e->is_closed ? ", and the archives are gone" : "")
-             : is_done && json_object_get(facts, "finished_by") != NULL
-                 ? json_sprintf("for its held items, see operation %lld",
-                                dr_json_get_integer(facts, "finished_by"))
-                 : json_incref(caveat);
+    json_t *caveat = caveat_of(e, has_op ? &op : NULL, facts, is_done);
     json_t *j = json_object();
     dr_json_put(&j, "operation", e->op_id != 0 ? json_integer(e->op_id) : json_null());
     dr_json_put(&j, "state", json_string(state_name(has_work ? DR_ERASURE_OPEN : e->state)));

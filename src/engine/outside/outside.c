@@ -40,16 +40,25 @@ static enum dr_code read_party(const json_t *party, const char *where, struct dr
                          "%s: needs one of webhook, task, and command as a list of texts", where);
 }
 
+/* A daemon, cron and a person each run in another folder, and must start the same program. */
+static void resolve_program(json_t *words, const char *config_path)
+{
+    const char *program = json_string_value(json_array_get(words, 0));
+    const char *slash = strrchr(config_path, '/');
+    if (program != NULL && program[0] != '/' && strchr(program, '/') != NULL && slash != NULL) {
+        (void)json_array_set_new(
+            words, 0, json_sprintf("%.*s/%s", (int)(slash - config_path), config_path, program));
+    }
+}
+
 enum dr_code dr_outside_configure(json_t *section, const char *path, struct dr_err *err)
 {
-    const char *name;
-    json_t *party;
     parties = section;
-    json_object_foreach(section, name, party)
-    {
+    DR_JSON_MEMBERS (name, party, section) {
         DR_AUTO(free) char *where = dr_asprintf("%s.outside.%s", path, name);
         DR_TRY(read_party(party, where, &(struct dr_hook){0}, err));
         DR_TRY(dr_hook_check_headers(where, path, json_object_get(party, "headers"), err));
+        resolve_program(json_object_get(party, "command"), path);
     }
     return DR_OK;
 }
@@ -114,15 +123,21 @@ bool dr_outside_is_pending(struct dr_queue *q, const struct dr_erasure *e)
             find_row(json_object_get(facts, "outside"), "status", "pending") != NULL);
 }
 
-/* After a restore, or the rollback of an erasure that this one has repeated. */
+static bool may_be_undone(struct dr_queue *q, int64_t op_id)
+{
+    DR_AUTO(json) json_t *facts = NULL;
+    return dr_certificate_read(q, op_id, &facts, &(struct dr_err){0}) != DR_OK || facts == NULL ||
+           dr_json_get_flag(facts, "amended");
+}
+
+/* After a restore from this erasure, or an undo of one that it repeats or that has finished it. */
 static bool may_be_back(struct dr_queue *q, const json_t *facts)
 {
-    bool may = json_object_get(facts, "stores_verified") == NULL;
+    const int64_t finish = dr_json_get_integer(facts, "finished_by");
+    bool may = json_object_get(facts, "stores_verified") == NULL ||
+               (finish != 0 && may_be_undone(q, finish));
     DR_JSON_EACH (row, json_object_get(facts, "repeats")) {
-        DR_AUTO(json) json_t *earlier = NULL;
-        may |= dr_certificate_read(q, dr_json_get_integer(row, "operation"), &earlier,
-                                   &(struct dr_err){0}) != DR_OK ||
-               earlier == NULL || dr_json_get_flag(earlier, "amended");
+        may |= may_be_undone(q, dr_json_get_integer(row, "operation"));
     }
     return may;
 }

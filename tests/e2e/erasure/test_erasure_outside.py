@@ -141,6 +141,24 @@ def nobody_is_told_about_a_person_who_is_back(site):
 
 
 @case("sqlite")
+def nobody_is_told_about_a_held_person_who_was_erased_and_restored(site):
+    shop = Outside(site)
+    shop.json("legal-hold", "add", "case", "id=1", "--map", shop.map, "--note", "x")
+    op = shop.erase()
+    shop.json("legal-hold", "release", "case")
+    shop.json("restore", shop.replay("--finish", op)["id"] + 2, "--yes")
+    shop.finalize(**later(31))
+    assert not shop.told() and [task["operation"] for task in shop.tasks()] == [op]
+
+
+@case("sqlite")
+def a_program_is_found_beside_the_configuration(site):
+    shop = Outside(site, {"command": ["./tell"]}, early=True)
+    (shop.vault.data / "tell").symlink_to("/bin/true")
+    assert shop.verdict(shop.erase()) == (True, "mail")
+
+
+@case("sqlite")
 def an_early_party_waits_for_held_items(site):
     shop = Outside(site, early=True)
     shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "notes", "--where", "id = 1", "--note", "x")

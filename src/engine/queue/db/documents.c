@@ -233,6 +233,12 @@ struct document_copy {
 };
 
 /* A certificate names its operation. */
+static void shift_operation(const struct document_copy *c, json_t *object, const char *key)
+{
+    json_t *op_id = json_object_get(object, key);
+    (void)json_integer_set(op_id, json_integer_value(op_id) + c->op_shift);
+}
+
 static enum dr_code copy_document(const struct document_copy *c, const char *name,
                                   const char *new_name, struct dr_err *err)
 {
@@ -241,10 +247,11 @@ static enum dr_code copy_document(const struct document_copy *c, const char *nam
     if (document == NULL) {
         return DR_OK;
     }
-    for (const char *const *key = (const char *[]){"operation", "finishes", "finished_by", NULL};
-         *key != NULL; key++) {
-        json_t *op_id = json_object_get(document, *key);
-        (void)json_integer_set(op_id, json_integer_value(op_id) + c->op_shift);
+    shift_operation(c, document, "operation");
+    shift_operation(c, document, "finishes");
+    shift_operation(c, document, "finished_by");
+    DR_JSON_EACH (row, json_object_get(document, "repeats")) {
+        shift_operation(c, row, "operation");
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(document);
     return text == NULL ? dr_fail_text(err) : dr_queue_save_document(c->to, new_name, text, err);
