@@ -159,7 +159,8 @@ struct dr_erasure_record subject_archives_record(struct subject_search *s,
         subject_ok(s) ? subject_record(s) : (struct dr_erasure_record){0};
     identify_stores(s, a->databases, s->recorded);
     if (subject_ok(s) && a->queue != NULL) {
-        s->rc = dr_erasure_find_aliases(a->queue, NULL, s->arena, s->recorded, &s->err);
+        DR_AUTO(json) json_t *answers = json_object();
+        s->rc = dr_erasure_find_aliases(a->queue, NULL, answers, s->arena, s->recorded, &s->err);
     }
     add_learned(&record, a);
     return record;

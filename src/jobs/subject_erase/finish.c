@@ -64,6 +64,7 @@ enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, stru
                        (long long)first.op_id);
     }
     DR_TRY(load_job(q, first.op_id, &job, err));
+    e->finished_record = first.id;
     e->received_ms = first.received_at;
     if (json_object_get(e->job, "archive_days") == NULL) {
         r->irreversible |= dr_json_get_flag(job, "irreversible");
@@ -96,9 +97,21 @@ bool subject_finish_is_emptied(const struct subject_search *s, const json_t *res
     return is_emptied;
 }
 
-/* Held items may also have expired, so a smaller count is a doubt only if the replay spared some,
- * or in a child table, whose rows are found only as long as their parents are. */
-void subject_finish_judge(struct subject_erasure *e)
+/* Held items may have expired. Their absence proves nothing if the replay has spared some, if it
+ * has looked elsewhere than the erasure, or in a child table, whose rows need their parents. */
+static bool can_trust_absence(struct subject_erasure *e, struct dr_queue *q,
+                              const struct subject_site *site)
+{
+    struct subject_search *s = &e->search;
+    bool is_same_place = false;
+    if (subject_ok(s) && !e->has_spared && site->root == site) {
+        s->rc = dr_erasure_is_place_among(q, e->finished_record, site->name, s->recorded,
+                                          &is_same_place, &s->err);
+    }
+    return is_same_place;
+}
+
+void subject_finish_judge(struct subject_erasure *e, struct dr_queue *q)
 {
     struct subject_search *s = &e->search;
     uint64_t mapped = 0, held = 0, due = 0;
@@ -107,7 +120,7 @@ void subject_finish_judge(struct subject_erasure *e)
         const uint64_t left = (uint64_t)dr_erasure_count_at(e->rest, site->name, "held");
         mapped += left;
         held += site->held;
-        if (site->count < left && (e->has_spared || site->root != site)) {
+        if (site->count < left && !can_trust_absence(e, q, site)) {
             e->doubted += left - site->count;
         }
         site->is_searched = true; /* by the replay's walk */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the selections of a legal hold on the people of a search. They ask by values, and in SQL
  * by subqueries too, so that they also select items that are written later. Pure. */
+#include "base/words.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/select/select.h"
 
@@ -95,16 +96,33 @@ static void add_items(struct subject_search *s, const struct subject_site *site,
     }
 }
 
-/* Whether its lookups take values from items of which the person can get more, such as orders. */
-static bool is_indirect(const struct subject_search *s, const struct subject_site *site)
+/* Whether a selection by today's values of the lookup may miss later items. The person can get
+ * more orders, or another avatar. In SQL, a path or a spelling is only found by a search. */
+static bool may_miss_later(const struct subject_search *s, const struct subject_site *root,
+                           const struct dr_subject_lookup *l)
 {
-    const struct dr_subject_place *p = site->root->place;
-    for (uint32_t i = 0; i < p->lookup_count; i++) {
-        if (p->lookup[i].source != NULL && !s->site[p->lookup[i].source->index]->is_person) {
-            return true;
+    const struct subject_site *source = l->source != NULL ? s->site[l->source->index] : NULL;
+    bool may = source != NULL && !source->is_person;
+    for (const struct dr_subject_term *t = l->term; t < l->term + l->term_count; t++) {
+        if (root->table != NULL && !root->is_person) {
+            may |= t->ignores_case || subject_rows_are_sifted(root, t->field);
+        }
+        for (uint32_t i = 0; !may && source != NULL && i < t->piece_count; i++) {
+            may = t->piece[i].is_reference &&
+                  !dr_is_same_text(t->piece[i].text, subject_key_of(source));
         }
     }
-    return false;
+    return may;
+}
+
+static bool is_indirect(const struct subject_search *s, const struct subject_site *site)
+{
+    const struct subject_site *root = site->root;
+    bool may_miss = root->near_misses > 0 && !root->is_person; /* so it is held by its keys */
+    for (uint32_t i = 0; i < root->place->lookup_count; i++) {
+        may_miss |= may_miss_later(s, root, &root->place->lookup[i]);
+    }
+    return may_miss;
 }
 
 json_t *subject_holds(struct subject_search *s)

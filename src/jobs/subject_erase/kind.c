@@ -182,6 +182,7 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
     struct subject_search s = {.map = map,
                                .people = people,
                                .wants_items = detail == DR_SUBJECT_ITEMS,
+                               .takes_shared = detail == DR_SUBJECT_HOLDS,
                                .keeps_connections = true};
     struct subject_archives archives = {0};
     subject_archives_search(&s, q, &archives);

@@ -36,10 +36,11 @@ struct subject_erasure {
     int64_t received_ms;           /* 0: now */
     bool is_replay;                /* replay.c fills `people` and `known` */
     int64_t replay_since_ms;
-    uint64_t finishes;  /* the held erasure that it replays, or 0 */
-    uint64_t doubted;   /* held items that it may have missed */
-    json_t *job, *rest; /* see subject_finish_job and dr_erasure_read_rest */
-    bool has_spared;    /* the replay has taken items for a new person's */
+    uint64_t finishes;       /* the held erasure that it replays, or 0 */
+    int64_t finished_record; /* the id of its record */
+    uint64_t doubted;        /* held items that it may have missed */
+    json_t *job, *rest;      /* see subject_finish_job and dr_erasure_read_rest */
+    bool has_spared;         /* the replay has taken items for a new person's */
     struct subject_search search;
     struct subject_step *step; /* in their order */
     size_t step_count, step_room;
@@ -85,7 +86,7 @@ enum dr_code subject_finish_save(struct dr_queue *q, const struct dr_lease *l, c
 enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, struct dr_err *err);
 bool subject_finish_is_emptied(const struct subject_search *s, const json_t *rest,
                                const struct subject_site *site);
-void subject_finish_judge(struct subject_erasure *e);
+void subject_finish_judge(struct subject_erasure *e, struct dr_queue *q); /* after the record */
 json_t *subject_holds(struct subject_search *s); /* holds.c; see DR_SUBJECT_HOLDS */
 enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_subject_map **out,
                               struct dr_err *err);

@@ -86,7 +86,7 @@ static struct subject_site *find_unlisted(struct subject_search *s, const struct
         site->table = l->table;
         site->name = subject_shown_name(s, parent->root, l->table);
         site->action = is_deleted ? DR_SUBJECT_DELETE : DR_SUBJECT_KEEP;
-        site->sharing = is_deleted ? sharing_of(s, l) : DR_SUBJECT_SHARED_KEEP;
+        site->sharing = is_deleted || s->takes_shared ? sharing_of(s, l) : DR_SUBJECT_SHARED_KEEP;
         site->reason =
             is_deleted ? NULL
             : parent->reason != NULL

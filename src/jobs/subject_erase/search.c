@@ -271,6 +271,9 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
     site->sharing = p->action == DR_SUBJECT_KEEP && p->sharing == DR_SUBJECT_UNDECIDED
                         ? DR_SUBJECT_SHARED_KEEP
                         : p->sharing;
+    if (s->takes_shared) {
+        site->sharing = DR_SUBJECT_SHARED_ERASE;
+    }
     site->values = memset(values, 0, bytes);
     subject_site_clear(site);
     for (uint32_t i = 0; i < p->lookup_count; i++) {

@@ -145,6 +145,7 @@ struct subject_search {
     const bool *is_on_record; /* of each person: an identifier was erased before; or NULL */
     struct subject_archives *archives; /* see kind_private.h; or NULL */
     bool is_erasing, wants_items;
+    bool takes_shared;      /* for a legal hold: as if every place had "shared: erase" */
     bool has_holds;         /* so the plans of jobs may count less than there is */
     bool keeps_connections; /* until subject_tables_close */
 

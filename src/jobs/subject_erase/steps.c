@@ -578,12 +578,12 @@ static void prepare(struct preparer *p, bool has_holds)
         subtract_overlaps(p->erasure);
         subject_review(e);
     }
-    if (subject_ok(s) && e->rest != NULL) {
-        subject_finish_judge(e);
-    }
     if (subject_ok(s)) {
         e->record = record_new_people(p);
         p->request->erasure = &e->record;
+    }
+    if (subject_ok(s) && has_queue && e->rest != NULL) {
+        subject_finish_judge(e, p->context->queue);
     }
 }
 

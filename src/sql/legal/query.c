@@ -74,7 +74,7 @@ const char *hold_tighten(const struct dr_legal_hold *hold, const char *text, str
         dr_str_addn(buffer, from, (size_t)(t.at - from) + t.len);
         if (dr_sql_token_is(t, "( and or where") && !dr_sql_token_is(last, "position")) {
             name = t.at + t.len;
-        } else if (name != from && t.at[0] != '.' && last.at[0] != '.') {
+        } else if (t.at[0] == ')' || (name != from && t.at[0] != '.' && last.at[0] != '.')) {
             name = NULL;
         }
     }

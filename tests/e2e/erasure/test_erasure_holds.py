@@ -104,6 +104,23 @@ def held_children_that_are_not_found_again_are_not_verified(site):
 
 
 @case("sqlite")
+def a_finish_that_finds_nothing_is_verified_only_if_it_looked_in_the_same_place(site):
+    for change in "expiry", "column", "database":
+        shop = open_shop(site, NOTES + "ALTER TABLE notes ADD editor INT;")
+        op = erase_under_hold(shop, "notes")
+        the_map = json.loads(shop.map.read_text())
+        if change == "expiry":
+            shop.db.sql("DELETE FROM notes WHERE id = 3")
+        elif change == "column":
+            the_map["places"]["notes"]["find"] = {"editor": "users.id"}
+        else:
+            the_map["places"]["notes"]["store"] = open_shop(site).db.url
+        shop.map.write_text(json.dumps(the_map))
+        outcome = shop.replay("--finish", op)["verdict"]["verified"], shop.states()[-1]
+        assert outcome == ((True, "done") if change == "expiry" else (False, "open")), change
+
+
+@case("sqlite")
 def erasing_again_finishes_it_too(site):
     shop = open_shop(site, NOTES)
     erase_under_hold(shop, "orders")
@@ -156,6 +173,7 @@ def a_cleared_reference_is_not_held_but_an_unknown_value_is(site):
     shop.map.write_text(json.dumps(the_map))
     hold(shop, "bob", "orders", "user_id = 1")
     hold(shop, "germany", "notes", "country = 'DE'")
+    hold(shop, "function", "carts", "sqlite_version() = '1'")
     roll_back(shop, erase(shop, "email=ann@x"))
     erase(shop, "email=ann@x", "email=bob@x")
     assert (ids(shop, "users"), ids(shop, "notes")) == ([1, 2], [3])
@@ -184,6 +202,30 @@ def a_persons_hold_grows_and_outlasts_its_map_and_the_state(site):
     assert [one["name"] for one in shop.json("legal-hold", "list")["legal_holds"]] == ["case"]
     shop.json("legal-hold", "release", "case")
     assert [one["active"] for one in shop.json("legal-hold", "list", "--all")["legal_holds"]] == [False]
+
+
+@case("sqlite")
+def a_persons_hold_covers_shared_items_and_later_ones_of_every_lookup(site):
+    shop = open_shop(site, """
+        ALTER TABLE users ADD avatar TEXT;
+        CREATE TABLE messages (id INTEGER PRIMARY KEY, sender INT, recipient INT, body TEXT);
+        CREATE TABLE events (id INTEGER PRIMARY KEY, payload TEXT);
+        CREATE TABLE mails (id INTEGER PRIMARY KEY, address TEXT);
+        CREATE TABLE files (id INTEGER PRIMARY KEY, name TEXT);
+        INSERT INTO messages VALUES (1, 1, 2, 'a'), (3, 3, 1, 'b');""")
+    finds = {"messages": [{"sender": "users.id"}, {"recipient": "users.id"}], "events": {"payload.user": "users.id"},
+             "mails": {"address": {"from": "email", "ignore_case": True}}, "files": {"name": "users.avatar"}}
+    the_map = json.loads(shop.map.read_text())
+    for table, find in finds.items():
+        the_map["places"][table] = {"store": shop.db.url, "find": find, "people": False}
+    shop.map.write_text(json.dumps(the_map))
+    shop.json("legal-hold", "add", "case", "id=3", "--map", shop.map, "--note", "x")
+    shop.db.sql("""UPDATE users SET avatar = id || '.png'; INSERT INTO files SELECT id, avatar FROM users;
+                   INSERT INTO events SELECT id, json_object('user', id) FROM users;
+                   INSERT INTO mails SELECT id, upper(email) FROM users;""")
+    for table in *finds, "users":
+        shop.purge(table, "id > 0")
+        assert ids(shop, table) == [3], table
 
 
 @case("sqlite")

@@ -564,9 +564,10 @@ static enum dr_code learn_files_of_other_steps(struct sieve *s, const struct dr_
 static enum dr_code sift_rows(struct sieve *s, const struct dr_step_env *env, struct dr_rows *rows,
                               struct dr_choice *out, struct dr_err *err)
 {
-    for (const struct tombstones *m = s->list; m != NULL;
-         m = m->next) { /* an alias may have moved */
-        DR_TRY(dr_erasure_find_aliases(s->queue, s->op->store_url, m->arena, m->nearby, err));
+    DR_AUTO(json) json_t *aliases = json_object(); /* they may have moved since the erasure */
+    for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
+        DR_TRY(
+            dr_erasure_find_aliases(s->queue, s->op->store_url, aliases, m->arena, m->nearby, err));
     }
     DR_TRY(learn_files_of_other_steps(s, env, rows, err));
     dr_rows_name_store(rows, s->op->store_url);

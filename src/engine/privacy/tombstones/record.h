@@ -31,8 +31,9 @@ void dr_erasure_record_fini(struct dr_erasure_record *r);
 /* Hashes a record for dr_put.erasure. Release *out also after a failure. */
 DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record *erasure,
                                       struct dr_erasure_draft *out, struct dr_err *err);
-/* Asks the store for each place's aliases, at `url` unless that is NULL. */
-DR_MUST enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url,
+/* Asks the store for each place's aliases, at `url` unless that is NULL. The object `answers`
+ * remembers them, since many erasures name the same collection. */
+DR_MUST enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url, json_t *answers,
                                              struct dr_arena *a, struct erasure_place *places,
                                              struct dr_err *err);
 /* The database that the erasure's plan found at `url`. Its identity is empty if that is not known,
@@ -43,3 +44,7 @@ DR_MUST enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, con
 DR_MUST enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id,
                                            struct erasure_place *places, bool *has_out,
                                            struct dr_err *err);
+/* The reverse: whether `places` still has every lookup of the record's place `name`. */
+DR_MUST enum dr_code dr_erasure_is_place_among(struct dr_queue *q, int64_t id, const char *name,
+                                               const struct erasure_place *places, bool *is_out,
+                                               struct dr_err *err);

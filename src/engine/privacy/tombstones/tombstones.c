@@ -366,19 +366,36 @@ static bool is_nearby(const struct erasure_place *place, const struct erasure_or
             dr_identity_shares_word(id, origin->database_id));
 }
 
-enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url, struct dr_arena *a,
-                                     struct erasure_place *places, struct dr_err *err)
+static enum dr_code ask_aliases(struct dr_queue *q, const char *url, const char *table,
+                                json_t *list, struct dr_err *err)
+{
+    DR_AUTO(set) struct dr_set names = {0};
+    const struct dr_store_description *store = dr_store_describe(url);
+    if (store != NULL && store->subject != NULL && store->subject->find_aliases != NULL) {
+        DR_TRY(store->subject->find_aliases(q, url, table, &names, err));
+    }
+    for (size_t i = 0; i < names.count; i++) {
+        DR_TRY(dr_json_add(list, json_string(dr_set_key(&names, i, NULL)), err));
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url, json_t *answers,
+                                     struct dr_arena *a, struct erasure_place *places,
+                                     struct dr_err *err)
 {
     DR_EACH_PLACE (place, places) {
-        DR_AUTO(set) struct dr_set names = {0};
         const char *at = url != NULL ? url : place->store;
-        const struct dr_store_description *store = dr_store_describe(at);
-        if (store != NULL && store->subject != NULL && store->subject->find_aliases != NULL &&
-            place->table != NULL) {
-            DR_TRY(store->subject->find_aliases(q, at, place->table, &names, err));
+        if (place->table == NULL) {
+            continue;
         }
-        for (size_t i = 0; i < names.count; i++) {
-            erasure_place_add_alias(a, place, dr_set_key(&names, i, NULL));
+        DR_AUTO(free) char *key = dr_asprintf("%s\n%s", at, place->table);
+        if (json_object_get(answers, key) == NULL) {
+            (void)json_object_set_new_nocheck(answers, key, json_array());
+            DR_TRY(ask_aliases(q, at, place->table, json_object_get(answers, key), err));
+        }
+        DR_JSON_EACH (name, json_object_get(answers, key)) {
+            erasure_place_add_alias(a, place, json_string_value(name));
         }
     }
     return DR_OK;
@@ -462,6 +479,20 @@ enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char 
         }
     }
     return rc;
+}
+
+enum dr_code dr_erasure_is_place_among(struct dr_queue *q, int64_t id, const char *name,
+                                       const struct erasure_place *places, bool *is_out,
+                                       struct dr_err *err)
+{
+    DR_AUTO(json) json_t *own = NULL;
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX);
+    DR_TRY(read_places(q, id, &own, err));
+    *is_out = true;
+    DR_EACH_PLACE (place, erasure_places_parse(arena, own)) {
+        *is_out &= !dr_is_same_text(place->name, name) || has_place(places, place, place->match);
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, struct erasure_place *places,
