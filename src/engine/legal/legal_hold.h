@@ -25,7 +25,7 @@ struct dr_warnings;
 DR_MUST enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
                                        json_t **out, struct dr_err *err);
 /* Before a job on `url` is planned: adds to each person's hold what their new items lead to in
- * such a store, like the receipt of a new order. A search that fails gives a warning. */
+ * such a store, like the receipt of a new order. Fails if it cannot search. */
 DR_MUST enum dr_code dr_legal_hold_extend(struct dr_queue *q, const char *url,
                                           struct dr_warnings *warnings, struct dr_err *err);
 /* `reason` may be NULL. DR_NOT_FOUND unless a hold of that name is active. */

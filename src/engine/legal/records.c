@@ -177,6 +177,7 @@ struct addition {
     const json_t *person; /* or NULL */
     json_t *earlier;      /* the selections of the active rows with its name */
     bool is_extension;    /* it only adds to the indirect places of an active hold */
+    bool is_person_missing;
     const char *url, *map;
     char shown_url[DR_URL_BYTES];
     struct dr_store_identity identity;
@@ -376,7 +377,8 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
         return dr_fail(err, DR_INPUT, "a hold names one person; give each identity once");
     }
     DR_TRY(dr_subject_service()->find(q, map, people, DR_SUBJECT_HOLDS, &found, err));
-    if (dr_json_get_integer(found, "found") != 1) {
+    a->is_person_missing = dr_json_get_integer(found, "found") != 1;
+    if (a->is_person_missing) {
         return dr_fail(err, DR_NOT_FOUND, "the map does not find this person, so nothing is held");
     }
     DR_TRY(dr_queue_legal_holds(q, false, take_earlier, a, err));
@@ -570,8 +572,9 @@ static bool is_indirect_in(const json_t *selection, const char *url)
     return false;
 }
 
+/* The application may have deleted the person. Their hold must then stay without blocking jobs. */
 static enum dr_code extend(struct dr_queue *q, const char *name, const json_t *selection,
-                           struct dr_err *err)
+                           struct dr_warnings *warnings, struct dr_err *err)
 {
     DR_AUTO(addition)
     struct addition a = {
@@ -582,7 +585,15 @@ static enum dr_code extend(struct dr_queue *q, const char *name, const json_t *s
         .map = dr_json_get_text(selection, "map"),
         .count.warnings = json_array(),
         .row = {name, .reason = dr_json_get_string(selection, "reason"), .added_by = DR_BY_GUARD}};
-    DR_TRY(examine_person(q, &a, err));
+    const enum dr_code rc = examine_person(q, &a, err);
+    if (a.is_person_missing) {
+        dr_warn(warnings, DR_WARN_NOT_SEARCHED,
+                "legal hold %s no longer finds its person, and may lack their newest items; if "
+                "their address has changed, add a hold by their id",
+                name);
+        return DR_OK;
+    }
+    DR_TRY(rc);
     const bool is_released = a.row.earlier == 0;
     return is_released || dr_json_get_length(a.selection, "parts") == 0 ? DR_OK : keep(q, &a, err);
 }
@@ -598,12 +609,13 @@ enum dr_code dr_legal_hold_extend(struct dr_queue *q, const char *url, struct dr
     {
         struct dr_err why = {0}; /* its text may name the person */
         const enum dr_code rc =
-            is_indirect_in(selection, url) ? extend(q, name, selection, &why) : DR_OK;
+            is_indirect_in(selection, url) ? extend(q, name, selection, warnings, &why) : DR_OK;
         if (rc != DR_OK && rc != DR_EXISTS) { /* another job may have extended it just now */
-            dr_warn(warnings, DR_WARN_NOT_SEARCHED,
-                    "legal hold %s may lack its person's newest items, because the search with its "
-                    "map failed (%s); repeat its drover legal-hold add",
-                    name, dr_code_text(rc));
+            return dr_fail(err, rc == DR_UNREACHABLE ? rc : DR_REFUSED,
+                           "legal hold %s cannot look for its person's newest items with %s (%s); "
+                           "repeat its drover legal-hold add to see why, or to give it another map",
+                           name, dr_json_get_text_or(selection, "map", "the default map"),
+                           dr_code_text(rc));
         }
     }
     return DR_OK;

@@ -181,7 +181,7 @@ def a_cleared_reference_is_not_held_but_an_unknown_value_is(site):
 
 
 @case("sqlite")
-def a_persons_hold_grows_and_outlasts_its_map_and_the_state(site):
+def a_persons_hold_grows_needs_its_map_and_outlasts_the_state(site):
     shop = open_shop(site, ORDERS + "CREATE TABLE parcels (id INTEGER PRIMARY KEY, order_id INT);")
     the_map = json.loads(shop.map.read_text())
     the_map["places"]["users"]["children"] = {"orders": "delete"}
@@ -194,10 +194,14 @@ def a_persons_hold_grows_and_outlasts_its_map_and_the_state(site):
     assert shop.json(*add, "email=ann@x") == shop.json(*add, "email=ann@x")
     shop.db.sql("INSERT INTO orders VALUES (7, 3); INSERT INTO items VALUES (1, 1), (7, 7);"
                 "INSERT INTO parcels SELECT * FROM items;")
-    shop.purge("parcels", "id > 0")
-    shop.map.unlink()
+    op = shop.purge("parcels", "id > 0")
+    moved = shop.map.rename(shop.map.with_name("moved.json"))
+    shop.json("sql", "purge", "--url", shop.db.url, "--table", "parcels", "--where", "id > 0", "--yes", code=REFUSED)
+    shop.json("restore", op, "id=1", "--yes")
+    shop.json("legal-hold", "add", "case", "--map", moved, "--note", "x", "email=ann@x")
+    shop.db.sql("UPDATE users SET email = 'new@x' WHERE id = 3")
     shop.purge("items", "id > 0")
-    assert ids(shop, "parcels") == ids(shop, "items") == [7]
+    assert (ids(shop, "parcels"), ids(shop, "items")) == ([1, 7], [7])
     queue.write_bytes(backup)
     assert [one["name"] for one in shop.json("legal-hold", "list")["legal_holds"]] == ["case"]
     shop.json("legal-hold", "release", "case")
