@@ -655,6 +655,8 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     paper = {"paper": {"outside": "x", "send": {"email": "email"}}}
     the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop") | paper}))
     old = machine.drover("sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes")["id"]
+    machine.drover("legal-hold", "add", "case", "--map", the_map, f"email={ANN}", "--note", "x")
+    machine.drover("legal-hold", "release", "case")
     op = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
 
     def leaks():

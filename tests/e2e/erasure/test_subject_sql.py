@@ -91,6 +91,26 @@ def a_dry_rollback_expects_the_parents_of_other_parts(s):
     assert s.kind == "postgres" or preview["items"]["misfits"] == 3, preview  # it names only the first key that fails
 
 
+@case("postgres", "mariadb", long=SERVERS)
+def a_held_person_outlasts_purges_and_erasures_until_the_release(s):
+    s.sql(f"""CREATE TABLE divers (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE dives (id int PRIMARY KEY, diver int NOT NULL, {refers("diver", "divers", "ON DELETE CASCADE")});
+        CREATE TABLE depths (id int PRIMARY KEY, dive int NOT NULL, {refers("dive", "dives")});
+        INSERT INTO divers VALUES (1, 'a@x'), (2, 'b@x'), (3, 'c@x'); INSERT INTO dives SELECT id, id FROM divers;""")
+    s.write_map("\n  divers: {store: db, find: {email: email}}", "[email]")
+    s.drover("legal-hold", "add", "case", "email=a@x", "--map", str(s.map), "--note", "x")
+    s.sql("INSERT INTO dives VALUES (4, 1); INSERT INTO depths SELECT id, id FROM dives;")
+    s.subject("erase", "email=a@x", "email=b@x", "--yes")
+    purge = "sql", "purge", "--url", s.url, "--where", "id > 0", "--whole-table", "--yes", "--table"
+    s.drover(*purge, "depths")
+    s.drover(*purge, "divers", "--with-children")
+    tables = "divers", "dives", "depths"
+    assert [s.rows(table, columns="id") for table in tables] == [["1"], ["1", "4"], ["1", "4"]]
+    s.drover("legal-hold", "release", "case")
+    s.subject("replay", "--finish", "1", "--yes")
+    assert not any(s.rows(table) for table in tables)
+
+
 def warned_of(preview):
     return " ".join(one.get("warning", "") for one in preview["differences"])
 
