@@ -76,6 +76,22 @@ static enum dr_code point_to(const struct attempt *a, int64_t op_id, struct dr_e
     return dr_certificate_edit(a->queue, op_id, set_finished_by, &attempt, err);
 }
 
+/* Whether `m` has the key of each person's own item in `other`. */
+static bool has_accounts_of(const struct tombstones *m, const struct tombstones *other)
+{
+    bool has_all = true;
+    DR_EACH_PLACE (place, other->places) {
+        const char *name =
+            place->is_person && place->key != NULL ? erasure_text(place->gives, place->key) : NULL;
+        const struct erasure_set *keys =
+            name != NULL ? erasure_sets_find(&other->sets, name) : NULL;
+        DR_EACH_MEMBER (hash, keys) {
+            has_all &= erasure_sets_have(&m->sets, name, hash.text);
+        }
+    }
+    return has_all;
+}
+
 /* A new erasure of the same people counts if it has erased as much in each place as was held. */
 static enum dr_code note_repeat(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
@@ -96,9 +112,11 @@ static enum dr_code note_repeat(void *arg, const struct dr_erasure *e, struct dr
     }
     DR_TRY(tombstones_add(a->queue, a->record, false, &own, err));
     DR_TRY(tombstones_add(a->queue, e, false, &earlier, err));
-    return erasure_count_common(own, earlier) >= 0 && tombstones_cover(own, earlier)
-               ? point_to(a, e->op_id, err)
-               : DR_OK;
+    /* The items of somebody who has signed up again are not those that were held. */
+    const bool is_same = erasure_count_common(own, earlier) >= 0 &&
+                         tombstones_cover(own, earlier) &&
+                         (has_accounts_of(own, earlier) || has_accounts_of(earlier, own));
+    return is_same ? point_to(a, e->op_id, err) : DR_OK;
 }
 
 enum dr_code dr_erasure_note_attempt(struct dr_queue *q, const struct dr_erasure *e,

@@ -131,6 +131,15 @@ def erasing_again_finishes_it_too(site):
 
 
 @case("sqlite")
+def erasing_a_new_account_with_the_same_address_does_not_finish_it(site):
+    shop = open_shop(site, NOTES, ["email"])
+    erase_under_hold(shop, "notes", "--irreversible")
+    shop.db.sql("INSERT INTO users VALUES (9, 'ann@x'); INSERT INTO notes VALUES (9, 9);")
+    erase(shop, "email=ann@x")
+    assert (ids(shop, "notes"), shop.states()) == ([1, 3], ["done", "open"])
+
+
+@case("sqlite")
 def it_outlasts_the_cleanup_and_survives_a_changed_map(site):
     shop = open_shop(site, NOTES)
     op = erase_under_hold(shop, "notes", "--irreversible")
