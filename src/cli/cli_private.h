@@ -272,6 +272,8 @@ DR_MUST enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *s
                                                uint64_t took_ms, struct dr_err *err);
 /* Prints the result of dr_job_nothing_due_json as one line, or as JSON. */
 DR_MUST enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err);
+/* After an erasure, and before its certificate is shown. A failure is a warning. */
+void dr_cli_call_parties(struct dr_cli *c, int64_t op_id);
 /* The table of collections and nodes, on standard error. */
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id);
 /* Strategies, warnings and sums by shard into the log, if there is one already. */

@@ -225,6 +225,17 @@ enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_
 
 /* ---- tasks and confirm ---- */
 
+void dr_cli_call_parties(struct dr_cli *c, int64_t op_id)
+{
+    struct dr_op op;
+    struct dr_err why = {0};
+    if (dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK && op.has_children &&
+        op.desired_state != DR_DESIRED_ROLLBACK &&
+        dr_erasure_call_parties(c->queue, op_id, dr_wall_now(), &why) == DR_REFUSED) {
+        dr_cli_warn("%s", why.msg);
+    }
+}
+
 static bool fill_task(void *list, uint64_t row, struct dr_str *cell)
 {
     const json_t *task = json_array_get(list, row), *sent = json_object_get(task, "identifiers");

@@ -12,7 +12,6 @@
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "engine/archive_registry/certificate.h"
-#include "engine/expiry/erasures.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/history.h"
@@ -320,6 +319,7 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
     rc = run_pool(&w, is_forever, err);
     log_end(c, op_id, begin);
     if (op_id != 0) {
+        dr_cli_call_parties(c, op_id);
         dr_cli_say_account(c, op_id);
         warn_of_interrupted(c, op_id);
     }
@@ -610,11 +610,6 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
     dr_cli_warn_of_run(c, op_id, is_undo_asked, "");
-    struct dr_err why = {0};
-    if (op.has_children && !is_undo_asked &&
-        dr_erasure_call_parties(c->queue, op_id, dr_wall_now(), &why) == DR_REFUSED) {
-        dr_cli_warn("%s", why.msg);
-    }
     say_ending(c, &op);
     if (is_undo_asked || op.source_op != 0) {
         warn_if_suspended(c, op.source_op != 0 ? op.source_op : op_id);

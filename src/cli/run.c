@@ -88,6 +88,7 @@ static enum dr_code follow_owner(struct dr_cli *c, int64_t op_id, struct dr_err 
                    ? ". To return at once use drover submit; from another machine, --server URL"
                    : "");
     DR_TRY(dr_cli_follow(c, op_id, true, &is_ended, err));
+    dr_cli_call_parties(c, op_id);
     dr_cli_say_account(c, op_id);
     return DR_OK;
 }

@@ -96,6 +96,7 @@ static enum dr_code conclude(struct dr_cli *c, int64_t op_id, int *exit_out, str
     if (dr_command_is(c->command, "policy run")) {
         return dr_cli_policy_conclude(c, op_id, exit_out, err);
     }
+    dr_cli_call_parties(c, op_id);
     dr_cli_say_account(c, op_id);
     if (c->command->reach.way != DR_WAY_JOB) {
         return dr_cli_conclude_rollback(c, op_id, exit_out, err);

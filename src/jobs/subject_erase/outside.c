@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Collects the values that outside places will get. It calls nobody. The search's thread. */
 #include "engine/outside/outside.h"
+#include "base/words.h"
 #include "data/warning.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/kind_private.h"
 
 /* The values that the lookup would search a store for, so none that somebody else has too. */
 static json_t *collect(struct subject_search *s, const struct dr_subject_place *p, uint32_t lookup,
@@ -38,6 +39,26 @@ static json_t *collect(struct subject_search *s, const struct dr_subject_place *
     return texts;
 }
 
+/* Whether the lookup sends a primary key that somebody else may get during the undo period. */
+static bool sends_reusable_key(const struct subject_search *s, const struct dr_subject_lookup *l)
+{
+    for (uint32_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->table == NULL || site->action != DR_SUBJECT_DELETE ||
+            !subject_key_may_recur(site->table)) {
+            continue;
+        }
+        const char *key = l->source == site->place ? subject_key_of(site) : NULL;
+        if (l->source == NULL && subject_key_lookup(site) != NULL) {
+            key = subject_key_lookup(site)->term->piece[0].text;
+        }
+        if (dr_is_same_text(key, l->term->piece[0].text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void subject_outside_collect(struct subject_search *s)
 {
     (void)json_array_clear(s->outside);
@@ -51,6 +72,12 @@ void subject_outside_collect(struct subject_search *s)
             json_t *texts = collect(s, p, k, &is_complete);
             count += json_array_size(texts);
             subject_put(s, sent, p->lookup[k].term->field, texts);
+            if (s->is_erasing && !p->is_early && sends_reusable_key(s, &p->lookup[k])) {
+                dr_warn(s->warnings, DR_WARN_DATA_AT_RISK,
+                        "%s gets %s after the undo period; if that id can be given to somebody "
+                        "else by then, set \"early: true\", or send another value",
+                        p->name, p->lookup[k].term->field);
+            }
         }
         subject_push(s, s->sent, sent);
         subject_push(s, s->outside,

@@ -155,7 +155,16 @@ def nobody_is_told_about_a_held_person_who_was_erased_and_restored(site):
 def a_program_is_found_beside_the_configuration(site):
     shop = Outside(site, {"command": ["./tell"]}, early=True)
     (shop.vault.data / "tell").symlink_to("/bin/true")
-    assert shop.verdict(shop.erase()) == (True, "mail")
+    shown = shop.vault.run("subject", "erase", "--map", shop.map, "id=1", "--yes").stderr
+    assert shop.verdict() == (True, "mail") and "confirmed " in shown and "pending" not in shown, shown
+
+
+@case("sqlite")
+def the_plan_warns_if_a_party_gets_an_id_that_can_be_given_out_again(site):
+    for value, early, warns in (("id", False, True), ("users.id", False, True), ("id", True, False),
+                                ("email", False, False)):
+        plan = Outside(site, send={"x": value}, early=early).subject("erase", "id=1", "--dry-run")
+        assert ("data_at_risk" in json.dumps(plan)) == warns, (value, early)
 
 
 @case("sqlite")
