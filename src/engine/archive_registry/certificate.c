@@ -82,7 +82,8 @@ static void add_row(struct dr_str *out, json_t *row, bool is_head)
 static const char *meaning_of(const json_t *facts, const char *key)
 {
     static const char *const of_people[][2] = {
-        {"final_on", "until then, an encrypted copy allows a rollback"},
+        {"final_on", "until then, a copy in drover's archive allows a rollback"},
+        {"verified", "the second search looks for identifiers, and not for names in free text"},
         {"older_archives", "earlier archives of these stores, whose files may still hold the "
                            "person; drover gives none of that out"},
         {"older_archives_until", "when the last of them is to be deleted"},
@@ -99,6 +100,7 @@ static const char *meaning_of(const json_t *facts, const char *key)
     };
     static const char *const meanings[][2] = {
         {"archived_for_rollback", "if so, a copy exists until the archive expires"},
+        {"part_of", "only the certificate of that operation speaks for the whole erasure"},
         {"chosen", "rows that matched the selection at the start"},
         {"kept", "chosen rows that stay, because retained data depends on them"},
         {"held", "selected rows that stay because of legal holds"},
@@ -122,15 +124,39 @@ static const char *meaning_of(const json_t *facts, const char *key)
     return "";
 }
 
+/* Whether the row has counts, all of them are 0, and it does not say "not verified". */
+static bool is_zero_row(json_t *row)
+{
+    const char *key;
+    json_t *value;
+    bool has_counts = false, has_items = false;
+    json_object_foreach(row, key, value)
+    {
+        has_counts = has_counts || json_is_integer(value);
+        has_items = has_items || json_integer_value(value) != 0;
+    }
+    return has_counts && !has_items && !json_is_false(json_object_get(row, "verified"));
+}
+
+/* Places without items are only named, after the table. */
 static void add_table(struct dr_str *out, const json_t *rows)
 {
     dr_str_add(out, "<table><thead>\n");
     add_row(out, json_array_get(rows, 0), true);
     dr_str_add(out, "</thead>\n");
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        add_row(out, json_array_get(rows, i), false);
+    DR_AUTO(str) struct dr_str empty = {0};
+    DR_JSON_EACH (row, rows) {
+        const char *place = dr_json_get_text(row, "place");
+        if (place != NULL && dr_json_get_flag(row, "verified") && is_zero_row(row)) {
+            dr_str_addf(&empty, "%s %s", empty.len > 0 ? "," : "Also searched:", place);
+        } else {
+            add_row(out, row, false);
+        }
     }
     dr_str_add(out, "</table>");
+    if (empty.len > 0) {
+        dr_html_add(out, "small", empty.data);
+    }
 }
 
 static const char *verdict_of(const json_t *facts)
@@ -308,20 +334,6 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
         }
     }
     return true;
-}
-
-/* Whether the row has counts, all of them are 0, and it does not say "not verified". */
-static bool is_zero_row(json_t *row)
-{
-    const char *key;
-    json_t *value;
-    bool has_counts = false, has_items = false;
-    json_object_foreach(row, key, value)
-    {
-        has_counts = has_counts || json_is_integer(value);
-        has_items = has_items || json_integer_value(value) != 0;
-    }
-    return has_counts && !has_items && !json_is_false(json_object_get(row, "verified"));
 }
 
 static void drop_zero_columns(json_t *list)

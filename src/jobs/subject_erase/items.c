@@ -190,6 +190,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         }
         if (site->action == DR_SUBJECT_MASK && !site->is_mention) {
             subject_review_see(site, "", fields);
+            subject_repeated_see(s, site, fields);
         }
         subject_push(s, site->rows, json_incref(kept));
         if (s->wants_items && !site->is_mention) {

@@ -147,7 +147,9 @@ static void release(void *details)
     json_decref(e->repeats);
     json_decref(e->retired);
     json_decref(e->unreviewed);
+    json_decref(e->changed);
     json_decref(e->unmasked);
+    json_decref(e->repeated);
 }
 
 static const struct dr_option keys[] = {

@@ -30,11 +30,11 @@ struct subject_erasure {
     struct dr_subject_map *map;
     struct dr_err no_map; /* why the default map could not be read; planning reports it */
     json_t *people, *known;
-    json_t *retired;               /* see engine/operation/retired.h; or NULL */
-    json_t *unreviewed, *unmasked; /* rows of the certificate */
-    json_t *repeats;               /* likewise: erasures that had left nothing to do; or NULL */
-    int64_t received_ms;           /* 0: now */
-    bool is_replay;                /* replay.c fills `people` and `known` */
+    json_t *retired; /* see engine/operation/retired.h; or NULL */
+    json_t *unreviewed, *changed, *unmasked, *repeated; /* rows of the certificate */
+    json_t *repeats;     /* likewise: erasures that had left nothing to do; or NULL */
+    int64_t received_ms; /* 0: now */
+    bool is_replay;      /* replay.c fills `people` and `known` */
     int64_t replay_since_ms;
     uint64_t finishes;       /* the held erasure that it replays, or 0 */
     int64_t finished_record; /* the id of its record */

@@ -176,6 +176,8 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
     dr_json_put(&command, "schema_reviewed", json_boolean(e->map->reviewed != NULL));
     dr_json_put(&command, "unreviewed", json_incref(e->unreviewed));
     dr_json_put(&command, "unmasked", json_incref(e->unmasked));
+    dr_json_put(&command, "changed", json_incref(e->changed));
+    dr_json_put(&command, "left_repeated", json_incref(e->repeated));
     dr_json_put(&command, "others", json_integer((json_int_t)s->others));
     dr_json_put(&command, "refused", json_incref(s->refused));
     if (e->map->outside_count > 0) {

@@ -31,6 +31,18 @@ void subject_review_see(struct subject_site *site, const char *path, json_t *val
     }
 }
 
+const char *subject_review_unique_text(const struct subject_search *s,
+                                       const struct subject_site *site, uint32_t n)
+{
+    const struct dr_sql_table *t = site->table;
+    if (s->map->reviewed == NULL || site->is_mention || !subject_site_starts_at_identity(site) ||
+        t->has_unreadable_column || t->unique[n].columns.count != 1) {
+        return NULL;
+    }
+    const struct dr_sql_column *c = &t->column[t->unique[n].columns.at[0]];
+    return c->logical == DR_LOGICAL_TEXT || c->logical == DR_LOGICAL_UUID ? c->name : NULL;
+}
+
 static void warn(struct subject_search *s, const char *name, const char *what,
                  const json_t *columns, const char *advice)
 {
@@ -76,6 +88,7 @@ static void compare_store(struct subject_erasure *e, const struct subject_site *
     if (scope != NULL &&
         subject_check(s, first, dr_review_compare(first->place->url, scope, &found, &s->err))) {
         (void)json_array_extend(e->unreviewed, found.unreviewed);
+        (void)json_array_extend(e->changed, found.unrelated);
     }
 }
 
@@ -98,6 +111,8 @@ void subject_review(struct subject_erasure *e)
     struct subject_search *s = &e->search;
     e->unreviewed = dr_review_compare_places(e->map);
     e->unmasked = json_array();
+    e->changed = json_array();
+    e->repeated = json_array();
     for (size_t i = 0; subject_ok(s) && i < e->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
         if (e->map->reviewed != NULL) {
@@ -107,6 +122,7 @@ void subject_review(struct subject_erasure *e)
         }
         if (site->action == DR_SUBJECT_MASK && !site->is_mention && site->count > 0) {
             list_unmasked(e, site);
+            subject_repeated_report(s, site, e->repeated);
         }
     }
     for (size_t i = 0; i < json_array_size(e->unreviewed) && i < TABLES_SHOWN; i++) {

@@ -44,6 +44,7 @@ struct query {
     struct dr_cells cells;
     struct output *output;
     size_t output_count, output_room;
+    size_t kept_count;    /* the outputs after these are only for subject_repeated_see */
     uint32_t whole_count; /* if not 0, all columns come first */
     struct dr_set twins;  /* how often each row without a key has come */
     struct dr_str text, id;
@@ -191,6 +192,10 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
         !subject_site_see(s, site, q->id.data, q->id.len, row)) {
         return;
     }
+    subject_repeated_see(s, site, row);
+    for (size_t i = q->kept_count; i < q->output_count; i++) {
+        (void)json_object_del(row, q->output[i].name);
+    }
     subject_push(s, site->rows, json_incref(row));
     if (s->wants_items && !site->is_mention) {
         const struct dr_archived_row whole = {.table = &q->archived, .value = value};
@@ -277,6 +282,25 @@ static void add_site_outputs(struct query *q, const struct subject_site *site)
     if (site->joined != NULL) {
         add_path(q, site->joined, false);
     }
+    for (uint32_t i = 0; i < site->table->unique_count; i++) {
+        const char *unique = subject_review_unique_text(q->search, site, i);
+        if (unique != NULL) {
+            add_path(q, unique, false);
+        }
+    }
+}
+
+/* A generated column changes with the mask. */
+static void add_all_texts(struct query *q)
+{
+    const struct dr_sql_table *t = q->table;
+    for (uint32_t i = 0; !t->has_unreadable_column && i < t->column_count; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        if (!c->is_generated &&
+            (is_text(t, c) || c->logical == DR_LOGICAL_JSON || c->logical == DR_LOGICAL_OTHER)) {
+            add_path(q, c->name, false);
+        }
+    }
 }
 
 /* The key comes first. */
@@ -305,6 +329,10 @@ static void choose_outputs(struct query *q)
         if (s->site[i]->table == t) {
             add_site_outputs(q, s->site[i]);
         }
+    }
+    q->kept_count = q->output_count;
+    if (q->site != NULL && subject_repeated_is_checked(s, q->site)) {
+        add_all_texts(q);
     }
 }
 

@@ -99,13 +99,14 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
     char name[NAME_BYTES];
     DR_AUTO(json) json_t *left = NULL;
     DR_TRY(confirm_store(q, lease->op_id, dr_json_get_text(command, "store"), err));
-    DR_TRY(subject_verify(command, &left, err));
+    DR_AUTO(review) struct dr_review found = {0};
     if (json_object_get(command, "review") != NULL) { /* a migration may have run since the plan */
-        DR_AUTO(review) struct dr_review found = {0};
         DR_TRY(dr_review_compare(dr_json_get_text(command, "store"),
                                  json_object_get(command, "review"), &found, err));
-        DR_TRY(dr_json_set(left, "unreviewed", json_incref(found.unreviewed), err));
+        DR_TRY(dr_json_set(command, "changed", json_incref(found.unrelated), err));
     }
+    DR_TRY(subject_verify(command, &left, err));
+    (void)json_object_set(left, "unreviewed", found.unreviewed);
     DR_AUTO(free) char *text = dr_json_text_in_order(left);
     if (text == NULL) {
         return dr_fail_text(err);
@@ -124,6 +125,7 @@ struct certifier {
     json_t *unreviewed;                  /* borrowed from the command; or NULL */
     size_t left_parents;                 /* so many rows of `found` come from the plan instead */
     bool has_copies;                     /* further ones are in the other copy of a reshard */
+    bool has_repeated;                   /* and further ones repeat a masked value */
     json_int_t cleared, remaining, undecided;
     uint64_t older_archives;
     dr_wall_ms older_until;
@@ -333,6 +335,17 @@ static json_t *day_json(dr_wall_ms at)
     return json_stringn(dr_wall_text(at, when, sizeof when), strlen("2000-01-31"));
 }
 
+static const char *result_with_kept(const json_t *facts, bool is_all_email)
+{
+    if (dr_json_get_integer(facts, "held") > 0) {
+        return "NOT COMPLETE. What is listed as held or kept still identifies the person. The "
+               "erasure stays open until the held items are erased.";
+    }
+    return is_all_email
+               ? "Erased, except what is listed as kept, which still holds the person's email."
+               : "Erased, except what is listed as kept, which still identifies the person.";
+}
+
 /* Why the certificate cannot say that the people are gone, or NULL. */
 static const char *doubt_of(const struct certifier *c, const json_t *facts)
 {
@@ -369,6 +382,10 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "Roll back, correct the map or list them under \"not_personal\", run drover subject "
                "review, and erase again.";
     }
+    if (c->has_repeated) {
+        return "NOT VERIFIED. Other columns repeat values that were masked. Roll back, mask them "
+               "too or list them under \"not_personal\", and erase again.";
+    }
     if (!is_all_kept) {
         return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
                "items are somebody else's, add their columns to the map, give the person's earlier "
@@ -393,16 +410,7 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
         return "NOT VERIFIED. Items stay that also belong to somebody else. Give their places "
                "\"shared\" in the map, and erase again.";
     }
-    if (json_array_size(c->found) == 0) {
-        return NULL;
-    }
-    if (dr_json_get_integer(facts, "held") > 0) {
-        return "Erased, except what is listed as held or kept, which still identifies the person. "
-               "The erasure stays open until the held items are erased.";
-    }
-    return is_all_email
-               ? "Erased, except what is listed as kept, which still holds the person's email."
-               : "Erased, except what is listed as kept, which still identifies the person.";
+    return json_array_size(c->found) > 0 ? result_with_kept(facts, is_all_email) : NULL;
 }
 
 static const char *result_of(const json_t *facts)
@@ -473,12 +481,13 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     }
     const char *doubt = doubt_of(c, facts);
     dr_json_put(&facts, "verified", json_boolean(doubt == NULL));
+    dr_json_put(&facts, "schema_reviewed",
+                json_boolean(dr_json_get_flag(command, "schema_reviewed")));
     dr_json_put(&facts, "still_found", json_incref(c->found));
     dr_json_put(&facts, "not_searched", json_incref(c->unsearched));
     dr_json_put(&facts, "partly_searched", json_incref(c->partly));
-    dr_json_put(&facts, "schema_reviewed",
-                json_boolean(dr_json_get_flag(command, "schema_reviewed")));
     (void)json_object_set(facts, "unreviewed", c->unreviewed);
+    (void)json_object_set(facts, "changed", json_object_get(command, "changed"));
     (void)json_object_set(facts, "unmasked", json_object_get(command, "unmasked"));
     dr_json_put(&facts, "stores", stores_json(c));
     dr_json_put(&facts, "places", json_incref(c->places));
@@ -514,6 +523,8 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     push_all(&c->found, parents);
     push_all(&c->found, json_object_get(command, "left_copies"));
     c->has_copies = json_array_size(c->found) > c->left_parents;
+    push_all(&c->found, json_object_get(command, "left_repeated"));
+    c->has_repeated = dr_json_get_length(command, "left_repeated") > 0;
     if (c->places == NULL || c->found == NULL || c->unsearched == NULL) {
         return dr_fail_text(c->err);
     }

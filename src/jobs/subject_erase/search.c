@@ -107,7 +107,7 @@ void subject_site_want(struct subject_site *site, const char *path, const char *
 static void init_items(struct subject_site *site)
 {
     site->seen = (struct subject_rowset){0};
-    site->avoided = (struct dr_set){0};
+    site->avoided = site->repeating = (struct dr_set){0};
     site->rows = json_array();
     site->keys = json_array();
     site->items = json_array();
@@ -128,6 +128,7 @@ static void fini_items(struct subject_site *site)
     }
     subject_rowset_fini(&site->seen);
     dr_set_fini(&site->avoided);
+    dr_set_fini(&site->repeating);
     json_decref(site->rows);
     json_decref(site->keys);
     json_decref(site->items);

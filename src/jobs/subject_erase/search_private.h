@@ -61,6 +61,7 @@ struct subject_site {
     struct dr_set names;  /* the fields with the name of its person, or else of a guest */
     struct dr_set fields; /* all paths of the documents that are to be masked */
     struct dr_set not_exported;
+    struct dr_set repeating;    /* paths that repeat a masked value, each with its count of items */
     struct dr_set wanted;       /* the paths that other places take values from */
     const char **wanted_by;     /* for each of those, its line in the map */
     struct dr_set traced;       /* the columns that traces.c needs, each with a SUBJECT_TRACE_* */
@@ -442,6 +443,19 @@ bool subject_is_excused(const json_t *reasons, const char *schema, const char *t
 
 /* review.c: adds the paths of a document, or of its part at `path`, to site->fields. */
 void subject_review_see(struct subject_site *site, const char *path, json_t *value);
+/* The column of the table's `n`th unique key, if that is one text of a person, such as a login. It
+ * is looked for in columns that are newer than the review. NULL otherwise. */
+const char *subject_review_unique_text(const struct subject_search *s,
+                                       const struct subject_site *site, uint32_t n);
+
+/* ---- repeated.c ---- */
+
+bool subject_repeated_is_checked(const struct subject_search *s, const struct subject_site *site);
+/* `item` must have all its texts. */
+void subject_repeated_see(struct subject_search *s, struct subject_site *site, const json_t *item);
+/* Warns, and appends rows for the certificate's "still_found". */
+void subject_repeated_report(struct subject_search *s, const struct subject_site *site,
+                             json_t *rows);
 
 /* ---- items.c: the other stores ---- */
 

@@ -4,12 +4,14 @@
  * read too, except in a huge table whose first rows hold nobody's. A worker's thread.
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND}, "not_personal": as in the map,
- *           "databases": {NAME: {TABLE: MAPPED}}, "review": from dr_review_scope, for runner.c}
+ *           "databases": {NAME: {TABLE: MAPPED}}, "review": from dr_review_scope, for runner.c,
+ *           "changed": dr_review.unrelated, from runner.c}
  * MAPPED: {"key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
  *          "kept_ids": {ID IN HEX: true}, or null if unknown, "id_columns": [COLUMN],
  *          "conditions": {COLUMN OF A "when": null},
  *          "columns": {COLUMN: {NAME OF A KIND: [{FIELD: FOLDED TEXT OF "when"}] or true}}}
- * KIND: {"values": [TEXT], "is_id", "of": THE TABLE FROM WHICH ROWS WITH THESE IDS WERE DELETED} */
+ * KIND: {"values": [TEXT], "is_id", "of": THE TABLE FROM WHICH ROWS WITH THESE IDS WERE DELETED,
+ *        "is_unique": see subject_review_unique_text} */
 #include <inttypes.h>
 #include <string.h>
 
@@ -552,13 +554,15 @@ static void parse_command(struct verifier *v, const json_t *json)
                                   .name = dr_json_get_string(json, "name"),
                                   .is_sql = dr_json_get_flag(json, "is_sql"),
                                   .not_personal = json_object_get(json, "not_personal"),
+                                  .changed = json_object_get(json, "changed"),
                                   .databases = json_object_get(json, "databases")};
     v->command.kind = dr_calloc(json_object_size(kinds) + 1, sizeof *v->command.kind);
     json_object_foreach(kinds, name, given)
     {
         struct value_kind *kind = &v->command.kind[v->command.kind_count++];
         *kind = (struct value_kind){name, dr_json_get_text(given, "of"), .rare = "",
-                                    .is_id = dr_json_get_flag(given, "is_id")};
+                                    .is_id = dr_json_get_flag(given, "is_id"),
+                                    .is_unique = dr_json_get_flag(given, "is_unique")};
         verify_fold_values(v, kind, json_object_get(given, "values"));
     }
 }

@@ -35,11 +35,26 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
     return best == table;
 }
 
+static bool is_newer_than_review(const struct verifier *v, const json_t *table, const char *column)
+{
+    DR_JSON_EACH (row, v->command.changed) {
+        if (dr_json_has_text(row, "table", dr_json_get_string(table, "name")) &&
+            dr_json_has_text(row, "database", dr_json_get_string(table, "database"))) {
+            return dr_json_lists(json_object_get(row, "columns"), column);
+        }
+    }
+    return false;
+}
+
 static bool may_contain(const struct verifier *v, const struct target *t, const json_t *column,
                         const struct value_kind *kind)
 {
     const char *name = kind->name, *own = dr_json_get_string(column, "name");
     const json_t *compared = json_object_get(t->mapped.columns, own);
+    if ((kind->is_unique || !kind->is_id) && dr_guess_has_class(column, "text id") &&
+        is_newer_than_review(v, t->table, own)) {
+        return true;
+    }
     if (kind->is_id) {
         return compared != NULL ? json_object_get(compared, name) != NULL
                : kind->of == NULL

@@ -110,6 +110,12 @@ static void add_kinds(struct planner *p)
                 (void)add_kind(p, site, site->table->column[k].name);
             }
         }
+        for (uint32_t k = 0; site->table != NULL && k < site->table->unique_count; k++) {
+            const char *unique = subject_review_unique_text(s, site, k);
+            if (unique != NULL) {
+                (void)json_object_set(add_kind(p, site, unique), "is_unique", json_true());
+            }
+        }
         json_t *ids =
             site->is_person && site->action == DR_SUBJECT_DELETE && subject_key_of(site) != NULL
                 ? add_kind(p, site, subject_key_of(site))

@@ -11,13 +11,13 @@ enum { RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
 struct command {
     const char *store, *name;
     bool is_sql;
-    json_t *not_personal, *databases;
+    json_t *not_personal, *databases, *changed;
     size_t kind_count;
     struct value_kind {
         const char *name, *of; /* `of` may be NULL */
         const char *rare;      /* one of its ids that cannot occur by chance, or "" */
         json_t *set;           /* owned; see dr_subject_probe.values */
-        bool is_id;
+        bool is_id, is_unique;
     } * kind;
 };
 

@@ -144,3 +144,24 @@ def without_foreign_keys_every_new_table_needs_a_decision(s):
         assert check(s, FOUND) == {"bags.tag"}
         s.map.write_text(s.map.read_text() + "not_personal: {db: {bags: stock}}\n")
         assert check(s, 0) == set()
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_copy_of_a_masked_value_or_a_login_in_a_new_table_is_not_verified(s):
+    def found():
+        facts = erase(s)
+        assert facts["verified"] == (not facts["still_found"])
+        return {row["column"]: row["items"] for row in facts["still_found"]}
+    with club(s) as (_, write):
+        s.sql("""ALTER TABLE rowers ADD nick varchar(20); ALTER TABLE rowers ADD words text;
+            ALTER TABLE rowers ADD motto text; CREATE UNIQUE INDEX by_nick ON rowers (nick);
+            UPDATE rowers SET nick = 'Quist', words = 'ann quist, 1', motto = 'Lindquist' WHERE seat = 1;""")
+        write(", nick: null")
+        s.subject("review")
+        assert found() == {"words": 1}
+        write(", nick: null", "rowers.words")
+        s.sql("CREATE TABLE races (who varchar(20)); INSERT INTO races VALUES ('Lindquist');")
+        facts = erase(s)
+        assert facts["verified"] and named(facts["changed"]) == {"races.who"}
+        s.sql("INSERT INTO races VALUES ('Quist');")
+        assert found() == {"who": 1}

@@ -435,6 +435,9 @@ def a_new_field_of_a_masked_document_needs_a_review_although_the_sample_lacks_it
     assert certificate(shop, 1)["unmasked"] == [{"place": "members", "columns": ["_id", "seen"]}]
     verdict = shop.json("subject", "erase", "id=150", "--yes")["verdict"]
     assert ([row["columns"] for row in verdict["unreviewed"]], verdict["verified"]) == ([["home.door"]], False)
+    shop.documents.insert("club", "members", [{"_id": 300, "nick": "Quist", "seen": {"1": ["as quist"]}}])
+    verdict = shop.json("subject", "erase", "id=300", "--yes")["verdict"]
+    assert ([row["column"] for row in verdict["still_found"]], verdict["verified"]) == (["seen"], False)
 
 
 @case

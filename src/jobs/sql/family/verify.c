@@ -93,6 +93,11 @@ static json_t *head_json(const struct family_run *r)
     json_t *facts = json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id,
                               "note", is_private ? NULL : dr_json_get_text(r->job, "note"),
                               "database", database, "schema", schema);
+    struct dr_op op;
+    if (is_private && dr_queue_op(r->env->queue, r->lease->op_id, &op, NULL) == DR_OK &&
+        op.parent_id != 0) {
+        dr_json_put(&facts, "part_of", json_integer(op.parent_id));
+    }
     dr_json_put(&facts, "selection",
                 is_private       ? json_string("the rows of an erased person")
                 : tenant != NULL ? json_sprintf("%s = %s", dr_json_get_text(tenant, "column"),
