@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -413,4 +414,22 @@ enum dr_code dr_disk_free(const char *path, uint64_t *bytes_out, struct dr_err *
     /* f_bavail, because f_bfree includes the blocks reserved for root. */
     *bytes_out = (uint64_t)info.f_bavail * (uint64_t)info.f_frsize;
     return DR_OK;
+}
+
+char *dr_path_beside(const char *file, const char *path)
+{
+    const char *slash = strrchr(file, '/');
+    if (path[0] == '/' || slash == NULL) {
+        return dr_strdup(path);
+    }
+    return dr_asprintf("%.*s/%s", (int)(slash - file), file, path);
+}
+
+char *dr_path_absolute(const char *path)
+{
+    char folder[PATH_MAX];
+    if (path[0] == '/' || getcwd(folder, sizeof folder) == NULL) {
+        return dr_strdup(path);
+    }
+    return dr_asprintf("%s/%s", folder, path);
 }

@@ -39,3 +39,8 @@ DR_MUST enum dr_code dr_file_lock(const char *path, const char *content, int *fd
 bool dr_file_is_locked(const char *path, char *holder, size_t holder_bytes);
 /* Free bytes on the file system that holds `path`. */
 DR_MUST enum dr_code dr_disk_free(const char *path, uint64_t *bytes_out, struct dr_err *err);
+
+/* These return `path` with a folder in front if it is relative: that of `file`, or the working
+ * directory. They resolve no links. Free the result. */
+char *dr_path_beside(const char *file, const char *path);
+char *dr_path_absolute(const char *path);

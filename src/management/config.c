@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "archive/keys/keys.h"
+#include "base/file.h"
 #include "base/host.h"
 #include "base/mem.h"
 #include "base/named.h"
@@ -129,14 +130,6 @@ static void remove_comments(json_t *config)
     }
 }
 
-/* A relative path is relative to the folder of `file`. */
-static char *beside_file(const char *file, const char *path)
-{
-    const char *slash = strrchr(file, '/');
-    return dr_asprintf("%.*s%s", path[0] == '/' || slash == NULL ? 0 : (int)(slash + 1 - file),
-                       file, path);
-}
-
 static enum dr_code check_schedules(const json_t *config, struct dr_err *err)
 {
     DR_TRY(dr_scheduler_check(config, err));
@@ -164,7 +157,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_string(&r, "state", false, &c->state);
     (void)dr_jr_string(&r, "subject_map", false, &c->subject_map);
     if (dr_jr_string(&r, "policies", false, &policies)) {
-        c->policies = beside_file(name, policies);
+        c->policies = dr_path_beside(name, policies);
     }
     (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);
     (void)dr_jr_bool(&r, "named_stores_only", false, &(bool){false}); /* for access/urls.c */

@@ -68,7 +68,8 @@ static void deliver(struct dr_outbox *o, int i, const struct dr_delivery *d)
 {
     static const struct dr_backoff backoff = {.first_ms = 1000, .max_ms = 60000};
     struct dr_outbox_hook *h = &o->hook[i];
-    const struct dr_hook hook = {i == 0 ? h->target : NULL, h->target, .timeout_ms = DR_HOOK_MS};
+    const struct dr_hook hook = {
+        .webhook = i == 0 ? h->target : NULL, .command = h->target, .timeout_ms = DR_HOOK_MS};
     const dr_mono_ms until = dr_mono_now() + SEND_MS_MAX;
     while (json_array_size(h->unsent) > 0 && dr_mono_now() < until &&
            (d->may_send == NULL || d->may_send(d->arg))) {

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Adds, releases and lists legal holds. Any thread. */
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/backoff.h"
+#include "base/file.h"
 #include "base/json_build.h"
 #include "base/url.h"
 #include "base/words.h"
@@ -254,8 +253,11 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     DR_TRY(dr_logins_record_names(a->request, err));
     DR_TRY(read_query(a->request, err));
     dr_jr_init(&jr, a->request, "legal hold", err);
-    (void)(dr_jr_any(&jr, "person", false, &a->person) ? dr_jr_string(&jr, "map", false, &a->map)
-                                                       : dr_jr_string(&jr, "store", true, &a->url));
+    if (dr_jr_any(&jr, "person", false, &a->person)) {
+        (void)dr_jr_string(&jr, "map", false, &a->map);
+    } else {
+        (void)dr_jr_string(&jr, "store", true, &a->url);
+    }
     if (jr.rc != DR_OK || !dr_jr_string(&jr, "name", true, &a->row.name) ||
         !dr_jr_string(&jr, "reason", true, &a->row.reason)) {
         return jr.rc;
@@ -356,16 +358,6 @@ static enum dr_code add_place(struct dr_queue *q, struct addition *a, json_t *pl
     return DR_OK;
 }
 
-/* Links are not resolved, since one may lead to another release of the application later. */
-static json_t *absolute_path(const char *path)
-{
-    char folder[PATH_MAX];
-    if (path == NULL || path[0] == '/' || getcwd(folder, sizeof folder) == NULL) {
-        return json_string(path);
-    }
-    return json_sprintf("%s/%s", folder, path);
-}
-
 /* All parts go into one row, so they are stored, copied and released together. */
 static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
@@ -390,9 +382,11 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
     a->row.store_url = DR_LEGAL_PERSON;
     a->row.identity = "";
     (void)json_array_extend(a->count.warnings, json_object_get(found, "warnings"));
+    /* A link stays, since it may lead to another release of the application later. */
+    DR_AUTO(free) char *path = a->map != NULL ? dr_path_absolute(a->map) : NULL;
     (void)json_object_update_new(a->selection,
                                  json_pack("{s:O, s:o*, s:[], s:[]}", "people", people, "map",
-                                           absolute_path(a->map), "parts", "indirect"));
+                                           json_string(path), "parts", "indirect"));
     for (size_t i = 0; i < dr_json_get_length(found, "holds"); i++) {
         DR_TRY(add_place(q, a, json_array_get(json_object_get(found, "holds"), i), err));
     }

@@ -15,6 +15,7 @@
 #include "base/backoff.h"
 #include "base/build.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
 #ifdef DROVER_HTTP
@@ -245,10 +246,7 @@ enum dr_code dr_hook_check(const char *section, const char *webhook, const char 
 enum dr_code dr_hook_check_headers(const char *section, const char *config_path, json_t *headers,
                                    struct dr_err *err)
 {
-    const char *name, *slash = strrchr(config_path, '/');
-    json_t *j;
-    json_object_foreach(headers, name, j)
-    {
+    DR_JSON_MEMBERS (name, j, headers) {
         const char *file = dr_json_get_text(j, "file"), *text = NULL;
         if (json_object_size(headers) > DR_HOOK_HEADERS_MAX || strpbrk(name, ": ") != NULL ||
             (!json_is_string(j) &&
@@ -258,10 +256,9 @@ enum dr_code dr_hook_check_headers(const char *section, const char *config_path,
                 "%s.headers: expected up to %d, each a text, {env: NAME} or {file: PATH}", section,
                 DR_HOOK_HEADERS_MAX);
         }
-        if (file != NULL && file[0] != '/' && slash != NULL) {
-            DR_TRY(dr_json_set(
-                j, "file", json_sprintf("%.*s/%s", (int)(slash - config_path), config_path, file),
-                err));
+        if (file != NULL) {
+            DR_AUTO(free) char *path = dr_path_beside(config_path, file);
+            DR_TRY(dr_json_set(j, "file", json_string(path), err));
         }
     }
     return DR_OK;

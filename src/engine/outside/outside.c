@@ -6,6 +6,7 @@
 
 #include "base/date.h"
 #include "base/fault.h"
+#include "base/file.h"
 #include "base/text.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/encryption/encryption.h"
@@ -23,16 +24,16 @@ static enum dr_code read_party(const json_t *party, const char *where, struct dr
     uint64_t seconds = TIMEOUT_S;
     *out = (struct dr_hook){.hides_reply = true};
     dr_jr_init(&r, party, where, err);
-    bool is_valid = dr_jr_string(&r, "task", false, &(const char *){NULL}) +
-                        dr_jr_string(&r, "webhook", false, &out->webhook) +
-                        dr_jr_array(&r, "command", false, DR_HOOK_WORDS_MAX - 1, &out->words) ==
-                    1;
+    int ways = dr_jr_string(&r, "task", false, &(const char *){NULL});
+    ways += dr_jr_string(&r, "webhook", false, &out->webhook);
+    ways += dr_jr_array(&r, "command", false, DR_HOOK_WORDS_MAX - 1, &out->words);
     (void)dr_jr_object(&r, "headers", false, &out->headers);
     (void)dr_jr_span(&r, "timeout", false, DR_SECOND_MS, 1, TIMEOUT_S_MAX, &seconds);
     out->timeout_ms = seconds * DR_SECOND_MS;
     DR_TRY(dr_jr_finish(&r));
-    for (size_t i = 0; out->words != NULL && (i == 0 || i < json_array_size(out->words)); i++) {
-        is_valid = is_valid && json_is_string(json_array_get(out->words, i));
+    bool is_valid = ways == 1 && (out->words == NULL || json_array_size(out->words) > 0);
+    DR_JSON_EACH (word, out->words) {
+        is_valid &= json_is_string(word);
     }
     return is_valid
                ? dr_hook_check(where, out->webhook, NULL, err)
@@ -44,10 +45,9 @@ static enum dr_code read_party(const json_t *party, const char *where, struct dr
 static void resolve_program(json_t *words, const char *config_path)
 {
     const char *program = json_string_value(json_array_get(words, 0));
-    const char *slash = strrchr(config_path, '/');
-    if (program != NULL && program[0] != '/' && strchr(program, '/') != NULL && slash != NULL) {
-        (void)json_array_set_new(
-            words, 0, json_sprintf("%.*s/%s", (int)(slash - config_path), config_path, program));
+    if (program != NULL && strchr(program, '/') != NULL) {
+        DR_AUTO(free) char *path = dr_path_beside(config_path, program);
+        (void)json_array_set_new(words, 0, json_string(path));
     }
 }
 
@@ -146,7 +146,9 @@ static bool edit_row(void *change, json_t *facts)
 {
     const json_t *rows = json_object_get(facts, "outside");
     json_t *row = find_row(rows, "place", dr_json_get_string(change, "place"));
-    (void)json_object_update(dr_json_has_text(row, "status", "pending") ? row : NULL, change);
+    if (dr_json_has_text(row, "status", "pending")) {
+        (void)json_object_update(row, change);
+    }
     if (find_row(rows, "status", "pending") == NULL) {
         (void)json_object_set(facts, "verified", json_object_get(facts, "stores_verified"));
         (void)json_object_set(facts, "result", json_object_get(facts, "stores_result"));

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Erases what legal holds kept from an erasure. That is a replay of this erasure alone, with its
  * saved job, so it needs neither the people's values nor an archive. Blocks; any thread. */
-#include <limits.h>
-#include <unistd.h>
-
+#include "base/file.h"
 #include "base/text.h"
 #include "engine/encryption/encryption.h"
 #include "engine/expiry/erasures.h"
@@ -13,11 +11,9 @@
 
 json_t *subject_finish_job(const json_t *job)
 {
-    char folder[PATH_MAX] = "";
-    const char *name = dr_json_get_string(job, "map_name");
-    const char *slash = name[0] != '/' && getcwd(folder, sizeof folder) != NULL ? "/" : "";
+    DR_AUTO(free) char *name = dr_path_absolute(dr_json_get_string(job, "map_name"));
     return json_pack("{s:O*, s:o*, s:O*, s:O*, s:O*, s:O*}", "map", json_object_get(job, "map"),
-                     "map_name", json_sprintf("%s%s%s", folder, slash, name), "map_reviewed",
+                     "map_name", json_string(name), "map_reviewed",
                      json_object_get(job, "map_reviewed"), "note", json_object_get(job, "note"),
                      "irreversible", json_object_get(job, "irreversible"), "archive_days",
                      json_object_get(job, "archive_days"));

@@ -597,18 +597,22 @@ static void judge_lookup(struct judge *j, const struct subject_site *site, const
         json_t *row = json_array_get(site->seen.rows, n);
         DR_AUTO(free) char *name = dr_asprintf("%zu", n);
         own[n] = is_by_key ? INT_MAX : distance_without(s, site, row, v[n].own, l);
-        (void)json_object_set_new(items, name,
-                                  own[n] < w.distance             ? NULL
-                                  : l->by == DR_SUBJECT_BY_FIELDS ? json_incref(row)
-                                  : site->place->table != NULL
-                                      ? json_incref(json_array_get(site->keys, n))
-                                      : json_string(dr_set_key(&site->seen.ids, n, NULL)));
+        if (own[n] < w.distance) {
+            continue;
+        }
+        if (l->by == DR_SUBJECT_BY_FIELDS || site->place->table != NULL) {
+            json_t *item = l->by == DR_SUBJECT_BY_FIELDS ? row : json_array_get(site->keys, n);
+            (void)json_object_set(items, name, item);
+        } else {
+            (void)json_object_set_new(items, name,
+                                      json_string(dr_set_key(&site->seen.ids, n, NULL)));
+        }
     }
     subject_find_for_others(s, l, items, found);
-    for (void *at = json_object_iter(found); at != NULL; at = json_object_iter_next(found, at)) {
-        size_t n = strtoul(json_object_iter_key(at), NULL, 10), bytes = 0;
+    DR_JSON_MEMBERS (name, is_only_theirs, found) {
+        size_t n = strtoul(name, NULL, 10), bytes = 0;
         const char *id = dr_set_key(&site->seen.ids, n, &bytes);
-        if (is_by_key || (own[n] >= w.distance + json_is_false(json_object_iter_value(at)) &&
+        if (is_by_key || (own[n] >= w.distance + json_is_false(is_only_theirs) &&
                           must_withhold(s, site, own[n] == w.distance))) {
             withhold(j, site, id, bytes);
         }

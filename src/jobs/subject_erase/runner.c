@@ -220,7 +220,9 @@ static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_e
         for (size_t k = 0; k < json_array_size(c->unreviewed); k++) {
             is_known |= json_equal(json_array_get(c->unreviewed, k), row);
         }
-        (void)json_array_append(is_known ? NULL : c->unreviewed, row);
+        if (!is_known) {
+            (void)json_array_append(c->unreviewed, row);
+        }
     }
     if (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
         json_array_extend(c->partly, json_object_get(left, "partly_searched")) != 0 ||

@@ -87,10 +87,12 @@ static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
     const struct probe *p = arg;
     const struct dr_sql_table *t = p->source->table;
     const char *elements = p->source->place->elements;
-    if (elements != NULL && !subject_is_within(p->path[0], elements)
-            ? dr_set_has(&p->source->seen.ids, id, bytes)
-        : t != NULL ? subject_is_own(p->search, t, id, bytes)
-                    : has_item(p->source, id, bytes)) {
+    bool is_own =
+        t != NULL ? subject_is_own(p->search, t, id, bytes) : has_item(p->source, id, bytes);
+    if (elements != NULL && !subject_is_within(p->path[0], elements)) {
+        is_own = dr_set_has(&p->source->seen.ids, id, bytes);
+    }
+    if (is_own) {
         return;
     }
     subject_combine(p->search, row, p->path, p->count, p->taken);
@@ -257,13 +259,14 @@ static void ask_source(struct inversion *v, struct subject_site *source, uint32_
     v->sources = sources;
     json_object_foreach(items, id, v->item)
     {
-        for (invert(v, 0, 0, 0, NULL); (item = json_array_get(sources, 0)) != NULL;
-             (void)json_array_remove(sources, 0)) {
+        (void)json_array_clear(sources);
+        invert(v, 0, 0, 0, NULL);
+        DR_JSON_EACH (candidate, sources) {
             DR_AUTO(json) json_t *one = json_object();
-            subject_combine(s, item, v->path, count, one);
+            subject_combine(s, candidate, v->path, count, one);
             const char *value = dr_or_empty(json_object_iter_key(json_object_iter(one)));
             if (json_object_get(own, value) == NULL) {
-                subject_push(s, unknown, json_incref(item));
+                subject_push(s, unknown, json_incref(candidate));
                 subject_put(s, subject_member(wanted, value, json_object), id, json_true());
             } else if (json_object_get(shared, value) != NULL) {
                 subject_put(s, found, id, json_false());

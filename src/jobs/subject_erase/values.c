@@ -198,7 +198,9 @@ bool subject_keep_elements(struct subject_search *s, const struct subject_site *
                                        strcspn(inner + bytes + 1, "."));
             }
         }
-        (void)(is_own != wants_own || json_array_append(picked, json_array_get(all, n)));
+        if (is_own == wants_own) {
+            (void)json_array_append(picked, json_array_get(all, n));
+        }
     }
     (void)json_object_set(item, site->place->elements, picked);
     return !wants_own || json_array_size(picked) > 0;

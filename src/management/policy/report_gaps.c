@@ -21,10 +21,13 @@ static struct gap find_gap(const struct policy_period *period, struct dr_policy_
         return gap;
     }
     const struct dr_policy *p = &set->at[set->count - 1];
-    for (dr_wall_ms at = since < period->from ? period->from - 1 : since;
-         p->is_enabled && p->zone != NULL &&
-         (at = dr_cron_next(&p->cron, p->zone, at)) <= period->to &&
-         (at + DR_DAY_MS <= upto || dr_cron_next(&p->cron, p->zone, at) <= upto);) {
+    dr_wall_ms at = since < period->from ? period->from - 1 : since;
+    while (p->is_enabled && p->zone != NULL) {
+        at = dr_cron_next(&p->cron, p->zone, at);
+        if (at > period->to ||
+            (at + DR_DAY_MS > upto && dr_cron_next(&p->cron, p->zone, at) > upto)) {
+            break;
+        }
         gap.first = gap.count++ == 0 ? at : gap.first;
         gap.last = at;
     }

@@ -79,6 +79,17 @@ static enum dr_code find_moving(const struct examining *x, const struct dr_sql_m
     return *out == NULL ? rc : dr_sql_qualify(m, t, out, x->arena, err);
 }
 
+static bool tells_null_from_false(const char *condition)
+{
+    for (struct dr_sql_token t = {condition, 0}; (t = dr_sql_token_after(t)).len > 0;) {
+        if (dr_sql_token_is(t, "false unknown coalesce ifnull isnull distinct") ||
+            (t.at[0] == ')' && dr_sql_token_is(dr_sql_token_after(t), "is"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum dr_code record_condition(const struct examining *x, const struct dr_sql_table *t,
                                      struct dr_legal_hold *hold, struct dr_err *err)
 {
@@ -90,12 +101,7 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
     if (hold->where == NULL) {
         return DR_OK;
     }
-    struct dr_sql_token word = {m.fixed, 0}; /* these can tell NULL from false */
-    while ((word = dr_sql_token_after(word)).len > 0 &&
-           !dr_sql_token_is(word, "false unknown coalesce ifnull isnull distinct") &&
-           !(word.at[0] == ')' && dr_sql_token_is(dr_sql_token_after(word), "is"))) {
-    }
-    hold->is_strict = word.len == 0;
+    hold->is_strict = !tells_null_from_false(m.fixed);
     hold->own = m.fixed;
     const char *moving = NULL;
     DR_TRY(dr_sql_qualify(&m, t, &hold->own, x->arena, err));

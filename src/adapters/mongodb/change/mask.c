@@ -164,12 +164,19 @@ static enum dr_code add_update(struct masking *m, uint32_t k, const bson_t *docu
     DR_AUTO(document) bson_t values = BSON_INITIALIZER, missing = BSON_INITIALIZER;
     bson_iter_t it;
     for ((void)bson_iter_init(&it, set); bson_iter_next(&it);) {
-        (void)(BSON_ITER_HOLDS_UNDEFINED(&it) ? bson_append_null(&missing, bson_iter_key(&it), -1)
-                                              : bson_append_iter(&values, NULL, 0, &it));
+        if (BSON_ITER_HOLDS_UNDEFINED(&it)) {
+            (void)bson_append_null(&missing, bson_iter_key(&it), -1);
+        } else {
+            (void)bson_append_iter(&values, NULL, 0, &it);
+        }
     }
     (void)bson_append_document_begin(&statement, "u", -1, &query);
-    (void)(bson_empty(&values) || bson_append_document(&query, "$set", -1, &values));
-    (void)(bson_empty(&missing) || bson_append_document(&query, "$unset", -1, &missing));
+    if (!bson_empty(&values)) {
+        (void)bson_append_document(&query, "$set", -1, &values);
+    }
+    if (!bson_empty(&missing)) {
+        (void)bson_append_document(&query, "$unset", -1, &missing);
+    }
     (void)bson_append_document_end(&statement, &query);
     mongodb_append_collation(&m->s->coll, &statement);
     (void)bson_append_document_end(m->updates, &statement);

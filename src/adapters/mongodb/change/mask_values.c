@@ -173,35 +173,47 @@ static bool meets(const bson_iter_t *it, const char *path, const bson_iter_t *co
         return bson_iter_recurse(it, &inner) && bson_iter_find_w_len(&inner, path, bytes) &&
                meets(&inner, path + bytes + (path[bytes] == '.'), condition);
     }
-    bool has_next = is_array ? bson_iter_recurse(it, &inner)
-                             : bson_iter_recurse(condition, &list) &&
-                                   bson_iter_find(&list, "$in") && bson_iter_recurse(&list, &inner);
-    while ((has_next = has_next && bson_iter_next(&inner)) &&
-           !(is_array ? meets(&inner, path, condition) : equals(it, &inner))) {
+    bool is_met = false;
+    if (is_array && bson_iter_recurse(it, &inner)) {
+        while (!is_met && bson_iter_next(&inner)) {
+            is_met = meets(&inner, path, condition);
+        }
+    } else if (bson_iter_recurse(condition, &list) && bson_iter_find(&list, "$in") &&
+               bson_iter_recurse(&list, &inner)) {
+        while (!is_met && bson_iter_next(&inner)) {
+            is_met = equals(it, &inner);
+        }
     }
-    return has_next;
+    return is_met;
 }
 
 /* How far `rest` lies after the array of the chosen elements, in the mask's name; 1 without any. */
 static long past_array(const struct visit *v, const char *rest)
 {
-    return v->masker->elements == NULL
-               ? 1
-               : rest - v->mask->name - (*rest != '\0') -
-                     (long)strlen(dr_or_empty(mongodb_text(v->masker->elements, "only.array")));
+    if (v->masker->elements == NULL) {
+        return 1;
+    }
+    const long walked = rest - v->mask->name - (*rest != '\0'); /* without the last dot */
+    return walked - (long)strlen(dr_or_empty(mongodb_text(v->masker->elements, "only.array")));
 }
 
 static bool is_spared(const struct visit *v, const char *rest, const bson_iter_t *element)
 {
     bson_iter_t any, field;
-    bool is_chosen = past_array(v, rest) != 0;
-    const bool has_list = !is_chosen && mongodb_list(v->masker->elements, "only.any", &any);
-    while (has_list && !is_chosen && bson_iter_next(&any)) {
-        for (is_chosen = bson_iter_recurse(&any, &field); is_chosen && bson_iter_next(&field);) {
-            is_chosen = meets(element, bson_iter_key(&field), &field);
+    if (past_array(v, rest) != 0) {
+        return false;
+    }
+    const bool has_list = mongodb_list(v->masker->elements, "only.any", &any);
+    while (has_list && bson_iter_next(&any)) {
+        bool has_all = bson_iter_recurse(&any, &field);
+        while (has_all && bson_iter_next(&field)) {
+            has_all = meets(element, bson_iter_key(&field), &field);
+        }
+        if (has_all) {
+            return false;
         }
     }
-    return !is_chosen;
+    return true;
 }
 
 /* ---- paths ---- */

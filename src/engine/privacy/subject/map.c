@@ -493,14 +493,20 @@ static void add_key_identity(struct dr_arena *a, struct dr_subject_place *p,
 /* Of two places that find each other, the people's has the first of these signs. */
 enum { BY_IDENTITY, BY_STATEMENT, BY_KEY_NAME, BY_ORDER, SIGNS };
 
+static bool has_sign(const struct dr_subject_place *p, const char *field, uint32_t sign)
+{
+    return (sign == BY_IDENTITY && compares(p, field, NULL)) ||
+           (sign == BY_STATEMENT && json_is_true(p->people)) ||
+           (sign == BY_KEY_NAME && dr_is_listed(field, "id _id")) || sign == BY_ORDER;
+}
+
 static void split_leads(struct dr_arena *a, struct dr_subject_place *p, uint32_t sign)
 {
     for (uint32_t i = p->lookup_count; i-- > 0;) {
         const struct dr_subject_lookup l = p->lookup[i];
         if (l.source != NULL && l.source != p && is_single(&l) && !json_is_true(l.source->people) &&
-            (bool[]){compares(p, l.term[0].field, NULL), json_is_true(p->people),
-                     dr_is_listed(l.term[0].field, "id _id"), true}[sign] &&
-            compares(l.source, NULL, NULL) && compares(l.source, l.term[0].piece[0].text, p)) {
+            has_sign(p, l.term[0].field, sign) && compares(l.source, NULL, NULL) &&
+            compares(l.source, l.term[0].piece[0].text, p)) {
             memmove(&p->lookup[i], &p->lookup[i + 1], (--p->lookup_count - i) * sizeof l);
             p->lookup[p->lookup_count] = l;
             p->lead_count++;
@@ -601,8 +607,10 @@ static enum dr_code read_map(struct map_reader *r)
             DR_TRY(map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]));
         }
     }
-    for (uint32_t i = 0; i < SIGNS * m->place_count; i++) {
-        split_leads(m->arena, m->place[i % m->place_count], i / m->place_count);
+    for (uint32_t sign = 0; sign < SIGNS; sign++) {
+        for (uint32_t i = 0; i < m->place_count; i++) {
+            split_leads(m->arena, m->place[i], sign);
+        }
     }
     return sort_places(r);
 }

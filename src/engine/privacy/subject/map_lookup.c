@@ -339,18 +339,18 @@ static enum dr_code check_elements(struct map_reader *r, const json_t *node,
             are_inside &= l->term[i].is_constant || is_in_elements(p, l->term[i].field);
         }
     }
-    for (void *at = json_object_iter((json_t *)p->mask); at != NULL;
-         at = json_object_iter_next((json_t *)p->mask, at)) {
-        are_inside &= is_in_elements(p, json_object_iter_key(at));
+    DR_JSON_MEMBERS (field, mask, p->mask) {
+        are_inside &= is_in_elements(p, field);
     }
-    const char *mistake =
-        !are_inside ? "expected the path of an array, with which every field under \"find\" and "
-                      "\"mask\" begins; give other fields a place of their own"
-        : p->action == DR_SUBJECT_KEEP ? NULL
-        : p->traits->is_sql || !p->traits->can_mask
-            ? "this store can only report elements; write \"action: keep\" with a \"reason\""
-        : p->mask == NULL ? "elements cannot be deleted; give the array or its fields a \"mask\""
-                          : NULL;
+    const char *mistake = NULL;
+    if (!are_inside) {
+        mistake = "expected the path of an array, with which every field under \"find\" and "
+                  "\"mask\" begins; give other fields a place of their own";
+    } else if (p->action != DR_SUBJECT_KEEP && (p->traits->is_sql || !p->traits->can_mask)) {
+        mistake = "this store can only report elements; write \"action: keep\" with a \"reason\"";
+    } else if (p->action != DR_SUBJECT_KEEP && p->mask == NULL) {
+        mistake = "elements cannot be deleted; give the array or its fields a \"mask\"";
+    }
     return mistake == NULL ? DR_OK
                            : dr_yaml_fail(r->document, node, "elements", r->err, "%s", mistake);
 }

@@ -563,8 +563,9 @@ void erasure_item_locate(struct erasure_item *item, const struct tombstones *tom
                         json_pack("s+", json_string_value(json_array_get(found, i)), part->path));
                 }
             }
-            (void)(json_array_size(paths) > before ||
-                   json_array_append(paths, json_array_get(found, i)));
+            if (json_array_size(paths) == before) {
+                (void)json_array_append(paths, json_array_get(found, i));
+            }
         }
     }
 }

@@ -275,25 +275,28 @@ static enum dr_code copy_conflicts(const struct document_copy *c, long long op_i
     return dr_queue_add_conflicts(c->to, op_id + c->op_shift, text, err);
 }
 
+static enum dr_code copy_renumbered(const struct document_copy *c, const char *folder,
+                                    long long op_id, const char *tail, struct dr_err *err)
+{
+    DR_AUTO(free) char *name = dr_asprintf("%s/op-%lld%s", folder, op_id, tail);
+    DR_AUTO(free) char *new_name = dr_asprintf("%s/op-%lld%s", folder, op_id + c->op_shift, tail);
+    return copy_document(c, name, new_name, err);
+}
+
 static enum dr_code copy_entry(const struct document_copy *c, const char *folder, const char *entry,
                                struct dr_err *err)
 {
-    char name[2 * NAME_MAX];
-    char new_name[2 * NAME_MAX];
     char *rest = NULL;
     const long long op_id = fnmatch("op-[1-9]*", entry, 0) == 0 ? strtoll(entry + 3, &rest, 10) : 0;
     if (op_id == 0 || op_id > INT64_MAX / 2 || (rest[0] != '\0' && strcmp(rest, ".json") != 0)) {
         return DR_OK;
     }
-    const char *tails[] = {rest[0] != '\0' ? rest : "/twins.json", "/job.json"};
-    for (size_t i = 0; i < (rest[0] != '\0' ? 1U : 2U); i++) {
-        const char *tail = tails[i];
-        (void)snprintf(name, sizeof name, "%s/op-%lld%s", folder, op_id, tail);
-        (void)snprintf(new_name, sizeof new_name, "%s/op-%lld%s", folder, op_id + c->op_shift,
-                       tail);
-        DR_TRY(copy_document(c, name, new_name, err));
+    if (rest[0] != '\0') {
+        return copy_renumbered(c, folder, op_id, rest, err);
     }
-    return rest[0] == '\0' ? copy_conflicts(c, op_id, err) : DR_OK;
+    DR_TRY(copy_renumbered(c, folder, op_id, "/twins.json", err));
+    DR_TRY(copy_renumbered(c, folder, op_id, "/job.json", err));
+    return copy_conflicts(c, op_id, err);
 }
 
 static enum dr_code copy_folder(const struct document_copy *c, const char *folder,
