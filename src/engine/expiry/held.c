@@ -42,8 +42,8 @@ enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *
     }
     if (rest != NULL) {
         return dr_fail(err, DR_REFUSED,
-                       "erasure %lld could not find all held items again, or they may be somebody "
-                       "else's by now; check them, then run drover subject finalize %lld",
+                       "erasure %lld could not find all held items again, or they may belong to "
+                       "somebody else now; check them, then run drover subject finalize %lld",
                        op_id, op_id);
     }
     return DR_OK;
