@@ -379,6 +379,12 @@ static bool is_mention(const json_t *table, const json_t *link, const json_t *pa
             (!is_required && !dr_json_get_flag(parent, "is_people")));
 }
 
+static void ask_about_sharing(json_t *place)
+{
+    (void)json_object_set_new(keys_of(place), "shared", json_string("erase"));
+    ask(place, "May a row that has two owners go with either?", NULL);
+}
+
 /* Asks whatever the foreign key does not settle. */
 static void ask_about_key(json_t *place, const json_t *link, bool is_direct)
 {
@@ -399,13 +405,19 @@ static void ask_about_key(json_t *place, const json_t *link, bool is_direct)
     if (is_direct && is_called(table, "invoice order payment")) {
         ask(place, "Does the law allow deleting these records? If not, mask them.", NULL);
     }
+    DR_JSON_EACH (column, columns_of(table)) {
+        if (is_direct && !dr_json_get_flag(link, "is_cascade") &&
+            draft_is_polymorphic(table, column)) {
+            ask(place, "These rows can be about other people or things. May they be deleted?",
+                NULL);
+        }
+    }
     if (is_direct) {
         set_mark(place, "is_direct", true);
     }
     if (dr_json_get_flag(place, "is_direct") && dr_json_get_length(keys_of(place), "owners") > 1 &&
         json_array_size(columns_of(table)) > json_array_size(links_of(table)) + 1) {
-        (void)json_object_set_new(keys_of(place), "shared", json_string("erase"));
-        ask(place, "May a row that has two owners go with either?", NULL);
+        ask_about_sharing(place);
     }
 }
 
@@ -558,6 +570,13 @@ static void add_identities(const struct drafter *d, json_t *table)
         }
         find_by_identity(d, place, name_of(column), is_id ? word : NULL);
         ask(place, whose, NULL);
+        /* Such as a friend with whom the person's list is shared. That row cannot outlast the list.
+         */
+        json_t *child = json_object_get(d->places, dr_json_get_string(table, "as_child"));
+        if (json_object_get(keys_of(child), "owners") != NULL &&
+            !dr_json_get_flag(child, "is_direct")) {
+            ask_about_sharing(child);
+        }
         if (is_id) {
             ask(place, "The evidence is unknown: no table here has these ids.", NULL);
         }
