@@ -69,16 +69,10 @@ static enum dr_subject_sharing sharing_of(const struct subject_search *s,
                                                         : l->parent->root->place->sharing;
 }
 
-static struct subject_site *find_unlisted(struct subject_search *s, const struct subject_link *l)
+static struct subject_site *add_child(struct subject_search *s, const struct subject_link *l,
+                                      bool is_deleted)
 {
     const struct subject_site *parent = l->parent;
-    const bool is_deleted = parent->action == DR_SUBJECT_DELETE;
-    for (size_t i = s->map->place_count; i < s->site_count; i++) {
-        if (s->site[i]->table == l->table && s->site[i]->root == parent->root &&
-            (s->site[i]->action == DR_SUBJECT_DELETE) == is_deleted) {
-            return s->site[i];
-        }
-    }
     struct subject_site *site = subject_site_add(s, parent->root->place);
     if (site != NULL) {
         site->root = parent->root;
@@ -94,6 +88,19 @@ static struct subject_site *find_unlisted(struct subject_search *s, const struct
                 : dr_arena_printf(s->arena, "they belong to rows of %s, which stay", parent->name);
     }
     return site;
+}
+
+static struct subject_site *find_unlisted(struct subject_search *s, const struct subject_link *l)
+{
+    const struct subject_site *parent = l->parent;
+    const bool is_deleted = parent->action == DR_SUBJECT_DELETE;
+    for (size_t i = s->map->place_count; i < s->site_count; i++) {
+        if (s->site[i]->table == l->table && s->site[i]->root == parent->root &&
+            !s->site[i]->is_remainder && (s->site[i]->action == DR_SUBJECT_DELETE) == is_deleted) {
+            return s->site[i];
+        }
+    }
+    return add_child(s, l, is_deleted);
 }
 
 /* Rows that stay can only lose their parent if a mask takes the reference away first. */
@@ -143,6 +150,9 @@ static void decide(struct subject_search *s, struct subject_link *l,
         subject_role_rank(s, r) != SUBJECT_RANK_WEAK && subject_is_plainly_deleted(s, l->table);
     if (subject_pending_place(s, l) != NULL) {
         l->rule = is_deleted ? SUBJECT_GONE_BEFORE : SUBJECT_AS_DECLARED;
+    } else if (l->parent->is_remainder) {
+        l->is_deferred = subject_role_owns(s, r) && !leads_back(s, l, false);
+        l->is_mention = !l->is_deferred;
     } else if (listed != NULL && listed->is_mention
                    ? listed->root == listed || !subject_mask_releases(listed, l->key)
                    : leads_back(s, l, subject_role_given(s, r) == SUBJECT_OWNER) ||
@@ -160,8 +170,11 @@ static void decide(struct subject_search *s, struct subject_link *l,
     } else if (!is_decided_elsewhere(s, l)) {
         l->child = find_unlisted(s, l);
         l->rule = is_deleted && resets ? SUBJECT_DELETE : SUBJECT_AS_DECLARED;
-    } else if (is_deleted && !resets) {
-        release(s, l);
+    } else {
+        l->is_deferred = true;
+        if (is_deleted && !resets) {
+            release(s, l);
+        }
     }
     if (!l->is_declared && is_deleted && l->rule == SUBJECT_AS_DECLARED) {
         l->rule = !resets                                ? SUBJECT_DELETE
@@ -211,15 +224,155 @@ static void follow_root(struct subject_search *s, struct subject_site *root)
     const size_t first = s->link_count;
     add_links(s, root);
     for (size_t i = first; subject_ok(s) && i < s->link_count; i++) {
-        bool is_new = s->link[i]->child != NULL && s->link[i]->child != root;
-        for (size_t k = first; is_new && k < i; k++) {
-            is_new = s->link[k]->child != s->link[i]->child;
-        }
-        if (is_new) {
+        if (s->link[i]->child != NULL && !s->link[i]->child->has_links) {
             add_links(s, s->link[i]->child);
         }
     }
 }
+
+/* ---- tables that are listed under another root ---- */
+
+/* Whether the site is a listed child whose entry is also meant for the link's rows. The lines that
+ * go with deleted orders say nothing about those of the orders that stay. */
+static bool applies_to(const struct subject_search *s, const struct subject_site *site,
+                       const struct subject_link *l)
+{
+    for (size_t i = 0; l->parent->action != DR_SUBJECT_DELETE && i < s->link_count; i++) {
+        const struct subject_link *own = s->link[i];
+        if (own->child == site && own->key == l->key && own->parent->action == DR_SUBJECT_DELETE) {
+            return false;
+        }
+    }
+    return site->root != site && !site->is_mention && speaks_for(site, l);
+}
+
+/* The listed child that applies to the link. NULL if the places of its table disagree. */
+static const struct subject_site *find_entry(const struct subject_search *s,
+                                             const struct subject_link *l)
+{
+    const struct subject_site *entry = NULL, *last = NULL;
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (!speaks_for(site, l) || site->is_mention) {
+            continue;
+        }
+        if (last != NULL &&
+            (last->action != site->action || (site->action == DR_SUBJECT_MASK &&
+                                              !json_equal(last->place->mask, site->place->mask)))) {
+            return NULL;
+        }
+        last = site;
+        if (entry == NULL && applies_to(s, site, l)) {
+            entry = site;
+        }
+    }
+    return entry;
+}
+
+/* Whether a place finds all rows of the link by itself. */
+static bool is_looked_up(const struct subject_search *s, const struct subject_link *l)
+{
+    for (size_t i = 0; l->key->columns.count == 1 && i < s->map->place_count; i++) {
+        const struct dr_subject_place *p = s->map->place[i];
+        for (uint32_t k = 0; s->site[i]->table == l->table && k < p->lookup_count; k++) {
+            const struct dr_subject_lookup *by = &p->lookup[k];
+            if (by->term_count == 1 && strcmp(by->term->field, l->key->child_column[0]) == 0 &&
+                (by->source == NULL ? l->parent->is_person
+                                    : by->source->index == l->parent->index)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* From version 2 on, a listed child is repeated under each root that reaches its table. Otherwise
+ * the rows stay, in a remainder. Such sites are added last, since records name sites by index. */
+static struct subject_site *find_deferred(struct subject_search *s, const struct subject_link *l)
+{
+    const struct subject_site *entry = find_entry(s, l), *root = l->parent->root;
+    const bool stays = entry == NULL || entry->action == DR_SUBJECT_KEEP || s->map->version < 2 ||
+                       l->parent->is_remainder;
+    if (stays && l->rule != SUBJECT_AS_DECLARED && !s->wants_items && !s->takes_shared) {
+        return NULL; /* such rows cannot stay, so subject_links_check refuses */
+    }
+    for (size_t i = s->map->place_count; i < s->site_count; i++) {
+        struct subject_site *site = s->site[i];
+        if (site->table == l->table && site->root == root &&
+            (stays ? site->is_remainder : site->is_listed)) {
+            return site;
+        }
+    }
+    struct subject_site *site = add_child(s, l, false);
+    if (site == NULL) {
+        return NULL;
+    }
+    site->name = dr_arena_printf(s->arena, "%s/%s", root->name, site->name);
+    site->is_remainder = stays;
+    if (!stays) {
+        site->place = entry->place;
+        site->action = entry->action;
+        site->sharing = entry->sharing;
+        site->is_releasing = entry->is_releasing;
+        site->is_listed = site->has_own_job = true;
+    }
+    site->reason = entry != NULL && entry->action == site->action
+                       ? entry->reason
+                       : "no place of the map reaches these rows";
+    return site;
+}
+
+static void follow_deferred(struct subject_search *s)
+{
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        struct subject_link *l = s->link[i];
+        if (l->is_deferred && !is_looked_up(s, l) && !subject_is_anchor(s, l->table)) {
+            l->child = find_deferred(s, l);
+        }
+        if (l->child != NULL && !l->child->has_links) {
+            add_links(s, l->child);
+        }
+    }
+}
+
+/* Whether rows of `site` lack what the entry asks for: its action, or the use of their values. */
+static bool is_missed(const struct subject_site *site, const struct subject_site *entry)
+{
+    const bool matters =
+        entry->wanted.count > 0 || (site->is_remainder && entry->action != DR_SUBJECT_KEEP);
+    for (size_t n = 0, bytes = 0; matters && n < site->seen.ids.count; n++) {
+        const char *id = dr_set_key(&site->seen.ids, n, &bytes);
+        if (!dr_set_has(&entry->seen.ids, id, bytes)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void subject_links_report_missed(struct subject_search *s)
+{
+    DR_AUTO(set) struct dr_set reported = {0};
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        const struct subject_site *site = s->link[i]->child;
+        const size_t places = s->map->place_count;
+        for (size_t k = 0; site != NULL && site->index >= places && k < places; k++) {
+            const struct subject_site *entry = s->site[k];
+            if (entry->table == site->table && applies_to(s, entry, s->link[i]) &&
+                is_missed(site, entry) && dr_set_add(&reported, &site->index, sizeof site->index)) {
+                subject_record_unsearched(
+                    s, site, subject_record_table(s, site),
+                    dr_arena_printf(s->arena,
+                                    "%s misses the rows that belong to %s; list the table under "
+                                    "the \"children\" of %s too%s",
+                                    entry->name, s->link[i]->parent->name, site->root->name,
+                                    entry->wanted.count > 0 ? ", and take values from both places"
+                                                            : ""));
+            }
+        }
+    }
+}
+
+/* ---- all links ---- */
 
 /* Whether a second reference could make a row of the table somebody else's, or show that a row
  * which it refers to is shared. */
@@ -280,7 +433,9 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
         }
     }
     for (size_t i = 0; i < s->link_count; i++) {
-        if (s->link[i]->child == site || subject_pending_place(s, s->link[i]) != NULL) {
+        const struct subject_site *child = s->link[i]->child;
+        if ((child != NULL && child->place == site->place) ||
+            subject_pending_place(s, s->link[i]) != NULL) {
             return;
         }
     }
@@ -327,8 +482,12 @@ void subject_links_follow(struct subject_search *s)
         struct subject_site *site = s->site[i];
         if (site->root == site && site->table != NULL) {
             follow_root(s, site);
-        } else if (site->root != site) {
-            check_reached(s, site);
+        }
+    }
+    follow_deferred(s);
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        if (s->site[i]->root != s->site[i]) {
+            check_reached(s, s->site[i]);
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
@@ -336,7 +495,7 @@ void subject_links_follow(struct subject_search *s)
     }
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        if (site->table != NULL && site->table->may_hide_rows &&
+        if (site->table != NULL && site->table->may_hide_rows && !site->is_remainder &&
             !dr_json_get_flag(site->place->option, "allow_row_security")) {
             subject_fail(s, DR_REFUSED,
                          "%s: row security may hide the person's rows of %s from this login; use "

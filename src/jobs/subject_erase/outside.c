@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Collects the values that outside places will get. It calls nobody. The search's thread. */
 #include "engine/outside/outside.h"
+#include "base/unicode.h"
 #include "base/words.h"
 #include "data/warning.h"
 #include "jobs/subject_erase/kind_private.h"
@@ -59,6 +60,27 @@ static bool sends_reusable_key(const struct subject_search *s, const struct dr_s
     return false;
 }
 
+/* An address that is only written in the person's rows may not be theirs, so it is not sent. */
+static void warn_of_unsent(struct subject_search *s, const struct dr_subject_place *p, json_t *sent)
+{
+    DR_AUTO(json) json_t *unsent = json_copy(s->other_addresses);
+    DR_AUTO(str) struct dr_str folded = {0};
+    bool gets_addresses = false;
+    DR_JSON_MEMBERS (name, texts, sent) {
+        DR_JSON_EACH (text, texts) {
+            dr_unicode_fold(json_string_value(text), json_string_length(text), &folded);
+            gets_addresses |= strchr(dr_str_text(&folded), '@') != NULL;
+            (void)json_object_del(unsent, dr_str_text(&folded));
+        }
+    }
+    if (gets_addresses && json_object_size(unsent) > 0) {
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: further addresses in the person's rows that are not sent: %zu; add their "
+                "column to \"send\", or let the places of people and addresses find each other",
+                p->name, json_object_size(unsent));
+    }
+}
+
 void subject_outside_collect(struct subject_search *s)
 {
     (void)json_array_clear(s->outside);
@@ -79,6 +101,7 @@ void subject_outside_collect(struct subject_search *s)
                         p->name, p->lookup[k].term->field);
             }
         }
+        warn_of_unsent(s, p, sent);
         subject_push(s, s->sent, sent);
         subject_push(s, s->outside,
                      json_pack("{ss ss sb sI sb ss sn sn si sn}", "place", p->name, "party",

@@ -485,9 +485,9 @@ static void withhold(struct judge *j, const struct subject_site *site, const cha
 {
     for (size_t i = 0; i < j->search->site_count; i++) {
         const struct subject_site *other = j->search->site[i];
-        if (other == site || (holder_of(other) == holder_of(site) && !other->is_mention &&
-                              other->place->elements == NULL && !other->is_person &&
-                              other->sharing != DR_SUBJECT_SHARED_ERASE)) {
+        if (other == site || (!site->is_remainder && holder_of(other) == holder_of(site) &&
+                              !other->is_mention && other->place->elements == NULL &&
+                              !other->is_person && other->sharing != DR_SUBJECT_SHARED_ERASE)) {
             (void)dr_set_add(other->withheld, id, bytes);
             j->has_withheld = subject_ok(j->search);
         }

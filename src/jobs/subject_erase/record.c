@@ -540,7 +540,13 @@ struct dr_erasure_record subject_record(struct subject_search *s)
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        add_link(&r, s->link[i]);
+        struct subject_link l = *s->link[i];
+        if (l.child != NULL && l.child->is_remainder && !s->wants_items) {
+            l.child = NULL; /* it must not keep archived rows that another place erases */
+        }
+        if (l.child != NULL || !l.parent->is_remainder) {
+            add_link(&r, &l);
+        }
     }
     drop_shared(&r);
     dr_str_fini(&r.name);

@@ -170,6 +170,19 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
     return site;
 }
 
+static bool is_counted(const struct subject_search *s, const struct dr_sql_table *t, const void *id,
+                       size_t bytes)
+{
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->table == t && !site->is_mention &&
+            (dr_set_has(&site->seen.ids, id, bytes) || dr_set_has(&site->avoided, id, bytes))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool subject_site_see(struct subject_search *s, struct subject_site *site, const void *id,
                       size_t bytes, json_t *row)
 {
@@ -177,7 +190,8 @@ bool subject_site_see(struct subject_search *s, struct subject_site *site, const
     if (site->take != NULL) {
         site->take(site->take_arg, row, id, bytes);
     }
-    if (site->take != NULL || dr_set_has(&site->seen.ids, id, bytes)) {
+    if (site->take != NULL || dr_set_has(&site->seen.ids, id, bytes) ||
+        (site->is_remainder && is_counted(s, site->table, id, bytes))) {
         return false;
     }
     if (is_withheld) {
@@ -314,8 +328,9 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: items that are left out, because they also belong to "
                 "somebody else: %" PRIu64 "; give %s \"shared: keep\" or "
-                "\"shared: erase\"%s",
-                site->name, site->shared, site->place->name,
+                "\"shared: erase\"%s%s",
+                site->name, site->shared, site->is_listed ? site->place->name : site->name,
+                site->is_listed ? "" : " under \"children\"",
                 site->table == NULL && site->action == DR_SUBJECT_MASK
                     ? ", or \"elements\" to mask a part of an array"
                 : site->table != NULL
@@ -330,8 +345,18 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
 
 /* ---- passes ---- */
 
+static void enable_remainders(struct subject_search *s, bool is_read)
+{
+    for (size_t i = 0; i < s->site_count; i++) {
+        if (s->site[i]->is_remainder) {
+            s->site[i]->is_read = is_read;
+        }
+    }
+}
+
 static void read_places(struct subject_search *s)
 {
+    enable_remainders(s, false);
     (void)json_object_clear(s->shared_values);
     (void)json_object_clear(s->usable);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
@@ -344,6 +369,21 @@ static void read_places(struct subject_search *s)
             s->site[k]->is_searched = s->site[k]->root->is_searched;
         }
     }
+    enable_remainders(s, true);
+}
+
+/* They are read when all else is judged, so they cannot change what is erased. Returns whether they
+ * have rows. */
+static bool read_remainders(struct subject_search *s)
+{
+    bool has_rows = false;
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
+        if (s->site[i]->is_remainder) {
+            subject_rows_follow(s, s->site[i]->root);
+            has_rows |= s->site[i]->count > 0;
+        }
+    }
+    return has_rows;
 }
 
 static void forget_pass(struct subject_search *s)
@@ -384,7 +424,8 @@ static void count_shared(const struct subject_search *s, struct subject_site *si
 static void run_passes(struct subject_search *s)
 {
     read_places(s);
-    while (subject_ok(s) && (subject_claim_third_parties(s) || subject_owners_judge(s))) {
+    while (subject_ok(s) && (subject_claim_third_parties(s) || subject_owners_judge(s) ||
+                             (read_remainders(s) && subject_owners_judge(s)))) {
         forget_pass(s);
         read_places(s);
     }
@@ -392,12 +433,13 @@ static void run_passes(struct subject_search *s)
         count_shared(s, s->site[i]);
         warn_about(s, s->site[i]);
     }
-    subject_outside_collect(s);
+    subject_links_report_missed(s);
     subject_omit(s);
     if (s->is_erasing) {
         subject_links_check(s);
         subject_traces_follow(s);
     }
+    subject_outside_collect(s);
 }
 
 void subject_search_run(struct subject_search *s)
@@ -526,7 +568,8 @@ json_t *subject_search_json(const struct subject_search *s)
     json_t *missing = json_array();
     for (size_t i = 0; i < s->map->place_count; i++) {
         for (size_t k = i; s->site[i]->root == s->site[i] && k < s->site_count; k++) {
-            if (s->site[k]->root == s->site[i]) {
+            if (s->site[k]->root == s->site[i] &&
+                (!s->site[k]->is_remainder || s->site[k]->count > 0)) {
                 dr_json_push(&places, site_json(s, s->site[k]));
             }
         }

@@ -44,6 +44,7 @@ struct subject_site {
     size_t index;
     const char *name;
     bool is_listed;
+    bool is_remainder; /* it keeps the person's rows that no other site of its table has */
     enum dr_subject_action action;
     enum dr_subject_sharing sharing; /* items that the map keeps need no other decision */
     const char *reason;
@@ -122,6 +123,7 @@ struct subject_link {
     enum subject_rule rule;
     bool is_mention;        /* it only names the parent in somebody else's row; `child` is NULL */
     bool is_unclear;        /* a guessed mention; once it has rows, a map with owners must decide */
+    bool is_deferred;       /* an owner, but its table is listed outside the parent's root */
     bool is_repeated;       /* another partition of the table has the same key */
     size_t followed;        /* rows of the parent */
     struct dr_set personal; /* of a mention: the columns that seem to describe the person */
@@ -427,6 +429,8 @@ bool subject_rows_are_gone(const json_t *job);
 /* The ids of the rows that go even if they are shared: their table is plainly deleted, and so is a
  * row that they refer to. Release it. */
 struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t);
+/* Adds to s->unsearched where the entry of a listed child has not reached the person's rows. */
+void subject_links_report_missed(struct subject_search *s);
 /* Refuses if rows that nobody erases would keep a row from being deleted. */
 void subject_links_check(struct subject_search *s);
 /* The different values of some columns in the rows that were read, from row `first` on. */

@@ -479,3 +479,64 @@ def only_the_matching_elements_of_a_json_column_are_reported(s):
         s.write_map(posts % rest)
         s.subject("erase", "id=1", "--yes", code=INPUT)
     s.sql("DROP TABLE panels;")
+
+
+@case("sqlite", long=ALL)
+def a_listed_child_applies_under_every_root_or_its_rows_are_counted(s):
+    s.sql("""CREATE TABLE diners (id int PRIMARY KEY, email text); INSERT INTO diners VALUES (71, 'a@d'), (72, 'b@d');
+        CREATE TABLE meals (id int PRIMARY KEY, diner_id int, FOREIGN KEY (diner_id) REFERENCES diners (id));
+        CREATE TABLE remarks (id int PRIMARY KEY, meal_id int NOT NULL, diner_id int, body text,
+            FOREIGN KEY (meal_id) REFERENCES meals (id), FOREIGN KEY (diner_id) REFERENCES diners (id));
+        CREATE TABLE scans (id int PRIMARY KEY, remark int NOT NULL, FOREIGN KEY (remark) REFERENCES remarks (id));
+        INSERT INTO meals VALUES (1, 71), (2, 72); INSERT INTO remarks VALUES (1, 1, 72, 'nuts'), (2, 2, 71, 'fish');
+        INSERT INTO scans VALUES (1, 1), (2, 2);""")
+
+    def erase(child, more, left):
+        """Returns what was deleted, masked and kept, and whether the remarks are reported as missed."""
+        s.write_map(f"""
+  diners: {{store: db, find: {{email: email}}, children: {{{child}}}}}
+  meals: {{store: db, find: {{diner_id: diners.id}}, mask: {{diner_id: null}}, reason: tax}}\n{more}""")
+        report = s.subject("export", "email=a@d")
+        assert "nuts" in report and "fish" not in report
+        facts = s.erase_and_undo(["email=a@d"], {"remarks": left, "scans": left, "meals": "1 2"})
+        return ([facts["stores"][0][count] for count in ("deleted", "masked", "kept")],
+                any(row["table"].endswith("remarks") for row in facts["not_searched"]))
+    child = "remarks: {owners: meal_id, mentions: diner_id%s}"
+    assert erase(child % "", "version: 2", "2") == ([3, 1, 0], False)
+    assert erase(child % ", mask: {body: null}", "version: 2", "1 2") == ([1, 2, 1], False)
+    assert erase(child % "", "  by_text: {store: db, table: scans, find: {id: remarks.body}}\nversion: 2", "2")[1]
+    assert erase(child % ", action: keep, reason: law", "", "1 2") == ([1, 1, 2], False)
+    assert erase("", "  " + child % ", store: db, find: {body: email}", "1 2") == ([1, 1, 2], False)
+    assert erase(child % "", "", "1 2") == ([1, 1, 2], True)
+    s.drover("legal-hold", "add", "case", "email=a@d", "--map", str(s.map), "--note", "x")
+    s.drover("sql", "purge", "--url", s.url, "--table", "scans", "--where", "id = 1", "--yes")
+    assert s.rows("scans", columns="id") == ["1", "2"]
+    s.sql("DROP TABLE scans; DROP TABLE remarks; DROP TABLE meals; DROP TABLE diners;")
+
+
+@case("sqlite")
+def a_child_of_deleted_rows_stays_with_the_rows_that_another_place_keeps(s):
+    s.sql("""CREATE TABLE quotes (id int PRIMARY KEY, email text, paid int);
+        CREATE TABLE quote_lines (id int PRIMARY KEY, quote_id int NOT NULL REFERENCES quotes);
+        INSERT INTO quotes VALUES (1, 'a@q', 0), (2, 'a@q', 1); INSERT INTO quote_lines VALUES (1, 1), (2, 2);""")
+    s.write_map("""
+  quotes: {store: db, find: {email: email}, when: {paid: 0}, children: {quote_lines: delete}}
+  paid: {store: db, table: quotes, find: {email: email}, when: {paid: 1}, mask: {email: null}}\nversion: 2""")
+    assert s.erase_and_undo(["email=a@q"], {"quotes": "2", "quote_lines": "2"})["stores"][0]["kept"] == 1
+
+
+@case("postgres")
+def a_draft_asks_about_shared_lists_and_logs_and_then_erases(s):
+    s.sql("""CREATE SCHEMA gifts; SET search_path = gifts; CREATE TABLE users (id int PRIMARY KEY, email text);
+        CREATE TABLE lists (id int PRIMARY KEY, user_id int NOT NULL REFERENCES users);
+        CREATE TABLE shares (id int PRIMARY KEY, list_id int NOT NULL REFERENCES lists, email text);
+        CREATE TABLE log (id int PRIMARY KEY, user_id int NOT NULL REFERENCES users, object_id text,
+                          content_type_id int);
+        INSERT INTO users VALUES (1, 'a@g'), (2, 'b@g'); INSERT INTO lists VALUES (1, 1), (2, 2);
+        INSERT INTO shares VALUES (1, 1, 'b@g'), (2, 2, 'c@g'); RESET search_path;""")
+    draft = json.loads(s.drover("subject", "map", "--url", s.url, "--database", "gifts", "--json"))["file"]
+    children = draft["places"]["users"]["children"]
+    for place in children["log"], children["shares"], draft["places"]["shares_2"]:
+        del place["review"]
+    s.map.write_text(json.dumps(draft | {"stores": {"db": s.url}}))
+    s.erase_and_undo(["email=a@g"], {"gifts.shares": "2"})

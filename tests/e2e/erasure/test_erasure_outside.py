@@ -206,6 +206,21 @@ def only_the_values_of_erased_people_are_sent(site):
 
 
 @case("sqlite")
+def a_further_address_is_sent_or_the_plan_warns(site):
+    shop = Outside(site, early=True, send={"email": "email"})
+    shop.db.sql("""CREATE TABLE user_emails (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, email TEXT);
+        INSERT INTO user_emails VALUES (1, 2, 'bob@work');""")
+    assert "items_stay" in json.dumps(shop.subject("erase", "email=bob@x", "--dry-run"))
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"]["users"]["find"].append({"id": "user_emails.user_id"})
+    the_map["places"]["user_emails"] = {"store": shop.db.url, "find": [{"email": "email"}, {"user_id": "users.id"}]}
+    shop.map.write_text(json.dumps(the_map))
+    assert "items_stay" not in json.dumps(shop.subject("erase", "email=bob@x", "--dry-run"))
+    shop.subject("erase", "email=bob@x")
+    assert shop.told() == [{"email": ["bob@x", "bob@work"]}]
+
+
+@case("sqlite")
 def a_map_cannot_define_a_party(site):
     for place in ({"outside": "true"}, {"outside": {"command": ["true"]}}, {"command": ["true"]}, {"send": {}},
                   {"send": {"x": "phone"}}, {"send": {"x": "users.nothing"}}):
