@@ -457,6 +457,7 @@ def a_further_address_of_an_account_that_stays_is_not_verified(site):
     assert not verdict(site, values, "email=eve@home")["verified"]
     assert db.execute("SELECT count(*) FROM user, email_address").fetchall() == [(1,)]
     values["places"]["user"]["find"].append({"id": "email_address.uid"})
+    review(site, values)
     assert verdict(site, values, "email=eve@home")["verified"]
     assert db.execute("SELECT id FROM user UNION SELECT id FROM email_address").fetchall() == []
 
