@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds legal holds that have shrunk, or cannot be counted. Any thread. */
 #include "base/json_build.h"
+#include "base/set.h"
 #include "engine/legal/counts.h"
 #include "management/health_private.h"
 
@@ -11,6 +12,7 @@ enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct d
     DR_AUTO(json) json_t *holds = NULL;
     DR_AUTO(json) json_t *shrunken = json_array();
     DR_AUTO(json) json_t *uncounted = json_array();
+    DR_AUTO(set) struct dr_set reported = {0}; /* a person's hold has a part for each place */
     json_t *h = NULL;
     const char *tag = NULL;
     DR_TRY(dr_legal_recount(q, asks_stores, &holds, err));
@@ -23,7 +25,7 @@ enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct d
                          json_pack("{s:O, s:O, s:O?, s:O?}", "hold", name, "most", most, "now", now,
                                    "counted_at", json_object_get(h, "counted_at")));
         }
-        if (reason != NULL) {
+        if (reason != NULL && dr_set_add_text(&reported, json_string_value(name))) {
             dr_json_push(&uncounted, json_pack("{s:O, s:O}", "hold", name, "reason", reason));
         }
     }
