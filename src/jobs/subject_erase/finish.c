@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Erases what legal holds kept from an erasure. That is a replay of this erasure alone, with its
  * saved job, so it needs neither the people's values nor an archive. Blocks; any thread. */
+#include <string.h>
+
 #include "base/file.h"
 #include "base/text.h"
 #include "engine/encryption/encryption.h"
@@ -61,6 +63,7 @@ enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, stru
     }
     DR_TRY(load_job(q, first.op_id, &job, err));
     e->finished_record = first.id;
+    e->people_max = first.people;
     e->received_ms = first.received_at;
     if (json_object_get(e->job, "archive_days") == NULL) {
         r->irreversible |= dr_json_get_flag(job, "irreversible");
@@ -80,6 +83,13 @@ enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, stru
                        : DR_OK;
 }
 
+void subject_finish_limit_people(const struct subject_erasure *e, json_t *object, const char *key)
+{
+    if (e->people_max > 0 && dr_json_get_count(object, key) > e->people_max) {
+        (void)json_object_set_new(object, key, json_integer((json_int_t)e->people_max));
+    }
+}
+
 /* While a person's own item is held, their account may be in use, and new items are theirs. */
 bool subject_finish_is_emptied(const struct subject_search *s, const json_t *rest,
                                const struct subject_site *site)
@@ -93,32 +103,88 @@ bool subject_finish_is_emptied(const struct subject_search *s, const json_t *res
     return is_emptied;
 }
 
-/* Held items may have expired. Their absence proves nothing if the replay has spared some, if it
- * has looked elsewhere than the erasure, or in a child table, whose rows need their parents. */
-static bool can_trust_absence(struct subject_erasure *e, struct dr_queue *q,
-                              const struct subject_site *site)
+/* Held items that the search has not found again. Sites of one name are counted together. */
+static uint64_t count_missing(const struct subject_erasure *e, const char *name)
+{
+    const struct subject_search *s = &e->search;
+    const uint64_t left = (uint64_t)dr_erasure_count_at(e->rest, name, "held");
+    uint64_t found = 0;
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->action != DR_SUBJECT_KEEP && strcmp(site->name, name) == 0) {
+            found += site->count - subject_count_repeated(s, site);
+        }
+    }
+    return left > found ? left - found : 0;
+}
+
+/* Whether rows may have outlived their parent, so that the link no longer leads to them. The
+ * replay's walk has put their references into `known`, unless those were cleared. */
+static bool may_have_orphans(struct subject_erasure *e, const struct subject_link *l)
 {
     struct subject_search *s = &e->search;
-    bool is_same_place = false;
-    if (subject_ok(s) && !e->has_spared && site->root == site) {
-        s->rc = dr_erasure_is_place_among(q, e->finished_record, site->name, s->recorded,
-                                          &is_same_place, &s->err);
+    const char *column = l->key->parent_column[0];
+    const char *name =
+        dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, l->parent), column);
+    DR_AUTO(json) json_t *present = json_object();
+    DR_JSON_EACH (row, l->parent->rows) {
+        subject_combine(s, row, &column, 1, present);
     }
-    return is_same_place;
+    DR_JSON_EACH (value, json_object_get(e->known, name)) {
+        if (json_object_get(present, json_string_value(value)) == NULL) {
+            return true;
+        }
+    }
+    const bool may_lack_parent =
+        l->parent->action != DR_SUBJECT_DELETE || count_missing(e, l->parent->name) > 0;
+    return may_lack_parent &&
+           (l->key->columns.count > 1 || subject_key_is_nullable(l->table, l->key));
+}
+
+/* Held items may have expired, or gone with another person. Their absence proves nothing if the
+ * replay has left some to others, or has looked elsewhere than the erasure. */
+static bool can_trust_absence(struct subject_erasure *e, struct dr_queue *q, const char *name)
+{
+    struct subject_search *s = &e->search;
+    bool can = !e->has_spared;
+    json_int_t shared = 0;
+    for (size_t i = 0; i < s->site_count; i++) {
+        shared += strcmp(s->site[i]->name, name) == 0 ? (json_int_t)s->site[i]->shared : 0;
+    }
+    for (size_t i = 0; can && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        can = l->child == NULL || strcmp(l->child->name, name) != 0 || !may_have_orphans(e, l);
+    }
+    if (can && subject_ok(s)) {
+        s->rc = dr_erasure_is_place_among(q, e->finished_record, name, s->recorded, &can, &s->err);
+    }
+    return can && shared <= dr_erasure_count_at(e->rest, name, "shared");
+}
+
+static void doubt_missing(struct subject_erasure *e, struct dr_queue *q, const char *name)
+{
+    const uint64_t missing = count_missing(e, name);
+    if (missing > 0 && !can_trust_absence(e, q, name)) {
+        e->doubted += missing;
+        subject_push(&e->search, e->not_found_again,
+                     json_pack("{s:s, s:I}", "place", name, "items", (json_int_t)missing));
+    }
 }
 
 void subject_finish_judge(struct subject_erasure *e, struct dr_queue *q)
 {
     struct subject_search *s = &e->search;
+    DR_AUTO(set) struct dr_set names = {0};
     uint64_t mapped = 0, held = 0, due = 0;
+    e->not_found_again = json_array();
+    (void)json_array_extend(e->not_found_again, json_object_get(e->rest, "not_found_again"));
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
-        const uint64_t left = (uint64_t)dr_erasure_count_at(e->rest, site->name, "held");
-        mapped += left;
-        held += site->held;
-        if (site->count < left && !can_trust_absence(e, q, site)) {
-            e->doubted += left - site->count;
+        if (dr_set_add_text(&names, site->name)) {
+            mapped += (uint64_t)dr_erasure_count_at(e->rest, site->name, "held");
+            doubt_missing(e, q, site->name);
         }
+        held += site->held;
         site->is_searched = true; /* by the replay's walk */
         site->is_partial = false;
     }

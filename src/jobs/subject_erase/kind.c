@@ -142,6 +142,7 @@ static void release(void *details)
     dr_subject_map_destroy(e->map);
     json_decref(e->people);
     json_decref(e->known);
+    json_decref(e->not_found_again);
     json_decref(e->job);
     json_decref(e->rest);
     json_decref(e->repeats);

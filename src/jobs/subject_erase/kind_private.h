@@ -39,6 +39,8 @@ struct subject_erasure {
     uint64_t finishes;       /* the held erasure that it replays, or 0 */
     int64_t finished_record; /* the id of its record */
     uint64_t doubted;        /* held items that it may have missed */
+    json_t *not_found_again; /* their places, as rows of the certificate */
+    uint64_t people_max;     /* those of that erasure */
     json_t *job, *rest;      /* see subject_finish_job and dr_erasure_read_rest */
     bool has_spared;         /* the replay has taken items for a new person's */
     struct subject_search search;
@@ -49,6 +51,11 @@ struct subject_erasure {
     uint64_t cleared;                     /* other rows that lose a reference */
     struct dr_erasure_record record;      /* for dr_request.erasure */
 };
+
+/* steps.c: the rows of a child without a job that another site counts and deletes too. */
+uint64_t subject_count_repeated(const struct subject_search *s, const struct subject_site *site);
+/* finish.c: corrects a count of people, since a replay takes each further address for a person. */
+void subject_finish_limit_people(const struct subject_erasure *e, json_t *object, const char *key);
 
 /* archives.c: what a search has learned from earlier archives. Zeroed, it is empty. */
 struct subject_archives {

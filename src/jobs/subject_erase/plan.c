@@ -145,16 +145,17 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
         const struct dr_sql_table *t = site->table;
         const char *database = t != NULL ? t->schema : site->place->database;
         const char *table = t != NULL ? t->listed_name : site->place->table;
-        dr_json_push(
-            &sites,
-            json_pack("{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table",
-                      database != NULL && table != NULL ? dr_plan_text(p, "%s.%s", database, table)
-                                                        : table,
-                      "place", site->name, "store", site->place->store, "action",
-                      dr_subject_action_name(site->action), "reason", site->reason, "count",
-                      (json_int_t)site->count, "searched", site->is_searched && !site->is_partial,
-                      "root", (json_int_t)site->root->index, "shared", (json_int_t)site->shared,
-                      "keeps_shared", site->sharing == DR_SUBJECT_SHARED_KEEP));
+        dr_json_push(&sites,
+                     json_pack("{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table",
+                               database != NULL && table != NULL
+                                   ? dr_plan_text(p, "%s.%s", database, table)
+                                   : table,
+                               "place", site->name, "store", site->place->store, "action",
+                               dr_subject_action_name(site->action), "reason", site->reason,
+                               "count", (json_int_t)(site->count - subject_count_repeated(s, site)),
+                               "searched", site->is_searched && !site->is_partial, "root",
+                               (json_int_t)site->root->index, "shared", (json_int_t)site->shared,
+                               "keeps_shared", site->sharing == DR_SUBJECT_SHARED_KEEP));
     }
     for (size_t i = 0; i < e->step_count; i++) {
         dr_json_push(&steps, step_json(s, &e->step[i]));
@@ -166,9 +167,10 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                   (json_int_t)(p->request->irreversible ? 0 : p->request->archive_days), "sites",
                   sites, "steps", steps);
     dr_json_put(&command, e->finishes != 0 ? "finish" : "job",
-                e->finishes != 0 ? json_pack("{s:I, s:I}", "finishes", (json_int_t)e->finishes,
-                                             "doubted", (json_int_t)e->doubted)
-                                 : json_incref(e->job));
+                e->finishes != 0
+                    ? json_pack("{s:I, s:I, s:O*}", "finishes", (json_int_t)e->finishes, "doubted",
+                                (json_int_t)e->doubted, "not_found_again", e->not_found_again)
+                    : json_incref(e->job));
     dr_json_put(&command, "searches", json_integer((json_int_t)searches));
     dr_json_put(&command, "left_parents", json_incref(s->left_parents));
     dr_json_put(&command, "left_copies", json_incref(s->left_copies));
@@ -196,7 +198,8 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         counts[site->action] += site->count > site->held ? site->count - site->held : 0;
-        held += site->held;
+        const uint64_t repeated = subject_count_repeated(s, site);
+        held += site->held > repeated ? site->held - repeated : 0;
         shared += site->shared;
     }
     dr_plan_add_scope(p, "found", "%s to delete, %s to mask and %s to keep",
@@ -241,6 +244,8 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     const uint64_t most = own == 0 || (tuned != 0 && tuned < own) ? tuned : own;
     uint64_t estimated = 0;
     p->facts = subject_search_json(&e->search);
+    subject_finish_limit_people(e, p->facts, "people");
+    subject_finish_limit_people(e, p->facts, "found");
     (void)json_object_set(p->facts, "retired", e->retired);
     if (p->facts == NULL) {
         return dr_fail_text(err);

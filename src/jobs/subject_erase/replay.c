@@ -129,6 +129,19 @@ static enum dr_code walk_items(struct walk *w, struct dr_err *err)
 
 /* ---- all places ---- */
 
+/* Such as the masked address of an order. The order no longer names the person, so a finish that
+ * found the address again would take it for somebody else's. */
+static bool is_masked_already(const struct walk *w, const struct subject_site *root)
+{
+    bool is_masked = w->rest != NULL && root->root == root && root->action == DR_SUBJECT_MASK &&
+                     !subject_site_starts_at_identity(root);
+    for (size_t i = 0; is_masked && i < w->search->site_count; i++) {
+        const struct subject_site *site = w->search->site[i];
+        is_masked = site->root != root || dr_erasure_count_at(w->rest, site->name, "held") == 0;
+    }
+    return is_masked;
+}
+
 /* The rows of a child table are found by their parents. It is read only to learn which of its keys
  * have been given out again, or to find the masked parents of rows that were held. */
 static void walk_site(struct walk *w, const struct subject_site *site, struct erasure_place *all)
@@ -148,7 +161,7 @@ static void walk_site(struct walk *w, const struct subject_site *site, struct er
     }
     w->site = site;
     w->place.is_emptied = subject_finish_is_emptied(s, w->rest, site);
-    if (subject_ok(s) && dr_recall_is_needed(w->recall, &w->place)) {
+    if (subject_ok(s) && !is_masked_already(w, site) && dr_recall_is_needed(w->recall, &w->place)) {
         (void)subject_check(s, site,
                             site->table != NULL ? walk_table(w, &s->err) : walk_items(w, &s->err));
         dr_recall_end_place(w->recall);
@@ -232,6 +245,7 @@ static void walk_all(struct walk *w, struct dr_request *r)
         take_found(s, r->details, json_object_get(result, "found"));
         subject_put(s, r->json, "people_count",
                     json_integer((json_int_t)json_array_size(s->people)));
+        subject_finish_limit_people(r->details, r->json, "people_count");
     }
     if (subject_ok(s) && spared > 0) {
         ((struct subject_erasure *)r->details)->has_spared = true;

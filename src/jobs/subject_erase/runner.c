@@ -445,6 +445,17 @@ static json_t *positions_json(const json_t *positions)
     return rows;
 }
 
+static void mark_unverified(const json_t *places, const json_t *doubts)
+{
+    DR_JSON_EACH (doubt, doubts) {
+        DR_JSON_EACH (row, places) {
+            if (dr_json_has_text(row, "place", dr_json_get_string(doubt, "place"))) {
+                (void)json_object_set(row, "verified", json_false());
+            }
+        }
+    }
+}
+
 static json_t *facts_json(struct certifier *c, const json_t *command,
                           const struct dr_erasure *record)
 {
@@ -475,6 +486,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "others", json_integer(dr_json_get_integer(command, "others")));
     dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
     (void)json_object_update(facts, json_object_get(command, "finish"));
+    mark_unverified(c->places, json_object_get(facts, "not_found_again"));
     if (dr_json_get_integer(facts, "held") > 0) {
         const json_int_t first = dr_json_get_integer(facts, "finishes");
         dr_json_put(&facts, "finish_with",

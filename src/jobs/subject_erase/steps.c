@@ -69,12 +69,46 @@ static void count_child(struct preparer *p, const struct subject_site *head, con
     p->erasure->cleared += strncmp(action, "set ", strlen("set ")) == 0 && !is_masked ? rows : 0;
 }
 
+static void warn_of_held_family(struct preparer *p, const struct subject_site *site,
+                                const json_t *holds)
+{
+    DR_AUTO(set) struct dr_set seen = {0};
+    DR_AUTO(str) struct dr_str names = {0};
+    DR_JSON_EACH (hold, holds) {
+        const char *name = dr_json_get_string(hold, "name");
+        const size_t bytes = strcspn(name, "/"); /* without the number of a part */
+        if (dr_set_add(&seen, name, bytes)) {
+            dr_str_addf(&names, "%s%.*s", names.len > 0 ? " or " : "", (int)bytes, name);
+        }
+    }
+    dr_warn(p->search->warnings, DR_WARN_ITEMS_STAY,
+            "%s: rows stay with all their children, because legal hold %s covers them or a row "
+            "that refers "
+            "to them, such as a held person's reply; to erase a child table that is not held, "
+            "give it a place with \"find\"",
+            site->name, dr_str_text(&names));
+}
+
+static bool has_deleted_children(const struct subject_search *s, const struct subject_site *site)
+{
+    bool has = false;
+    for (size_t i = 0; site->action == DR_SUBJECT_DELETE && i < s->link_count; i++) {
+        const struct subject_site *child = s->link[i]->child;
+        has |= s->link[i]->parent == site && child != NULL && !child->has_own_job &&
+               child->action == DR_SUBJECT_DELETE && child->count > 0;
+    }
+    return has;
+}
+
 static void take_summary(struct preparer *p, struct subject_site *site, const struct dr_plan *plan,
                          const json_t *summary)
 {
     const json_t *tree = json_object_get(json_object_get(summary, "layout"), "tree");
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
     const uint64_t held = dr_json_get_count(summary, "held");
+    if (held > 0 && site->held == 0 && has_deleted_children(p->search, site)) {
+        warn_of_held_family(p, site, json_object_get(summary, "legal_holds"));
+    }
     site->held += held;
     site->count += site->is_read ? 0 : dr_plan_estimated(plan) + held;
     for (size_t i = 1; site->table != NULL && i < json_array_size(tree); i++) {
@@ -291,15 +325,29 @@ static void add_all_steps(struct preparer *p)
     dr_free(order);
 }
 
-/* The rows of the site that the job of a later root deletes too. Held rows are in no estimate. */
-static uint64_t count_overlap(const struct subject_search *s, const struct subject_site *site)
+typedef bool site_filter(const struct subject_site *site, const struct subject_site *other);
+
+/* Held rows are in no estimate. */
+static bool is_later_estimate(const struct subject_site *site, const struct subject_site *other)
+{
+    return other->root->index > site->root->index && site->held + other->held == 0;
+}
+
+static bool takes_rows_first(const struct subject_site *site, const struct subject_site *other)
+{
+    return other->has_own_job || other->root->index > site->root->index;
+}
+
+/* The rows of the site that other sites delete too. */
+static uint64_t count_overlap(const struct subject_search *s, const struct subject_site *site,
+                              site_filter *counts)
 {
     DR_AUTO(set) struct dr_set both = {0};
     for (size_t i = 0;
          site->table != NULL && site->action == DR_SUBJECT_DELETE && i < s->site_count; i++) {
         const struct subject_site *other = s->site[i];
         if (other->table != site->table || other->action != DR_SUBJECT_DELETE ||
-            other->root->index <= site->root->index || site->held + other->held > 0) {
+            !counts(site, other)) {
             continue;
         }
         for (size_t n = 0, bytes = 0; n < other->seen.ids.count; n++) {
@@ -312,12 +360,17 @@ static uint64_t count_overlap(const struct subject_search *s, const struct subje
     return both.count;
 }
 
+uint64_t subject_count_repeated(const struct subject_search *s, const struct subject_site *site)
+{
+    return site->has_own_job ? 0 : count_overlap(s, site, takes_rows_first);
+}
+
 /* Each job was planned as if it ran alone. */
 static void subtract_overlaps(struct subject_erasure *e)
 {
     for (size_t i = 0; i < e->search.site_count; i++) {
         const struct subject_site *site = e->search.site[i];
-        uint64_t rest = count_overlap(&e->search, site);
+        uint64_t rest = count_overlap(&e->search, site, is_later_estimate);
         e->overlap += rest;
         for (size_t k = 0; rest > 0 && k < e->step_count; k++) {
             struct subject_step *step = &e->step[k];
@@ -516,6 +569,9 @@ static struct dr_erasure_record record_new_people(struct preparer *p)
     struct dr_erasure_record record = subject_archives_record(s, &p->archives);
     s->people = all;
     record.again = again;
+    if (p->erasure->people_max > 0 && record.people > p->erasure->people_max) {
+        record.people = p->erasure->people_max;
+    }
     record.received_at = p->erasure->received_ms;
     record.places = erasure_places_json(s->recorded);
     (void)subject_have(s, record.places != NULL);
@@ -606,7 +662,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     if (context != NULL && context->queue != NULL) {
         DR_TRY(dr_legal_hold_list(context->queue, false, &holds, err));
     }
-    const bool has_holds = json_array_size(holds) > 0;
+    const bool has_holds = json_array_size(holds) > 0 || e->rest != NULL;
     struct preparer p = {.request = r,
                          .erasure = e,
                          .search = s,

@@ -3,6 +3,7 @@
 # labels: slow
 """An erasure that met a legal hold stays open until the rest is erased. A hold can name a person."""
 import json
+import os
 import sys
 
 import paths  # noqa: F401
@@ -100,7 +101,74 @@ def held_children_that_are_not_found_again_are_not_verified(site):
     op = erase_under_hold(shop, "orders")
     shop.db.sql("PRAGMA foreign_keys = OFF; DELETE FROM users WHERE id = 3;")
     for _ in 1, 2:
-        assert not finish(shop, op)["verdict"]["verified"] and shop.states()[-1] == "open"
+        verdict = finish(shop, op)["verdict"]
+        assert not verdict["verified"] and shop.states()[-1] == "open"
+        assert verdict["not_found_again"] == [{"place": "orders", "items": 1}], verdict
+
+
+def certificate_of(shop, op):
+    return json.loads((shop.vault.data / f"certificates/op-{op}.json").read_text())
+
+
+def open_forum(site):
+    """Two places reach the alerts, one of which spells Ann's address differently. She and Bob share a message."""
+    shop = open_shop(site, """
+        CREATE TABLE alerts (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, email TEXT);
+        CREATE TABLE messages (id INTEGER PRIMARY KEY, sender INT REFERENCES users, recipient INT REFERENCES users);
+        CREATE TABLE addresses (id INTEGER PRIMARY KEY, street TEXT);
+        CREATE TABLE bills (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, address_id INT REFERENCES addresses);
+        INSERT INTO alerts VALUES (1, 1, ''), (3, 3, ''), (4, NULL, 'Ann@x');
+        INSERT INTO messages VALUES (1, 3, 1);
+        INSERT INTO addresses SELECT id, 'Street ' || id FROM users;
+        INSERT INTO bills SELECT id, id, id FROM users;""")
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"]["users"]["children"] = {"messages": {"owners": ["sender", "recipient"], "shared": "erase"}}
+    for table, place in {
+        "alerts": {"find": [{"user_id": "users.id"}, {"email": {"from": "email", "ignore_case": True}}]},
+        "bills": {"find": {"user_id": "users.id"}, "mask": {"user_id": None}},
+        "addresses": {"find": {"id": "bills.address_id"}, "mask": {"street": None}},
+    }.items():
+        the_map["places"][table] = {"store": shop.db.url, **place}
+    shop.map.write_text(json.dumps(the_map))
+    return shop
+
+
+@case("sqlite")
+def a_held_person_and_one_who_shares_a_row_are_both_finished(site):
+    shop = open_forum(site)
+    shop.json("legal-hold", "add", "case-7", "id=3", "--map", shop.map, "--note", "x")
+    plan = shop.json("subject", "erase", "--map", shop.map, "email=bob@x", "--dry-run")
+    assert "case-7" in json.dumps(plan["warnings"]), plan["warnings"]
+    ops = [erase(shop, "email=ann@x"), erase(shop, "email=bob@x")]
+    assert ([certificate_of(shop, op)["held"] for op in ops], ids(shop, "alerts")) == ([6, 2], [3, 4])
+    shop.json("legal-hold", "release", "case-7")
+    for op in ops:
+        facts = certificate_of(shop, finish(shop, op)["id"])
+        assert [facts[key] for key in ("verified", "people", "people_found", "shared")] == [True, 1, 1, 0], facts
+    assert (ids(shop, "users"), ids(shop, "alerts")) == ([2], [])
+    assert {(one["state"], one["people"]) for one in shop.json("subject", "list")["erasures"]} == {("done", 1)}
+
+
+@case("sqlite")
+def a_held_row_that_seems_shared_or_has_lost_its_reference_is_named(site):
+    for table, change in (("addresses", "UPDATE bills SET address_id = 3"),
+                          ("messages", "UPDATE messages SET sender = NULL; DELETE FROM users WHERE id = 3")):
+        shop = open_forum(site)
+        hold(shop, "case", table, "id > 0")
+        op = erase(shop, "email=ann@x")
+        shop.json("legal-hold", "release", "case")
+        shop.db.sql(change)
+        facts = certificate_of(shop, finish(shop, op)["id"])
+        assert (facts["not_found_again"], shop.states()[-1]) == ([{"place": table, "items": 1}], "open"), facts
+        assert [row["place"] for row in facts["places"] if not row["verified"]] == [table], facts
+
+
+@case("sqlite")
+def health_names_a_persons_hold_once(site):
+    shop = open_forum(site)
+    shop.json("legal-hold", "add", "case", "id=3", "--map", shop.map, "--note", "x")
+    os.unlink(shop.db.url.removeprefix("sqlite:"))
+    assert shop.json("health")["checks"]["uncounted_holds"]["count"] == 1
 
 
 @case("sqlite")
