@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/warning.h"
 #include "engine/encryption/encryption.h"
 #include "engine/expiry/erasures.h"
 #include "engine/privacy/subject/review.h"
@@ -49,6 +50,22 @@ static enum dr_code load_job(struct dr_queue *q, int64_t op_id, json_t **out, st
     return rc;
 }
 
+/* The doubts of the last attempt stay, but a place that its map lacked gets another search. */
+static void take_doubts(struct subject_erasure *e)
+{
+    e->not_found_again = json_array();
+    DR_JSON_EACH (row, json_object_get(e->rest, "not_found_again")) {
+        if (dr_json_get_flag(row, "searched")) {
+            dr_json_push(&e->not_found_again, json_incref(row));
+        } else {
+            (void)json_array_append_new(json_object_get(e->rest, "places"),
+                                        json_pack("{s:O, s:O}", "place",
+                                                  json_object_get(row, "place"), "held",
+                                                  json_object_get(row, "items")));
+        }
+    }
+}
+
 enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, struct dr_err *err)
 {
     struct subject_erasure *e = r->details;
@@ -63,6 +80,7 @@ enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, stru
     }
     DR_TRY(load_job(q, first.op_id, &job, err));
     e->finished_record = first.id;
+    take_doubts(e);
     e->people_max = first.people;
     e->received_ms = first.received_at;
     if (json_object_get(e->job, "archive_days") == NULL) {
@@ -161,13 +179,24 @@ static bool can_trust_absence(struct subject_erasure *e, struct dr_queue *q, con
     return can && shared <= dr_erasure_count_at(e->rest, name, "shared");
 }
 
+/* A place may be missing from the map because its table was dropped. */
 static void doubt_missing(struct subject_erasure *e, struct dr_queue *q, const char *name)
 {
     const uint64_t missing = count_missing(e, name);
-    if (missing > 0 && !can_trust_absence(e, q, name)) {
-        e->doubted += missing;
+    bool is_mapped = false;
+    for (size_t i = 0; i < e->search.site_count; i++) {
+        is_mapped |= strcmp(e->search.site[i]->name, name) == 0;
+    }
+    if (!is_mapped && missing > 0) {
+        dr_warn(e->search.warnings, DR_WARN_NOT_SEARCHED,
+                "%s had held items, but the map does not reach it; unless it was dropped, finish "
+                "with the erasure's map",
+                name);
+    }
+    if (missing > 0 && !(is_mapped && can_trust_absence(e, q, name))) {
         subject_push(&e->search, e->not_found_again,
-                     json_pack("{s:s, s:I}", "place", name, "items", (json_int_t)missing));
+                     json_pack("{s:s, s:I, s:b}", "place", name, "items", (json_int_t)missing,
+                               "searched", is_mapped));
     }
 }
 
@@ -175,15 +204,17 @@ void subject_finish_judge(struct subject_erasure *e, struct dr_queue *q)
 {
     struct subject_search *s = &e->search;
     DR_AUTO(set) struct dr_set names = {0};
-    uint64_t mapped = 0, held = 0, due = 0;
-    e->not_found_again = json_array();
-    (void)json_array_extend(e->not_found_again, json_object_get(e->rest, "not_found_again"));
+    uint64_t held = 0, due = 0;
+    DR_JSON_EACH (row, json_object_get(e->rest, "places")) {
+        if (dr_set_add_text(&names, dr_json_get_string(row, "place"))) {
+            doubt_missing(e, q, dr_json_get_string(row, "place"));
+        }
+    }
+    DR_JSON_EACH (row, e->not_found_again) {
+        e->doubted += dr_json_get_count(row, "items");
+    }
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
-        if (dr_set_add_text(&names, site->name)) {
-            mapped += (uint64_t)dr_erasure_count_at(e->rest, site->name, "held");
-            doubt_missing(e, q, site->name);
-        }
         held += site->held;
         site->is_searched = true; /* by the replay's walk */
         site->is_partial = false;
@@ -191,11 +222,7 @@ void subject_finish_judge(struct subject_erasure *e, struct dr_queue *q)
     for (size_t i = 0; i < e->step_count; i++) {
         due += e->step[i].site->count > e->step[i].site->held ? e->step[i].estimated : 0;
     }
-    e->doubted += dr_json_get_count(e->rest, "doubted");
-    if (mapped < dr_json_get_count(e->rest, "held")) {
-        subject_fail(s, DR_REFUSED,
-                     "the map lacks a place with held items; give the erasure's map with --map");
-    } else if (held > 0 && due == 0) {
+    if (held > 0 && due == 0) {
         subject_fail(s, DR_REFUSED, "all that is left is still held; see drover legal-hold list");
     }
 }

@@ -103,7 +103,7 @@ def held_children_that_are_not_found_again_are_not_verified(site):
     for _ in 1, 2:
         verdict = finish(shop, op)["verdict"]
         assert not verdict["verified"] and shop.states()[-1] == "open"
-        assert verdict["not_found_again"] == [{"place": "orders", "items": 1}], verdict
+        assert verdict["not_found_again"] == [{"place": "orders", "items": 1, "searched": True}], verdict
 
 
 def certificate_of(shop, op):
@@ -159,7 +159,7 @@ def a_held_row_that_seems_shared_or_has_lost_its_reference_is_named(site):
         shop.json("legal-hold", "release", "case")
         shop.db.sql(change)
         facts = certificate_of(shop, finish(shop, op)["id"])
-        assert (facts["not_found_again"], shop.states()[-1]) == ([{"place": table, "items": 1}], "open"), facts
+        assert ([row["place"] for row in facts["not_found_again"]], shop.states()[-1]) == ([table], "open"), facts
         assert [row["place"] for row in facts["places"] if not row["verified"]] == [table], facts
 
 
@@ -213,10 +213,25 @@ def it_outlasts_the_cleanup_and_survives_a_changed_map(site):
     op = erase_under_hold(shop, "notes", "--irreversible")
     shop.json("cleanup", **later(300))
     shop.map.write_text(shop.map.read_text().replace('"notes"', '"orders"'))
-    shop.replay("--finish", op, code=REFUSED)
+    assert not shop.replay("--finish", op)["verdict"]["verified"]
     shop.replay("--finish", 99, code=NOT_FOUND)
-    finish(shop, op, **later(300))
+    assert finish(shop, op, **later(300))["verdict"]["verified"]
     assert ids(shop, "notes") == [1]
+
+
+@case("sqlite")
+def one_whose_held_table_was_dropped_can_be_finalized(site):
+    for table in "notes", "items":
+        shop = open_shop(site, NOTES + "INSERT INTO items VALUES (3, 3);")
+        op = erase_under_hold(shop, table)
+        shop.db.sql(f"DROP TABLE {table}")
+        the_map = json.loads(shop.map.read_text())
+        the_map["places"].pop(table, None)
+        shop.map.write_text(json.dumps(the_map))
+        doubts = shop.replay("--finish", op)["verdict"]["not_found_again"]
+        assert (doubts, shop.states()[-1]) == ([{"place": table, "items": 1, "searched": False}], "open")
+        shop.json("subject", "finalize", op, "--yes")
+        assert (ids(shop, "users"), shop.states()[-1]) == ([1, 2], "final")
 
 
 @case("sqlite")
