@@ -16,7 +16,8 @@
 
 enum { NAME_BYTES_MAX = 256, KINDS = DR_MASK_COMPUTED };
 
-static const char *const kind_names[] = {"null", "text", "random", "hash", "template", "now"};
+static const char *const kind_names[] = {"null",     "text", "random",  "hash",
+                                         "template", "now",  "computed"};
 
 /* ---- reading ---- */
 
