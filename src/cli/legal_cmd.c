@@ -78,7 +78,8 @@ static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_e
                        is_missing ? "url or a person" : "note");
     }
     if (url != NULL && (c->word_count > 1 || dr_args_has(c->args, "map"))) {
-        return dr_fail(err, DR_USAGE, "with --url, a hold takes one name, and no person or --map");
+        return dr_fail(err, DR_USAGE,
+                       "with --url, choose rows by --where; to hold a person, leave out --url");
     }
     if (c->served != NULL && dr_url_is_relative(url)) {
         return dr_fail(err, DR_USAGE, "with a daemon, --url needs an absolute path on its machine");
