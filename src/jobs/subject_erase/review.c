@@ -120,6 +120,9 @@ void subject_review(struct subject_erasure *e)
         } else if (site->place->traits->has_outline) {
             report_missing_review(s, site->place);
         }
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
         if (site->action == DR_SUBJECT_MASK && !site->is_mention && site->count > 0) {
             list_unmasked(e, site);
             subject_repeated_report(s, site, e->repeated);

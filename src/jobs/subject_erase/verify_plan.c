@@ -218,7 +218,9 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
     const char *database = t != NULL ? t->schema : place->database != NULL ? place->database : "";
     json_t *table = member(member(databases, database), t ? t->listed_name : place->table);
     add_kept(p, t, &site->seen.ids,
-             site->action == DR_SUBJECT_DELETE || site->is_mention ? site->held : site->count,
+             site->action == DR_SUBJECT_DELETE || site->is_mention || site->is_remainder
+                 ? site->held
+                 : site->count,
              table);
     add_kept(p, t, &site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
              table);
