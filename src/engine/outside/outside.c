@@ -11,6 +11,7 @@
 #include "engine/archive_registry/certificate.h"
 #include "engine/encryption/encryption.h"
 #include "engine/outside/hook.h"
+#include "engine/privacy/subject/subject.h"
 
 enum { TIMEOUT_S = 30, TIMEOUT_S_MAX = 600 };
 enum { RETRY_MS = 30000, DOUBLINGS_MAX = 7, SWEEP_MS = 30000 };
@@ -208,6 +209,24 @@ enum dr_code dr_outside_confirm(struct dr_queue *q, const struct dr_erasure *e, 
     return dr_certificate_edit(q, e->op_id, edit_row, change, err);
 }
 
+/* A party would erase whoever has the values now. */
+static enum dr_code check_unused(struct dr_queue *q, int64_t op_id, const char *place,
+                                 struct dr_err *err)
+{
+    DR_AUTO(json) json_t *command = NULL;
+    DR_TRY(dr_encryption_last_command(q, op_id, &command, err));
+    DR_JSON_EACH (selection, json_object_get(json_object_get(command, "vacated"), place)) {
+        if (!dr_subject_service()->is_empty(selection)) {
+            return dr_fail(err, DR_REFUSED,
+                           "it was not called, because %s has these values again, or cannot be "
+                           "read; if they are in use, see drover subject tasks %" PRId64
+                           " and erase there by hand",
+                           dr_json_get_string(selection, "table"), op_id);
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code send_row(struct dr_queue *q, const struct dr_erasure *e, const char *place,
                              const char *party, struct dr_err *err)
 {
@@ -218,6 +237,7 @@ static enum dr_code send_row(struct dr_queue *q, const struct dr_erasure *e, con
         return dr_fail(err, DR_INPUT, "the configuration has no outside.%s", party);
     }
     DR_TRY(read_party(json_object_get(parties, party), party, &hook, err));
+    DR_TRY(check_unused(q, e->op_id, place, err));
     DR_TRY(dr_outside_due(q, e, true, &due, err));
     DR_TRY(dr_queue_op(q, e->op_id, &op, err));
     DR_AUTO(str) struct dr_str key = {0};

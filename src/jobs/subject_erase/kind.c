@@ -205,6 +205,7 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
 /* Every program that has the kinds links this file, and so has the service. */
 __attribute__((constructor)) static void register_service(void)
 {
-    static const struct dr_subject_service service = {&dr_subject_erase_kind, find};
+    static const struct dr_subject_service service = {&dr_subject_erase_kind, find,
+                                                      subject_rows_are_gone};
     dr_subject_service_register(&service);
 }

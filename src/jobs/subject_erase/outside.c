@@ -40,24 +40,51 @@ static json_t *collect(struct subject_search *s, const struct dr_subject_place *
     return texts;
 }
 
-/* Whether the lookup sends a primary key that somebody else may get during the undo period. */
-static bool sends_reusable_key(const struct subject_search *s, const struct dr_subject_lookup *l)
+/* The site's column with the lookup's values, if it names an account or is a key, and the erasure
+ * removes those values. Otherwise NULL. */
+static const char *vacated_column(const struct subject_site *site,
+                                  const struct dr_subject_lookup *l)
 {
+    const char *name = l->term->piece[0].text;
+    if (l->source == NULL) {
+        name = subject_identity_field(site, name);
+    }
+    if (site->table == NULL || site->is_mention || name == NULL ||
+        (l->source != NULL && l->source != site->place) || subject_rows_are_sifted(site, name) ||
+        !(site->is_person || dr_is_same_text(name, subject_key_of(site)))) {
+        return NULL;
+    }
+    return site->action == DR_SUBJECT_DELETE || json_object_get(site->place->mask, name) != NULL
+               ? name
+               : NULL;
+}
+
+/* During the undo period, the person may sign up again, or somebody else may get their id. Appends
+ * selections for subject_rows_are_gone that would show it. */
+static void add_vacated(struct subject_search *s, const struct dr_subject_lookup *l,
+                        const json_t *texts, json_t *selections)
+{
+    DR_AUTO(set) struct dr_set sent = {0};
+    DR_JSON_EACH (text, texts) {
+        (void)dr_set_add_text(&sent, json_string_value(text));
+    }
     for (uint32_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
-        if (site->table == NULL || site->action != DR_SUBJECT_DELETE ||
-            !subject_key_may_recur(site->table)) {
-            continue;
+        const char *column = vacated_column(site, l);
+        DR_AUTO(json) json_t *keys = json_array();
+        DR_JSON_EACH (row, column != NULL ? site->rows : NULL) {
+            const char *value = dr_json_get_string(row, column);
+            if (dr_set_has_text(&sent, value)) {
+                subject_push(s, keys, json_pack("[s]", value));
+            }
         }
-        const char *key = l->source == site->place ? subject_key_of(site) : NULL;
-        if (l->source == NULL && subject_key_lookup(site) != NULL) {
-            key = subject_key_lookup(site)->term->piece[0].text;
-        }
-        if (dr_is_same_text(key, l->term->piece[0].text)) {
-            return true;
+        if (json_array_size(keys) > 0) {
+            subject_push(s, selections,
+                         json_pack("{s:s, s:s, s:s, s:[s], s:O}", "store", site->place->url,
+                                   "database", site->table->schema, "table",
+                                   site->table->listed_name, "keys_columns", column, "keys", keys));
         }
     }
-    return false;
 }
 
 /* An address that is only written in the person's rows may not be theirs, so it is not sent. */
@@ -85,6 +112,7 @@ void subject_outside_collect(struct subject_search *s)
 {
     (void)json_array_clear(s->outside);
     (void)json_array_clear(s->sent);
+    (void)json_object_clear(s->vacated);
     for (uint32_t i = 0; subject_ok(s) && i < s->map->outside_count; i++) {
         const struct dr_subject_place *p = &s->map->outside[i];
         json_t *sent = json_object();
@@ -94,11 +122,9 @@ void subject_outside_collect(struct subject_search *s)
             json_t *texts = collect(s, p, k, &is_complete);
             count += json_array_size(texts);
             subject_put(s, sent, p->lookup[k].term->field, texts);
-            if (s->is_erasing && !p->is_early && sends_reusable_key(s, &p->lookup[k])) {
-                dr_warn(s->warnings, DR_WARN_DATA_AT_RISK,
-                        "%s gets %s after the undo period; if that id can be given to somebody "
-                        "else by then, set \"early: true\", or send another value",
-                        p->name, p->lookup[k].term->field);
+            if (s->is_erasing && p->sharing != DR_SUBJECT_SHARED_ERASE) {
+                add_vacated(s, &p->lookup[k], texts,
+                            subject_member(s->vacated, p->name, json_array));
             }
         }
         warn_of_unsent(s, p, sent);

@@ -183,8 +183,9 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
     dr_json_put(&command, "others", json_integer((json_int_t)s->others));
     dr_json_put(&command, "refused", json_incref(s->refused));
     if (e->map->outside_count > 0) {
-        (void)json_object_update_new(command, json_pack("{sO sO sO*}", "outside", s->outside,
-                                                        "sent", s->sent, "repeats", e->repeats));
+        (void)json_object_update_new(command, json_pack("{sO sO sO sO*}", "outside", s->outside,
+                                                        "sent", s->sent, "vacated", s->vacated,
+                                                        "repeats", e->repeats));
     }
     add_own_step(p, SUBJECT_STAGE_CERTIFY, "drover", "write the certificate", command);
 }

@@ -450,6 +450,7 @@ void subject_search_run(struct subject_search *s)
     s->refused = json_array();
     s->outside = json_array();
     s->sent = json_array();
+    s->vacated = json_object();
     s->unsearched = json_array();
     s->left_copies = json_array();
     s->shared_values = json_object();
@@ -526,6 +527,7 @@ void subject_search_fini(struct subject_search *s)
     json_decref(s->refused);
     json_decref(s->outside);
     json_decref(s->sent);
+    json_decref(s->vacated);
     json_decref(s->completed);
     json_decref(s->shared_values);
     json_decref(s->usable);

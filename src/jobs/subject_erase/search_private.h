@@ -171,6 +171,7 @@ struct subject_search {
     struct dr_str updated;                  /* see dr_erasure_list_updated */
     json_t *left_copies;    /* rows of the certificate's "still_found"; see items.c */
     json_t *outside, *sent; /* of each outside place: its row in the certificate; {NAME: [VALUE]} */
+    json_t *vacated;        /* {OUTSIDE PLACE: [SELECTION]} that must be empty before a call */
     json_t *unsearched;     /* rows of the certificate's "not_searched" */
 
     struct dr_warnings *lasting_warnings; /* those that do not depend on a pass */
@@ -314,6 +315,8 @@ bool subject_has_other_name(struct subject_search *s, const struct subject_site 
 
 /* ---- shared.c: whether somebody else has a value too ---- */
 
+/* The first field that the site compares with the identity, or NULL. */
+const char *subject_identity_field(const struct subject_site *site, const char *identity);
 /* Such as 0, which stands for nobody in particular. */
 bool subject_is_placeholder(const char *text);
 /* Refuses a pattern or prefix if somebody else's value at `path` begins with a key of `stems`: a

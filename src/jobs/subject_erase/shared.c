@@ -184,8 +184,7 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
 
 /* ---- lookups, backwards ---- */
 
-/* The first field that the site compares with the identity, or NULL. */
-static const char *identity_field(const struct subject_site *site, const char *identity)
+const char *subject_identity_field(const struct subject_site *site, const char *identity)
 {
     for (uint32_t k = 0; site->root == site && k < site->place->lookup_count; k++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
@@ -291,8 +290,8 @@ void subject_find_for_others(struct subject_search *s, const struct dr_subject_l
                                        : site->is_person || subject_is_lead(s, site);
         for (const struct dr_subject_term *t = l->term; t < l->term + l->term_count; t++) {
             for (uint32_t k = 0; gives && k < t->piece_count; k++) {
-                v.path[count] =
-                    l->source != NULL ? t->piece[k].text : identity_field(site, t->piece[k].text);
+                v.path[count] = l->source != NULL ? t->piece[k].text
+                                                  : subject_identity_field(site, t->piece[k].text);
                 gives = !t->piece[k].is_reference || v.path[count++] != NULL;
             }
         }

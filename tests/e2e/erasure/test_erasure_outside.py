@@ -160,11 +160,16 @@ def a_program_is_found_beside_the_configuration(site):
 
 
 @case("sqlite")
-def the_plan_warns_if_a_party_gets_an_id_that_can_be_given_out_again(site):
-    for value, early, warns in (("id", False, True), ("users.id", False, True), ("id", True, False),
-                                ("email", False, False)):
-        plan = Outside(site, send={"x": value}, early=early).subject("erase", "id=1", "--dry-run")
-        assert ("data_at_risk" in json.dumps(plan)) == warns, (value, early)
+def nobody_is_told_about_an_id_or_address_that_is_in_use_again(site):
+    for value, newcomer in ("id", "2, 'new@x'"), ("users.id", "2, 'new@x'"), ("email", "9, 'bob@x'"):
+        shop = Outside(site, send={"x": value})
+        shop.erase(who="bob@x")
+        shop.db.sql(f"INSERT INTO users VALUES ({newcomer}, 'new')")
+        shop.finalize(code=REFUSED, **later(31))
+        assert not shop.told() and shop.tasks(1), value
+        shop.db.sql("DELETE FROM users WHERE payer = 'new'")
+        shop.finalize(**later(31))
+        assert len(shop.told()) == 1, value
 
 
 @case("sqlite")

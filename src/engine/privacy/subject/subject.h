@@ -27,6 +27,8 @@ struct dr_subject_service {
      *                "reason", "searched": BOOL, "count": N, "shared": N}]} */
     enum dr_code (*find)(struct dr_queue *q, const struct dr_subject_map *map, const json_t *people,
                          enum dr_subject_detail detail, json_t **out, struct dr_err *err);
+    /* Whether a selection of the erasure's plan has no rows. False if it cannot be read. Blocks. */
+    bool (*is_empty)(const json_t *selection);
 };
 
 void dr_subject_service_register(const struct dr_subject_service *service); /* keeps the pointer */
