@@ -90,8 +90,7 @@ static uint64_t longest_idle_ms(const struct dr_health_report *r)
         if (strcmp(f->type, "stuck_operations") != 0 && strcmp(f->type, "owner_missing") != 0) {
             continue;
         }
-        for (size_t n = 0; n < json_array_size(f->details); n++) {
-            const json_t *one = json_array_get(f->details, n);
+        DR_JSON_EACH (one, f->details) {
             json_int_t ms = dr_json_get_integer(one, "idle_ms");
             longest = ms > 0 && (uint64_t)ms > longest ? (uint64_t)ms : longest;
         }

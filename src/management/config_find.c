@@ -78,11 +78,8 @@ static void vote_by_lines(struct votes *v, const json_t *known, char *text)
 
 static void vote_by_keys(struct votes *v, const json_t *known, json_t *root)
 {
-    const char *key;
-    json_t *value;
     v->foreign += json_is_array(root);
-    json_object_foreach(root, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, root) {
         char *text =
             json_is_string(value) ? dr_strdup(json_string_value(value)) : dr_json_text(value);
         /* A list in the place of a section is not a typing mistake. */

@@ -319,8 +319,7 @@ static enum dr_code look_at_daemons(struct dr_queue *q, struct dr_health_report 
     DR_AUTO(json) json_t *all = NULL;
     DR_TRY(dr_queue_daemons(q, &all, err));
     json_t *dead = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *d = json_array_get(all, i);
+    DR_JSON_EACH (d, all) {
         if (!dr_json_get_flag(d, "alive")) {
             dr_json_push(&dead, json_pack("{s:O, s:O, s:O}", "worker", json_object_get(d, "name"),
                                           "seen", json_object_get(d, "seen_at"), "silent_ms",

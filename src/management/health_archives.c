@@ -294,11 +294,8 @@ static enum dr_code open_archive(struct look *l, const struct dr_op *op, struct 
  */
 static bool recall_damage(struct look *l, int64_t op_id, bool keeps)
 {
-    const char *key = NULL;
-    json_t *frame = NULL;
     bool is_found = false;
-    json_object_foreach(l->was_damaged, key, frame)
-    {
+    DR_JSON_MEMBERS (key, frame, l->was_damaged) {
         const bool is_own = strtoll(key, NULL, 10) == op_id;
         is_found |= is_own;
         if (is_own && keeps) {

@@ -19,8 +19,7 @@ static struct dr_set subjects_of(const json_t *details, const char *key)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
     struct dr_set subjects = {0};
-    for (size_t i = 0; i < json_array_size(details); i++) {
-        const json_t *one = json_array_get(details, i);
+    DR_JSON_EACH (one, details) {
         const int64_t id = dr_json_get_integer(one, key);
         DR_AUTO(free)
         char *name =
@@ -230,11 +229,8 @@ static void print_details(const struct dr_finding *f, struct dr_str *out)
 {
     size_t count = json_array_size(f->details);
     for (size_t i = 0; i < count && i < DETAILS_SHOWN; i++) {
-        const char *key;
-        json_t *value;
         const char *separator = "    ";
-        json_object_foreach(json_array_get(f->details, i), key, value)
-        {
+        DR_JSON_MEMBERS (key, value, json_array_get(f->details, i)) {
             if (json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0)) {
                 continue;
             }

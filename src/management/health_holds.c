@@ -13,11 +13,8 @@ enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct d
     DR_AUTO(json) json_t *shrunken = json_array();
     DR_AUTO(json) json_t *uncounted = json_array();
     DR_AUTO(set) struct dr_set reported = {0}; /* a person's hold has a part for each place */
-    json_t *h = NULL;
-    const char *tag = NULL;
     DR_TRY(dr_legal_recount(q, asks_stores, &holds, err));
-    json_object_foreach(holds, tag, h)
-    {
+    DR_JSON_MEMBERS (tag, h, holds) {
         json_t *name = json_object_get(h, "hold"), *reason = json_object_get(h, "reason");
         json_t *most = json_object_get(h, "most"), *now = json_object_get(h, "now");
         if (json_integer_value(now) < json_integer_value(most)) {

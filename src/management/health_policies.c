@@ -28,8 +28,7 @@ static const struct topic {
 static json_t *details_of(const struct topic *t, const json_t *policies)
 {
     json_t *details = json_array();
-    for (size_t i = 0; i < json_array_size(policies); i++) {
-        const json_t *p = json_array_get(policies, i);
+    DR_JSON_EACH (p, policies) {
         const json_t *part = t->part != NULL ? json_object_get(p, t->part) : p;
         if (dr_policy_has_trouble(p, t->trouble)) {
             dr_json_push(&details, json_pack("{s:O, s:O?}", "policy", json_object_get(p, "name"),

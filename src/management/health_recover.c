@@ -113,8 +113,7 @@ static enum dr_code heal_op(struct recovery *v, int64_t op_id, struct dr_err *er
 static enum dr_code heal_ops(struct recovery *v, const struct dr_finding *f, struct dr_err *err)
 {
     DR_TRY(act(v, "quarantined steps with temporary errors were queued again", err));
-    for (size_t i = 0; i < json_array_size(f->details); i++) {
-        const json_t *one = json_array_get(f->details, i);
+    DR_JSON_EACH (one, f->details) {
         DR_TRY(heal_op(v, dr_json_get_integer(one, "operation"), err));
     }
     return DR_OK;
@@ -155,8 +154,7 @@ static enum dr_code clean(struct recovery *v, struct dr_err *err)
     }
     const json_t *left =
         json_object_get(json_array_get(json_object_get(result, "actions_taken"), 0), "left");
-    for (size_t i = 0; i < json_array_size(left); i++) {
-        const json_t *one = json_array_get(left, i);
+    DR_JSON_EACH (one, left) {
         DR_TRY(ask_person(v, dr_json_get_text(one, "what"), dr_json_get_text(one, "error"), err));
     }
     if (json_array_extend(v->failed, json_object_get(result, "errors")) != 0 && result != NULL) {

@@ -50,15 +50,12 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
                                     struct dr_err *err)
 {
     static const char from_maps[] = "own exact_types"; /* no request can have these */
-    const char *key;
-    json_t *value;
     const struct dr_store_description *store = dr_store_describe(s->shown_url);
     if (s->ops->legal == NULL || store == NULL || store->holds == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this kind of store has no legal holds",
                        s->shown_url);
     }
-    json_object_foreach(stored, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, stored) {
         if (!dr_is_listed(key, store->holds->keys) && !dr_is_listed(key, from_maps)) {
             return dr_fail(err, DR_INPUT, "\"%s\" does not apply to %s; a hold there takes: %s",
                            key, s->shown_url, store->holds->keys);

@@ -149,16 +149,13 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
                             struct dr_masks *out, struct dr_err *err)
 {
     const size_t count = json_object_size(j);
-    const char *name = NULL;
-    json_t *value = NULL;
     if (count == 0 || count > DR_MASKS_MAX) {
         return dr_fail(err, DR_INPUT,
                        "%s: expected 1 to %d columns with their masks, as in {\"email\": \"hash\"}",
                        path, DR_MASKS_MAX);
     }
     *out = (struct dr_masks){.mask = dr_arena_alloc(a, count * sizeof *out->mask)};
-    json_object_foreach((json_t *)j, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, j) {
         out->mask[out->count] = (struct dr_mask){.name = name};
         struct dr_mask *m = &out->mask[out->count++];
         DR_TRY(read_mask(value, path, a, m, err));

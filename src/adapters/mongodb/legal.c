@@ -135,10 +135,7 @@ static json_t *twin_of(const json_t *id)
 /* Lets each equality that is not negated match the twins of its values too. */
 static void add_twins(json_t *query)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(query, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, query) {
         const bool is_logical = strcmp(key, "$and") == 0 || strcmp(key, "$or") == 0;
         for (size_t i = 0; is_logical && i < json_array_size(value); i++) {
             add_twins(json_array_get(value, i));

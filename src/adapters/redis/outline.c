@@ -85,8 +85,6 @@ enum dr_code redis_outline(void *impl, const char *database, json_t *tables, str
 {
     struct redis_store *s = impl;
     uint16_t index[REDIS_NODES_MAX];
-    const char *prefix;
-    json_t *group;
     DR_AUTO(json) json_t *groups = json_object();
     size_t count = 0;
     double total = 0;
@@ -96,8 +94,7 @@ enum dr_code redis_outline(void *impl, const char *database, json_t *tables, str
     for (uint32_t i = 0; i < servers; i++) {
         DR_TRY(sample_server(s, s->node[index[i]], groups, &count, &total, err));
     }
-    json_object_foreach(groups, prefix, group)
-    {
+    DR_JSON_MEMBERS (prefix, group, groups) {
         const json_int_t seen = add_to(group, SEEN, 0);
         if (seen >= SHARED_MIN) { /* a rare prefix could be somebody's name */
             DR_TRY(dr_outline_add_table(

@@ -66,11 +66,8 @@ static const char *add_cell(struct dr_str *out, const json_t *value)
 static void add_row(struct dr_str *out, json_t *row, bool is_head)
 {
     char word[WORD_BYTES];
-    const char *key;
-    json_t *value;
     dr_str_add(out, "<tr>");
-    json_object_foreach(row, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, row) {
         DR_AUTO(str) struct dr_str cell = {0};
         dr_html_add(out, is_head ? "th" : "td",
                     is_head ? label_of(key, word) : add_cell(&cell, value));
@@ -127,11 +124,8 @@ static const char *meaning_of(const json_t *facts, const char *key)
 /* Whether the row has counts, all of them are 0, and it does not say "not verified". */
 static bool is_zero_row(json_t *row)
 {
-    const char *key;
-    json_t *value;
     bool has_counts = false, has_items = false;
-    json_object_foreach(row, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, row) {
         has_counts = has_counts || json_is_integer(value);
         has_items = has_items || json_integer_value(value) != 0;
     }
@@ -177,8 +171,6 @@ static const char *verdict_of(const json_t *facts)
 void dr_certificate_page(const json_t *facts, struct dr_str *out)
 {
     char word[WORD_BYTES];
-    const char *key;
-    json_t *value;
     dr_str_add(out, "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\n"
                     "<title>Certificate of deletion</title>\n<style>\n"
                     "body{font:10pt/1.5 sans-serif;max-width:52em;margin:2em auto;padding:0 1em}\n"
@@ -194,8 +186,7 @@ void dr_certificate_page(const json_t *facts, struct dr_str *out)
                     "</style>\n<h1>Certificate of deletion</h1>\n");
     dr_html_add(out, "p", verdict_of(facts));
     dr_str_add(out, "\n<dl>\n");
-    json_object_foreach((json_t *)facts, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, facts) {
         if (strcmp(key, "result") == 0) { /* it stands above */
             continue;
         }
@@ -324,11 +315,8 @@ enum dr_code dr_certificate_withdraw(struct dr_queue *q, int64_t op_id, struct d
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
-    const char *key;
-    json_t *value;
     size_t count = 0;
-    json_object_foreach(json_array_get(list, row), key, value)
-    {
+    DR_JSON_MEMBERS (key, value, json_array_get(list, row)) {
         if (count < DR_COLUMNS_MAX) {
             (void)add_cell(&cell[count++], value);
         }
@@ -338,11 +326,8 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 
 static void drop_zero_columns(json_t *list)
 {
-    const char *key;
-    json_t *value;
     DR_AUTO(json) json_t *first = json_copy(json_array_get(list, 0));
-    json_object_foreach(first, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, first) {
         bool is_zero = json_is_integer(value);
         for (size_t i = 0; is_zero && i < json_array_size(list); i++) {
             is_zero = dr_json_get_integer(json_array_get(list, i), key) == 0;
@@ -357,11 +342,8 @@ static void drop_zero_columns(json_t *list)
 static void print_list(const char *name, json_t *list, struct dr_str *out)
 {
     struct dr_column column[DR_COLUMNS_MAX];
-    const char *key;
-    json_t *value;
     size_t count = 0;
-    json_object_foreach(json_array_get(list, 0), key, value)
-    {
+    DR_JSON_MEMBERS (key, value, json_array_get(list, 0)) {
         if (count < DR_COLUMNS_MAX) {
             column[count++] = (struct dr_column){.head = key, .is_number = json_is_integer(value)};
         }
@@ -393,11 +375,8 @@ json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
 
 void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)
 {
-    const char *key;
-    json_t *value;
     dr_str_addf(out, "%s\n", verdict_of(verdict));
-    json_object_foreach(verdict, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, verdict) {
         if (json_array_size(value) > 0) {
             print_list(key, value, out);
         } else if (strcmp(key, "stores_result") == 0) {
@@ -418,8 +397,6 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, st
 {
     char word[WORD_BYTES];
     struct dr_err ignored = {0};
-    const char *key;
-    json_t *value;
     DR_AUTO(json) json_t *facts = NULL;
     if (dr_certificate_read(q, op_id, &facts, &ignored) != DR_OK || facts == NULL) {
         return false;
@@ -430,8 +407,7 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, st
     } else {
         dr_str_addf(out, "%s/%s\n", dr_queue_data_dir(q), name_of(op_id, "html", word));
     }
-    json_object_foreach(facts, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, facts) {
         if (!with_zeros && is_routine(facts, key)) {
             continue;
         }

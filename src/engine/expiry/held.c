@@ -52,8 +52,7 @@ enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *
 json_int_t dr_erasure_count_at(const json_t *facts, const char *place, const char *count)
 {
     json_int_t sum = 0;
-    for (size_t i = 0; i < dr_json_get_length(facts, "places"); i++) {
-        const json_t *row = json_array_get(json_object_get(facts, "places"), i);
+    DR_JSON_EACH (row, json_object_get(facts, "places")) {
         sum += dr_json_has_text(row, "place", place) ? dr_json_get_integer(row, count) : 0;
     }
     return sum;

@@ -127,13 +127,10 @@ static bool take_hash(void *arg, const char *value, size_t bytes)
 
 static void index_people(struct comparison *c, const char *key)
 {
-    const char *name = NULL;
-    json_t *value = NULL;
     (void)json_object_clear(c->index);
     dr_copy_text(c->key, sizeof c->key, key);
     for (size_t i = 0; i < json_array_size(c->people); i++) {
-        json_object_foreach(json_array_get(c->people, i), name, value)
-        {
+        DR_JSON_MEMBERS (name, value, json_array_get(c->people, i)) {
             json_t *set = member_of(c->index, name, strlen(name), json_object);
             c->has_failed |= erasure_json_value(value, take_hash, c) &&
                              json_array_append_new(member_of(set, c->hash, DIGITS, json_array),
@@ -297,17 +294,14 @@ static bool read_entry(json_t *entry, struct dr_erasure_draft *out)
 {
     json_int_t n[5] = {0};
     const char *key = NULL;
-    const char *name = NULL;
     json_t *places = NULL;
     json_t *hashes = NULL;
-    json_t *all = NULL;
     bool is_valid = json_unpack(entry, "{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o}", "people", &n[0],
                                 "received_ms", &n[1], "due_ms", &n[2], "done_ms", &n[3], "final_ms",
                                 &n[4], "key", &key, "places", &places, "hashes", &hashes) == 0 &&
                     n[0] >= 0 && n[3] > 0 && n[4] >= n[3] && strlen(key) == DR_HASH_KEY_BYTES - 1 &&
                     is_hexadecimal(key, 1) && json_is_array(places) && json_is_object(hashes);
-    json_object_foreach(hashes, name, all)
-    {
+    DR_JSON_MEMBERS (name, all, hashes) {
         is_valid = is_valid && (strcmp(name, ERASURE_OTHERS) == 0
                                     ? json_is_object(all)
                                     : is_hexadecimal(json_string_value(all), DIGITS));

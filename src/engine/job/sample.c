@@ -257,8 +257,7 @@ static json_t *sample_json(struct dr_sample *s)
     for (; s->taken > s->count; s->taken--) {
         cut_biggest_group(s->groups);
     }
-    for (size_t i = 0; i < json_array_size(s->groups); i++) {
-        const json_t *group = json_array_get(s->groups, i);
+    DR_JSON_EACH (group, s->groups) {
         const json_t *rows = json_object_get(group, "rows");
         json_t *table = json_incref(json_object_get(group, "table"));
         dr_json_put(&table, "rows", json_integer((json_int_t)json_array_size(rows)));

@@ -132,11 +132,8 @@ static enum dr_code fill_copy_location(const struct dr_queue *q, const struct co
                                        struct dr_err *err)
 {
     char path[DR_REPOSITORY_NAME_BYTES];
-    const char *id;
-    json_t *row;
     bool is_confirmed = s->confirmed == NULL;
-    json_object_foreach(s->rows, id, row)
-    {
+    DR_JSON_MEMBERS (id, row, s->rows) {
         (void)snprintf(path, sizeof path, FOLDER "%s.%s", dr_queue_installation(q), id);
         if (!dr_set_has_text(&s->sizes, path + strlen(FOLDER))) {
             DR_AUTO(free) char *text = dr_json_text_in_order(row);

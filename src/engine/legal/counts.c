@@ -135,8 +135,7 @@ static enum dr_code check_holds(struct check *c, struct dr_err *err)
 {
     DR_AUTO(json) json_t *active = NULL;
     DR_TRY(list_active(c->queue, &active, err));
-    for (size_t i = 0; i < json_array_size(active); i++) {
-        const json_t *one = json_array_get(active, i);
+    DR_JSON_EACH (one, active) {
         const struct dr_legal_hold *hold = find_hold(c->store, one);
         c->name = dr_json_get_text(one, "name");
         c->tag = dr_json_get_text(one, "mark");
@@ -255,8 +254,7 @@ enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out
         const enum dr_code rc = dr_queue_load_document(q, DR_DOCUMENT_LEGAL_HOLDS, &saved, err);
         DR_TRY(rc == DR_INPUT ? DR_OK : rc); /* a damaged document is written anew */
     }
-    for (size_t i = 0; i < json_array_size(active); i++) {
-        const json_t *one = json_array_get(active, i);
+    DR_JSON_EACH (one, active) {
         json_t *state = json_object();
         (void)json_object_update(state, json_object_get(saved, dr_json_get_text(one, "mark")));
         const char *name = dr_json_get_text(one, "name");

@@ -74,8 +74,7 @@ static void expand(void *arg, const struct dr_legal_row *row)
     if (!json_is_array(json_object_get(whole, "parts"))) {
         x->take(x->arg, row);
     }
-    for (size_t i = 0; i < dr_json_get_length(whole, "parts"); i++) {
-        const json_t *part = json_array_get(json_object_get(whole, "parts"), i);
+    DR_JSON_EACH (part, json_object_get(whole, "parts")) {
         DR_AUTO(free)
         char *name = dr_asprintf("%s/%lld", row->name, dr_json_get_integer(part, "number"));
         x->take(x->arg, &(struct dr_legal_row){name, dr_json_get_string(part, "store"),

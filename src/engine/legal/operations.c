@@ -100,9 +100,7 @@ enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_
 
 static bool was_obeyed(const struct dr_legal_hold *hold, const json_t *summary)
 {
-    const json_t *obeyed = json_object_get(summary, "legal_holds");
-    for (size_t i = 0; i < json_array_size(obeyed); i++) {
-        const json_t *one = json_array_get(obeyed, i);
+    DR_JSON_EACH (one, json_object_get(summary, "legal_holds")) {
         if (dr_json_has_text(one, "name", hold->name) &&
             dr_json_has_text(one, "added_at", hold->added_at)) {
             return true;

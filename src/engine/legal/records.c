@@ -596,11 +596,8 @@ enum dr_code dr_legal_hold_extend(struct dr_queue *q, const char *url, struct dr
                                   struct dr_err *err)
 {
     DR_AUTO(json) json_t *by_name = json_object();
-    const char *name;
-    json_t *selection;
     DR_TRY(dr_queue_legal_holds(q, false, take_person, by_name, err));
-    json_object_foreach(by_name, name, selection)
-    {
+    DR_JSON_MEMBERS (name, selection, by_name) {
         struct dr_err why = {0}; /* its text may name the person */
         const enum dr_code rc =
             is_indirect_in(selection, url) ? extend(q, name, selection, warnings, &why) : DR_OK;

@@ -28,10 +28,7 @@ enum { SECRET_BYTES_MAX = 16 * 1024 };
 static enum dr_code make_headers(json_t *headers, struct dr_arena *a, const char **line,
                                  struct dr_err *err)
 {
-    const char *name;
-    json_t *j;
-    json_object_foreach(headers, name, j)
-    {
+    DR_JSON_MEMBERS (name, j, headers) {
         DR_AUTO(secret) char *loaded = NULL;
         const char *file = dr_json_get_text(j, "file"), *variable = dr_json_get_text(j, "env");
         const char *value = variable != NULL ? getenv(variable) : json_string_value(j);

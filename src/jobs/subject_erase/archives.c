@@ -48,8 +48,7 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
 void subject_add_texts(struct erasure_sets *sets, const char *name, const json_t *texts)
 {
     struct erasure_set *set = erasure_sets_open(sets, name);
-    for (size_t i = 0; i < json_array_size(texts); i++) {
-        const json_t *text = json_array_get(texts, i);
+    DR_JSON_EACH (text, texts) {
         erasure_set_put(set, json_string_value(text), json_string_length(text), 0);
     }
 }
@@ -82,12 +81,9 @@ static void check_parent_keys(struct subject_search *s)
  * unique value is not shared: it was the person's before it was given out again. */
 static bool note_shared(struct subject_search *s, struct subject_archives *a)
 {
-    const char *name;
-    json_t *usable;
     bool is_any = false;
     check_parent_keys(s);
-    json_object_foreach(s->usable, name, usable)
-    {
+    DR_JSON_MEMBERS (name, usable, s->usable) {
         const json_t *all = json_object_get(a->recalled, name);
         DR_AUTO(json) json_t *taken = json_array();
         for (size_t i = 0; i < json_array_size(all); i++) { /* both have the same order */
@@ -179,12 +175,9 @@ static uint64_t count_items(const struct subject_search *s)
 static void mark_found(struct subject_search *s, const json_t *leads)
 {
     const size_t count = json_array_size(s->people);
-    const char *name;
-    json_t *value;
     for (size_t i = 0; i < count; i++) {
         const bool is_new = s->is_on_record == NULL || !s->is_on_record[i];
-        json_object_foreach(json_array_get(s->people, i), name, value)
-        {
+        DR_JSON_MEMBERS (name, value, json_array_get(s->people, i)) {
             s->is_found[i] |=
                 count == 1 || (is_new && json_object_get(leads, json_string_value(value)) != NULL);
         }
@@ -235,8 +228,7 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
 {
     const char *key = site->table->column[site->table->key.at[0]].name;
     DR_AUTO(sets) struct erasure_sets times = {0};
-    for (size_t n = 0; n < json_array_size(site->rows); n++) {
-        const json_t *row = json_array_get(site->rows, n);
+    DR_JSON_EACH (row, site->rows) {
         const char *id = dr_json_get_text(row, key);
         if (id != NULL && joined_at(site, row) > oldest) {
             erasure_set_put(erasure_sets_open(&times, key), id, strlen(id),

@@ -80,8 +80,7 @@ static void add_items(struct subject_search *s, const struct subject_site *site,
     const struct dr_subject_place *p = site->place;
     DR_AUTO(json)
     json_t *jobs = subject_jobs(s, site, site->near_misses > 0 ? SUBJECT_ERASE : SUBJECT_READ);
-    for (size_t i = 0; i < json_array_size(jobs); i++) {
-        const json_t *job = json_array_get(jobs, i);
+    DR_JSON_EACH (job, jobs) {
         json_t *hold =
             json_pack("{s:O*, s:O*, s:O*, s:O*}", "filter", json_object_get(job, "filter"), "keys",
                       json_object_get(job, "keys"), "match", json_object_get(job, "match"),

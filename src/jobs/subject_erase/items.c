@@ -228,8 +228,7 @@ static bool has_texts(const struct subject_site *site)
 {
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const json_t *tuples = site->values[i].tuples;
-        for (size_t n = 0; n < json_array_size(tuples); n++) {
-            const json_t *tuple = json_array_get(tuples, n);
+        DR_JSON_EACH (tuple, tuples) {
             const char *text = json_string_value(json_array_get(tuple, 0));
             if (json_array_size(tuple) > 1 || text[strspn(text, "0123456789")] != '\0') {
                 return true;

@@ -170,11 +170,8 @@ static size_t weigh(const struct writer *w, const json_t *tuple)
         bytes += (json_dumpb(value, NULL, 0, JSON_ENCODE_ANY) + PUNCTUATION) * (has_forms ? 4 : 1);
         bytes += has_forms && i > 0 ? CONDITION_BYTES : 0;
     }
-    const char *path;
-    json_t *spellings;
     size_t most = w->site->place->elements != NULL ? 3 : 1; /* its filter repeats them */
-    json_object_foreach(w->site->spellings, path, spellings)
-    {
+    DR_JSON_MEMBERS (path, spellings, w->site->spellings) {
         most = json_array_size(spellings) > most ? json_array_size(spellings) : most;
     }
     return bytes * most;
@@ -186,11 +183,8 @@ static json_t *mask_json(const struct writer *w, const struct dr_subject_selecti
     const struct dr_sql_table *t = w->site->table;
     const uint32_t count =
         sel->lookup != NULL ? dr_subject_count_varying(sel->lookup) : sel->column_count;
-    const char *name;
-    json_t *mask;
     json_t *own = json_object();
-    json_object_foreach((json_t *)(w->site->is_mention ? w->site->place->mask : NULL), name, mask)
-    {
+    DR_JSON_MEMBERS (name, mask, (w->site->is_mention ? w->site->place->mask : NULL)) {
         for (uint32_t i = 0; i < count; i++) {
             const char *field = sel->lookup != NULL ? sel->lookup->term[i].field : sel->column[i];
             if (t != NULL ? dr_sql_table_column(t, field) == dr_sql_table_column(t, name)

@@ -34,11 +34,8 @@ enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_s
 static enum dr_code check_note(const json_t *job, const json_t *people, struct dr_err *err)
 {
     const char *note = dr_json_get_text(job, "note");
-    const char *name;
-    json_t *value;
     for (size_t i = 0; note != NULL && i < json_array_size(people); i++) {
-        json_object_foreach(json_array_get(people, i), name, value)
-        {
+        DR_JSON_MEMBERS (name, value, json_array_get(people, i)) {
             if (json_string_length(value) >= TELLING_DIGITS_MIN &&
                 strcasestr(note, json_string_value(value)) != NULL) {
                 return dr_fail(err, DR_INPUT,

@@ -77,12 +77,9 @@ json_t *subject_masks_resolve(struct subject_search *s, const struct subject_sit
 
 bool subject_is_mask(const struct subject_search *s, const char *text)
 {
-    const char *name;
-    json_t *mask;
     bool is_mask = dr_mask_is_token(text, strlen(text));
     for (uint32_t i = 0; i < s->map->place_count; i++) {
-        json_object_foreach((json_t *)s->map->place[i]->mask, name, mask)
-        {
+        DR_JSON_MEMBERS (name, mask, s->map->place[i]->mask) {
             DR_AUTO(str) struct dr_str pattern = {0};
             const char *own = template_of(mask);
             if (own[0] == text[0] ||

@@ -74,8 +74,7 @@ static void leave_out(struct subject_search *s, struct subject_site *site,
     path = c != NULL
                ? dr_arena_printf(s->arena, "%s%s", c->name, path + strnlen(path, strlen(c->name)))
                : path;
-    for (size_t i = 0; i < json_array_size(site->items); i++) {
-        json_t *item = json_array_get(site->items, i);
+    DR_JSON_EACH (item, site->items) {
         is_found |= remove_path(json_object_get(item, member), path) || remove_path(item, path);
     }
     if (is_found) {

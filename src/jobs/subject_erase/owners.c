@@ -284,12 +284,9 @@ static bool fits_parent(const struct edge *e, const json_t *tuple)
 
 static void note_owner(struct subject_search *s, struct edge *e, const json_t *parent, json_t *who)
 {
-    const char *value;
-    json_t *ignored;
     DR_AUTO(json) json_t *values = json_object();
     subject_combine(s, parent, e->to, e->count, values);
-    json_object_foreach(values, value, ignored)
-    {
+    DR_JSON_MEMBERS (value, ignored, values) {
         subject_put(s, e->owners, value, json_incref(who));
     }
 }
@@ -421,14 +418,11 @@ static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, 
         v->own = distance < v->own ? distance : v->own;
         return;
     }
-    const char *value;
-    json_t *ignored;
     DR_AUTO(json) json_t *values = json_object();
     if (meets_conditions(j->search, e, row)) {
         subject_combine(j->search, row, e->from, e->count, values);
     }
-    json_object_foreach(values, value, ignored)
-    {
+    DR_JSON_MEMBERS (value, ignored, values) {
         if (e->parent == NULL && json_object_get(e->owners, value) == NULL &&
             !subject_is_placeholder(value)) {
             subject_put(j->search, e->owners, value, json_string_nocheck(value));

@@ -158,8 +158,6 @@ static void add_together(struct recorder *r, const json_t *items)
 static struct erasure_fields *list_cleared(struct dr_arena *a, const struct subject_site *site,
                                            struct erasure_fields *match)
 {
-    const char *masked;
-    json_t *ignored;
     struct erasure_fields *clears = erasure_fields_create(a);
     DR_EACH_FIELD (f, match) {
         const char *name = f->path;
@@ -169,9 +167,8 @@ static struct erasure_fields *list_cleared(struct dr_arena *a, const struct subj
             (site->root != site || json_object_get(site->place->mask, name) != NULL)) {
             erasure_put(a, clears, name, NULL)->flag = true;
         }
-        json_object_foreach(site->table == NULL ? (json_t *)site->place->mask : NULL, masked,
-                            ignored)
-        {
+        DR_JSON_MEMBERS (masked, ignored,
+                         site->table == NULL ? (json_t *)site->place->mask : NULL) {
             if (strcmp(name, masked) != 0 && subject_is_within(name, masked)) {
                 erasure_put(a, clears, name, NULL)->bytes = strlen(masked) + 1;
             }
@@ -353,8 +350,7 @@ static void add_identities(struct recorder *r, const struct subject_site *site,
 static void add_creations(struct recorder *r, const struct subject_site *site)
 {
     const char *key = site->table->column[site->table->key.at[0]].name;
-    for (size_t i = 0; i < json_array_size(site->rows); i++) {
-        const json_t *row = json_array_get(site->rows, i);
+    DR_JSON_EACH (row, site->rows) {
         if (dr_erasure_add_creation(dr_json_get_text(row, key), dr_json_get_text(row, site->joined),
                                     &r->text)) {
             erasure_set_add(erasure_sets_open(&r->record.bound, site->name), r->text.data);
@@ -460,10 +456,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
 /* What others have too does not identify anybody. */
 static void drop_shared(struct recorder *r)
 {
-    const char *name;
-    json_t *values;
-    json_object_foreach(r->search->shared_values, name, values)
-    {
+    DR_JSON_MEMBERS (name, values, r->search->shared_values) {
         struct erasure_set *own = erasure_sets_find(&r->record.identifiers, name);
         DR_EACH_MEMBER (value, own) {
             if (json_object_get(values, value.text) != NULL || subject_is_placeholder(value.text)) {

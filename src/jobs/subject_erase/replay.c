@@ -182,16 +182,13 @@ static bool has_only_identities(json_t *values)
 static void take_people(struct subject_search *s, struct subject_erasure *e, const json_t *found)
 {
     DR_AUTO(set) struct dr_set seen = {0};
-    json_t *value;
-    const char *name;
     for (size_t n = 0, count = json_array_size(found); n < 2 * count; n++) {
         json_t *values = json_array_get(found, n < count ? n : n - count);
         const size_t before = seen.count;
         if ((json_object_size(values) > 1) != (n < count) || !has_only_identities(values)) {
             continue;
         }
-        json_object_foreach(values, name, value)
-        {
+        DR_JSON_MEMBERS (name, value, values) {
             (void)dr_set_add_text(
                 &seen, dr_arena_printf(s->arena, "%s=%s", name, json_string_value(value)));
         }
@@ -203,16 +200,12 @@ static void take_people(struct subject_search *s, struct subject_erasure *e, con
 
 static void take_found(struct subject_search *s, struct subject_erasure *e, const json_t *found)
 {
-    const char *name;
-    json_t *value;
     take_people(s, e, found);
-    for (size_t i = 0; i < json_array_size(found); i++) {
-        json_t *values = json_array_get(found, i);
+    DR_JSON_EACH (values, found) {
         if (has_only_identities(values)) {
             continue;
         }
-        json_object_foreach(values, name, value)
-        {
+        DR_JSON_MEMBERS (name, value, values) {
             subject_push(s, subject_member(e->known, name, json_array), json_incref(value));
         }
     }

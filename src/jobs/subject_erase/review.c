@@ -14,13 +14,10 @@ enum { FIELDS_MAX = 2000, TABLES_SHOWN = 5 };
 // NOLINTNEXTLINE(misc-no-recursion)
 void subject_review_see(struct subject_site *site, const char *path, json_t *value)
 {
-    const char *key;
-    json_t *member;
     for (size_t i = 0; i < json_array_size(value); i++) {
         subject_review_see(site, path, json_array_get(value, i));
     }
-    json_object_foreach(value, key, member)
-    {
+    DR_JSON_MEMBERS (key, member, value) {
         DR_AUTO(free) char *inner = dr_asprintf("%s%s%s", path, path[0] != '\0' ? "." : "", key);
         subject_review_see(site, key[0] == '$' ? path : inner, key[0] == '$' ? NULL : member);
     }

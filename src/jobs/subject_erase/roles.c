@@ -46,10 +46,7 @@ static bool is_null_mask(const json_t *mask)
 
 bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k)
 {
-    const char *name;
-    json_t *mask;
-    json_object_foreach((json_t *)(site->is_listed ? site->place->mask : NULL), name, mask)
-    {
+    DR_JSON_MEMBERS (name, mask, (site->is_listed ? site->place->mask : NULL)) {
         if (is_null_mask(mask) && has_column(site->table, k, name)) {
             return true;
         }
@@ -363,19 +360,15 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
-    const char *name;
-    json_t *mask;
     bool only_mentions = p->mask != NULL && p->elements == NULL &&
                          (p->reason == NULL || p->mentions != NULL) && site->wanted.count == 0 &&
                          json_array_size(p->owners) == 0;
-    json_object_foreach((json_t *)p->mask, name, mask)
-    {
+    DR_JSON_MEMBERS (name, mask, p->mask) {
         only_mentions = only_mentions && is_null_mask(mask) && is_mentioning_field(s, site, name);
     }
     for (uint32_t i = 0; only_mentions && i < p->lookup_count; i++) {
         only_mentions = false;
-        json_object_foreach((json_t *)p->mask, name, mask)
-        {
+        DR_JSON_MEMBERS (name, mask, p->mask) {
             only_mentions = only_mentions || has_field(site, &p->lookup[i], name);
         }
     }

@@ -658,14 +658,11 @@ void subject_rows_follow(struct subject_search *s, const struct subject_site *ro
 /* Jobs compare exactly, so the spellings that were found join the values. */
 static void add_spellings(struct query *q, json_t *tuples)
 {
-    const char *id;
-    json_t *tuple;
     for (size_t i = 0; q->compared_count == 1 && i < json_array_size(tuples); i++) {
         (void)json_object_del(q->spellings,
                               json_string_value(json_array_get(json_array_get(tuples, i), 0)));
     }
-    json_object_foreach(q->spellings, id, tuple)
-    {
+    DR_JSON_MEMBERS (id, tuple, q->spellings) {
         subject_push(q->search, tuples, json_incref(tuple));
     }
     json_decref(q->spellings);

@@ -148,8 +148,7 @@ static enum dr_code add_child(struct certifier *c, const json_t *step, const str
     const enum dr_code rc = dr_certificate_read(c->queue, child->id, &own, c->err);
     const json_t *tables = json_object_get(own, "tables");
     json_int_t rest = (json_int_t)child->items_done;
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        const json_t *table = json_array_get(tables, i);
+    DR_JSON_EACH (table, tables) {
         const json_t *other =
             json_object_get(json_object_get(step, "tables"), dr_json_get_text(table, "table"));
         c->cleared += dr_json_get_integer(table, "changed");
@@ -214,8 +213,7 @@ static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_e
     if (left == NULL) {
         return dr_fail(err, DR_CORRUPT, "the result of step %" PRId64 " is missing", step_id);
     }
-    for (size_t i = 0; i < dr_json_get_length(left, "unreviewed"); i++) {
-        json_t *row = json_array_get(json_object_get(left, "unreviewed"), i);
+    DR_JSON_EACH (row, json_object_get(left, "unreviewed")) {
         bool is_known = false;
         for (size_t k = 0; k < json_array_size(c->unreviewed); k++) {
             is_known |= json_equal(json_array_get(c->unreviewed, k), row);
@@ -237,8 +235,7 @@ static bool is_listed(const struct certifier *c, const json_t *store, const json
 {
     const json_t *lists[] = {c->found, c->unsearched, c->partly, c->unreviewed};
     for (size_t k = 0; k < sizeof lists / sizeof lists[0]; k++) {
-        for (size_t i = 0; i < json_array_size(lists[k]); i++) {
-            const json_t *row = json_array_get(lists[k], i);
+        DR_JSON_EACH (row, lists[k]) {
             const char *database = dr_json_get_text(row, "database");
             DR_AUTO(json)
             json_t *own = json_sprintf("%s%s%s", dr_or_empty(database), database != NULL ? "." : "",
@@ -352,8 +349,7 @@ static const char *result_with_kept(const json_t *facts, bool is_all_email)
 static const char *doubt_of(const struct certifier *c, const json_t *facts)
 {
     bool is_all_kept = true, is_all_email = true;
-    for (size_t i = 0; i < json_array_size(c->found); i++) {
-        const json_t *row = json_array_get(c->found, i);
+    DR_JSON_EACH (row, c->found) {
         is_all_kept = is_all_kept && dr_json_get_flag(row, "kept");
         is_all_email =
             is_all_email && strcmp(dr_json_get_text(row, "holds"), SUBJECT_ADDRESSES) == 0;
@@ -526,8 +522,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     const int64_t first_search = c->lease->step_id - dr_json_get_integer(command, "searches");
     const int64_t first = first_search - (int64_t)json_array_size(steps);
     struct dr_erasure record;
-    for (size_t i = 0; i < json_array_size(c->sites); i++) {
-        const json_t *site = json_array_get(c->sites, i);
+    DR_JSON_EACH (site, c->sites) {
         dr_json_push(&c->places,
                      row_json(dr_json_get_text(site, "place"), dr_json_get_text(site, "store")));
     }

@@ -30,8 +30,7 @@ static bool has_two_types(const struct subject_site *site)
 {
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
-        for (size_t n = 0; n < json_array_size(site->values[i].tuples); n++) {
-            const json_t *tuple = json_array_get(site->values[i].tuples, n);
+        DR_JSON_EACH (tuple, site->values[i].tuples) {
             for (size_t k = 0; k < json_array_size(tuple); k++) {
                 if (l->term[k].field != NULL && l->term[k].type == DR_SUBJECT_ANY &&
                     dr_parse_i64(json_string_value(json_array_get(tuple, k)), &(int64_t){0})) {

@@ -480,10 +480,7 @@ static void add_known(struct maker *m)
 {
     const char *source = m->lookup->source != NULL ? m->lookup->source->name : "";
     const size_t len = strlen(source);
-    const char *name;
-    json_t *values;
-    json_object_foreach((json_t *)m->search->known, name, values)
-    {
+    DR_JSON_MEMBERS (name, values, m->search->known) {
         if (len == 0 || (strncmp(name, source, len) == 0 && name[len] == '.')) {
             DR_AUTO(json) json_t *item = json_pack("{s:O}", name + len + (len > 0), values);
             if (subject_have(m->search, item != NULL) && add_item(m, item)) {

@@ -31,11 +31,8 @@ enum { NARROWED_VALUES_MAX = 20 };
 
 static bool meets(struct verifier *v, json_t *when, const json_t *item)
 {
-    const char *field;
-    json_t *value;
     size_t met = 0;
-    json_object_foreach(when, field, value)
-    {
+    DR_JSON_MEMBERS (field, value, when) {
         DR_AUTO(json) json_t *texts = json_array();
         bool is_equal = false;
         subject_extract(&v->memory, item, field, texts);
@@ -216,10 +213,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 {
     struct verifier *v = arg;
     const struct dr_value *cell = value + v->current->probe_count;
-    const char *name;
-    json_t *text;
-    json_object_foreach(v->current->conditions, name, text)
-    {
+    DR_JSON_MEMBERS (name, text, v->current->conditions) {
         text = cell->type == DR_V_INT ? json_integer(cell->i)
                : cell->type == DR_V_TEXT || cell->type == DR_V_BLOB
                    ? json_stringn_nocheck(cell->len > 0 ? cell->data : "", cell->len)
@@ -255,16 +249,13 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
 {
     const struct target *t = v->current;
-    const char *name;
-    json_t *ignored;
     DR_AUTO(str) struct dr_str sql = {0};
     for (size_t i = 0; i < t->probe_count; i++) {
         const struct probe *probe = &t->probe[i];
         add_column(i > 0 ? ", " : "SELECT ", probe->column,
                    probe->is_binary ? as_it_is : dialect_of(v)->read, &sql);
     }
-    json_object_foreach(v->current->conditions, name, ignored)
-    {
+    DR_JSON_MEMBERS (name, ignored, v->current->conditions) {
         add_column(", ", name, as_it_is, &sql);
     }
     for (size_t i = 0; i < json_array_size(t->mapped.id_columns); i++) {
@@ -579,13 +570,10 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
                          .content_types = json_object(),
                          .result = json_pack("{s:[], s:[], s:[]}", "still_found", "not_searched",
                                              "partly_searched")};
-    const char *name;
-    json_t *member;
     dr_fault_point("subject.searching");
     parse_command(&v, command);
     enum dr_code rc = v.command.is_sql ? dr_sqldb_open_any(v.command.store, &v.db, err) : DR_OK;
-    json_object_foreach(v.command.databases, name, member)
-    {
+    DR_JSON_MEMBERS (name, member, v.command.databases) {
         if (rc != DR_OK) {
             break;
         }

@@ -19,8 +19,7 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
         !dr_guess_is_id_of(identity, dr_json_get_string(table, "name"))) {
         return false;
     }
-    for (size_t i = 0; i < json_array_size(v->tables); i++) {
-        const json_t *other = json_array_get(v->tables, i);
+    DR_JSON_EACH (other, v->tables) {
         const char *name = dr_json_get_string(other, "name");
         if (!dr_guess_is_id_of(identity, name) || !dr_guess_contains_people(name) ||
             dr_guess_is_membership(other)) {

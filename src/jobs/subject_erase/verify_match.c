@@ -149,8 +149,7 @@ bool verify_contains(struct verifier *v, const struct probe *probe, const char *
 void verify_fold_values(struct verifier *v, struct value_kind *kind, const json_t *values)
 {
     json_t *set = kind->set = json_object();
-    for (size_t i = 0; i < json_array_size(values); i++) {
-        json_t *value = json_array_get(values, i);
+    DR_JSON_EACH (value, values) {
         dr_unicode_fold(json_string_value(value), json_string_length(value), &v->folded);
         if (subject_ok(&v->memory) && v->folded.len > 0) {
             subject_put(&v->memory, set, v->folded.data, json_incref(value));

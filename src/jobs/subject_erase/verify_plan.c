@@ -88,13 +88,10 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
 static void add_kinds(struct planner *p)
 {
     struct subject_search *s = p->search;
-    const char *path;
-    json_t *ignored;
     for (uint32_t i = 0; i < s->map->identity_count; i++) {
         (void)add_kind(p, NULL, s->map->identity[i]);
     }
-    json_object_foreach(s->other_addresses, path, ignored)
-    {
+    DR_JSON_MEMBERS (path, ignored, s->other_addresses) {
         json_t *kind = member(p->kinds, SUBJECT_ADDRESSES);
         subject_put(s, member(kind, "values"), path, json_true());
     }

@@ -91,10 +91,7 @@ static enum dr_code check_map(const struct dr_command_call *c, const json_t *job
 static enum dr_code check_keys(const struct dr_command_call *c, const char *kind, const char *scope,
                                const json_t *object, struct dr_err *err)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)object, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, object) {
         struct dr_access_rule rule;
         char what[WHAT_BYTES], inner[WHAT_BYTES];
         (void)(strcmp(scope, "job") == 0 ? dr_access_find_key(kind, key, &rule)

@@ -204,14 +204,11 @@ static void compare_url(struct comparison *x, const char *url, const json_t *sto
 
 static void compare_texts(struct comparison *x, json_t *j)
 {
-    const char *key;
-    json_t *value;
     compare_url(x, json_string_value(j), NULL);
     for (size_t i = 0; i < json_array_size(j); i++) {
         compare_texts(x, json_array_get(j, i));
     }
-    json_object_foreach(j, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, j) {
         compare_texts(x, value);
     }
 }
@@ -349,14 +346,11 @@ static enum dr_code check_reach(const struct dr_command_call *c, const char *url
                                 enum dr_api_role elsewhere, struct dr_err *err)
 {
     char what[WHAT_BYTES] = "";
-    const char *variable;
-    json_t *ignored;
     if (!r->needs_admin && json_object_size(r->variables) == 0 && elsewhere == DR_ROLE_NONE) {
         return DR_OK;
     }
     const struct comparison x = compare(c->serve, url, r);
-    json_object_foreach(r->variables, variable, ignored)
-    {
+    DR_JSON_MEMBERS (variable, ignored, r->variables) {
         if (!may_use(&x, variable)) {
             (void)snprintf(what, sizeof what,
                            "the URL would use the daemon's %.64s, which is not configured for this "
@@ -386,8 +380,6 @@ static enum dr_code check_server(const struct dr_command_call *c, const char *ur
                                  enum dr_api_role elsewhere, struct dr_err *err)
 {
     DR_AUTO(reach) struct reach r = {0};
-    const char *inner;
-    json_t *ignored;
     DR_TRY(read_reach(url, &r, err));
     if (is_named) {
         (void)json_object_clear(r.variables); /* the login is the store's own */
@@ -395,8 +387,7 @@ static enum dr_code check_server(const struct dr_command_call *c, const char *ur
         DR_TRY(access_check_unnamed(c, "a URL instead of a store's name", err));
     }
     DR_TRY(check_reach(c, url, &r, elsewhere, err));
-    json_object_foreach(r.inner_urls, inner, ignored)
-    {
+    DR_JSON_MEMBERS (inner, ignored, r.inner_urls) {
         DR_TRY(access_check_url(c, inner, DR_ROLE_NONE, err));
     }
     return DR_OK;

@@ -110,8 +110,7 @@ static void mark_relations(struct check *c, const struct site *s, const struct d
 static void mark_roles(struct check *c, const struct site *s, const struct dr_subject_place *p)
 {
     const json_t *links = links_of(table_of(s, p));
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        json_t *link = json_array_get(links, i);
+    DR_JSON_EACH (link, links) {
         bool is_owner = false,
              is_mention = p->owners != NULL || dr_json_get_flag(link, "is_mention");
         for (size_t k = 0; k < json_array_size(columns_of(link)); k++) {
@@ -292,8 +291,7 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
 /* Whether this database of this store has been checked. Notes that it has. */
 static bool is_repeat(struct check *c, const char *url, const char *database)
 {
-    for (size_t i = 0; i < json_array_size(c->seen); i++) {
-        const json_t *seen = json_array_get(c->seen, i);
+    DR_JSON_EACH (seen, c->seen) {
         if (strcmp(json_string_value(json_array_get(seen, 1)), database) == 0 &&
             is_same_store(json_string_value(json_array_get(seen, 0)), url)) {
             return true;
@@ -366,8 +364,7 @@ static enum dr_code check_source(struct check *c, const struct dr_draft_source *
 static void add_rows(struct check *c, const json_t *rows, const char *type, bool fails,
                      const char *what)
 {
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
+    DR_JSON_EACH (row, rows) {
         const char *store = dr_json_get_text(row, "store"), *table = dr_json_get_text(row, "table");
         DR_AUTO(free) char *key = dr_asprintf("%s %s %s", store, database_of(row), table);
         struct dr_str *text = add_finding(c, type, fails, store, database_of(row), table,

@@ -69,8 +69,7 @@ static const json_t *describe_times(struct dr_str *out, const json_t *table)
 {
     const json_t *columns = json_object_get(table, "columns");
     const json_t *best = NULL;
-    for (size_t i = 0; i < json_array_size(columns); i++) {
-        const json_t *column = json_array_get(columns, i);
+    DR_JSON_EACH (column, columns) {
         if (rank(column) > 0) {
             dr_str_add(out, "  #   time: ");
             draft_add_name(out, name_of(column));

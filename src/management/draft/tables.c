@@ -20,8 +20,7 @@ static json_t *find_exactly(const json_t *outline, const char *database, size_t 
     const json_t *tables = json_object_get(outline, "tables");
     const struct dr_sql_traits *sql = draft_store(outline)->sql;
     const bool ignores_case = sql != NULL && sql->ignores_case;
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        json_t *t = json_array_get(tables, i);
+    DR_JSON_EACH (t, tables) {
         if ((ignores_case ? strcasecmp(name_of(t), name) : strcmp(name_of(t), name)) == 0 &&
             strlen(database_of(t)) == database_bytes &&
             memcmp(database_of(t), database, database_bytes) == 0) {
@@ -106,8 +105,7 @@ json_t *draft_column(const json_t *table, const char *name)
 
 bool draft_is_among(const json_t *list, const json_t *item)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *other = json_array_get(list, i);
+    DR_JSON_EACH (other, list) {
         if (other == item || (json_is_string(item) && json_equal(other, item))) {
             return true;
         }
@@ -175,8 +173,7 @@ bool draft_contains_users(const json_t *table)
     const json_t *children = json_object_get(table, "children");
     bool holds = dr_guess_contains_people(name_of(table)) ||
                  dr_outline_has_word(word, "account profile admin staff author");
-    for (size_t i = 0; i < json_array_size(columns); i++) {
-        const json_t *column = json_array_get(columns, i);
+    DR_JSON_EACH (column, columns) {
         const char *name = name_of(column);
         holds =
             holds ||

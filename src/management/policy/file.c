@@ -239,12 +239,9 @@ static int anchor_path(const struct loading *l, json_t *keys, const char *key)
 /* A null takes a default away. NULL if a text is not UTF-8. */
 static json_t *merge_keys(const struct loading *l, json_t *node)
 {
-    const char *key;
-    json_t *value;
     json_t *keys = l->defaults != NULL ? json_deep_copy(l->defaults) : json_object();
     int bad = 0;
-    json_object_foreach(node, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, node) {
         json_t *given = json_object_get(keys, key);
         if (json_is_null(value) && (given != NULL || strcmp(key, "description") == 0)) {
             (void)json_object_del(keys, key);
@@ -309,8 +306,6 @@ static void read_document(struct loading *l)
     struct dr_jr jr;
     const json_t *all = NULL;
     const json_t *ignored = NULL;
-    const char *name;
-    json_t *node;
     dr_jr_init(&jr, dr_yaml_root(l->document), "file", &why);
     if (dr_jr_any(&jr, "policies", true, &ignored) && !json_is_null(ignored)) {
         (void)dr_jr_object(&jr, "policies", true, &all);
@@ -327,8 +322,7 @@ static void read_document(struct loading *l)
         note_mistake(l, NULL, &why);
         return;
     }
-    json_object_foreach((json_t *)all, name, node)
-    {
+    DR_JSON_MEMBERS (name, node, all) {
         read_policy(l, all, name, node);
     }
 }

@@ -17,10 +17,7 @@ enum { ENGINE_BYTES = 32 };
 
 static bool has_any_key(const json_t *job, const char *keys)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)job, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, job) {
         if (dr_is_listed(key, keys)) {
             return true;
         }

@@ -260,10 +260,7 @@ static json_t *brief(const json_t *run)
 static void add_differences(json_t **changed, const json_t *keys, const json_t *before,
                             const json_t *after)
 {
-    const char *key = NULL;
-    const json_t *ignored = NULL;
-    json_object_foreach((json_t *)keys, key, ignored)
-    {
+    DR_JSON_MEMBERS (key, ignored, keys) {
         if (!json_equal(json_object_get(before, key), json_object_get(after, key))) {
             dr_json_put(changed, key,
                         json_pack("{s:o, s:o}", "before", dr_json_share(before, key), "after",
@@ -342,8 +339,7 @@ static enum dr_code add_runs(struct dr_queue *q, struct report *r, struct dr_err
         DR_AUTO(json) json_t *page = NULL;
         DR_TRY(dr_policy_runs(q, &query, &page, err));
         const json_t *runs = json_object_get(page, "runs");
-        for (size_t i = 0; i < json_array_size(runs); i++) {
-            json_t *run = json_array_get(runs, i);
+        DR_JSON_EACH (run, runs) {
             query.before = dr_json_get_integer(run, "id");
             mark_interrupted(q, run);
             if (!(time_of(run, "started_at") > r->to) && !add_run(r, run)) {
@@ -404,10 +400,7 @@ static enum dr_code make_report(struct dr_queue *q, const char *from, const char
     DR_TRY(list_holds(q, r, &holds, err));
     DR_AUTO(json) json_t *gaps = json_array();
     const struct policy_period period = {r->from, r->to, json_array_size(holds) > 0, gaps};
-    const char *name;
-    json_t *entry;
-    json_object_foreach(r->by_name, name, entry)
-    {
+    DR_JSON_MEMBERS (name, entry, r->by_name) {
         DR_TRY(dr_policy_report_gaps(q, &period, entry, err));
         dr_json_increase(r->totals, "missed", dr_json_get_integer(entry, "missed"));
     }

@@ -145,10 +145,7 @@ static void add_policy(struct dr_str *out, const json_t *policy)
     add_text(out, "span", policy, "target");
     add_text(out, "small", policy, "store");
     add_text(out, "small", policy, "selects");
-    const char *child;
-    json_t *action;
-    json_object_foreach(json_object_get(policy, "children"), child, action)
-    {
+    DR_JSON_MEMBERS (child, action, json_object_get(policy, "children")) {
         DR_AUTO(free) char *line = dr_asprintf("with %s (%s)", child, json_string_value(action));
         dr_html_add(out, "small", line);
     }
@@ -219,11 +216,8 @@ static void add_change(struct dr_str *out, const json_t *change)
     dr_str_add(out, "<td>");
     add_text(out, "b", change, "policy");
     for (size_t i = 0; i < 2; i++) {
-        const char *key = NULL;
-        const json_t *pair = NULL;
         dr_str_add(out, "<td>");
-        json_object_foreach(json_object_get(change, "changed"), key, pair)
-        {
+        DR_JSON_MEMBERS (key, pair, json_object_get(change, "changed")) {
             const json_t *value = json_object_get(pair, sides[i]);
             DR_AUTO(free) char *text = dr_json_text_in_order(value);
             dr_html_add(out, "small", key);

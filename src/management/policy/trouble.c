@@ -91,8 +91,7 @@ void dr_policy_metrics(struct dr_queue *q, struct dr_str *out)
                 json_is_string(json_object_get(json_object_get(all, "file"), "error")));
     for (size_t k = 0; json_array_size(list) > 0 && k < sizeof gauges / sizeof gauges[0]; k++) {
         add_head(out, "drover_policy_", gauges[k].name, gauges[k].help);
-        for (size_t i = 0; i < json_array_size(list); i++) {
-            const json_t *policy = json_array_get(list, i);
+        DR_JSON_EACH (policy, list) {
             int64_t value = 0;
             if (!value_of(&gauges[k], policy, &value)) {
                 continue;

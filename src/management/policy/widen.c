@@ -90,10 +90,7 @@ static bool is_same(const json_t *a, const json_t *b, bool keeps_order)
 
 static bool keeps_members(const json_t *before, const json_t *after)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)before, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, before) {
         if (!is_same(value, json_object_get(after, key), true)) {
             return false;
         }
@@ -244,10 +241,7 @@ static bool can_ask(const char *key, const json_t *before, const json_t *after)
 static void compare_keys(json_t *keys, const json_t *before, const json_t *after,
                          struct policy_edit *e)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(keys, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, keys) {
         if (e->scope != POLICY_WIDER && is_key_wider(key, before, after)) {
             e->scope = can_ask(key, before, after) ? POLICY_TO_ASK : POLICY_WIDER;
             e->has_wider_age = e->has_wider_age || dr_age_is_key(key);

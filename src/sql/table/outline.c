@@ -377,8 +377,7 @@ static enum dr_code read_sql(const char *url, const char *database, bool is_meas
                 : dr_sqldb_query(db, table_lists[info->dialect], &schema, 1, take_name, names, err);
     }
     dr_sqldb_catalog_begin();
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const json_t *name = json_array_get(names, i);
+    DR_JSON_EACH (name, names) {
         dr_sqldb_catalog_expect(db, json_string_value(json_array_get(name, 0)),
                                 json_string_value(json_array_get(name, 1)));
     }

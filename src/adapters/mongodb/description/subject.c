@@ -79,10 +79,7 @@ static json_t *candidates_json(const struct dr_subject_probe *probe)
     DR_AUTO(str) struct dr_str text = {0};
     DR_AUTO(json) json_t *list = json_array();
     bool is_any = probe->values == NULL;
-    const char *value;
-    json_t *given;
-    json_object_foreach(probe->values, value, given)
-    {
+    DR_JSON_MEMBERS (value, given, probe->values) {
         int64_t number = 0;
         is_any |= value[0] == '\\'; /* bytes */
         dr_str_clear(&text);

@@ -105,11 +105,8 @@ static bool leads_an_index(const bson_t *indexes, const char *path)
 
 static json_t *columns_of(json_t *fields, const bson_t *indexes)
 {
-    const char *path;
-    json_t *field;
     json_t *columns = json_array();
-    json_object_foreach(fields, path, field)
-    {
+    DR_JSON_MEMBERS (path, field, fields) {
         json_t *column = dr_outline_column(path, json_string_value(json_array_get(field, 0)), true,
                                            leads_an_index(indexes, path),
                                            (unsigned)json_integer_value(json_array_get(field, 1)));

@@ -95,8 +95,7 @@ static enum dr_code find_use(void *spellings, const struct dr_batch *batch, stru
         if (point == NULL) {
             return DR_NOMEM;
         }
-        for (size_t i = 0; i < json_array_size(spellings); i++) {
-            json_t *one = json_array_get(spellings, i);
+        DR_JSON_EACH (one, spellings) {
             if (has_value(json_object_get(point, "payload"), json_string_value(one))) {
                 (void)json_array_set(spellings, 0, one);
                 return DR_STOPPED;
@@ -202,8 +201,7 @@ static void add_relatives(const json_t *reshards, struct dr_set *names)
 {
     for (size_t known = 0; known < names->count;) {
         known = names->count;
-        for (size_t i = 0; i < json_array_size(reshards); i++) {
-            const json_t *reshard = json_array_get(reshards, i);
+        DR_JSON_EACH (reshard, reshards) {
             const char *pair[] = {dr_json_get_text(reshard, "old"),
                                   dr_json_get_text(reshard, "new")};
             for (size_t k = 0; k < 2; k++) {

@@ -30,11 +30,8 @@ void erasure_named_add(json_t *named, const json_t *line)
     DR_AUTO(str) struct dr_str form = {0};
     DR_AUTO(str) struct dr_str values = {0};
     json_t *key = json_object_get(line, "key");
-    const char *column = NULL;
-    json_t *value = NULL;
     dr_str_add(&form, dr_json_get_string(line, "table"));
-    json_object_foreach(key, column, value)
-    {
+    DR_JSON_MEMBERS (column, value, key) {
         dr_str_addf(&form, "\n%s", column);
         if (dr_json_get_text(value, "$blob") != NULL) {
             dr_str_addf(&values, "\\x%s\n", dr_json_get_text(value, "$blob"));
@@ -80,9 +77,7 @@ const json_t *erasure_named_find(json_t *named, struct erasure_item *item)
 
 void erasure_named_add_lost(json_t *named, const json_t *part, const char *member, const char *text)
 {
-    const json_t *lines = json_object_get(part, "lines");
-    for (size_t i = 0; i < json_array_size(lines); i++) {
-        const json_t *line = json_array_get(lines, i);
+    DR_JSON_EACH (line, json_object_get(part, "lines")) {
         if (dr_json_has_text(line, member, text) &&
             json_object_size(json_object_get(line, "key")) > 0) {
             erasure_named_add(named, line);
@@ -129,10 +124,7 @@ static bool is_key(const struct erasure_place *place, const char *path, const js
 {
     json_t *key = json_object_get(line, "key");
     bool is_it = strcasecmp(path, dr_or_empty(place->key)) == 0;
-    const char *column = NULL;
-    json_t *ignored = NULL;
-    json_object_foreach(!is_alone || json_object_size(key) == 1 ? key : NULL, column, ignored)
-    {
+    DR_JSON_MEMBERS (column, ignored, !is_alone || json_object_size(key) == 1 ? key : NULL) {
         is_it |= strcasecmp(path, column) == 0;
     }
     return is_it;

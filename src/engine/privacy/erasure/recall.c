@@ -99,10 +99,7 @@ static json_t *read_key(const struct dr_recall_place *place, struct erasure_item
 
 static bool has_values(const struct tombstones *m, json_t *values)
 {
-    const char *name = NULL;
-    json_t *value = NULL;
-    json_object_foreach(values, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, values) {
         char hash[DR_KEYED_HASH_BYTES];
         erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
         if (!erasure_sets_have(&m->sets, name, hash)) {
@@ -126,10 +123,7 @@ static bool collects(const struct tombstones *m, json_t *key)
 
 static void note_values(struct erasure_sets *sets, json_t *values)
 {
-    const char *name = NULL;
-    json_t *value = NULL;
-    json_object_foreach(values, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, values) {
         erasure_set_add(erasure_sets_open(sets, name), json_string_value(value));
     }
 }
@@ -139,10 +133,7 @@ static void note_values(struct erasure_sets *sets, json_t *values)
 static void note_found(struct dr_recall *r, json_t *fitting)
 {
     DR_AUTO(str) struct dr_str id = {0};
-    const char *name = NULL;
-    json_t *value = NULL;
-    json_object_foreach(fitting, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, fitting) {
         dr_str_addf(&id, "%s\n%s\n", name, json_string_value(value));
     }
     (void)json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting));
@@ -233,11 +224,8 @@ void dr_recall_end_place(struct dr_recall *r)
 
 json_t *dr_recall_result(const struct dr_recall *r)
 {
-    const char *id = NULL;
-    json_t *fitting = NULL;
     json_t *found = json_array();
-    json_object_foreach(r->found, id, fitting)
-    {
+    DR_JSON_MEMBERS (id, fitting, r->found) {
         dr_json_push(&found, json_incref(fitting));
     }
     return json_pack("{s:I, s:I, s:s, s:o}", "erasures", (json_int_t)r->erasures, "spared",
@@ -291,10 +279,7 @@ static void pick_from(const struct tombstones *m, const char *name, bool is_shar
 {
     char hash[DR_KEYED_HASH_BYTES];
     const struct erasure_set *set = erasure_sets_find(is_shared ? &m->shared : &m->sets, name);
-    const char *value = NULL;
-    json_t *ignored = NULL;
-    json_object_foreach(set != NULL ? values : NULL, value, ignored)
-    {
+    DR_JSON_MEMBERS (value, ignored, set != NULL ? values : NULL) {
         if (erasure_set_has(set, erasure_hash(m->stored.key, value, strlen(value), hash)) &&
             (!is_shared || erasure_sets_time(&m->shared, name, hash) == 0)) {
             (void)json_object_set_nocheck(picked, value, json_true());

@@ -77,11 +77,8 @@ static void take_text(void *arg, const char *text)
 static void replace_words(const json_t *words, const char *text, struct dr_str *out)
 {
     while (*text != '\0') {
-        const char *word = NULL;
-        json_t *unused = NULL;
         size_t bytes = 0;
-        json_object_foreach((json_t *)words, word, unused)
-        {
+        DR_JSON_MEMBERS (word, unused, words) {
             bytes = dr_starts_with(text, word) ? strlen(word) : bytes;
         }
         dr_str_addn(out, bytes > 0 ? DR_ERASED_TEXT : text, bytes > 0 ? strlen(DR_ERASED_TEXT) : 1);

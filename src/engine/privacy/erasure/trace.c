@@ -440,10 +440,7 @@ static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
 void erasure_trace_fit(struct tombstones *m, struct erasure_item *item)
 {
     struct exported_value g = {.tombstones = m, .pass = PASS_OWN, .values = item->fitting};
-    const char *name = NULL;
-    json_t *value = NULL;
-    json_object_foreach(item->fitting, name, value)
-    {
+    DR_JSON_MEMBERS (name, value, item->fitting) {
         add_value(&g, name, json_string_value(value), json_string_length(value));
     }
     add_combinations(&g);

@@ -301,8 +301,7 @@ static bool has_text_ids(const json_t *tables)
     bool has = false;
     for (size_t i = 0; !has && i < json_array_size(tables); i++) {
         const json_t *t = json_array_get(tables, i), *columns = json_object_get(t, "columns");
-        for (size_t k = 0; k < json_array_size(columns); k++) {
-            const json_t *c = json_array_get(columns, k);
+        DR_JSON_EACH (c, columns) {
             has |= dr_guess_is_key(t, name_of(c)) && dr_guess_has_class(c, "text id") &&
                    dr_guess_contains_people(name_of(t));
         }
@@ -352,8 +351,7 @@ bool dr_guess_is_membership(const json_t *table)
 {
     const json_t *columns = json_object_get(table, "columns");
     size_t references = 0, people = 0;
-    for (size_t i = 0; i < json_array_size(columns); i++) {
-        const json_t *column = json_array_get(columns, i);
+    DR_JSON_EACH (column, columns) {
         if (dr_guess_is_personal(name_of(table), column)) {
             return false;
         }
@@ -420,8 +418,7 @@ bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, cons
                                  const char *people)
 {
     char buf[DR_GUESS_WORD_BYTES];
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        const json_t *other = json_array_get(tables, i);
+    DR_JSON_EACH (other, tables) {
         if (strcmp(name_of(other), people) == 0 &&
             dr_guess_has_key_name(tables, table, column, other)) {
             return true;

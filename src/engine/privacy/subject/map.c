@@ -372,10 +372,7 @@ static enum dr_code add_place(struct map_reader *r, const json_t *places, const 
 static enum dr_code add_places(struct map_reader *r, const json_t *places,
                                const struct dr_subject_place *parent)
 {
-    const char *name;
-    json_t *node;
-    json_object_foreach((json_t *)places, name, node)
-    {
+    DR_JSON_MEMBERS (name, node, places) {
         DR_TRY(add_place(r, places, name, parent));
     }
     return DR_OK;

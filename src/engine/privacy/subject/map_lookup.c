@@ -265,19 +265,15 @@ static enum dr_code read_constant(struct lookup_reader *l, const json_t *when, c
 static enum dr_code read_fields(struct lookup_reader *l, const json_t *node, const json_t *fields)
 {
     const json_t *when = json_object_get(node, "when");
-    const char *field;
-    json_t *value;
     if (json_object_size(fields) == 0 || (when != NULL && !json_is_object(when))) {
         return dr_yaml_fail(l->reader->document, node,
                             json_object_size(fields) == 0 ? "find" : "when", l->reader->err,
                             "expected fields with their values, such as {user_id: users.id}");
     }
-    json_object_foreach((json_t *)fields, field, value)
-    {
+    DR_JSON_MEMBERS (field, value, fields) {
         DR_TRY(read_term(l, fields, field, value));
     }
-    json_object_foreach((json_t *)when, field, value)
-    {
+    DR_JSON_MEMBERS (field, value, when) {
         DR_TRY(read_constant(l, when, field));
     }
     return DR_OK;
@@ -285,11 +281,8 @@ static enum dr_code read_fields(struct lookup_reader *l, const json_t *node, con
 
 static size_t count_choices(const json_t *when)
 {
-    const char *field;
-    json_t *value;
     size_t count = 1;
-    json_object_foreach((json_t *)when, field, value)
-    {
+    DR_JSON_MEMBERS (field, value, when) {
         count *= count <= CHOICES_MAX && json_array_size(value) > 0 ? json_array_size(value) : 1;
     }
     return count;

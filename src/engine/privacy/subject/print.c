@@ -99,11 +99,8 @@ static bool add_wrapped(const json_t *value, struct dr_str *out)
 
 static void add_fields(const json_t *object, struct dr_str *out)
 {
-    const char *key;
-    json_t *value;
     dr_str_add(out, "<table>");
-    json_object_foreach((json_t *)object, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, object) {
         dr_str_add(out, "<tr>");
         dr_html_add(out, "th", key);
         dr_str_add(out, "<td>");

@@ -120,11 +120,8 @@ void dr_review_add_fields(json_t *scope, const struct dr_subject_place *place,
 
 bool dr_review_covers(const json_t *names, const char *column)
 {
-    const char *name;
-    json_t *ignored;
     bool covers = false;
-    json_object_foreach((json_t *)names, name, ignored)
-    {
+    DR_JSON_MEMBERS (name, ignored, names) {
         const size_t bytes = strlen(name);
         covers |= strncasecmp(name, column, bytes) == 0 &&
                   (column[bytes] == '\0' || column[bytes] == '.');
@@ -233,13 +230,10 @@ static bool describe(const struct comparison *c, const json_t *table, const json
                      struct dr_str *out)
 {
     char parent[NAME_BYTES];
-    size_t i;
-    json_t *link;
     bool refers = false;
     dr_str_add(out, dr_json_get_flag(c->scope, "is_sql") ? dr_json_get_string(column, "class")
                                                          : "field"); /* its type may vary */
-    json_array_foreach(json_object_get(table, "parents"), i, link)
-    {
+    DR_JSON_EACH (link, json_object_get(table, "parents")) {
         const char *name = name_table(c, link, "table", parent);
         DR_AUTO(free)
         char *text = dr_asprintf(REFERS "%s (%s%s)", name,
@@ -258,10 +252,7 @@ static bool describe(const struct comparison *c, const json_t *table, const json
 
 static bool sounds_personal(const struct comparison *c, const json_t *table, const json_t *column)
 {
-    size_t i;
-    json_t *other;
-    json_array_foreach(c->tables, i, other)
-    {
+    DR_JSON_EACH (other, c->tables) {
         if (dr_json_get_flag(other, "is_reached") &&
             dr_guess_refers_to(column, dr_json_get_string(other, "name"))) {
             return true;

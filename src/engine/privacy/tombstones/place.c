@@ -64,10 +64,7 @@ struct erasure_place *erasure_places_add(struct dr_arena *a, struct erasure_plac
 static struct erasure_fields *parse_fields(struct dr_arena *a, json_t *object)
 {
     struct erasure_fields *list = erasure_fields_create(a);
-    const char *path;
-    json_t *value;
-    json_object_foreach(object, path, value)
-    {
+    DR_JSON_MEMBERS (path, value, object) {
         struct erasure_field *f = erasure_put(a, list, path, json_string_value(value));
         f->bytes = (size_t)json_integer_value(value);
         f->flag = json_is_true(value);

@@ -104,8 +104,6 @@ static json_t *times_json(const struct erasure_sets *sets)
  */
 static char *sets_text(const struct erasure_sets *sets, json_t *others)
 {
-    const char *name = NULL;
-    json_t *part = NULL;
     DR_AUTO(json) json_t *packed = json_object();
     DR_AUTO(str) struct dr_str all = {0};
     DR_EACH_SET (set, sets) {
@@ -115,8 +113,7 @@ static char *sets_text(const struct erasure_sets *sets, json_t *others)
         }
         dr_json_put(&packed, set->name, json_string(dr_str_text(&all)));
     }
-    json_object_foreach(others, name, part)
-    {
+    DR_JSON_MEMBERS (name, part, others) {
         if (json_object_size(part) > 0) {
             dr_json_put(&packed, ERASURE_OTHERS, json_incref(others));
         }

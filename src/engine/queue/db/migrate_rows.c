@@ -90,10 +90,7 @@ static void take_column(struct queue_statement *st, void *arg)
 /* Points *v at `text` if anything is replaced. */
 static void replace(const json_t *replacements, struct dr_value *v, struct dr_str *text)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)replacements, key, value)
-    {
+    DR_JSON_MEMBERS (key, value, replacements) {
         const char *rest = v->data;
         if (strstr(rest, key) == NULL) {
             continue;

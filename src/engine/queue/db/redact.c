@@ -81,11 +81,8 @@ static enum dr_code run_redact(struct dr_queue *q, struct queue_job *job, struct
         "UPDATE steps SET cursor=NULL WHERE " QUEUE_STEPS_OF_1 " AND cursor IS NOT NULL";
     static const char done[] = "UPDATE operations SET redacted_at=? WHERE id=?";
     const struct redact_work *w = job->arg;
-    const char *word = NULL;
-    json_t *unused = NULL;
     DR_TRY(dr_q_run(&q->w, err, cursors, "i", w->op_id));
-    json_object_foreach((json_t *)w->words, word, unused)
-    {
+    DR_JSON_MEMBERS (word, unused, w->words) {
         DR_TRY(replace_word(q, w->op_id, word, err));
     }
     return dr_q_run(&q->w, err, done, "ii", w->at, w->op_id);

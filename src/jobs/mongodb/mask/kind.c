@@ -52,11 +52,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
     DR_AUTO(json) json_t *extra = s->extra == NULL ? NULL : json_loads(s->extra, 0, NULL);
-    const char *name = NULL;
-    json_t *facts = NULL;
     DR_TRY(dr_mongodb_purge_resolve(r, s, err));
-    json_object_foreach(json_object_get(json_object_get(extra, "selection"), "facts"), name, facts)
-    {
+    DR_JSON_MEMBERS (name, facts, json_object_get(json_object_get(extra, "selection"), "facts")) {
         const char *field = dr_json_get_text(facts, "absent_field");
         if (field != NULL) {
             dr_warn(r->warnings, DR_WARN_NOT_FOUND,

@@ -172,8 +172,7 @@ static void advance(struct family_run *r, size_t count)
 static uint64_t count_frame(struct family_run *r)
 {
     uint64_t deleted = 0;
-    for (size_t i = 0; i < json_array_size(r->frame.sections); i++) {
-        const json_t *section = json_array_get(r->frame.sections, i);
+    DR_JSON_EACH (section, r->frame.sections) {
         const char *table = dr_json_get_text(section, "shown");
         bool is_deleted = json_object_get(section, "reset") == NULL;
         json_t **counts = is_deleted ? &r->state.deleted : &r->state.changed;
