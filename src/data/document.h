@@ -22,7 +22,7 @@ struct dr_document_ops {
     bool (*add_json)(const void *document, size_t bytes, struct dr_str *out);
     bool (*add_id_json)(const void *document, size_t bytes, struct dr_str *out);
 
-    /* Appends the canonical key of a document's _id; see docs/reference/archive-format.md. False
+    /* Appends the canonical key of a document's _id; see archive/rows/README.md. False
      * likewise. */
     bool (*add_key)(const void *document, size_t bytes, struct dr_str *out);
     /* The same for the _id of the file that a chunk belongs to. */

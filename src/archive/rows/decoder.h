@@ -24,7 +24,7 @@ struct rows_decoder {
 
     /* Appends the item's canonical key: equal bytes for keys that the store takes as equal. False
      * if the item is malformed. The writer calls it for every item, so it must be fast. Its hash is
-     * stored in the frame's index: describe the bytes in docs/reference/archive-format.md, and
+     * stored in the frame's index: describe the bytes in archive/rows/README.md, and
      * never change them. */
     bool (*add_key)(const struct dr_archive_item *item, struct dr_str *out);
     /* Adds every canonical key that a typed key may mean, such as 42 and "42". DR_INPUT in one

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes and reads a frame's index: its time, its runs, and a Bloom filter of its keys.
- * docs/reference/archive-format.md has the bytes. One thread per indexer. */
+ * archive/rows/README.md has the bytes. One thread per indexer. */
 #include "archive/rows/index.h"
 
 #include <string.h>
