@@ -355,8 +355,10 @@ static struct dr_value make_mask(struct masking *m, const struct sql_item *item,
         return item->value[c->pair];
     }
     const char *text = make_text(m, item, c);
-    return text == NULL ? (struct dr_value){.type = DR_V_NULL}
-                        : (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
+    if (text == NULL) {
+        return (struct dr_value){.type = DR_V_NULL};
+    }
+    return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
 }
 
 enum cell_state { CELL_ORIGINAL, CELL_MASKED, CELL_OVERWRITTEN };

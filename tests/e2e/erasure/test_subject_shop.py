@@ -583,7 +583,8 @@ def a_hold_on_a_person_covers_every_store_until_its_release(shop):
         shop.postgres.sql(f"INSERT INTO orders VALUES ({number}, 4, '{mark(4)}');")
         send("PUT", f"/uploads/receipts/{number}", mark(4).encode())
 
-    (shop.data / "subject-map.yaml").write_text(MAP + '  receipts: {store: "s3://uploads", keys: "receipts/{orders.id}"}')
+    (shop.data / "subject-map.yaml").write_text(
+        MAP + '  receipts: {store: "s3://uploads", keys: "receipts/{orders.id}"}')
     order(1)
     shop.run("legal-hold", "add", "case", f"email={email(4)}", "--note", "x")
     order(2)
