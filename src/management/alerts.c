@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "engine/outside/hook.h"
 #include "management/health.h"
+#include "management/outbox.h"
 
 enum { COUNT_MAX = 1000000000 };
 
@@ -71,11 +71,8 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
     (void)dr_jr_count(&r, "lost_copies", false, 0, COUNT_MAX, &out->lost_copies);
     (void)dr_jr_count(&r, "lost_archives", false, 0, COUNT_MAX, &out->lost_archives);
     (void)dr_jr_count(&r, "policies", false, 0, COUNT_MAX, &out->policies);
-    (void)dr_jr_string(&r, "webhook", false, &out->webhook);
-    (void)dr_jr_string(&r, "command", false, &out->command);
     (void)dr_jr_duration(&r, "repeat", false, &out->repeat_ms);
-    DR_TRY(dr_jr_finish(&r));
-    return dr_hook_check("alerts", out->webhook, out->command, err);
+    return dr_outbox_read_hooks(&r, "alerts", &out->hooks, err);
 }
 
 /* --- judging -----------------------------------------------------------------------------------

@@ -18,8 +18,7 @@ struct memory {
 };
 
 struct dr_alerter {
-    struct dr_alert_rules rules; /* its texts point to the copies below */
-    char *webhook, *command;
+    struct dr_alert_rules rules;
     struct dr_queue *queue;
     char host[HOST_BYTES];
     struct dr_log *log;
@@ -27,6 +26,11 @@ struct dr_alerter {
     struct dr_outbox outbox;
     bool is_unsaved;
 };
+
+static bool has_hook(const struct dr_alerter *a)
+{
+    return a->rules.hooks.webhook != NULL || a->rules.hooks.command != NULL;
+}
 
 /* --- what was sent --- */
 
@@ -133,7 +137,7 @@ static void note(struct dr_alerter *a, struct memory *m, const struct dr_alert *
                alert->is_firing ? "alert" : "alert is over", "alert=%s value=%g limit=%g text=%s",
                alert->name, alert->value, alert->limit, alert->text);
     }
-    if ((a->webhook != NULL || a->command != NULL) && must_report(a, m, alert->is_firing, now) &&
+    if (has_hook(a) && must_report(a, m, alert->is_firing, now) &&
         dr_outbox_add(&a->outbox, alert_json(a, alert, now), NULL) == DR_OK) {
         m->reported = alert->is_firing ? now : 0;
         a->is_unsaved = true;
@@ -169,15 +173,6 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
 
 /* --- the alerter --- */
 
-static void copy_rules(struct dr_alerter *a, const struct dr_alert_rules *rules)
-{
-    a->rules = *rules;
-    a->webhook = rules->webhook == NULL ? NULL : dr_strdup(rules->webhook);
-    a->command = rules->command == NULL ? NULL : dr_strdup(rules->command);
-    a->rules.webhook = a->webhook;
-    a->rules.command = a->command;
-}
-
 void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, struct dr_log *log,
                        struct dr_alerter **out)
 {
@@ -188,8 +183,8 @@ void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, s
     if (gethostname(a->host, sizeof a->host - 1) != 0) {
         dr_copy_text(a->host, sizeof a->host, "?");
     }
-    copy_rules(a, rules);
-    dr_outbox_init(&a->outbox, a->webhook, a->command, "alert", log);
+    a->rules = *rules;
+    dr_outbox_init(&a->outbox, &rules->hooks, "alert", log);
     name_memory(a);
     load_memory(a);
     *out = a;
@@ -199,8 +194,6 @@ void dr_alerter_destroy(struct dr_alerter *a)
 {
     if (a != NULL) {
         dr_outbox_fini(&a->outbox);
-        dr_free(a->webhook);
-        dr_free(a->command);
         dr_free(a);
     }
 }

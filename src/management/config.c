@@ -130,8 +130,13 @@ static void remove_comments(json_t *config)
     }
 }
 
-static enum dr_code check_schedules(const json_t *config, struct dr_err *err)
+static enum dr_code check_schedules(const json_t *config, const char *name, struct dr_err *err)
 {
+    static const char *const sections[] = {"alerts", "notify"};
+    for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
+        json_t *headers = json_object_get(json_object_get(config, sections[i]), "headers");
+        DR_TRY(dr_hook_check_headers(sections[i], name, headers, err));
+    }
     DR_TRY(dr_scheduler_check(config, err));
     return dr_notifier_check(config, err);
 }
@@ -193,7 +198,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
         DR_TRY(check_defaults(c, name, err));
     }
     c->threads = (uint32_t)threads;
-    const enum dr_code rc = schedule != NULL ? check_schedules(c->json, err) : DR_OK;
+    const enum dr_code rc = schedule != NULL ? check_schedules(c->json, name, err) : DR_OK;
     if (rc == DR_INPUT) {
         dr_wrap(err, "%s", name);
     }

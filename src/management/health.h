@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/str.h"
+#include "engine/outside/hook.h"
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
 #include "obs/log.h"
@@ -122,8 +123,7 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
     uint64_t lost_copies;      /* 1; shards that lack a copy, likewise */
     uint64_t lost_archives;    /* 1; operations whose archive is damaged, likewise */
     uint64_t policies;         /* 1; policies with the same trouble, likewise */
-    const char *webhook;       /* URL: POST of the JSON below; NULL: none */
-    const char *command;       /* program run with the JSON on standard input; NULL: none */
+    struct dr_hook hooks;      /* the webhook and the command that get the JSON below */
     uint64_t repeat_ms;        /* interval between repeats: 3,600,000 */
 };
 /* From the configuration's "alerts" object; DR_INPUT with the key. The strings are borrowed. */

@@ -41,26 +41,20 @@ struct dr_notifier {
     pthread_t thread;
 };
 
-static enum dr_code read_hooks(const json_t *config, const char **webhook_out,
-                               const char **command_out, struct dr_err *err)
+static enum dr_code read_hooks(const json_t *config, struct dr_hook *out, struct dr_err *err)
 {
     struct dr_jr r;
     const json_t *section = json_object_get(config, "notify");
-    *webhook_out = *command_out = NULL;
     if (section == NULL) {
         return DR_OK;
     }
     dr_jr_init(&r, section, "notify", err);
-    (void)dr_jr_string(&r, "webhook", false, webhook_out);
-    (void)dr_jr_string(&r, "command", false, command_out);
-    DR_TRY(dr_jr_finish(&r));
-    return dr_hook_check("notify", *webhook_out, *command_out, err);
+    return dr_outbox_read_hooks(&r, "notify", out, err);
 }
 
 enum dr_code dr_notifier_check(const json_t *config, struct dr_err *err)
 {
-    const char *webhook, *command;
-    return read_hooks(config, &webhook, &command, err);
+    return read_hooks(config, &(struct dr_hook){0}, err);
 }
 
 /* False: try again later. A damaged record is not worth waiting for. */
@@ -359,9 +353,9 @@ static void destroy(struct dr_notifier *n)
 
 static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr_err *err)
 {
-    const char *webhook, *command;
-    DR_TRY(read_hooks(config, &webhook, &command, err));
-    dr_outbox_init(&n->outbox, webhook, command, "notification", n->log);
+    struct dr_hook hooks = {0};
+    DR_TRY(read_hooks(config, &hooks, err));
+    dr_outbox_init(&n->outbox, &hooks, "notification", n->log);
     n->since = dr_queue_now(n->queue);
     n->term = dr_queue_is_shared(n->queue)
                   ? 0

@@ -4,17 +4,28 @@
 
 #include "base/backoff.h"
 #include "base/mem.h"
-#include "engine/outside/hook.h"
 
 enum { SEND_MS_MAX = 10000 };
 
 static const char *const ways[DR_OUTBOX_HOOKS] = {"webhook", "command"};
 
-void dr_outbox_init(struct dr_outbox *o, const char *webhook, const char *command, const char *what,
+enum dr_code dr_outbox_read_hooks(struct dr_jr *r, const char *section, struct dr_hook *out,
+                                  struct dr_err *err)
+{
+    (void)dr_jr_string(r, "webhook", false, &out->webhook);
+    (void)dr_jr_object(r, "headers", false, &out->headers);
+    (void)dr_jr_string(r, "command", false, &out->command);
+    DR_TRY(dr_jr_finish(r));
+    return dr_hook_check(section, out->webhook, out->command, err);
+}
+
+void dr_outbox_init(struct dr_outbox *o, const struct dr_hook *hooks, const char *what,
                     struct dr_log *log)
 {
-    *o = (struct dr_outbox){
-        .hook = {{.target = webhook}, {.target = command}}, .what = what, .log = log};
+    *o = (struct dr_outbox){.hook = {{.target = hooks->webhook}, {.target = hooks->command}},
+                            .headers = hooks->headers,
+                            .what = what,
+                            .log = log};
     dr_outbox_load(o, NULL);
 }
 
@@ -68,8 +79,11 @@ static void deliver(struct dr_outbox *o, int i, const struct dr_delivery *d)
 {
     static const struct dr_backoff backoff = {.first_ms = 1000, .max_ms = 60000};
     struct dr_outbox_hook *h = &o->hook[i];
-    const struct dr_hook hook = {
-        .webhook = i == 0 ? h->target : NULL, .command = h->target, .timeout_ms = DR_HOOK_MS};
+    const struct dr_hook hook = {.webhook = i == 0 ? h->target : NULL,
+                                 .command = h->target,
+                                 .headers = o->headers,
+                                 .hides_reply = o->headers != NULL, /* it may quote them */
+                                 .timeout_ms = DR_HOOK_MS};
     const dr_mono_ms until = dr_mono_now() + SEND_MS_MAX;
     while (json_array_size(h->unsent) > 0 && dr_mono_now() < until &&
            (d->may_send == NULL || d->may_send(d->arg))) {

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "engine/outside/hook.h"
 #include "obs/log.h"
 
 enum { DR_OUTBOX_HOOKS = 2, DR_OUTBOX_MESSAGES_MAX = 500 };
@@ -17,12 +18,16 @@ struct dr_outbox {
         uint32_t failures;
         dr_mono_ms retry_at;
     } hook[DR_OUTBOX_HOOKS];
-    const char *what; /* "alert", for the log */
+    const json_t *headers; /* of the webhook, as in struct dr_hook; borrowed */
+    const char *what;      /* "alert", for the log */
     struct dr_log *log;
 };
 
-/* Borrows all arguments. `webhook` and `command` may be NULL. */
-void dr_outbox_init(struct dr_outbox *o, const char *webhook, const char *command, const char *what,
+/* Reads "webhook", "headers" and "command", which are the last keys of the `section`. */
+DR_MUST enum dr_code dr_outbox_read_hooks(struct dr_jr *r, const char *section, struct dr_hook *out,
+                                          struct dr_err *err);
+/* Borrows what its arguments point to. `hooks` may have a webhook, a command, both or neither. */
+void dr_outbox_init(struct dr_outbox *o, const struct dr_hook *hooks, const char *what,
                     struct dr_log *log);
 void dr_outbox_fini(struct dr_outbox *o);
 /* Reads and writes the keys "webhook" and "command" of a document. Storing returns 0, or -1 if a

@@ -148,7 +148,7 @@ static struct mouth *make_mouth(void)
     (void)snprintf(m->command, sizeof m->command, "%s %s $HOME;x", m->script, m->message_text);
     write_script(m, "#!/bin/sh\n{ cat; echo \" $2\"; } >> \"$1\"\n");
     dr_alert_rules_default(&m->rules);
-    m->rules.command = m->command;
+    m->rules.hooks.command = m->command;
     return m;
 }
 
@@ -316,8 +316,8 @@ static void a_webhook_gets_the_alert_and_is_tried_again_until_it_takes_it(void *
     struct mouth *m = make_mouth();
     start_server(&s);
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/hook?token=geheim", (unsigned)s.port);
-    m->rules.command = NULL;
-    m->rules.webhook = url;
+    m->rules.hooks.command = NULL;
+    m->rules.hooks.webhook = url;
     restart(m);
     s.status = 500;
     see(m, 2000);

@@ -38,6 +38,7 @@ config:
       description: where to send notifications
       properties: &hooks
         webhook: {<<: *text, description: receives the JSON in a POST request}
+        headers: &headers {<<: *object, description: 'of a webhook; each is a text, or has env or file and perhaps a prefix'}
         command: {<<: *text, description: receives the JSON on standard input; it is split at spaces and run without a shell}
     outside:
       <<: *object
@@ -48,7 +49,7 @@ config:
           webhook: {<<: *text, description: receives the identifiers in a POST request}
           command: {<<: *texts, description: a program and its arguments; it receives the identifiers on standard input}
           task: {<<: *text, description: what a person has to do}
-          headers: {<<: *object, description: 'of a webhook; each is a text, or has env or file and perhaps a prefix'}
+          headers: *headers
           timeout: {<<: *span, description: of one call (default 30s)}
     alerts:
       <<: *closed
