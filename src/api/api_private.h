@@ -96,8 +96,9 @@ struct dr_api {
     pthread_mutex_t scrape; /* gauges are set and printed by one request at a time */
     struct {                /* the queue's rollbacks that are already counted */
         uint64_t begun, failed;
-        dr_wall_ms ended_at; /* those that ended until then are in the histogram */
-    } counted;               /* under `scrape` */
+        dr_wall_ms ended_at;      /* those that ended until then are in the histogram */
+    } counted;                    /* under `scrape` */
+    struct dr_str policy_metrics; /* as last read; under `scrape` */
 };
 
 /* --- one request ---------------------------------------------------------------------------------

@@ -346,13 +346,7 @@ static enum dr_code see_rollbacks(struct dr_api *api, struct dr_err *err)
 
 static double count_of(const struct dr_health_report *r, const char *type)
 {
-    double count = 0;
-    for (uint32_t i = 0; i < r->count; i++) {
-        if (strcmp(r->finding[i].type, type) == 0) {
-            count += (double)r->finding[i].count;
-        }
-    }
-    return count;
+    return (double)dr_health_count(r, type, true);
 }
 
 /* From the queue alone: a scrape does not wait for nodes. */
@@ -381,30 +375,39 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
 }
 
 /* Under api->scrape. */
-static enum dr_code scrape(struct dr_call *c, bool was_ready, struct dr_err *err)
+static enum dr_code read_state(struct dr_api *api, struct dr_err *err)
 {
-    struct dr_api *api = c->api;
     DR_AUTO(free) struct sums *s = dr_calloc(1, sizeof *s);
+    struct dr_str policies = {0};
     DR_TRY(dr_each_op(api->serve->queue, add_op, s, err));
     DR_TRY(set_health(api, err));
     set_gauges(api->metrics, s);
-    set_gauge(api->metrics, &is_ready_now, NULL, was_ready ? 1 : 0);
-    set_gauge(api->metrics, &build, DROVER_VERSION, 1);
-    set_gauge(api->metrics, &started, NULL, (double)api->started_at / 1000.0);
-    dr_metrics_text(api->metrics, &c->text);
-    dr_policy_metrics(api->serve->queue, &c->text);
-    c->content_type = "text/plain; version=0.0.4; charset=utf-8";
+    dr_policy_metrics(api->serve->queue, &policies);
+    if (policies.len > 0) {
+        dr_str_fini(&api->policy_metrics);
+        api->policy_metrics = policies;
+    }
     return DR_OK;
 }
 
+/* Without the state, the numbers keep their last values, so that no rule stops firing. */
 enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
 {
     char why[DR_REASON_BYTES];
     struct dr_api *api = c->api;
-    const bool was_ready = is_ready(api, why, sizeof why);
-    c->error_source = DR_AT_DATA;
+    bool can_work = is_ready(api, why, sizeof why);
     (void)pthread_mutex_lock(&api->scrape);
-    const enum dr_code rc = scrape(c, was_ready, err);
+    if (read_state(api, err) != DR_OK) {
+        dr_log_err(api->serve->log, DR_LOG_WARN, "the metrics are not up to date", err);
+        dr_err_clear(err);
+        can_work = false;
+    }
+    set_gauge(api->metrics, &is_ready_now, NULL, can_work);
+    set_gauge(api->metrics, &build, DROVER_VERSION, 1);
+    set_gauge(api->metrics, &started, NULL, (double)api->started_at / 1000.0);
+    dr_metrics_text(api->metrics, &c->text);
+    dr_str_add(&c->text, dr_str_text(&api->policy_metrics));
     (void)pthread_mutex_unlock(&api->scrape);
-    return rc;
+    c->content_type = "text/plain; version=0.0.4; charset=utf-8";
+    return DR_OK;
 }

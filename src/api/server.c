@@ -549,6 +549,7 @@ void dr_api_stop(struct dr_api *api)
     if (api->daemon != NULL) {
         MHD_stop_daemon(api->daemon); /* closes the listening socket as well */
     }
+    dr_str_fini(&api->policy_metrics);
     dr_step_maps_destroy(api->maps);
     dr_timeline_destroy(api->timeline);
     dr_tokens_destroy(api->tokens);

@@ -51,12 +51,18 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
 
 static bool has_broken_clusters(const struct dr_health_report *r)
 {
-    for (uint32_t i = 0; i < r->count; i++) {
-        if (strcmp(r->finding[i].type, "non_primary_clusters") == 0) {
-            return true;
-        }
-    }
-    return false;
+    return dr_health_count(r, "non_primary_clusters", true) > 0;
+}
+
+/* Uses the alerts' limit for stuck operations, so that health fails when the alert fires. */
+static enum dr_code read_health_rules(const struct dr_cli *c, struct dr_health_rules *out,
+                                      struct dr_err *err)
+{
+    struct dr_health_rules configured;
+    DR_TRY(dr_health_rules_of(c->config.json, &configured, err));
+    dr_health_rules_default(out);
+    out->stuck_ms = configured.stuck_ms;
+    return DR_OK;
 }
 
 /* Accepting lets erased people be restored, and a copy remove the archives of its original. */
@@ -79,7 +85,7 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (!recovers && dr_args_has(c->args, "keep")) {
         return dr_fail(err, DR_USAGE, "--keep needs --recover");
     }
-    dr_health_rules_default(&rules);
+    DR_TRY(read_health_rules(c, &rules, err));
     rules.is_scheduled = recovers;
     DR_TRY(dr_cli_queue(c, true, err));
     if (recovers && c->is_yes) {
@@ -110,9 +116,7 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 static enum dr_code rules_of(struct dr_cli *c, struct dr_alert_rules *rules, struct dr_err *err)
 {
-    const json_t *own = json_object_get(c->config.json, "alerts");
-    dr_alert_rules_default(rules);
-    return own == NULL ? DR_OK : dr_alert_rules_parse(own, rules, err);
+    return dr_alert_rules_parse(json_object_get(c->config.json, "alerts"), rules, err);
 }
 
 enum dr_code dr_cli_alerts_rules(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -147,34 +151,54 @@ static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, b
     return c->is_json ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
+static enum dr_code look_for_alerts(struct dr_cli *c, struct dr_health_report *out,
+                                    struct dr_err *err)
+{
+    struct dr_health_rules rules;
+    DR_TRY(read_health_rules(c, &rules, err));
+    rules.is_scheduled = !dr_args_has(c->args, "dry-run");
+    DR_TRY(dr_cli_queue(c, true, err));
+    const enum dr_code rc = dr_health_look(c->queue, context_of(c), &rules, out, err);
+    if (c->served == NULL) {
+        dr_cli_close_folder(c); /* a hook may run drover */
+    }
+    DR_TRY(rc);
+    return dr_cli_queue(c, true, err);
+}
+
+static void send_alerts(struct dr_cli *c, const struct dr_alert_rules *rules, enum dr_code state_rc,
+                        const struct dr_health_report *report)
+{
+    DR_AUTO(health_report) struct dr_health_report host = {0};
+    struct dr_alerter *alerter = dr_alerter_create_for_host(c->data_dir, rules, c->log);
+    dr_health_look_at_host(c->queue, c->data_dir, state_rc, &host);
+    dr_alerter_look(alerter, &host);
+    dr_alerter_destroy(alerter);
+    if (state_rc == DR_OK) {
+        dr_alerter_create(c->queue, rules, c->log, &alerter);
+        dr_alerter_look(alerter, report);
+        dr_alerter_destroy(alerter);
+    }
+}
+
 /* Checks once, sends new and resolved alerts, and prints their state. */
 enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_alert_rules rules;
-    struct dr_health_rules looked;
     DR_AUTO(health_report) struct dr_health_report report = {0};
     struct dr_alert alert[DR_ALERT_COUNT];
-    struct dr_alerter *alerter = NULL;
     bool any = false;
     DR_TRY(rules_of(c, &rules, err));
-    dr_health_rules_default(&looked);
-    looked.is_scheduled = !dr_args_has(c->args, "dry-run");
-    DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(dr_cli_log(c, DR_LOG_WARN, err));
-    looked.stuck_ms = rules.stuck_ms > 0 ? rules.stuck_ms : looked.stuck_ms;
-    DR_TRY(dr_health_look(c->queue, context_of(c), &looked, &report, err));
-    if (c->served == NULL) {
-        dr_cli_close_folder(c); /* a hook may run drover */
+    const enum dr_code rc = look_for_alerts(c, &report, err);
+    /* The log's disk may be the one that has failed. */
+    const enum dr_code log_rc = dr_cli_log(c, DR_LOG_WARN, rc == DR_OK ? err : &(struct dr_err){0});
+    if (!c->is_dry_run && c->served == NULL && rc != DR_STOPPED) { /* a daemon sends its own */
+        send_alerts(c, &rules, rc, &report);
     }
-    DR_TRY(dr_cli_queue(c, true, err));
-    if (!c->is_dry_run && c->served == NULL) { /* a daemon sends them by itself */
-        dr_alerter_create(c->queue, &rules, c->log, &alerter);
-        dr_alerter_look(alerter, &report);
-    }
-    dr_alerts_judge(&rules, &report, alert);
-    const enum dr_code rc = put_alerts(c, alert, &any, err);
-    dr_alerter_destroy(alerter);
     DR_TRY(rc);
+    DR_TRY(log_rc);
+    dr_alerts_judge(&rules, &report, alert);
+    DR_TRY(put_alerts(c, alert, &any, err));
     if (any) {
         *exit_out = DR_EXIT_UNHEALTHY;
     }

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parses alert thresholds, compares them with a health report, and writes them as Prometheus rules.
- * Pure; any thread. */
+/* The table of findings and alerts. Parses the thresholds, compares them with a health report, and
+ * writes them as Prometheus rules. Pure; any thread. */
+#include <assert.h>
 #include <inttypes.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "management/health.h"
+#include "management/health_private.h"
 #include "management/outbox.h"
 
 enum { COUNT_MAX = 1000000000 };
@@ -15,30 +17,123 @@ static const uint64_t half_hour_ms = 30ULL * 60 * 1000;
 static const uint64_t hour_ms = 60ULL * 60 * 1000;
 static const uint64_t rollbacks_min = 2; /* a rate of fewer is meaningless */
 
-/* Each has the name of its finding. */
-static const struct policy_alert {
-    const char *name, *text;
-    const char *rule, *metric, *severity, *summary;
-} policy_alerts[] = {
-    {"wrong_policy_file", "policy file cannot be used", "DroverWrongPolicyFile",
-     "drover_policy_file_wrong", "critical", "The policy file is wrong, so the old policies run"},
-    {"failed_policies", "policies could not be planned", "DroverFailedPolicy",
-     "drover_policy_failed", "warning", "Policy {{ $labels.policy }} could not be planned"},
-    {"silent_policies", "policies have had no success for too long", "DroverSilentPolicy",
-     "drover_policy_silent", "critical",
-     "Policy {{ $labels.policy }} has had no success for too long"},
-    {"overdue_policies", "policies have items that are long overdue", "DroverOverduePolicy",
-     "drover_policy_overdue", "critical",
-     "Policy {{ $labels.policy }} has items that are long overdue"},
-    {"waiting_policies", "policies are waiting for approval", "DroverWaitingPolicy",
-     "drover_policy_waiting", "warning", "Policy {{ $labels.policy }} is waiting for approval"},
-    {"suspended_policies", "policies are suspended", "DroverSuspendedPolicy",
-     "drover_policy_suspended", "warning", "Policy {{ $labels.policy }} is suspended"},
-    {"lagging_policies", "policies are falling behind", "DroverLaggingPolicy",
-     "drover_policy_lagging", "warning", "Policy {{ $labels.policy }} is falling behind"},
+/* An alert with one of the first two fires at its limit, and the others fire above it. */
+enum measure { ISSUES, FINDINGS, FAILURE_RATE, IDLE_SECONDS, ORPHANS, DEPTH, FAILED_LAST_HOUR };
+
+#define LIMIT(field) .limit_offset = offsetof(struct dr_alert_rules, field)
+#define POLICIES(gauge) FINDINGS, LIMIT(policies), .key = "policy", .metric = gauge
+
+/* Every finding has a row, and one that can be an issue has an alert; dr_finding_add asserts both.
+ * Clients may rely on the order, so add new alerts after the others. */
+static const struct check {
+    const char *finding, *alert, *rule;
+    const char *text; /* follows the value */
+    enum measure measure;
+    size_t limit_offset;   /* of a count in the rules; 0: the limit is 1 */
+    const char *key;       /* of the details that the text names */
+    const char *metric;    /* that the rule reads; NULL: drover_alert_firing */
+    const char *hidden_by; /* while this is found, a quiet alert is unknown */
+    bool needs_tables;     /* likewise while the catalog cannot be read */
+    bool is_mild, is_of_host;
+} checks[] = {
+    {NULL, "rollback_failure_rate", "RollbackFailureRate",
+     "of the last day's rollbacks met a step that could not be undone at once",
+     .measure = FAILURE_RATE},
+    {"stuck_operations", "stuck_operations", "StuckOperations",
+     "seconds without progress in an operation", IDLE_SECONDS, .metric = "drover_stuck_operations"},
+    {"orphaned_resources", "orphaned_resources", "OrphanedResources", "resources are left over",
+     ORPHANS, LIMIT(orphans), .metric = "drover_orphans", .needs_tables = true, .is_mild = true},
+    {"high_queue_depth", "queue_depth", "QueueDepth", "steps are waiting or running", DEPTH,
+     LIMIT(queue_depth), .metric = "drover_queue_depth", .is_mild = true},
+    {NULL, "failed_operations", "FailedOperations", "operations failed within the last hour",
+     FAILED_LAST_HOUR, LIMIT(failed_last_hour), .metric = "drover_failed_last_hour"},
+    {"unreachable_nodes", "dead_nodes", "DeadNodes", "nodes of sharded tables do not answer",
+     FINDINGS, LIMIT(dead_nodes)},
+    {"under_replicated", "lost_copies", "LostCopies", "shards have fewer copies than they should",
+     FINDINGS, LIMIT(lost_copies), .needs_tables = true},
+    {"damaged_archives", "lost_archives", "LostArchives",
+     "operations have a damaged or missing archive", LIMIT(lost_archives),
+     .hidden_by = "unreachable_archives"},
+    {"wrong_policy_file", "wrong_policy_file", "WrongPolicyFile", "policy files cannot be used",
+     LIMIT(policy_files), .key = "error", .metric = "drover_policy_file_wrong"},
+    {"failed_policies", "failed_policies", "FailedPolicy", "policies could not be planned",
+     POLICIES("drover_policy_failed"), .is_mild = true},
+    {"silent_policies", "silent_policies", "SilentPolicy",
+     "policies have had no success for too long", POLICIES("drover_policy_silent")},
+    {"overdue_policies", "overdue_policies", "OverduePolicy",
+     "policies have items that are long overdue", POLICIES("drover_policy_overdue")},
+    {"waiting_policies", "waiting_policies", "WaitingPolicy", "policies are waiting for approval",
+     POLICIES("drover_policy_waiting"), .is_mild = true},
+    {"suspended_policies", "suspended_policies", "SuspendedPolicy", "policies are suspended",
+     POLICIES("drover_policy_suspended"), .is_mild = true},
+    {"lagging_policies", "lagging_policies", "LaggingPolicy", "policies are falling behind",
+     POLICIES("drover_policy_lagging"), .is_mild = true},
+    {"shrunken_holds", "shrunken_holds", "ShrunkenHolds", "legal holds have lost items",
+     .key = "hold", .metric = "drover_shrunken_holds", .hidden_by = "uncounted_holds"},
+    {"overdue_erasures", "overdue_erasures", "OverdueErasures",
+     .text = "erasures are overdue, or have an outside party that is late"},
+    {"unreachable_state", "unreachable_state", "UnreachableState", "hosts cannot use the state",
+     .key = "error", .is_of_host = true},
+    {"low_disk_space", "low_disk_space", "LowDiskSpace", "data folders are full", .key = "path",
+     .is_of_host = true},
+    {"failed_operations", "blocked_operations", "BlockedOperations", "operations are blocked",
+     .key = "target"},
+    {"rollback_failures", "rollback_failures", "RollbackFailures", "rollbacks are blocked",
+     .key = "target"},
+    {"incomplete_rollbacks", "incomplete_rollbacks", "IncompleteRollbacks",
+     "rollbacks did not restore everything", .key = "target"},
+    {"owner_missing", "owner_missing", "OwnerMissing", "operations have no process to run them",
+     LIMIT(ownerless), .key = "target"},
+    {"dead_workers", "dead_workers", "DeadWorkers", "workers or daemons have died and left work",
+     .key = "worker"},
+    {"unreachable_archives", "unreachable_archives", "UnreachableArchives",
+     .text = "buckets with archives cannot be read"},
+    {"restored_state", "restored_state", "RestoredState",
+     .text = "restored states have lost erasures"},
+    {"locked_tables", "locked_tables", "LockedTables", "tables are locked by a stopped operation",
+     .key = "table", .needs_tables = true},
+    {"table_mismatch", "table_mismatch", "TableMismatch", "shards differ from the catalog",
+     .hidden_by = "unreachable_nodes"},
+    {"non_primary_clusters", "non_primary_clusters", "NonPrimaryClusters",
+     "clusters of sharded tables need repair", .hidden_by = "unreachable_nodes"},
+    /* These are only warnings. */
+    {.finding = "quarantine"},
+    {.finding = "cleanup_failing"},
+    {.finding = "overdue_archives"},
+    {.finding = "orphaned_archives"},
+    {.finding = "outdated_queue"},
+    {.finding = "locked_archives"},
+    {.finding = "unfinalized_erasures"},
+    {.finding = "uncounted_holds"},
+    {.finding = "detached_partitions"},
+    {.finding = "old_key_versions"},
+    {.finding = "open_access"},
+    {.finding = "unmatched_protect"},
 };
-enum { POLICY_ALERTS = sizeof policy_alerts / sizeof policy_alerts[0] };
-enum { HOLD_ALERT = DR_ALERT_COUNT - 2, FIRST_POLICY_ALERT = HOLD_ALERT - POLICY_ALERTS };
+enum { CHECK_COUNT = sizeof checks / sizeof checks[0] };
+
+const char *dr_finding_type_at(size_t n)
+{
+    for (const struct check *c = checks; c < checks + CHECK_COUNT; c++) {
+        if (c->finding != NULL && n-- == 0) {
+            return c->finding;
+        }
+    }
+    return NULL;
+}
+
+bool dr_finding_is_listed(const char *type, bool is_issue)
+{
+    for (size_t i = 0; i < CHECK_COUNT; i++) {
+        const struct check *c = &checks[i];
+        assert((c->alert != NULL && c->rule != NULL) == (i < DR_ALERT_COUNT));
+        if (c->finding != NULL && strcmp(c->finding, type) == 0) {
+            const bool has_threshold = c->measure == ORPHANS || c->measure == DEPTH;
+            return !is_issue || (c->alert != NULL && !has_threshold);
+        }
+    }
+    return false;
+}
 
 void dr_alert_rules_default(struct dr_alert_rules *r)
 {
@@ -51,6 +146,8 @@ void dr_alert_rules_default(struct dr_alert_rules *r)
                                  .lost_copies = 1,
                                  .lost_archives = 1,
                                  .policies = 1,
+                                 .policy_files = 1,
+                                 .ownerless = 1,
                                  .repeat_ms = hour_ms};
 }
 
@@ -72,6 +169,8 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
     (void)dr_jr_count(&r, "lost_archives", false, 0, COUNT_MAX, &out->lost_archives);
     (void)dr_jr_count(&r, "policies", false, 0, COUNT_MAX, &out->policies);
     (void)dr_jr_duration(&r, "repeat", false, &out->repeat_ms);
+    out->policy_files = out->policies > 0;
+    out->ownerless = out->stuck_ms > 0;
     return dr_outbox_read_hooks(&r, "alerts", &out->hooks, err);
 }
 
@@ -95,193 +194,153 @@ static uint64_t longest_idle_ms(const struct dr_health_report *r)
     return longest;
 }
 
-static struct dr_alert judge_one(const char *name, double value, double limit)
+static double value_of(const struct check *c, const struct dr_health_report *r)
 {
-    return (struct dr_alert){
-        .name = name, .is_firing = limit > 0 && value > limit, .value = value, .limit = limit};
-}
-
-static struct dr_alert judge_finding(const char *name, const struct dr_health_report *r,
-                                     const char *type, uint64_t limit, const char *text)
-{
-    uint64_t count = 0;
-    for (uint32_t i = 0; i < r->count; i++) {
-        count += strcmp(r->finding[i].type, type) == 0 ? r->finding[i].count : 0;
+    const struct dr_queue_facts *n = &r->numbers;
+    switch (c->measure) {
+    case FAILURE_RATE:
+        return n->rollbacks >= rollbacks_min ? (double)n->rollbacks_failed / (double)n->rollbacks
+                                             : 0;
+    case IDLE_SECONDS:
+        return (double)longest_idle_ms(r) / 1000;
+    case ORPHANS:
+        return (double)r->orphans;
+    case DEPTH:
+        return (double)n->depth;
+    case FAILED_LAST_HOUR:
+        return (double)n->failed_last_hour;
+    case ISSUES:
+    case FINDINGS:
+        break;
     }
-    struct dr_alert alert = {.name = name,
-                             .is_firing = limit > 0 && count >= limit,
-                             .value = (double)count,
-                             .limit = (double)limit};
-    (void)snprintf(alert.text, sizeof alert.text, "%" PRIu64 " %s", count, text);
-    return alert;
+    return (double)dr_health_count(r, c->finding, c->measure == FINDINGS);
 }
 
-/* The text names the `key` of as many details as fit. */
-static struct dr_alert judge_named(const char *type, const char *key, const char *text,
-                                   const struct dr_health_report *r, uint64_t limit)
+static double limit_of(const struct check *c, const struct dr_alert_rules *rules)
 {
-    struct dr_alert alert = judge_finding(type, r, type, limit, text);
-    for (uint32_t i = 0; i < r->count; i++) {
+    uint64_t count = 1;
+    if (c->measure == FAILURE_RATE) {
+        return rules->rollback_failure_rate;
+    }
+    if (c->measure == IDLE_SECONDS) {
+        return (double)rules->stuck_ms / 1000;
+    }
+    if (c->limit_offset != 0) {
+        memcpy(&count, (const char *)rules + c->limit_offset, sizeof count);
+    }
+    return (double)count;
+}
+
+/* Appends the `key` of as many details as fit. */
+static void add_names(struct dr_alert *alert, const struct dr_health_report *r, const char *type,
+                      const char *key)
+{
+    char separator = ':';
+    for (uint32_t i = 0; key != NULL && i < r->count; i++) {
         const json_t *details =
             strcmp(r->finding[i].type, type) == 0 ? r->finding[i].details : NULL;
-        for (size_t k = 0; k < json_array_size(details); k++) {
-            const char *name = dr_json_get_text(json_array_get(details, k), key);
-            const size_t used = strlen(alert.text);
-            if (name != NULL && used + strlen(name) + strlen(", ") < sizeof alert.text) {
-                (void)snprintf(alert.text + used, sizeof alert.text - used, "%c %s",
-                               k == 0 ? ':' : ',', name);
+        DR_JSON_EACH (one, details) {
+            const char *name = dr_json_get_text(one, key);
+            const size_t used = strlen(alert->text);
+            if (name != NULL && used + strlen(name) + strlen(", ") < sizeof alert->text) {
+                (void)snprintf(alert->text + used, sizeof alert->text - used, "%c %s", separator,
+                               name);
+                separator = ',';
             }
         }
     }
-    return alert;
 }
 
-static void doubt_unless_firing(struct dr_alert *alert, const char *text)
+/* The finding that kept this check from seeing everything, or NULL. */
+static const char *find_obstacle(const struct check *c, const struct dr_health_report *r)
 {
-    if (!alert->is_firing && alert->limit > 0) {
-        alert->is_unknown = true;
-        dr_copy_text(alert->text, sizeof alert->text, text);
+    if (dr_health_count(r, "unreachable_state", true) > 0) {
+        return "unreachable_state";
     }
+    if (c->needs_tables && r->lacks_tables) {
+        return "unreachable_nodes";
+    }
+    return c->hidden_by != NULL && dr_health_count(r, c->hidden_by, true) > 0 ? c->hidden_by : NULL;
 }
 
 void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_report *r,
                      struct dr_alert alert[DR_ALERT_COUNT])
 {
-    const struct dr_queue_facts *n = &r->numbers;
-    char idle[32];
-    char limit[32];
-    uint64_t idle_ms = longest_idle_ms(r);
-    double rate =
-        n->rollbacks >= rollbacks_min ? (double)n->rollbacks_failed / (double)n->rollbacks : 0;
-    alert[0] = judge_one("rollback_failure_rate", rate, rules->rollback_failure_rate);
-    alert[1] =
-        judge_one("stuck_operations", (double)idle_ms / 1000, (double)rules->stuck_ms / 1000);
-    alert[2] = judge_one("orphaned_resources", (double)r->orphans, (double)rules->orphans);
-    alert[3] = judge_one("queue_depth", (double)n->depth, (double)rules->queue_depth);
-    alert[4] = judge_one("failed_operations", (double)n->failed_last_hour,
-                         (double)rules->failed_last_hour);
-    alert[5] = judge_finding("dead_nodes", r, "unreachable_nodes", rules->dead_nodes,
-                             "nodes of sharded tables do not answer");
-    alert[6] = judge_finding("lost_copies", r, "under_replicated", rules->lost_copies,
-                             "shards have fewer copies than they should");
-    alert[7] = judge_finding("lost_archives", r, "damaged_archives", rules->lost_archives,
-                             "operations have a damaged or missing archive");
-    (void)snprintf(alert[0].text, sizeof alert[0].text,
-                   "%" PRIu64 " of %" PRIu64 " rollbacks of the last 24 hours met a step that "
-                   "could not be undone at once (limit %.1f %%)",
-                   n->rollbacks_failed, n->rollbacks, rules->rollback_failure_rate * 100);
-    (void)snprintf(alert[1].text, sizeof alert[1].text,
-                   "longest time without progress: %s (limit %s)",
-                   idle_ms == 0 ? "none is stuck" : dr_human_ms(idle_ms, idle, sizeof idle),
-                   dr_human_ms(rules->stuck_ms, limit, sizeof limit));
-    (void)snprintf(alert[2].text, sizeof alert[2].text,
-                   "%" PRIu64 " resources are left over (limit %" PRIu64 ")", r->orphans,
-                   rules->orphans);
-    (void)snprintf(alert[3].text, sizeof alert[3].text,
-                   "%" PRIu64 " steps are waiting or running (limit %" PRIu64 ")", n->depth,
-                   rules->queue_depth);
-    (void)snprintf(alert[4].text, sizeof alert[4].text,
-                   "%" PRIu64 " operations failed within the last hour (limit %" PRIu64 ")",
-                   n->failed_last_hour, rules->failed_last_hour);
-    for (int i = 0; i < POLICY_ALERTS; i++) {
-        const bool is_file = i == 0;
-        alert[FIRST_POLICY_ALERT + i] =
-            judge_named(policy_alerts[i].name, is_file ? "error" : "policy", policy_alerts[i].text,
-                        r, is_file ? rules->policies > 0 : rules->policies);
-    }
-    alert[HOLD_ALERT + 1] =
-        judge_finding("overdue_erasures", r, "overdue_erasures", 1,
-                      "erasures are overdue, or have an outside party that is late");
-    alert[HOLD_ALERT] = judge_named("shrunken_holds", "hold", "legal holds have lost items", r, 1);
-    const struct dr_alert uncounted =
-        judge_named("uncounted_holds", "hold", "legal holds could not be counted", r, 1);
-    if (uncounted.is_firing) {
-        doubt_unless_firing(&alert[HOLD_ALERT], uncounted.text);
-    }
-    if (judge_finding("", r, "unreachable_archives", 1, "").is_firing) {
-        doubt_unless_firing(&alert[7], "the archives in a bucket could not be checked");
-    }
-    if (r->lacks_tables) {
-        doubt_unless_firing(&alert[2], "the nodes of sharded tables were not checked");
-        doubt_unless_firing(&alert[6], "the nodes of sharded tables were not checked");
+    for (int i = 0; i < DR_ALERT_COUNT; i++) {
+        const struct check *c = &checks[i];
+        const char *obstacle = find_obstacle(c, r);
+        struct dr_alert *a = &alert[i];
+        *a = (struct dr_alert){.name = c->alert,
+                               .is_of_host = c->is_of_host,
+                               .value = value_of(c, r),
+                               .limit = limit_of(c, rules)};
+        a->is_firing =
+            a->limit > 0 && (c->measure <= FINDINGS ? a->value >= a->limit : a->value > a->limit);
+        a->is_unknown = a->limit > 0 && !a->is_firing && obstacle != NULL;
+        if (a->is_unknown) {
+            (void)snprintf(a->text, sizeof a->text, "not checked, because of %s", obstacle);
+            add_names(a, r, obstacle, c->key);
+        } else if (c->measure <= FINDINGS) {
+            (void)snprintf(a->text, sizeof a->text, "%.0f %s", a->value, c->text);
+            add_names(a, r, c->finding, a->value > 0 ? c->key : NULL);
+        } else {
+            (void)snprintf(a->text, sizeof a->text, "%.*f %s (limit %.10g)",
+                           c->measure == FAILURE_RATE ? 2 : 0, a->value, c->text, a->limit);
+        }
     }
 }
 
 /* --- Prometheus --------------------------------------------------------------------------------
  */
 
-static void add_rule(struct dr_str *out, const char *name, const char *expr, const char *severity,
-                     const char *summary)
+static void add_rule(struct dr_str *out, const struct check *c, double limit)
 {
+    dr_str_addf(out, "      - alert: Drover%s\n        expr: ", c->rule);
+    if (c->measure == FAILURE_RATE) {
+        dr_str_addf(out,
+                    "increase(drover_rollback_failures_total[24h]) / "
+                    "increase(drover_rollbacks_total[24h]) > %g and "
+                    "increase(drover_rollbacks_total[24h]) >= %" PRIu64,
+                    limit, rollbacks_min);
+    } else if (c->metric == NULL) {
+        dr_str_addf(out, "drover_alert_firing{alert=\"%s\"} > 0", c->alert);
+    } else { /* up to IDLE_SECONDS, the metric counts findings */
+        dr_str_addf(out, "%s > %.0f", c->metric, c->measure <= IDLE_SECONDS ? 0 : limit);
+    }
     dr_str_addf(out,
-                "      - alert: %s\n"
-                "        expr: %s\n"
-                "        labels:\n"
+                "\n        labels:\n"
                 "          severity: %s\n"
                 "        annotations:\n"
-                "          summary: \"%s\"\n",
-                name, expr, severity, summary);
+                "          summary: \"",
+                c->is_mild ? "warning" : "critical");
+    if (c->measure <= FINDINGS) {
+        const bool is_policy = c->limit_offset == offsetof(struct dr_alert_rules, policies);
+        dr_str_addf(out, "One or more %s%s\"\n", c->text,
+                    is_policy ? ": {{ $labels.policy }}" : "");
+    } else {
+        dr_str_addf(out, "More than %.10g %s\"\n", limit, c->text);
+    }
 }
 
 void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out)
 {
-    char expr[256];
-    char text[256];
-    char ms[32];
+    /* A daemon cannot report its own absence. The rule needs no name of a scrape job. */
     dr_str_add(out, "# Rules for Prometheus over the metrics of drover serve, made by: drover "
                     "alerts rules\n"
                     "groups:\n"
                     "  - name: drover\n"
-                    "    rules:\n");
-    if (rules->rollback_failure_rate > 0) {
-        (void)snprintf(expr, sizeof expr,
-                       "increase(drover_rollback_failures_total[24h]) / "
-                       "increase(drover_rollbacks_total[24h]) > %g and "
-                       "increase(drover_rollbacks_total[24h]) >= %" PRIu64,
-                       rules->rollback_failure_rate, rollbacks_min);
-        (void)snprintf(text, sizeof text, "More than %g %% of the rollbacks of a day failed",
-                       rules->rollback_failure_rate * 100);
-        add_rule(out, "DroverRollbackFailureRate", expr, "critical", text);
-    }
-    if (rules->stuck_ms > 0) {
-        (void)snprintf(text, sizeof text, "An operation has made no progress for %s",
-                       dr_human_ms(rules->stuck_ms, ms, sizeof ms));
-        add_rule(out, "DroverStuckOperations", "drover_stuck_operations > 0", "critical", text);
-    }
-    if (rules->orphans > 0) {
-        (void)snprintf(expr, sizeof expr, "drover_orphans > %" PRIu64, rules->orphans);
-        add_rule(out, "DroverOrphanedResources", expr, "warning",
-                 "Resources are left over on the nodes of sharded tables");
-    }
-    if (rules->queue_depth > 0) {
-        (void)snprintf(expr, sizeof expr, "drover_queue_depth > %" PRIu64, rules->queue_depth);
-        add_rule(out, "DroverQueueDepth", expr, "warning", "Many steps are waiting in the queue");
-    }
-    if (rules->failed_last_hour > 0) {
-        (void)snprintf(expr, sizeof expr, "drover_failed_last_hour > %" PRIu64,
-                       rules->failed_last_hour);
-        add_rule(out, "DroverFailedOperations", expr, "critical",
-                 "Many operations failed within an hour");
-    }
-    if (rules->dead_nodes > 0) {
-        add_rule(out, "DroverDeadNodes", "drover_alert_firing{alert=\"dead_nodes\"} > 0",
-                 "critical", "A node of a sharded table does not answer");
-    }
-    if (rules->lost_copies > 0) {
-        add_rule(out, "DroverLostCopies", "drover_alert_firing{alert=\"lost_copies\"} > 0",
-                 "critical", "Shards have fewer copies than they should");
-    }
-    if (rules->lost_archives > 0) {
-        add_rule(out, "DroverLostArchives", "drover_alert_firing{alert=\"lost_archives\"} > 0",
-                 "critical", "The archive of an operation is damaged or missing");
-    }
-    add_rule(out, "DroverOverdueErasures", "drover_alert_firing{alert=\"overdue_erasures\"} > 0",
-             "critical", "An erasure or its outside party is overdue");
-    add_rule(out, "DroverShrunkenHolds", "drover_shrunken_holds > 0", "critical",
-             "A legal hold has lost items");
-    for (int i = 0; rules->policies > 0 && i < POLICY_ALERTS; i++) {
-        const struct policy_alert *p = &policy_alerts[i];
-        (void)snprintf(expr, sizeof expr, "%s > 0", p->metric);
-        add_rule(out, p->rule, expr, p->severity, p->summary);
+                    "    rules:\n"
+                    "      - alert: DroverDown\n"
+                    "        expr: drover_ready == 0 or (up == 0 and on (job, instance) "
+                    "max_over_time(drover_ready[7d])) or absent(drover_ready)\n"
+                    "        for: 3m\n"
+                    "        labels:\n"
+                    "          severity: critical\n"
+                    "        annotations:\n"
+                    "          summary: \"A daemon is gone or is not ready\"\n");
+    for (const struct check *c = checks; c < checks + DR_ALERT_COUNT; c++) {
+        if (limit_of(c, rules) > 0) {
+            add_rule(out, c, limit_of(c, rules));
+        }
     }
 }

@@ -1,30 +1,45 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Puts an alert into the outbox when it begins, lasts or ends, and remembers that. One thread per
  * alerter. */
+#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/mem.h"
+#include "base/words.h"
 #include "engine/queue/documents.h"
 #include "management/health.h"
 #include "management/outbox.h"
 
-enum { HOST_BYTES = 128 };
+enum { HOST_BYTES = 128, HOST_RECORD_BYTES = 4096 };
+
+static const char host_record[] = "host-alerts.json";
+
+static const struct dr_metric_family alert_firing = {
+    .name = "drover_alert_firing",
+    .help = "1 while a threshold is crossed.",
+    .type = DR_METRIC_GAUGE,
+    .label_count = 1,
+    .label = {"alert"},
+};
 
 struct memory {
-    const char *name;
+    const char *name;    /* NULL: the other alerter sends it */
     dr_wall_ms since;    /* firing since; 0: not firing */
     dr_wall_ms reported; /* when it was last put into the outbox as firing; 0: it is not */
 };
 
 struct dr_alerter {
     struct dr_alert_rules rules;
-    struct dr_queue *queue;
+    struct dr_queue *queue; /* NULL for the alerts of the host */
+    const char *data_dir;
     char host[HOST_BYTES];
     struct dr_log *log;
     struct memory memory[DR_ALERT_COUNT];
     struct dr_outbox outbox;
-    bool is_unsaved;
+    bool is_unsaved, has_save_failed;
 };
 
 static bool has_hook(const struct dr_alerter *a)
@@ -34,23 +49,13 @@ static bool has_hook(const struct dr_alerter *a)
 
 /* --- what was sent --- */
 
-static struct memory *remember(struct dr_alerter *a, const char *name)
-{
-    for (int i = 0; i < DR_ALERT_COUNT; i++) {
-        if (strcmp(a->memory[i].name, name) == 0) {
-            return &a->memory[i];
-        }
-    }
-    return NULL;
-}
-
 static void name_memory(struct dr_alerter *a)
 {
     struct dr_alert alert[DR_ALERT_COUNT];
     const struct dr_health_report nothing = {.is_healthy = true};
     dr_alerts_judge(&a->rules, &nothing, alert);
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
-        a->memory[i].name = alert[i].name;
+        a->memory[i].name = alert[i].is_of_host == (a->queue == NULL) ? alert[i].name : NULL;
     }
 }
 
@@ -72,11 +77,15 @@ static void load_memory(struct dr_alerter *a)
 {
     struct dr_err err = {0};
     DR_AUTO(json) json_t *j = NULL;
-    if (dr_queue_load_document(a->queue, DR_DOCUMENT_ALERTS, &j, &err) != DR_OK) {
+    const enum dr_code rc = a->queue != NULL
+                                ? dr_queue_load_document(a->queue, DR_DOCUMENT_ALERTS, &j, &err)
+                                : dr_document_load(a->data_dir, host_record, &j, &err);
+    a->is_unsaved = a->queue == NULL && j == NULL; /* reserves its space while there is some */
+    if (rc != DR_OK) {
         dr_log_err(a->log, DR_LOG_WARN, "cannot read the record of sent alerts", &err);
     }
     for (struct memory *m = a->memory; j != NULL && m < a->memory + DR_ALERT_COUNT; m++) {
-        const json_t *one = json_object_get(json_object_get(j, "alerts"), m->name);
+        const json_t *one = json_object_get(json_object_get(j, "alerts"), dr_or_empty(m->name));
         const json_t *reported = json_object_get(one, "reported");
         m->since = dr_json_get_integer(one, "since");
         m->reported = reported != NULL ? json_integer_value(reported) : reported_in_version_1(one);
@@ -86,24 +95,49 @@ static void load_memory(struct dr_alerter *a)
     }
 }
 
+/* The text is padded and overwritten in place, which needs no free space. */
+static enum dr_code save_host_record(const struct dr_alerter *a, const char *text,
+                                     struct dr_err *err)
+{
+    int fd = -1;
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", a->data_dir, host_record);
+    DR_AUTO(free) char *padded = dr_asprintf("%-*s", HOST_RECORD_BYTES, text);
+    DR_TRY(dr_dir_make(a->data_dir, err));
+    DR_TRY(dr_file_open(path, O_WRONLY | O_CREAT, &fd, err));
+    enum dr_code rc = dr_file_write_all(fd, path, padded, strlen(padded), err);
+    if (rc == DR_OK && ftruncate(fd, (off_t)strlen(padded)) != 0) {
+        rc = dr_fail_errno(err, errno, "truncate", path);
+    }
+    (void)close(fd);
+    return rc;
+}
+
 static void save_memory(struct dr_alerter *a)
 {
     struct dr_err err = {0};
     DR_AUTO(json) json_t *j = json_pack("{s:i, s:{}}", "v", 2, "alerts");
     int bad = dr_outbox_store(&a->outbox, j);
     for (const struct memory *m = a->memory; m < a->memory + DR_ALERT_COUNT; m++) {
+        if (m->name == NULL) {
+            continue;
+        }
         bad |= json_object_set_new(json_object_get(j, "alerts"), m->name,
                                    json_pack("{s:I, s:I}", "since", (json_int_t)m->since,
                                              "reported", (json_int_t)m->reported));
     }
     DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(j);
-    enum dr_code rc = text == NULL
-                          ? dr_fail_text(&err)
-                          : dr_queue_save_document(a->queue, DR_DOCUMENT_ALERTS, text, &err);
-    if (rc != DR_OK) {
+    enum dr_code rc = DR_OK;
+    if (text == NULL) {
+        rc = dr_fail_text(&err);
+    } else if (a->queue != NULL) {
+        rc = dr_queue_save_document(a->queue, DR_DOCUMENT_ALERTS, text, &err);
+    } else if (has_hook(a)) {
+        rc = save_host_record(a, text, &err);
+    }
+    if (rc != DR_OK && !a->has_save_failed) {
         dr_log_err(a->log, DR_LOG_WARN, "cannot save the record of sent alerts", &err);
     }
-    a->is_unsaved = false;
+    a->is_unsaved = a->has_save_failed = rc != DR_OK;
 }
 
 /* --- sending --- */
@@ -114,7 +148,7 @@ static json_t *alert_json(const struct dr_alerter *a, const struct dr_alert *ale
     return json_pack("{s:s, s:s, s:f, s:f, s:s, s:s, s:s, s:s}", "alert", alert->name, "state",
                      alert->is_firing ? "firing" : "resolved", "value", alert->value, "limit",
                      alert->limit, "text", alert->text, "at", dr_wall_text(now, at, sizeof at),
-                     "host", a->host, "data", dr_queue_data_dir(a->queue));
+                     "host", a->host, "data", a->data_dir);
 }
 
 static bool must_report(const struct dr_alerter *a, const struct memory *m, bool is_firing,
@@ -154,18 +188,17 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
 {
     struct dr_alert alert[DR_ALERT_COUNT];
     const dr_wall_ms now = dr_wall_now();
-    if (dr_queue_is_shared(a->queue)) {
-        load_memory(a); /* another daemon may have sent some since */
+    if (a->queue != NULL ? dr_queue_is_shared(a->queue) : has_hook(a) && !a->is_unsaved) {
+        load_memory(a); /* another process may have sent some since */
     }
     dr_alerts_judge(&a->rules, r, alert);
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
-        struct memory *m = remember(a, alert[i].name);
-        if (m != NULL && !alert[i].is_unknown) {
-            note(a, m, &alert[i], now);
+        if (a->memory[i].name != NULL && !alert[i].is_unknown) {
+            note(a, &a->memory[i], &alert[i], now);
         }
     }
-    dr_outbox_deliver(&a->outbox,
-                      &(struct dr_delivery){.is_urgent = true, .sent = note_sent, .arg = a});
+    dr_outbox_deliver(&a->outbox, &(struct dr_delivery){
+                                      .is_urgent = a->queue != NULL, .sent = note_sent, .arg = a});
     if (a->is_unsaved) {
         save_memory(a);
     }
@@ -173,13 +206,23 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
 
 /* --- the alerter --- */
 
-void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, struct dr_log *log,
-                       struct dr_alerter **out)
+void dr_alerter_set_gauges(const struct dr_alerter *a, struct dr_metrics *m, bool is_in_charge)
 {
-    *out = NULL;
+    for (const struct memory *one = a->memory; one < a->memory + DR_ALERT_COUNT; one++) {
+        if (one->name != NULL) {
+            dr_metric_set(dr_metrics_get(m, &alert_firing, &one->name),
+                          is_in_charge && one->since != 0);
+        }
+    }
+}
+
+static struct dr_alerter *create(struct dr_queue *q, const char *data_dir,
+                                 const struct dr_alert_rules *rules, struct dr_log *log)
+{
     struct dr_alerter *a = dr_calloc(1, sizeof *a);
     a->log = log;
     a->queue = q;
+    a->data_dir = data_dir;
     if (gethostname(a->host, sizeof a->host - 1) != 0) {
         dr_copy_text(a->host, sizeof a->host, "?");
     }
@@ -187,7 +230,20 @@ void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, s
     dr_outbox_init(&a->outbox, &rules->hooks, "alert", log);
     name_memory(a);
     load_memory(a);
-    *out = a;
+    return a;
+}
+
+void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, struct dr_log *log,
+                       struct dr_alerter **out)
+{
+    *out = create(q, dr_queue_data_dir(q), rules, log);
+}
+
+struct dr_alerter *dr_alerter_create_for_host(const char *data_dir,
+                                              const struct dr_alert_rules *rules,
+                                              struct dr_log *log)
+{
+    return create(NULL, data_dir, rules, log);
 }
 
 void dr_alerter_destroy(struct dr_alerter *a)

@@ -15,6 +15,7 @@
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
 #include "obs/log.h"
+#include "obs/metrics.h"
 
 struct dr_health_rules {
     uint64_t stuck_ms; /* no progress for this long though not paused, braked or held: 1,800,000 */
@@ -34,13 +35,7 @@ DR_MUST enum dr_code dr_health_rules_of(const json_t *config, struct dr_health_r
 
 /* One finding. */
 struct dr_finding {
-    char type[32]; /* "stuck_operations" "failed_operations" "rollback_failures" "quarantine"
-                      "orphaned_resources" "high_queue_depth" "dead_workers" "owner_missing"
-                      "unreachable_nodes" "under_replicated" "table_mismatch" "cleanup_failing"
-                      "locked_tables" "non_primary_clusters" "incomplete_rollbacks"
-                      "damaged_archives" "overdue_archives" "orphaned_archives" "outdated_queue"
-                      "locked_archives" "unreachable_archives" "low_disk_space", and
-                      those of health_policies.c and health_holds.c */
+    char type[32]; /* from the table in alerts.c */
     bool is_issue; /* else a warning */
     uint64_t count;
     json_t *details;  /* an owned array of the affected things */
@@ -64,6 +59,11 @@ DR_MUST enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context 
                                     struct dr_health_report *out, struct dr_err *err);
 void dr_health_report_fini(struct dr_health_report *r);
 #define dr_auto_health_report dr_health_report_fini
+/* Like dr_health_look, but only reports a full disk and `state_rc`, the result of using the state.
+ * Neither reads the state nor writes anything. `q` may be NULL. */
+void dr_health_look_at_host(struct dr_queue *q, const char *data_dir, enum dr_code state_rc,
+                            struct dr_health_report *out);
+uint64_t dr_health_count(const struct dr_health_report *r, const char *type, bool with_warnings);
 
 /* {"overall_status": "healthy"|"unhealthy", "timestamp", "checks": {...}, "issues":
  * [{"type","count", "details"}], "warnings": [...], "recommendations": [...]} */
@@ -123,18 +123,20 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
     uint64_t lost_copies;      /* 1; shards that lack a copy, likewise */
     uint64_t lost_archives;    /* 1; operations whose archive is damaged, likewise */
     uint64_t policies;         /* 1; policies with the same trouble, likewise */
-    struct dr_hook hooks;      /* the webhook and the command that get the JSON below */
-    uint64_t repeat_ms;        /* interval between repeats: 3,600,000 */
+    uint64_t policy_files, ownerless; /* 1, unless `policies` or `stuck_ms` is 0 */
+    struct dr_hook hooks;             /* the webhook and the command that get the JSON below */
+    uint64_t repeat_ms;               /* interval between repeats: 3,600,000 */
 };
 /* From the configuration's "alerts" object; DR_INPUT with the key. The strings are borrowed. */
 DR_MUST enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out,
                                           struct dr_err *err);
 void dr_alert_rules_default(struct dr_alert_rules *r);
-enum { DR_ALERT_COUNT = 17 };
+enum { DR_ALERT_COUNT = 29 };
 struct dr_alert {
     const char *name; /* "rollback_failure_rate" ... */
     bool is_firing;
     bool is_unknown; /* the report cannot tell; the alert keeps its last state */
+    bool is_of_host; /* each host sends it, without the state */
     double value, limit;
     char text[256];
 };
@@ -149,6 +151,13 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
 struct dr_alerter;
 void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, struct dr_log *log,
                        struct dr_alerter **out);
+/* The same for the alerts of a host, which the other alerter leaves out. Both borrow what `rules`
+ * points to, and this one also `data_dir`. */
+struct dr_alerter *dr_alerter_create_for_host(const char *data_dir,
+                                              const struct dr_alert_rules *rules,
+                                              struct dr_log *log);
+/* Sets drover_alert_firing to what was last known, or to 0 if another daemon is in charge. */
+void dr_alerter_set_gauges(const struct dr_alerter *a, struct dr_metrics *m, bool is_in_charge);
 void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r);
 void dr_alerter_destroy(struct dr_alerter *a);
 /* Alert rules for Prometheus (YAML) with the same thresholds, over the daemon's metrics. */

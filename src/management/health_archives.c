@@ -509,26 +509,36 @@ static void save_state(const struct look *l)
 
 /* --- all of it -------------------------------------------------------------------------------- */
 
-static enum dr_code look_at_space(struct dr_queue *q, struct dr_health_report *r,
-                                  struct dr_err *err)
+static enum dr_code look_at_space(struct dr_queue *q, const char *data_dir,
+                                  struct dr_health_report *r, struct dr_err *err)
 {
-    const struct dr_repository repository = dr_registry_repository(q);
     uint64_t bytes = 0;
     uint64_t other = 0;
-    if (dr_disk_free(dr_queue_data_dir(q), &bytes, NULL) != DR_OK) {
+    if (dr_disk_free(data_dir, &bytes, NULL) != DR_OK) {
         bytes = UINT64_MAX;
     }
-    if (repository.ops->space != NULL &&
-        repository.ops->space(&repository, &other, NULL) == DR_OK && other < bytes) {
-        bytes = other;
+    if (q != NULL) {
+        const struct dr_repository repository = dr_registry_repository(q);
+        if (repository.ops->space != NULL &&
+            repository.ops->space(&repository, &other, NULL) == DR_OK && other < bytes) {
+            bytes = other;
+        }
     }
-    return dr_finding_add(r, "low_disk_space", bytes < DR_REGISTRY_FREE_BYTES_MIN,
-                          bytes < SPACE_WARNING_BYTES,
-                          json_pack("[{s:o?, s:I}]", "path", json_string(dr_queue_data_dir(q)),
-                                    "free_bytes", (json_int_t)bytes),
-                          "free space in the data folder, or operations will wait for it; drover "
-                          "archive list shows the archives' sizes",
-                          err);
+    return dr_finding_add(
+        r, "low_disk_space", bytes < DR_REGISTRY_FREE_BYTES_MIN, bytes < SPACE_WARNING_BYTES,
+        json_pack("[{s:o?, s:I}]", "path", json_string(data_dir), "free_bytes", (json_int_t)bytes),
+        "free space in the data folder, or operations will wait for it; drover "
+        "archive list shows the archives' sizes",
+        err);
+}
+
+void dr_health_look_at_host(struct dr_queue *q, const char *data_dir, enum dr_code state_rc,
+                            struct dr_health_report *out)
+{
+    (void)(look_at_space(q, data_dir, out, NULL) == DR_OK);
+    (void)(dr_finding_add(out, "unreachable_state", true, state_rc != DR_OK,
+                          json_pack("[{s:s}]", "error", dr_code_text(state_rc)),
+                          "drover health shows the error", NULL) == DR_OK);
 }
 
 static void dr_auto_look(struct look *l)
@@ -563,5 +573,5 @@ enum dr_code dr_findings_of_archives(struct dr_queue *q, const struct dr_health_
         DR_TRY(dr_finding_add(r, topics[t].type, topics[t].is_issue, l.count[t],
                               json_incref(l.details[t]), topics[t].advice, err));
     }
-    return look_at_space(q, r, err);
+    return look_at_space(q, dr_queue_data_dir(q), r, err);
 }

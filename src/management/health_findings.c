@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Findings: how one is kept, what the nodes are worth reporting, and how a report looks as JSON and
  * as text. */
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -62,6 +63,7 @@ static void fill_in(struct dr_finding *f, const char *placeholder, const char *k
 enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool is_issue,
                             uint64_t count, json_t *details, const char *advice, struct dr_err *err)
 {
+    assert(dr_finding_is_listed(type, is_issue));
     if (details == NULL) {
         return dr_fail_text(err);
     }
@@ -77,6 +79,16 @@ enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool i
     fill_in(f, "OPERATION", "operation");
     fill_in(f, "POLICY", "policy");
     return DR_OK;
+}
+
+uint64_t dr_health_count(const struct dr_health_report *r, const char *type, bool with_warnings)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        const struct dr_finding *f = &r->finding[i];
+        count += (f->is_issue || with_warnings) && strcmp(f->type, type) == 0 ? f->count : 0;
+    }
+    return count;
 }
 
 /* --- nodes and tables --------------------------------------------------------------------------
@@ -153,19 +165,6 @@ void dr_health_report_fini(struct dr_health_report *r)
 /* --- JSON --------------------------------------------------------------------------------------
  */
 
-static const char *const all_types[] = {
-    "stuck_operations",    "failed_operations",    "rollback_failures",    "quarantine",
-    "orphaned_resources",  "high_queue_depth",     "dead_workers",         "owner_missing",
-    "unreachable_nodes",   "under_replicated",     "table_mismatch",       "cleanup_failing",
-    "locked_tables",       "non_primary_clusters", "incomplete_rollbacks", "damaged_archives",
-    "overdue_archives",    "orphaned_archives",    "outdated_queue",       "low_disk_space",
-    "locked_archives",     "unreachable_archives", "overdue_erasures",     "unfinalized_erasures",
-    "wrong_policy_file",   "failed_policies",      "silent_policies",      "overdue_policies",
-    "waiting_policies",    "suspended_policies",   "shrunken_holds",       "uncounted_holds",
-    "detached_partitions", "old_key_versions",     "open_access",          "restored_state",
-    "unmatched_protect",   "lagging_policies",
-};
-
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)
 {
     for (uint32_t i = 0; i < r->count; i++) {
@@ -179,10 +178,11 @@ static const struct dr_finding *find_type(const struct dr_health_report *r, cons
 static json_t *checks_json(const struct dr_health_report *r)
 {
     json_t *checks = json_object();
-    for (size_t i = 0; i < sizeof all_types / sizeof all_types[0]; i++) {
-        const struct dr_finding *f = find_type(r, all_types[i]);
+    const char *type;
+    for (size_t i = 0; (type = dr_finding_type_at(i)) != NULL; i++) {
+        const struct dr_finding *f = find_type(r, type);
         const char *status = f == NULL ? "ok" : f->is_issue ? "issue" : "warning";
-        (void)json_object_set_new(checks, all_types[i],
+        (void)json_object_set_new(checks, type,
                                   json_pack("{s:s, s:I}", "status", status, "count",
                                             (json_int_t)(f == NULL ? 0 : f->count)));
     }

@@ -9,6 +9,11 @@
 DR_MUST enum dr_code dr_last_touched(struct dr_queue *q, const struct dr_op *op, dr_wall_ms *out,
                                      struct dr_err *err);
 
+/* alerts.c: the types of findings; NULL after the last. */
+const char *dr_finding_type_at(size_t n);
+/* Whether the table has this type, and for an issue also an alert that it fires. */
+bool dr_finding_is_listed(const char *type, bool is_issue);
+
 /* health_findings.c: append a finding; takes the reference to `details` in any case. */
 DR_MUST enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool is_issue,
                                     uint64_t count, json_t *details, const char *advice,

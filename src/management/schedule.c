@@ -15,6 +15,7 @@
 #include "tables/health/manticore.h"
 
 enum { SLICE_MS = 500, QUORUM_MS = 2000, MINUTE_MS = 60 * 1000, OFF = -1 };
+enum { HOST_MS = 10000, HOST_REPEATS = 2 };
 
 static const char by_drover[] = "drover";
 
@@ -32,19 +33,22 @@ struct schedule {
     struct dr_cleanup_ages ages;
 };
 
-enum round { HEALTH, QUORUM, CLUSTERS, DAILY, WEEKLY, ROUNDS };
+enum round { HEALTH, HOST, QUORUM, CLUSTERS, DAILY, WEEKLY, ROUNDS };
 
 struct dr_scheduler {
     struct dr_scheduler_config config;
     struct schedule schedule;
     struct dr_health_rules rules;
-    struct dr_alerter *alerter;
+    struct dr_alerter *alerter, *host_alerter;
+    enum dr_code health_rc; /* of the last health check */
+    uint64_t host_issues;   /* what the last look at the host found */
+    uint64_t host_repeats;  /* how often it has been found again */
     pthread_t thread;
     struct dr_bell bell; /* closed to stop the thread */
-    bool has_led;
+    bool exports_alerts;
     int64_t holds_seen; /* the stamp of the legal holds, as this process knew them */
     dr_wall_ms finished_at;
-    dr_mono_ms next_mono[ROUNDS]; /* HEALTH, QUORUM, CLUSTERS */
+    dr_mono_ms next_mono[ROUNDS]; /* HEALTH, HOST, QUORUM, CLUSTERS */
     dr_wall_ms next_wall[ROUNDS]; /* DAILY, WEEKLY */
 };
 
@@ -67,13 +71,6 @@ static const struct dr_metric_family orphans = {
     .name = "drover_orphans",
     .help = "Leftover resources found by the last health check.",
     .type = DR_METRIC_GAUGE,
-};
-static const struct dr_metric_family alert_firing = {
-    .name = "drover_alert_firing",
-    .help = "1 while a threshold is crossed.",
-    .type = DR_METRIC_GAUGE,
-    .label_count = 1,
-    .label = {"alert"},
 };
 
 /* --- configuration -----------------------------------------------------------------------------
@@ -241,9 +238,14 @@ static void plan_round(struct dr_scheduler *t, enum round round)
 {
     dr_mono_ms mono = dr_mono_now();
     dr_wall_ms wall = dr_wall_now();
+    const dr_mono_ms health_ms = (dr_mono_ms)t->schedule.health_ms;
+    const dr_mono_ms host_ms = health_ms < HOST_MS ? health_ms : HOST_MS;
     switch (round) {
     case HEALTH:
-        t->next_mono[HEALTH] = mono + (dr_mono_ms)t->schedule.health_ms;
+        t->next_mono[HEALTH] = mono + (t->health_rc == DR_OK ? health_ms : host_ms);
+        return;
+    case HOST:
+        t->next_mono[HOST] = mono + host_ms;
         return;
     case QUORUM:
         t->next_mono[QUORUM] = mono + QUORUM_MS;
@@ -266,7 +268,8 @@ static bool is_due(const struct dr_scheduler *t, enum round round)
 {
     switch (round) {
     case HEALTH:
-        return t->schedule.health_ms > 0 && dr_mono_now() >= t->next_mono[HEALTH];
+    case HOST:
+        return t->schedule.health_ms > 0 && dr_mono_now() >= t->next_mono[round];
     case QUORUM:
         return t->config.recovers && t->schedule.recovers && t->schedule.asks_nodes &&
                dr_mono_now() >= t->next_mono[QUORUM];
@@ -287,9 +290,6 @@ static bool is_due(const struct dr_scheduler *t, enum round round)
 static void count(struct dr_scheduler *t, const struct dr_health_report *r)
 {
     struct dr_metrics *m = t->config.metrics;
-    struct dr_alert_rules rules;
-    struct dr_alert alert[DR_ALERT_COUNT];
-    struct dr_err ignored = {0};
     uint32_t issues = 0;
     for (uint32_t i = 0; i < r->count; i++) {
         issues += r->finding[i].is_issue;
@@ -299,16 +299,6 @@ static void count(struct dr_scheduler *t, const struct dr_health_report *r)
     dr_metric_set(dr_metrics_get(m, &health_looked, NULL), (double)r->at / 1000);
     if (!r->lacks_tables) {
         dr_metric_set(dr_metrics_get(m, &orphans, NULL), (double)r->orphans);
-    }
-    if (dr_alert_rules_parse(json_object_get(t->config.config, "alerts"), &rules, &ignored) !=
-        DR_OK) {
-        return;
-    }
-    dr_alerts_judge(&rules, r, alert);
-    for (int i = 0; i < DR_ALERT_COUNT; i++) {
-        if (!alert[i].is_unknown) {
-            dr_metric_set(dr_metrics_get(m, &alert_firing, &alert[i].name), alert[i].is_firing);
-        }
     }
 }
 
@@ -342,7 +332,8 @@ static void look(struct dr_scheduler *t)
 {
     struct dr_err err = {0};
     struct dr_health_report r = {0};
-    if (dr_health_look(t->config.queue, t->config.context, &t->rules, &r, &err) != DR_OK) {
+    t->health_rc = dr_health_look(t->config.queue, t->config.context, &t->rules, &r, &err);
+    if (t->health_rc != DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "the health check failed", &err);
         return;
     }
@@ -353,8 +344,35 @@ static void look(struct dr_scheduler *t)
     }
     if (dr_queue_is_leader(t->config.queue)) {
         dr_alerter_look(t->alerter, &r);
+        dr_alerter_set_gauges(t->alerter, t->config.metrics, true);
     }
     dr_health_report_fini(&r);
+}
+
+/* Every daemon does this, because nobody leads without the state. A change counts only when it is
+ * seen three times, so a short failover or a disk that hovers at its limit sends nothing. */
+static void look_at_host(struct dr_scheduler *t)
+{
+    struct dr_queue *q = t->config.queue;
+    DR_AUTO(health_report) struct dr_health_report r = {0};
+    const enum dr_code rc = dr_queue_is_shared(q) ? dr_queue_flush(q, &(struct dr_err){0}) : DR_OK;
+    dr_health_look_at_host(q, dr_queue_data_dir(q), rc != DR_OK ? rc : t->health_rc, &r);
+    const uint64_t issues = dr_health_count(&r, "unreachable_state", false) << 1 |
+                            dr_health_count(&r, "low_disk_space", false);
+    t->host_repeats = issues == t->host_issues ? t->host_repeats + 1 : 0;
+    t->host_issues = issues;
+    if (t->host_repeats < HOST_REPEATS) {
+        return;
+    }
+    dr_alerter_look(t->host_alerter, &r);
+    dr_alerter_set_gauges(t->host_alerter, t->config.metrics, true);
+    if (rc == DR_OK && t->exports_alerts &&
+        !dr_queue_is_leader(q)) { /* the new leader's gauges count */
+        count(t, &(struct dr_health_report){.at = dr_wall_now()});
+        dr_alerter_set_gauges(t->alerter, t->config.metrics, false);
+        t->health_rc = DR_OK;
+        t->exports_alerts = false;
+    }
 }
 
 static void clean(struct dr_scheduler *t, uint32_t what)
@@ -390,6 +408,9 @@ static void do_round(struct dr_scheduler *t, enum round round)
         dr_finish_erasures(&t->config, &t->finished_at);
         look(t);
         return;
+    case HOST:
+        look_at_host(t);
+        return;
     case QUORUM:
         restore_quorums(t);
         return;
@@ -407,20 +428,18 @@ static void do_round(struct dr_scheduler *t, enum round round)
     }
 }
 
-/* Clusters belong to the catalog of this daemon. The other rounds are the leader's. */
+/* Each daemon has its own host and clusters. The other rounds are the leader's. */
 static void try_round(struct dr_scheduler *t, enum round round)
 {
-    const bool is_local = round == QUORUM || round == CLUSTERS;
+    const bool is_local = round == HOST || round == QUORUM || round == CLUSTERS;
     if (is_local) {
         do_round(t, round);
     } else if (dr_queue_begin_leading(t->config.queue) != 0) {
         do_round(t, round);
         dr_queue_end_leading(t->config.queue);
-        t->has_led = true;
-    } else if (t->has_led) {
-        count(t,
-              &(struct dr_health_report){.at = dr_wall_now()}); /* the new leader's gauges count */
-        t->has_led = false;
+        t->exports_alerts = true;
+    } else if (round == HEALTH && !t->exports_alerts) {
+        return; /* it stays due, so that a new leader checks at once */
     }
     plan_round(t, round);
 }
@@ -462,6 +481,13 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
     t->rules.is_scheduled = true;
     DR_TRY(dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err));
     dr_alerter_create(t->config.queue, &alerts, t->config.log, &t->alerter);
+    t->host_alerter =
+        dr_alerter_create_for_host(dr_queue_data_dir(t->config.queue), &alerts, t->config.log);
+    if (t->schedule.is_enabled && t->schedule.health_ms > 0) { /* a restart resolves nothing */
+        dr_alerter_set_gauges(t->alerter, t->config.metrics, true);
+        dr_alerter_set_gauges(t->host_alerter, t->config.metrics, true);
+        t->exports_alerts = true;
+    }
     for (int r = 0; r < ROUNDS; r++) {
         plan_round(t, (enum round)r);
     }
@@ -484,6 +510,7 @@ enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_s
     }
     if (rc != DR_OK || !is_wanted) { /* switched off: *out stays NULL */
         dr_alerter_destroy(t->alerter);
+        dr_alerter_destroy(t->host_alerter);
         dr_bell_fini(&t->bell);
         dr_free(t);
         return rc;
@@ -498,6 +525,7 @@ void dr_scheduler_stop(struct dr_scheduler *t)
         dr_bell_close(&t->bell);
         (void)pthread_join(t->thread, NULL);
         dr_alerter_destroy(t->alerter);
+        dr_alerter_destroy(t->host_alerter);
         dr_bell_fini(&t->bell);
         dr_free(t);
     }

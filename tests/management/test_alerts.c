@@ -10,6 +10,7 @@
 
 #include "base/backoff.h"
 #include "base/file.h"
+#include "management/health_private.h"
 #include "obs/metrics.h"
 #include "support/names.h"
 #include "tables/health_help.h"
@@ -118,6 +119,33 @@ static void the_rules_for_prometheus_have_the_same_thresholds(void **state)
     assert_has(dr_str_text(&out), "drover_failed_last_hour > 10");
     assert_null(strstr(dr_str_text(&out), "drover_orphans"));
     dr_str_fini(&out);
+}
+
+/* dr_finding_add asserts dr_finding_is_listed, also for a count of 0. */
+static void every_issue_fires_an_alert(void **state)
+{
+    (void)state;
+    struct dr_alert_rules rules;
+    struct dr_alert alert[DR_ALERT_COUNT];
+    const char *type;
+    dr_alert_rules_default(&rules);
+    assert_false(dr_finding_is_listed("new_finding", false));
+    assert_false(dr_finding_is_listed("quarantine", true));
+    for (size_t n = 0; (type = dr_finding_type_at(n)) != NULL; n++) {
+        DR_AUTO(health_report) struct dr_health_report r = {0};
+        const bool is_issue = dr_finding_is_listed(type, true);
+        bool is_firing = false;
+        json_t *details = json_pack("[{s:I}]", "idle_ms", (json_int_t)rules.stuck_ms + 1);
+        assert_int_equal(dr_finding_add(&r, type, is_issue, 1, details, "", NULL), DR_OK);
+        dr_alerts_judge(&rules, &r, alert);
+        for (int i = 0; i < DR_ALERT_COUNT; i++) {
+            is_firing |= alert[i].is_firing;
+            if (strcmp(type, "unreachable_state") == 0) {
+                assert_true(alert[i].is_firing || alert[i].is_unknown);
+            }
+        }
+        assert_int_equal(is_firing, is_issue);
+    }
 }
 
 /* --- saying ----------------------------------------------------------------------------------- */
@@ -416,6 +444,7 @@ int main(void)
         cmocka_unit_test(each_threshold_fires_above_its_limit_and_not_at_it),
         cmocka_unit_test(zero_switches_one_off_and_mistakes_are_named),
         cmocka_unit_test(the_rules_for_prometheus_have_the_same_thresholds),
+        cmocka_unit_test(every_issue_fires_an_alert),
         cmocka_unit_test(an_alert_is_said_once_and_when_it_is_over),
         cmocka_unit_test(it_is_repeated_while_it_lasts),
         cmocka_unit_test(a_program_that_fails_is_tried_again_and_no_shell_reads_the_command),
