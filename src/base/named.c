@@ -9,7 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/file.h"
 #include "base/mem.h"
+#include "base/password.h"
+#include "base/program.h"
 #include "base/secret.h"
 #include "base/str.h"
 #include "base/text.h"
@@ -17,12 +20,12 @@
 #include "base/url_rules.h"
 #include "base/words.h"
 
-enum { URL_BYTES = 4096, PASSWORD_BYTES_MAX = 16384, LENT_MAX = 4096 };
+enum { URL_BYTES = 4096, LENT_MAX = 4096 };
 
 static const char marker[] = DR_URL_STORE_OPTION;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static json_t *configured; /* name: {url or url_env, password_env or password_file} */
+static json_t *configured; /* name: {url or url_env, and at most one password_*} */
 static json_t *lent;       /* URL with ***: URL; the oldest first */
 
 static size_t name_bytes(const char *text)
@@ -93,7 +96,8 @@ static const char *find_mistake(const char *url, bool has_password_source)
         return "is an SQLite file, which has no password";
     }
     return has_password_source && (parts.password.len > 0 || strstr(url, "password_env=") != NULL)
-               ? "has a password already; leave it out, or leave out password_env and password_file"
+               ? "has a password already; leave it out, or leave out password_env, password_file "
+                 "and password_command"
                : NULL;
 }
 
@@ -103,32 +107,51 @@ static json_t *with_folder(const char *prefix, const char *folder, const char *f
                           : json_sprintf("%s%s/%s", prefix, folder, file);
 }
 
-static enum dr_code read_store(const json_t *given, const char *where, const char *folder,
-                               json_t *store, struct dr_err *err)
+static void find_folder(const char *path, char folder[PATH_MAX])
 {
+    DR_AUTO(free) char *given = dr_path_beside(path, ".");
+    if (realpath(given, folder) == NULL) {
+        dr_copy_text(folder, PATH_MAX, ".");
+    }
+}
+
+enum dr_code dr_named_read_entry(json_t *store, const char *where, const char *path,
+                                 struct dr_err *err)
+{
+    char folder[PATH_MAX];
     struct dr_jr r;
     const char *url = NULL;
     const char *url_env = NULL;
     const char *password_env = NULL;
     const char *file = NULL;
-    dr_jr_init(&r, given, where, err);
+    const json_t *command = NULL;
+    dr_jr_init(&r, store, where, err);
     (void)dr_jr_string(&r, "url", false, &url);
     (void)dr_jr_string(&r, "url_env", false, &url_env);
-    (void)dr_jr_string(&r, "password_env", false, &password_env);
-    (void)dr_jr_string(&r, "password_file", false, &file);
+    int sources = dr_jr_string(&r, "password_env", false, &password_env);
+    sources += dr_jr_string(&r, "password_file", false, &file);
+    sources += dr_jr_array(&r, "password_command", false, DR_PROGRAM_WORDS_MAX, &command);
     DR_TRY(dr_jr_finish(&r));
     if ((url == NULL) == (url_env == NULL)) {
         return dr_fail(err, DR_INPUT, "%s: needs either url or url_env", where);
     }
-    if (password_env != NULL && file != NULL) {
-        return dr_fail(err, DR_INPUT, "%s: takes password_env or password_file, not both", where);
+    if (sources > 1) {
+        return dr_fail(err, DR_INPUT,
+                       "%s: takes only one of password_env, password_file and password_command",
+                       where);
     }
-    const char *mistake =
-        url == NULL ? NULL : find_mistake(url, password_env != NULL || file != NULL);
+    if (command != NULL && !dr_program_is_valid(command)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.password_command: must list a program and its arguments as texts",
+                       where);
+    }
+    const char *mistake = url == NULL ? NULL : find_mistake(url, sources > 0);
     if (mistake != NULL) {
         return dr_fail(err, DR_INPUT, "%s.url: %s", where, mistake);
     }
-    int bad = json_object_update(store, (json_t *)given);
+    dr_program_resolve(json_object_get(store, "password_command"), path);
+    find_folder(path, folder);
+    int bad = 0;
     if (url != NULL && is_file(url)) {
         bad |=
             json_object_set_new(store, "url", with_folder(DR_URL_FILE, folder, dr_url_file(url)));
@@ -140,7 +163,7 @@ static enum dr_code read_store(const json_t *given, const char *where, const cha
 }
 
 static enum dr_code add_store(json_t *list, const char *name, const json_t *given, const char *path,
-                              const char *folder, struct dr_err *err)
+                              struct dr_err *err)
 {
     char where[PATH_MAX + DR_NAMED_NAME_BYTES];
     if (!dr_named_is_name(name)) {
@@ -149,14 +172,10 @@ static enum dr_code add_store(json_t *list, const char *name, const json_t *give
                        path, name, DR_NAMED_NAME_BYTES - 1);
     }
     (void)snprintf(where, sizeof where, "%s.stores.%s", path, name);
-    json_t *store = json_object();
-    DR_AUTO(json)
-    json_t *whole =
-        json_is_string(given) ? json_pack("{s:O}", "url", given) : json_incref((json_t *)given);
-    if (json_object_set_new(list, name, store) != 0 || whole == NULL) {
-        return dr_fail_text(err);
-    }
-    return read_store(whole, where, folder, store, err);
+    json_t *store =
+        json_is_string(given) ? json_pack("{s:O}", "url", given) : json_deep_copy(given);
+    DR_TRY(dr_json_set(list, name, store, err));
+    return dr_named_read_entry(store, where, path, err);
 }
 
 static void replace(json_t **list, json_t *by)
@@ -169,22 +188,15 @@ static void replace(json_t **list, json_t *by)
 
 enum dr_code dr_named_configure(const json_t *stores, const char *path, struct dr_err *err)
 {
-    char given[PATH_MAX];
-    char folder[PATH_MAX];
     if (json_object_size(stores) > DR_NAMED_STORES_MAX) {
         return dr_fail(err, DR_INPUT, "%s.stores: has more than %d entries", path,
                        DR_NAMED_STORES_MAX);
-    }
-    const char *slash = strrchr(path, '/');
-    (void)snprintf(given, sizeof given, "%.*s.", slash == NULL ? 0 : (int)(slash + 1 - path), path);
-    if (realpath(given, folder) == NULL) {
-        dr_copy_text(folder, sizeof folder, ".");
     }
     json_t *list = json_object();
     enum dr_code rc = DR_OK;
     DR_JSON_MEMBERS (name, store, stores) {
         if (rc == DR_OK && !dr_starts_with(name, "//")) {
-            rc = add_store(list, name, store, path, folder, err);
+            rc = add_store(list, name, store, path, err);
         }
     }
     if (rc != DR_OK) {
@@ -230,12 +242,10 @@ static enum dr_code read_variable(const char *name, const char *variable, const 
 }
 
 /* *url_out is the URL as configured, perhaps with a password. */
-static enum dr_code find_url(const char *name, const json_t **store_out, struct dr_str *url_out,
+static enum dr_code find_url(const char *name, const json_t *store, struct dr_str *url_out,
                              struct dr_err *err)
 {
-    const json_t *store = json_object_get(configured, name);
     const char *url = dr_json_get_text(store, "url");
-    *store_out = store;
     if (store == NULL) {
         return fail_unknown(name, err);
     }
@@ -314,9 +324,9 @@ static void add_job_options(const char *record, struct dr_str *out)
 static enum dr_code make_record(const char *name, const char *older, char **out, struct dr_err *err)
 {
     char hidden[URL_BYTES];
-    const json_t *store = NULL;
+    const json_t *store = json_object_get(configured, name);
     DR_AUTO(wiped) struct dr_str url = {0};
-    DR_TRY(find_url(name, &store, &url, err));
+    DR_TRY(find_url(name, store, &url, err));
     const char *text = dr_str_text(&url);
     struct dr_str record = {0};
     dr_str_add(&record, is_file(text) ? text : dr_secret_hide_url(text, hidden, sizeof hidden));
@@ -327,54 +337,41 @@ static enum dr_code make_record(const char *name, const char *older, char **out,
     return DR_OK;
 }
 
-/* The file is read each time, so a rotated password needs no restart. */
-static enum dr_code add_password(const char *name, const json_t *store, struct dr_str *out,
-                                 struct dr_err *err)
+static void add_login(const char *url, const char *password, struct dr_str *out)
 {
-    const char *file = dr_json_get_text(store, "password_file");
-    const char *password = NULL;
-    DR_AUTO(secret) char *loaded = NULL;
-    enum dr_code rc =
-        file == NULL ? read_variable(name, dr_json_get_text(store, "password_env"), &password, err)
-                     : dr_text_load(file, PASSWORD_BYTES_MAX, &loaded, err);
-    if (rc == DR_OK && file != NULL) {
-        dr_text_keep_first_line(loaded);
-        password = loaded;
-        rc = loaded[0] != '\0' ? DR_OK : dr_fail(err, DR_INPUT, "%s is empty", file);
-    }
-    if (rc == DR_OK) {
-        dr_str_add_percent(out, password);
-    } else if (file != NULL && rc != DR_NOMEM) {
-        dr_wrap(err, "store %s: password_file", name);
-        return DR_INPUT;
-    }
-    return rc;
-}
-
-static enum dr_code add_login(const char *name, const json_t *store, const char *url,
-                              struct dr_str *out, struct dr_err *err)
-{
-    if (dr_json_get_text(store, "password_env") == NULL &&
-        dr_json_get_text(store, "password_file") == NULL) {
+    if (password == NULL) {
         dr_str_add(out, url);
-        return DR_OK;
+        return;
     }
     const struct dr_url parts = dr_url_split(url, true);
     const char *user_end = parts.user.at == NULL ? parts.hosts.at : parts.user.at + parts.user.len;
     dr_str_addn(out, url, (size_t)(user_end - url));
     dr_str_addc(out, ':');
-    enum dr_code rc = add_password(name, store, out, err);
+    dr_str_add_percent(out, password);
     dr_str_addf(out, "@%s", parts.hosts.at);
-    return rc;
+}
+
+/* NULL unless the entry has a password_file or a password_command. */
+static const char *find_ticket(const char *label, const json_t *store)
+{
+    const bool has_source = json_object_get(store, "password_file") != NULL ||
+                            json_object_get(store, "password_command") != NULL;
+    return has_source ? dr_password_ticket(label, store) : NULL;
 }
 
 static enum dr_code make_url(const char *name, const char *record, char **out, struct dr_err *err)
 {
-    const json_t *store = NULL;
+    const json_t *store = json_object_get(configured, name);
     DR_AUTO(wiped) struct dr_str plain = {0};
     DR_AUTO(wiped) struct dr_str url = {0};
-    DR_TRY(find_url(name, &store, &plain, err));
-    DR_TRY(add_login(name, store, dr_str_text(&plain), &url, err));
+    DR_TRY(find_url(name, store, &plain, err));
+    DR_AUTO(free) char *label = dr_asprintf("store %s", name);
+    const char *password = find_ticket(label, store);
+    const char *variable = dr_json_get_text(store, "password_env");
+    if (variable != NULL) {
+        DR_TRY(read_variable(name, variable, &password, err));
+    }
+    add_login(dr_str_text(&plain), password, &url);
     add_job_options(record, &url);
     *out = dr_strdup(dr_str_text(&url));
     return DR_OK;
@@ -439,6 +436,20 @@ enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err)
     return rc;
 }
 
+enum dr_code dr_named_resolve_state(const json_t *entry, char **out, struct dr_err *err)
+{
+    DR_AUTO(wiped) struct dr_str plain = {0}, url = {0};
+    DR_TRY(find_url("of the state", entry, &plain, err));
+    add_login(dr_str_text(&plain), find_ticket("state", entry), &url);
+    if (json_object_get(entry, "password_env") != NULL) { /* the daemon guards this variable */
+        begin_option(&url);
+        dr_str_add(&url, "password_env=");
+        dr_str_add_percent(&url, dr_json_get_text(entry, "password_env"));
+    }
+    *out = dr_str_take(&url);
+    return DR_OK;
+}
+
 json_t *dr_named_list(void)
 {
     DR_AUTO(json) json_t *list = json_array();
@@ -485,5 +496,7 @@ enum dr_code dr_named_check(const char *url, struct dr_err *err)
                        "to the configuration",
                        url);
     }
-    return DR_OK;
+    const struct dr_url_part part = dr_url_split(dr_or_empty(resolved), true).password;
+    DR_AUTO(secret) char *given = dr_strndup(dr_or_empty(part.at), part.len), *password = NULL;
+    return dr_password_is_command(given) ? DR_OK : dr_password_read(given, &password, err);
 }

@@ -18,6 +18,11 @@ enum { DR_NAMED_NAME_BYTES = 64, DR_NAMED_STORES_MAX = 10000 };
 /* Checks the section "stores" of the configuration file `path`, and makes it the list. Relative
  * file names in it are relative to that file's folder. */
 DR_MUST enum dr_code dr_named_configure(const json_t *stores, const char *path, struct dr_err *err);
+/* Checks one entry, which messages call `where`, and completes its paths in place. */
+DR_MUST enum dr_code dr_named_read_entry(json_t *store, const char *where, const char *path,
+                                         struct dr_err *err);
+/* Like dr_named_resolve, for the checked entry of the state. No job can name that entry. */
+DR_MUST enum dr_code dr_named_resolve_state(const json_t *entry, char **out, struct dr_err *err);
 /* Forgets the list and the lent passwords. */
 void dr_named_clear(void);
 /* {"stores": [{"name", "url"}]}, without passwords. A URL is null if its variable is not set. NULL
@@ -36,11 +41,13 @@ size_t dr_named_url_bytes(const char *url);
 DR_MUST enum dr_code dr_named_record(const char *text, char **out, struct dr_err *err);
 /* The URL to connect to (dr_text_wipe), for a name, a record or a lent URL. *out is NULL if `url`
  * can be used as it is. A URL with *** that was not lent takes the login of a store with the same
- * address and user. DR_INPUT if the name, its variable or its file is missing. */
+ * address and user. DR_INPUT if the name or its variable is missing. Pass the URL's password
+ * through dr_password_read for each login. */
 DR_MUST enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err);
 
 /* Returns `url` with *** for its passwords (dr_free). From then on, this process resolves that text
  * to `url`. *out is NULL if there is no password. */
 DR_MUST enum dr_code dr_named_lend(const char *url, char **out, struct dr_err *err);
-/* DR_INPUT if this process lacks the name or the password of a stored URL. Connects to nothing. */
+/* DR_INPUT if this process lacks the name or the password of a stored URL. Connects to nothing, and
+ * runs no command. */
 DR_MUST enum dr_code dr_named_check(const char *url, struct dr_err *err);

@@ -3,7 +3,7 @@
  *
  *   scheme://user:PASSWORD@host    also with @ / ? # or spaces in the password
  *   user:PASSWORD@host             the scheme is missing or mistyped
- *   redis://PASSWORD@host          as redis-cli takes it
+ *   redis://PASSWORD@host          as redis-cli takes it; with password_env, that word is a user
  *   scheme://user:PASSWORD         what follows the colon is not a port: "@host" is missing
  *   password=PASSWORD              in a query or in a libpq connection string
  *   user%3APASSWORD%40host         a URL inside a URL */
@@ -222,14 +222,19 @@ static const struct dr_url_rules *rules_of(const char *scheme, const char *schem
 }
 
 /* Elsewhere, what stands alone before the @ is likely a password or a token. */
-static bool names_user_alone(const char *from, const char *scheme_end)
+static bool names_user_alone(const struct word *w, const char *scheme_end)
 {
+    const char *options = find_any(find_any(scheme_end, w->upto, "@"), w->upto, "?");
+    const bool has_variable = starts_with(options, w->upto, "?password_env=") ||
+                              find_text(options, w->upto, "&password_env=") < w->upto;
     const char *scheme = scheme_end;
-    while (scheme > from && (isalnum((unsigned char)scheme[-1]) || is_one_of(scheme[-1], "+_"))) {
+    while (scheme > w->from &&
+           (isalnum((unsigned char)scheme[-1]) || is_one_of(scheme[-1], "+_"))) {
         scheme--;
     }
     scheme_end = find_any(scheme, scheme_end, "+"); /* +srv, +psycopg2 */
-    return rules_of(scheme, scheme_end)->allows_user_alone ||
+    const struct dr_url_rules *rules = rules_of(scheme, scheme_end);
+    return rules->allows_user_alone || (rules->has_raw_password && has_variable) ||
            (scheme_end - scheme == 2 && starts_with(scheme, scheme_end, "pg"));
 }
 
@@ -363,9 +368,9 @@ static const char *put_word(const struct word *w, struct output *out)
 {
     const char *slashes = find_text(w->from, w->upto, "://");
     const bool has_scheme = slashes < w->upto;
-    struct span login = has_scheme ? find_after_scheme(w, slashes + strlen("://"),
-                                                       names_user_alone(w->from, slashes))
-                                   : find_without_scheme(w);
+    struct span login =
+        has_scheme ? find_after_scheme(w, slashes + strlen("://"), names_user_alone(w, slashes))
+                   : find_without_scheme(w);
     const char *at = w->from;
     while (at < w->upto || login.from != NULL) {
         struct span secret = find_value(w, at, has_scheme || w->is_url);

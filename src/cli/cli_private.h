@@ -98,7 +98,7 @@ DR_MUST enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err);
 void dr_cli_fini(struct dr_cli *c);
 
 /* --- state.c --- */
-void dr_cli_read_state_url(struct dr_cli *c);
+DR_MUST enum dr_code dr_cli_read_state_url(struct dr_cli *c, struct dr_err *err);
 /* Before a plan: refuses local archives, and opens the state. A dry run does not create it. */
 DR_MUST enum dr_code dr_cli_check_state(struct dr_cli *c, bool is_dry_run, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_state_migrate(struct dr_cli *c, int *exit_out, struct dr_err *err);

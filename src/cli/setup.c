@@ -172,8 +172,7 @@ static enum dr_code read_settings(struct dr_cli *c, struct dr_err *err)
     DR_TRY(dr_cli_keyring_init(c, err));
     DR_TRY(read_archive_url(c, err));
     DR_TRY(read_policies_path(c, err));
-    dr_cli_read_state_url(c);
-    return DR_OK;
+    return dr_cli_read_state_url(c, err);
 }
 
 enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)

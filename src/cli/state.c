@@ -10,7 +10,7 @@
 #include "engine/queue/shared.h"
 
 /* An empty option means the data folder, whatever the variable and the configuration say. */
-void dr_cli_read_state_url(struct dr_cli *c)
+enum dr_code dr_cli_read_state_url(struct dr_cli *c, struct dr_err *err)
 {
     const struct dr_given *given =
         dr_args_given(c->args, dr_option_find(dr_global_options(), "state"));
@@ -18,13 +18,17 @@ void dr_cli_read_state_url(struct dr_cli *c)
     const char *url = given != NULL                             ? given->text
                       : variable != NULL && variable[0] != '\0' ? variable
                                                                 : c->config.state;
+    if (url == NULL && c->config.state_entry != NULL) {
+        return dr_named_resolve_state(c->config.state_entry, &c->state_url, err);
+    }
     if (url == NULL || url[0] == '\0') {
-        return;
+        return DR_OK;
     }
     c->state_url = dr_strdup(url);
     if (given != NULL && (strchr(url, '@') != NULL || strcasestr(url, "pass") != NULL)) {
         dr_cli_hide_word(given->text);
     }
+    return DR_OK;
 }
 
 static enum dr_code refuse_local_archives(const struct dr_cli *c, struct dr_err *err)

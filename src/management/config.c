@@ -116,6 +116,20 @@ static enum dr_code read_route_sections(struct dr_jr *r, const char *name, struc
     return DR_OK;
 }
 
+static enum dr_code read_state(struct dr_config *c, struct dr_jr *r, const char *name,
+                               struct dr_err *err)
+{
+    json_t *state = json_object_get(c->json, "state");
+    if (!json_is_object(state)) {
+        (void)dr_jr_string(r, "state", false, &c->state);
+        return DR_OK;
+    }
+    DR_AUTO(free) char *where = dr_asprintf("%s.state", name);
+    return dr_jr_object(r, "state", false, &c->state_entry)
+               ? dr_named_read_entry(state, where, name, err)
+               : r->rc;
+}
+
 /* JSON has no comments, so a key that starts with // is one. */
 static void remove_comments(json_t *config)
 {
@@ -159,7 +173,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_string(&r, "archive", false, &c->archive);
     (void)dr_jr_string(&r, "log_file", false, &c->log_file);
     (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
-    (void)dr_jr_string(&r, "state", false, &c->state);
+    DR_TRY(read_state(c, &r, name, err));
     (void)dr_jr_string(&r, "subject_map", false, &c->subject_map);
     if (dr_jr_string(&r, "policies", false, &policies)) {
         c->policies = dr_path_beside(name, policies);

@@ -21,6 +21,7 @@ struct dr_config {
     const char *key_file;        /* of "encryption", or NULL */
     const json_t *recipients;    /* likewise; valid public keys */
     const char *state;           /* NULL: the data folder */
+    const json_t *state_entry;   /* instead of `state`, with the keys of a store */
     const char *subject_map;     /* a path, or NULL */
     char *policies;              /* owned; NULL: the policy file of the data folder */
     enum dr_log_level log_level;

@@ -80,6 +80,8 @@ static void no_part_of_a_password_is_shown(void **state)
 static void a_password_without_user_or_host_is_not_shown(void **state)
 {
     static const char *const urls[] = {"redis://QZ@db",
+                                       "redis://QZ@db?sentinel_password_env=A",
+                                       "redis://u:QZ@db?password_env=A",
                                        "mysql://app:1 Z@db/shop",
                                        "redis://: QZ@db",
                                        "postgres://app: QZ@db/shop",
@@ -148,6 +150,7 @@ static void text_without_a_password_stays_as_it_is(void **state)
         "must be a URL, http:// or https://",
         "a sqlite:, mysql://, postgres:// or manticore:// URL",
         "write redis:///0?socket=/path",
+        "redis://purger@db/0?hold_us=1&password_env=CACHE",
         "bypass=1 and token = 5",
         "12:30 at 50%",
         "redis: no",

@@ -14,6 +14,7 @@
 
 #include "adapters/manticore/manticore_private.h"
 #include "base/fault.h"
+#include "base/password.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "base/url.h"
@@ -115,6 +116,8 @@ static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
 {
     unsigned protocol = MYSQL_PROTOCOL_TCP, off = 0;
     disconnect(s);
+    DR_AUTO(secret) char *password = NULL;
+    DR_TRY(dr_password_read(s->password, &password, err));
     MYSQL *mysql = mysql_init(NULL);
     if (mysql == NULL) {
         return dr_fail_nomem(err);
@@ -129,9 +132,9 @@ static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
     if (!is_ok) {
         rc = dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
     } else if (mysql_real_connect(mysql, s->host, s->user == NULL ? "drover" : s->user,
-                                  s->password == NULL ? "" : s->password, NULL, s->port, NULL,
+                                  password == NULL ? "" : password, NULL, s->port, NULL,
                                   0) == NULL) {
-        rc = fail_connect(s, mysql, err);
+        rc = dr_password_note_login(fail_connect(s, mysql, err));
     }
     if (rc != DR_OK) {
         mysql_close(mysql);

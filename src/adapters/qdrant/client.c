@@ -11,6 +11,7 @@
 #include "base/build.h"
 #include "base/mem.h"
 #include "base/named.h"
+#include "base/password.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "base/url.h"
@@ -50,8 +51,10 @@ static enum dr_code read_option(struct dr_qdrant *q, struct dr_url_part value, s
 
 static enum dr_code choose_key(struct dr_qdrant *q, struct dr_err *err)
 {
+    DR_AUTO(secret) char *own = NULL;
+    DR_TRY(dr_password_read(q->key, &own, err));
     const char *key = q->key_variable != NULL ? getenv(q->key_variable)
-                      : q->key != NULL        ? q->key
+                      : own != NULL           ? own
                                               : getenv("QDRANT_API_KEY");
     if (key == NULL || key[0] == '\0') {
         return q->key_variable == NULL
@@ -66,6 +69,7 @@ static enum dr_code choose_key(struct dr_qdrant *q, struct dr_err *err)
             return dr_fail(err, DR_INPUT, "the API key has a line break or control character");
         }
     }
+    dr_text_wipe(q->authorization);
     q->authorization = dr_asprintf("Bearer %s", key);
     return DR_OK;
 }
@@ -219,7 +223,7 @@ static enum dr_code explain_refusal(const struct dr_qdrant *q, const struct dr_h
     const char *message_text = json_is_string(text) ? json_string_value(text) : a->detail;
     (void)dr_fail(err, code, "%s answered %u: %.600s%s", q->base, a->status,
                   has_points && code == DR_INPUT ? dr_redact(message_text) : message_text, advice);
-    return code;
+    return dr_password_note_login(code);
 }
 
 static enum dr_code judge(const struct dr_qdrant *q, const struct dr_qdrant_call *call,
@@ -287,6 +291,8 @@ enum dr_code qdrant_send_plainly(struct dr_qdrant *q, const struct dr_qdrant_cal
     struct dr_http_answer answer[DR_QDRANT_CALLS_MAX] = {0};
     struct dr_str url[DR_QDRANT_CALLS_MAX] = {0};
     assert(count <= DR_QDRANT_CALLS_MAX);
+    memset(out, 0, count * sizeof *out);
+    DR_TRY(choose_key(q, err)); /* each request is a login */
     for (size_t i = 0; i < count; i++) {
         request[i] = make_request(q, &calls[i], &url[i]);
         request[i].tag = &answer[i];

@@ -7,12 +7,16 @@
 
 #include "adapters/redis/redis_private.h"
 #include "base/backoff.h"
+#include "base/password.h"
+#include "base/text.h"
 
 enum { INFO_TRIES = 2, LONG_VALUE_BYTES = 512, FAILOVER_MS_MAX = 120 * 1000 };
 
-static enum dr_code log_in(struct redis_node *n, const char *user, const char *password,
+static enum dr_code log_in(struct redis_node *n, const char *user, const char *given,
                            struct dr_err *err)
 {
+    DR_AUTO(secret) char *password = NULL;
+    DR_TRY(dr_password_read(given, &password, err));
     const char *words[] = {"AUTH", user != NULL ? user : password, password};
     DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_ask(n, &reply, err, user != NULL ? 3 : 2, words);
@@ -46,7 +50,7 @@ enum dr_code redis_node_open(struct redis_store *s, struct redis_node *n, const 
         rc = redis_tls_connect(s, n, err);
     }
     if (rc == DR_OK && password != NULL) {
-        rc = log_in(n, user, password, err);
+        rc = dr_password_note_login(log_in(n, user, password, err));
     }
     if (rc != DR_OK) {
         redis_node_drop(n);

@@ -2,22 +2,16 @@
 /* Calls webhooks and runs command hooks. */
 #include "engine/outside/hook.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#include "base/backoff.h"
 #include "base/build.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/program.h"
 #include "base/text.h"
+#include "base/words.h"
 #ifdef DROVER_HTTP
 #include "net/http/http.h"
 #endif
@@ -88,112 +82,16 @@ static enum dr_code post(const struct dr_hook *hook, const char *text, struct dr
 }
 #endif
 
-struct child {
-    pid_t pid;
-    int status;
-};
-
-static bool has_ended(void *arg)
+/* Splits at spaces. There is no shell and no quoting. */
+static json_t *split_words(const char *text)
 {
-    struct child *c = arg;
-    pid_t got = waitpid(c->pid, &c->status, WNOHANG);
-    if (got < 0 && errno != EINTR) {
-        c->status = -1;
+    json_t *words = json_array();
+    for (text += strspn(text, " \t"); *text != '\0'; text += strspn(text, " \t")) {
+        const size_t bytes = strcspn(text, " \t");
+        (void)json_array_append_new(words, json_stringn_nocheck(text, bytes));
+        text += bytes;
     }
-    return got == c->pid || (got < 0 && errno != EINTR);
-}
-
-/* Waits up to `ms`, then kills the program and its children. */
-static enum dr_code await(pid_t pid, uint64_t ms, const char *name, struct dr_err *err)
-{
-    struct child c = {.pid = pid};
-    if (!dr_wait_ms(ms, has_ended, &c)) {
-        (void)kill(-pid, SIGKILL);
-        (void)kill(pid, SIGKILL);
-        (void)dr_wait_ms(DR_HOOK_MS, has_ended, &c);
-        return dr_fail(err, DR_BUSY, "%s took longer than %g s and was killed", name,
-                       (double)ms / 1000);
-    }
-    if (c.status == -1 || !WIFEXITED(c.status) || WEXITSTATUS(c.status) != 0) {
-        return dr_fail(err, DR_IO, "%s ended with %s %d", name,
-                       WIFEXITED(c.status) ? "exit code" : "signal",
-                       WIFEXITED(c.status) ? WEXITSTATUS(c.status) : WTERMSIG(c.status));
-    }
-    return DR_OK;
-}
-
-/* Splits at spaces, in place. There is no shell and no quoting. */
-static void split_words(char *text, char **word, int max)
-{
-    int count = 0;
-    for (char *at = text; *at != '\0' && count < max - 1;) {
-        at += strspn(at, " \t");
-        if (*at == '\0') {
-            break;
-        }
-        word[count++] = at;
-        at += strcspn(at, " \t");
-        if (*at != '\0') {
-            *at++ = '\0';
-        }
-    }
-    word[count] = NULL;
-}
-
-/* Uses an anonymous file, because a pipe would block if the program did not read it. */
-static int make_input(const char *text)
-{
-    size_t bytes = strlen(text);
-    int fd = memfd_create("drover-hook", MFD_CLOEXEC);
-    if (fd >= 0 && (write(fd, text, bytes) != (ssize_t)bytes || lseek(fd, 0, SEEK_SET) != 0)) {
-        (void)close(fd);
-        return -1;
-    }
-    return fd;
-}
-
-/* The environment without the variables that the portable archive's launcher added for drover's
- * own libraries. They are the last ones, from DROVER_PORTABLE on. Free the list, not its texts. */
-static char **copy_user_environment(void)
-{
-    static const char prefix[] = "DROVER_PORTABLE=";
-    size_t count = 0;
-    while (environ[count] != NULL && strncmp(environ[count], prefix, sizeof prefix - 1) != 0) {
-        count++;
-    }
-    char **list = dr_calloc(count + 1, sizeof *list);
-    return memcpy(list, environ, count * sizeof *list);
-}
-
-static int start_program(char *const *word, int input, pid_t *pid_out)
-{
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t how;
-    sigset_t none;
-    sigset_t all;
-    (void)sigemptyset(&none);
-    (void)sigfillset(&all);
-    (void)posix_spawn_file_actions_init(&files);
-    (void)posix_spawnattr_init(&how);
-    /* Our descriptors are O_CLOEXEC, but those of libraries must be closed explicitly. */
-    int bad = posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-    bad |= posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    bad |= posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-#if defined(__GLIBC_PREREQ)
-#if __GLIBC_PREREQ(2, 34)
-    bad |= posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-#endif
-#endif
-    bad |= posix_spawnattr_setsigmask(&how, &none);
-    bad |= posix_spawnattr_setsigdefault(&how, &all);
-    bad |= posix_spawnattr_setpgroup(&how, 0);
-    bad |= posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
-                                              POSIX_SPAWN_SETPGROUP);
-    DR_AUTO(free) char **variables = copy_user_environment();
-    int failed = bad != 0 ? ENOMEM : posix_spawnp(pid_out, word[0], &files, &how, word, variables);
-    (void)posix_spawnattr_destroy(&how);
-    (void)posix_spawn_file_actions_destroy(&files);
-    return failed;
+    return words;
 }
 
 enum dr_code dr_hook_send(const struct dr_hook *hook, const char *text, struct dr_err *err)
@@ -201,23 +99,9 @@ enum dr_code dr_hook_send(const struct dr_hook *hook, const char *text, struct d
     if (hook->webhook != NULL) {
         return post(hook, text, err);
     }
-    char *word[DR_HOOK_WORDS_MAX] = {0};
-    pid_t pid = 0;
-    DR_AUTO(free) char *copy = dr_strdup(hook->command != NULL ? hook->command : "");
-    int input = make_input(text);
-    if (input < 0) {
-        return dr_fail_nomem(err);
-    }
-    split_words(copy, word, DR_HOOK_WORDS_MAX);
-    for (size_t i = 0; i < json_array_size(hook->words); i++) {
-        word[i] = (char *)json_string_value(json_array_get(hook->words, i));
-    }
-    int failed = word[0] == NULL ? ENOENT : start_program(word, input, &pid);
-    (void)close(input);
-    if (failed != 0) {
-        return dr_fail(err, DR_NOT_FOUND, "%s: %s", word[0], strerrordesc_np(failed));
-    }
-    return await(pid, hook->timeout_ms, word[0], err);
+    DR_AUTO(json) json_t *split = split_words(dr_or_empty(hook->command));
+    return dr_program_run(hook->words != NULL ? hook->words : split, text, hook->timeout_ms, NULL,
+                          err);
 }
 
 enum dr_code dr_hook_check(const char *section, const char *webhook, const char *command,

@@ -4,7 +4,7 @@
 
 #include "base/json.h"
 
-enum { DR_HOOK_MS = 10000, DR_HOOK_WORDS_MAX = 64, DR_HOOK_HEADERS_MAX = 32 };
+enum { DR_HOOK_MS = 10000, DR_HOOK_HEADERS_MAX = 32 };
 
 struct dr_hook {
     const char *webhook;

@@ -7,6 +7,7 @@
 #include "base/date.h"
 #include "base/fault.h"
 #include "base/file.h"
+#include "base/program.h"
 #include "base/text.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/encryption/encryption.h"
@@ -27,29 +28,15 @@ static enum dr_code read_party(const json_t *party, const char *where, struct dr
     dr_jr_init(&r, party, where, err);
     int ways = dr_jr_string(&r, "task", false, &(const char *){NULL});
     ways += dr_jr_string(&r, "webhook", false, &out->webhook);
-    ways += dr_jr_array(&r, "command", false, DR_HOOK_WORDS_MAX - 1, &out->words);
+    ways += dr_jr_array(&r, "command", false, DR_PROGRAM_WORDS_MAX, &out->words);
     (void)dr_jr_object(&r, "headers", false, &out->headers);
     (void)dr_jr_span(&r, "timeout", false, DR_SECOND_MS, 1, TIMEOUT_S_MAX, &seconds);
     out->timeout_ms = seconds * DR_SECOND_MS;
     DR_TRY(dr_jr_finish(&r));
-    bool is_valid = ways == 1 && (out->words == NULL || json_array_size(out->words) > 0);
-    DR_JSON_EACH (word, out->words) {
-        is_valid &= json_is_string(word);
-    }
-    return is_valid
+    return ways == 1 && (out->words == NULL || dr_program_is_valid(out->words))
                ? dr_hook_check(where, out->webhook, NULL, err)
                : dr_fail(err, DR_INPUT,
                          "%s: needs one of webhook, task, and command as a list of texts", where);
-}
-
-/* A daemon, cron and a person each run in another folder, and must start the same program. */
-static void resolve_program(json_t *words, const char *config_path)
-{
-    const char *program = json_string_value(json_array_get(words, 0));
-    if (program != NULL && strchr(program, '/') != NULL) {
-        DR_AUTO(free) char *path = dr_path_beside(config_path, program);
-        (void)json_array_set_new(words, 0, json_string(path));
-    }
 }
 
 enum dr_code dr_outside_configure(json_t *section, const char *path, struct dr_err *err)
@@ -59,7 +46,7 @@ enum dr_code dr_outside_configure(json_t *section, const char *path, struct dr_e
         DR_AUTO(free) char *where = dr_asprintf("%s.outside.%s", path, name);
         DR_TRY(read_party(party, where, &(struct dr_hook){0}, err));
         DR_TRY(dr_hook_check_headers(where, path, json_object_get(party, "headers"), err));
-        resolve_program(json_object_get(party, "command"), path);
+        dr_program_resolve(json_object_get(party, "command"), path);
     }
     return DR_OK;
 }

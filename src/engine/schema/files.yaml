@@ -7,7 +7,7 @@ config:
     stores:
       type: object
       description: databases by name
-      additionalProperties:
+      additionalProperties: &login
         type: [string, object]
         additionalProperties: false
         properties:
@@ -15,8 +15,9 @@ config:
           url_env: {<<: *text, description: the variable that holds the URL}
           password_env: {<<: *text, description: the variable that holds the password}
           password_file: {<<: *text, description: a file whose first line is the password}
+          password_command: {<<: *texts, description: a program and its arguments; it has 30 seconds to print the password}
     archive: {<<: *text, description: a bucket for archives as s3://BUCKET/PREFIX}
-    state: {<<: *text, description: shared state in PostgreSQL}
+    state: {<<: *login, description: shared state in PostgreSQL}
     subject_map: {<<: *text, description: the map for erasing a person (default subject-map.yaml in the data folder)}
     policies: {<<: *text, description: the policy file (default policies.yaml in the data folder)}
     protect: {<<: *texts, description: patterns of names that no job may erase}

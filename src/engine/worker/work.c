@@ -5,6 +5,7 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
+#include "base/password.h"
 #include "base/str.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/children.h"
@@ -375,11 +376,18 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     return rc;
 }
 
+static bool awaits_login(struct worker *w, const struct dr_lease *l, enum dr_code rc,
+                         bool is_unattended)
+{
+    return (rc == DR_DENIED || rc == DR_INPUT) && dr_password_has_failed(w->leased_at) &&
+           dr_control_awaits_login(w->pool->control, l->op_id, is_unattended);
+}
+
 /* Another daemon may have the login, key or module that is missing here. */
 static enum dr_code leave_to_others(struct worker *w, const struct dr_lease *l,
                                     const struct dr_err *why)
 {
-    if (!w->pool->control->is_shared) {
+    if (!w->pool->control->is_shared || awaits_login(w, l, why->code, false)) {
         return why->code;
     }
     dr_control_decline(w->pool->control, l->op_id, why->msg);
@@ -404,6 +412,7 @@ static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct
     dr_control_seen(w->pool->control, l);
     for (bool is_done = false; !is_done;) {
         DR_TRY(one_batch(w, s, l, *run_out, &is_done, err));
+        dr_control_note_batch(w->pool->control, l->op_id);
     }
     return DR_OK;
 }
@@ -683,24 +692,27 @@ static enum dr_code run_lease(struct worker *w, struct dr_lease *l, struct dr_er
 static void do_one_step(struct worker *w, struct dr_lease *l)
 {
     struct dr_err err = {0};
-    dr_mono_ms begin = dr_mono_now();
+    w->leased_at = dr_mono_now();
     track_lease(w, l);
     dr_governor_exchange(w, l->op_id, false);
     w->turn_until = 0;
     w->scan = (struct dr_scan_notes){0};
     dr_batch_reset(w->batch); /* a runner may never fill it */
-    w->rank_until = begin + RANK_EVERY_MS;
+    w->rank_until = w->leased_at + RANK_EVERY_MS;
     dr_fault_point("worker.leased");
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "step leased", "op=%lld step=%lld node=%s",
            (long long)l->op_id, (long long)l->step_id, l->node);
     enum dr_code rc = run_lease(w, l, &err);
+    if (awaits_login(w, l, rc, w->pool->config->is_forever)) {
+        rc = err.code = DR_UNREACHABLE;
+    }
     if (rc != DR_OK && rc != DR_UNKNOWN && !dr_member_may_work(w->pool, w->term)) {
         rc = check_lease(w, &err); /* the step is not to blame for what followed from that */
     }
     if (rc == DR_STOPPED) {
         dr_governor_exchange(w, l->op_id, true);
     }
-    finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - begin));
+    finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - w->leased_at));
     release_lease(w);
     dr_lease_fini(l);
 }

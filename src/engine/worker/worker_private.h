@@ -120,6 +120,8 @@ struct op_control {
     int64_t next_at_us;   /* rate limit: no batch before this moment (dr_mono_us) */
     bool is_loaded;
     bool has_ended;
+    bool has_worked;                       /* a batch has succeeded in this process */
+    dr_mono_ms refused_since;              /* the first failed login after that batch, or 0 */
     char guard_reason[DR_REASON_BYTES];    /* drover itself paused it: why */
     enum dr_cause guard_cause;             /* DR_CAUSE_NONE: no guard has paused it */
     char deferred_reason[DR_REASON_BYTES]; /* a command said "not now": why, until deferred_until */
@@ -182,6 +184,10 @@ void dr_control_set_claim(struct dr_control *c, int64_t op_id, uint32_t term, ui
 /* No further step starts, and the keeper leaves the operation to other daemons. For
  * `inability`, see dr_queue_release. */
 void dr_control_decline(struct dr_control *c, int64_t op_id, const char *inability);
+void dr_control_note_batch(struct dr_control *c, int64_t op_id);
+/* Whether a failed login is tried again. A password and its server rarely change at the same
+ * moment. Without `is_unattended`, only an operation that has worked in this process waits. */
+bool dr_control_awaits_login(struct dr_control *c, int64_t op_id, bool is_unattended);
 void dr_control_forget(struct dr_control *c, int64_t op_id);
 struct op_summary {
     int64_t op_id;
@@ -261,6 +267,7 @@ struct worker {
     struct dr_pace pace;
     struct dr_probe *probe; /* while a step yields; or NULL */
     struct dr_scan_notes scan;
+    dr_mono_ms leased_at;
     dr_mono_ms silent_until; /* no brake is logged before then */
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
     dr_mono_ms turn_until;   /* then a policy makes way for another; 0 before the first batch */

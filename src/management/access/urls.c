@@ -182,7 +182,8 @@ static void compare_url(struct comparison *x, const char *url, const json_t *sto
     }
     x->is_partial |= read_reach(url, &own, NULL) != DR_OK;
     if (own.engine != NULL && own.engine->url.password_variable != NULL &&
-        (variable != NULL || dr_json_get_text(store, "password_file") != NULL)) {
+        (variable != NULL || dr_json_get_text(store, "password_file") != NULL ||
+         json_object_get(store, "password_command") != NULL)) {
         (void)json_object_del(own.variables, own.engine->url.password_variable);
     }
     if (variable != NULL) {

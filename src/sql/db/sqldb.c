@@ -10,6 +10,7 @@
 #include "base/build.h"
 #include "base/hash.h"
 #include "base/named.h"
+#include "base/password.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "sql/db/sqldb_fence.h"
@@ -161,7 +162,8 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
     disconnect(db);
     db->opened = (struct sqldb_spare){.driver = db->driver, .opened_at = dr_mono_now()};
     if (!sqldb_spare_take(db->url, &db->opened)) {
-        DR_TRY(db->driver->open(db->url, &db->opened.impl, &db->opened.info, err));
+        DR_TRY(dr_password_note_login(
+            db->driver->open(db->url, &db->opened.impl, &db->opened.info, err)));
     }
     const struct dr_sqldb_info info = db->opened.info;
     db->impl = db->opened.impl;

@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "base/named.h"
+#include "base/password.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "base/words.h"
@@ -469,7 +470,9 @@ enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, stru
     DR_TRY(dr_named_resolve(text, &resolved, err));
     DR_TRY(dr_sqldb_url_read(resolved != NULL ? resolved : text, out, err));
     if (out->password_env == NULL) {
-        return DR_OK;
+        DR_AUTO(secret) char *given = out->password;
+        out->is_password_from_command = dr_password_is_command(given);
+        return dr_password_read(given, &out->password, err);
     }
     const char *value = getenv(out->password_env);
     if (value == NULL) {

@@ -32,7 +32,7 @@ struct dr_sqldb_url {
     uint32_t port;                    /* 0: left to the driver */
     enum dr_sql_tls tls;
     bool is_tls_exact; /* otherwise variables and files may ask for more */
-    bool has_port, has_connect_limit, is_pooled;
+    bool has_port, has_connect_limit, is_pooled, is_password_from_command;
     uint32_t connect_s; /* time limits in seconds, at least 1 */
     uint32_t read_s;
 };
@@ -40,7 +40,7 @@ struct dr_sqldb_url {
 /* Pure. Messages never hold user or password. The caller frees with fini, also after a failure. */
 DR_MUST enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *out,
                                        struct dr_err *err);
-/* The same, and fetches the password that password_env names. Takes named stores too. */
+/* The same, and fetches today's password. Takes named stores too. */
 DR_MUST enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out,
                                         struct dr_err *err);
 void dr_sqldb_url_fini(struct dr_sqldb_url *u); /* wipes the password */

@@ -9,6 +9,7 @@
 
 #include "adapters/mongodb/survey/survey_private.h"
 #include "base/named.h"
+#include "base/password.h"
 #include "base/text.h"
 #include "base/url.h"
 
@@ -77,6 +78,16 @@ enum dr_code mongodb_connect(const char *text, const char *what, mongoc_client_t
                        "mongodb: %s asks for w=0, so no erase would ever be confirmed; use "
                        "w=majority",
                        what);
+    }
+    /* The library keeps this password. If it is refused later, the worker opens the store again. */
+    DR_AUTO(secret) char *password = NULL;
+    if (dr_password_read(mongoc_uri_get_password(uri), &password, err) != DR_OK) {
+        mongoc_uri_destroy(uri);
+        return DR_INPUT;
+    }
+    if (password != NULL && !mongoc_uri_set_password(uri, password)) {
+        mongoc_uri_destroy(uri);
+        return dr_fail(err, DR_INPUT, "mongodb: the password for %s is not valid UTF-8", what);
     }
     *out = mongoc_client_new_from_uri_with_error(uri, &e);
     mongoc_uri_destroy(uri);

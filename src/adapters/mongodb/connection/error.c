@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/mongodb_private.h"
+#include "base/password.h"
 #include "base/redact.h"
 
 enum { TEXT_BYTES = 512 };
@@ -285,6 +286,9 @@ enum dr_code mongodb_fail(const struct mongodb_store *s, const bson_error_t *e, 
     char text[TEXT_BYTES];
     const char *message_text = NULL;
     enum dr_code rc = decide(e, reply, is_write);
+    if (e != NULL) {
+        (void)dr_password_note_login(code_of_driver(e, is_write));
+    }
     if (reply != NULL) {
         message_text = find_text(reply, "errmsg");
         message_text =

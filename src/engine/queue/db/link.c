@@ -121,7 +121,9 @@ static enum dr_code try_connect(struct queue_conn *c, struct dr_err *err)
         rc = dr_fail(err, DR_UNREACHABLE, "%s is read-only; list the primary in the URL",
                      c->queue->db_path);
     }
-    if (rc == DR_UNREACHABLE || rc == DR_BUSY) {
+    /* A login that has worked may be in the middle of a rotation. */
+    const bool is_login_lost = c->link->was_connected && (rc == DR_DENIED || rc == DR_INPUT);
+    if (rc == DR_UNREACHABLE || rc == DR_BUSY || is_login_lost) {
         return say_unreachable(err);
     }
     if (rc != DR_OK) {
