@@ -178,6 +178,15 @@ static void a_tag_of_a_write_concern_is_escaped(void **state)
     free_sample(&s);
 }
 
+static void dry_run_may_be_in_capitals(void **state)
+{
+    (void)state;
+    struct sample s;
+    assert_int_equal(read_sample(&s, LEAST ",\"DRY_RUN\":false}"), DR_OK);
+    assert_false(s.order.is_dry_run);
+    free_sample(&s);
+}
+
 static void mistakes_in_the_file_are_named(void **state)
 {
     (void)state;
@@ -193,7 +202,7 @@ static void mistakes_in_the_file_are_named(void **state)
         {LEAST ",\"status_uri\":\"h:1\"}", "mongodb://*(status_uri)"},
         {LEAST ",\"config_uri\":\"h:1\"}", "mongodb://*(config_uri)"},
         {LEAST ",\"dryrun\":false}", "dryrun"},
-        {LEAST ",\"DRY_RUN\":false}", "DRY_RUN"},
+        {LEAST ",\"DRY_RUN\":true,\"dry_run\":false}", "DRY_RUN"},
         {LEAST ",\"dry_run\":\"false\"}", "dry_run"},
         {LEAST ",\"deletes_per_batch\":0}", "drop.json.deletes_per_batch"},
         {LEAST ",\"deletes_per_batch\":1000001}", "drop.json.deletes_per_batch"},
@@ -423,6 +432,7 @@ int main(void)
         cmocka_unit_test(every_key_has_its_place),
         cmocka_unit_test(options_that_the_uri_has_already_are_kept),
         cmocka_unit_test(a_tag_of_a_write_concern_is_escaped),
+        cmocka_unit_test(dry_run_may_be_in_capitals),
         cmocka_unit_test(mistakes_in_the_file_are_named),
         cmocka_unit_test(secrets_come_from_the_environment_or_a_file),
         cmocka_unit_test(a_command_line_says_all_in_one_place),

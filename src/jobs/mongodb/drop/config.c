@@ -169,7 +169,7 @@ enum dr_code dr_mongodb_order_read(const json_t *config, const char *name,
     DR_TRY(read_uri(&jr, &keys[2], false, &o->status_uri, err));
     DR_TRY(copy_keys(&jr, o->job, err));
     (void)dr_jr_string(&jr, "config_db_name", false, &o->config_db);
-    (void)dr_jr_bool(&jr, "dry_run", false, &o->is_dry_run);
+    (void)dr_jr_bool(&jr, dr_jr_spelling(&jr, "dry_run", "DRY_RUN"), false, &o->is_dry_run);
     (void)dr_jr_string(&jr, "log_file", false, &o->log_file);
     (void)dr_jr_span(&jr, "rebalance_check_seconds", false, DR_SECOND_MS, 1, REBALANCE_S_MAX,
                      &o->rebalance_s);
