@@ -11,6 +11,7 @@
 #include "engine/expiry/erasures.h"
 #include "engine/operation/selection.h"
 #include "engine/privacy/subject/subject.h"
+#include "management/access/access.h"
 
 enum { LISTED = 200, LISTED_MAX = 1000 };
 
@@ -136,6 +137,7 @@ enum dr_code dr_api_erasures_find(struct dr_call *c, struct dr_err *err)
     struct dr_jr body;
     const json_t *person = NULL;
     json_t *found = NULL;
+    DR_TRY(dr_access_check_person_lookup(DR_API_CALLER(c), err));
     dr_jr_init(&body, c->json, "body", err);
     (void)dr_jr_object(&body, "person", true, &person);
     DR_TRY(dr_jr_finish(&body));

@@ -102,7 +102,7 @@ static const struct dr_route routes[] = {
          dr_api_policy_steer),
     JOB("/erasures", "submitErasure", dr_api_erasure_submit),
     OURS("GET", "/erasures", "listErasures", DR_ROLE_READ, page_query, BODY_NONE, dr_api_erasures),
-    OURS("POST", "/erasures/find", "findErasures", DR_ROLE_OPERATE, no_query, BODY_MUST,
+    OURS("POST", "/erasures/find", "findErasures", DR_ROLE_READ, no_query, BODY_MUST,
          dr_api_erasures_find),
     OURS("GET", "/erasures/{id}", "getErasure", DR_ROLE_READ, no_query, BODY_NONE, dr_api_erasure),
     OURS("GET", "/erasures/{id}/certificate", "getErasureCertificate", DR_ROLE_READ, format_query,

@@ -16,6 +16,7 @@
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/subject/review.h"
 #include "engine/privacy/subject/subject.h"
+#include "management/access/access.h"
 #include "management/notify.h"
 
 enum { DAY_BYTES = 10, WHAT_BYTES = 256, WHEN_BYTES = 40, BACKUP_BYTES_MAX = 1024 * 1024 * 1024 };
@@ -117,8 +118,8 @@ enum dr_code dr_cli_subject_list(struct dr_cli *c, int *exit_out, struct dr_err 
     DR_AUTO(json) json_t *identity = NULL;
     json_t *list = NULL;
     DR_TRY(c->word_count > 0 ? read_identity(c, &identity, err) : DR_OK);
-    if (identity != NULL) {
-        DR_TRY(dr_cli_need(c, DR_ROLE_ROWS, "asking about a person", err));
+    if (identity != NULL && c->served != NULL) {
+        DR_TRY(dr_access_check_person_lookup(c->served->call, err));
     }
     DR_TRY(dr_cli_queue(c, true, err));
     DR_TRY(dr_erasure_list(c->queue, identity, &list, err));

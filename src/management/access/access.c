@@ -111,6 +111,14 @@ enum dr_code dr_access_check_job(const struct dr_command_call *c, const json_t *
     return check_keys(c, dr_json_get_text(job, "kind"), "job", job, err);
 }
 
+enum dr_code dr_access_check_person_lookup(const struct dr_command_call *c, struct dr_err *err)
+{
+    if (c->need(c->call, DR_ROLE_ROWS, "", NULL) == DR_OK) {
+        return DR_OK;
+    }
+    return c->need(c->call, DR_ROLE_OPERATE, "without the role rows, asking about a person", err);
+}
+
 enum dr_code dr_access_check_body(const struct dr_command_call *c, const char *route,
                                   const json_t *body, struct dr_err *err)
 {

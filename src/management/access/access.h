@@ -31,6 +31,9 @@ DR_MUST enum dr_code dr_access_check_body(const struct dr_command_call *c, const
 /* `job` is what the caller sent, and has passed the parser. */
 DR_MUST enum dr_code dr_access_check_job(const struct dr_command_call *c, const json_t *job,
                                          struct dr_err *err);
+/* Asking whether a person was erased needs operate or rows. Either can find that out anyway. */
+DR_MUST enum dr_code dr_access_check_person_lookup(const struct dr_command_call *c,
+                                                   struct dr_err *err);
 
 /* Records for health what callers below admin can still reach, as [{"what"}] in the document. */
 DR_MUST enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_callers,

@@ -10,7 +10,7 @@ import sqlite3
 import urllib.parse
 
 from client_lib import reserve_port
-from harness import ask, wait_for
+from harness import ask, same, wait_for
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 ROLES = ("read", "read+holds", "read+rows", "operate", "operate+rows", "admin", "admin+rows+holds")
@@ -153,7 +153,88 @@ def every_route(folder):
                     assert caller.ask(role, path, {"new": 1})[0] in (400, 404), path
                     for key in keys(route["requestBody"]):
                         _, needed = MARKS[route["operationId"]][key]
+                        if route["operationId"] == "findErasures" and not has(role, "rows"):
+                            needed = "operate"
                         assert caller.denies(role, path, {key: None}) != has(role, needed), (path, key, role)
+
+
+# A route, the command that does the same, and perhaps the route's body.
+PAIRS = """
+    listStores|stores
+    listOperations|status
+    getOperation|status 9
+    watchOperations|watch 9
+    listSteps|steps 9
+    explainOperation|explain 9
+    pauseOperation|pause 9
+    resumeOperation|resume 9
+    stopOperation|stop 9
+    rollbackOperation|rollback 9
+    rollbackOperation|rollback 9 --dry-run|{"dry_run": true}
+    rollbackOperation|rollback 9 --url shop|{"url": "shop"}
+    rollbackOperation|rollback 9 --rename-table a=b|{"options": {"rename_table": ["a=b"]}}
+    tuneOperation|tune 9 --rate 5|{"rate": 5}
+    tuneOperation|tune 9 --max-items 5|{"max_items": 5}
+    tuneOperation|tune 9 --throttle-query x|{"throttle_query": "x"}
+    listRollbacks|rollbacks
+    listRollbacksOfOperation|rollbacks 9
+    getCertificate|report 9
+    getErasureCertificate|report 9
+    listItemsNotRestored|archive conflicts 9
+    getArchive|archive list 9
+    listArchivedRows|archive show 9
+    exportArchive|archive export 9
+    findArchivedRows|archive find --key 1
+    importArchives|archive import --dry-run|{"dry_run": true}
+    importArchives|archive import none --dry-run|{"dry_run": true, "path": "none"}
+    retryQuarantinedSteps|quarantine retry 9
+    retryQuarantinedSteps|quarantine retry 9 --outcome x|{"outcome": "x"}
+    submitOperation|submit job.json
+    planJob|plan job.json
+    planJob|plan job.json --sample 1|{"sample": 1}
+    listLegalHolds|legal-hold list
+    addLegalHold|legal-hold add h
+    releaseLegalHold|legal-hold release h
+    listPolicies|policy list
+    listPolicyRuns|policy runs
+    getPolicyReport|policy report
+    runPolicy|policy run p
+    pausePolicy|policy pause p
+    resumePolicy|policy resume p
+    approvePolicy|policy approve p
+    rejectPolicy|policy reject p
+    submitErasure|subject erase email=a
+    listErasures|subject list
+    getErasure|subject tasks
+    findErasures|subject list email=a|{"person": {"email": "a"}}
+    listErasureTasks|subject tasks 9
+    confirmErasureTask|subject confirm 9 p
+    listDaemons|daemons
+    getHealth|health
+    recover|health --recover
+    cleanUp|cleanup --queue|{"what": ["queue"]}
+    cleanUp|cleanup --queue --dry-run|{"what": ["queue"], "dry_run": true}
+    getAlerts|alerts check"""
+WITHOUT_COMMAND = "listKinds getPlan getMap runCommand listPolicyDays getSession isAlive isAliveToo isReady getMetrics"
+
+
+def every_pair(folder):
+    """The commands of the catalog and of 3scale are left out, because they call their routes or send jobs."""
+    paths = json.loads((ROOT / "docs/openapi.json").read_text())["paths"]
+    routes = {route["operationId"]: (re.sub("{.*?}", "9", path), method.upper(), "requestBody" in route)
+              for path in paths for method, route in paths[path].items()
+              if "x-role" in route and not re.match("/(collections|aliases|cluster|tables|services|internal|$)", path)}
+    pairs = [(*line.strip().split("|"), "{}")[:3] for line in PAIRS.strip().splitlines()]
+    different = []
+    with daemon(folder) as caller:
+        for name, command, body in pairs:
+            path, method, has_body = routes[name]
+            job = {"job": {}} if name.startswith(("submit", "plan")) else {}
+            different += [(command, role) for role in ROLES
+                          if caller.denies(role, path, body if has_body else None, method)
+                          != caller.denies(role, "/commands", {"arguments": command.split(), **job})]
+    assert not different, different
+    same({name for name, *_ in pairs} | set(WITHOUT_COMMAND.split()), set(routes))
 
 
 def every_job_key(folder):
