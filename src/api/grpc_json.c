@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 
+#include "base/cost.h"
 #include "base/json_build.h"
 
 /* --- limits --- */
@@ -65,13 +66,31 @@ static bool take_value(struct scan *s, unsigned wire, struct scan *inner_out)
     return true;
 }
 
-static bool is_bounded(const ProtobufCMessageDescriptor *d, struct scan s, unsigned depth,
-                       uint32_t *left)
+struct usage {
+    uint64_t messages, bytes;
+};
+
+/* Roughly the memory that a field needs, unpacked and as JSON. `f` is NULL for an unknown one. */
+static uint64_t cost_of_field(const ProtobufCFieldDescriptor *f, struct scan inner)
 {
-    if (depth > DR_PB_DEPTH_MAX || *left == 0) {
+    enum { NUMBER_BYTES = 44, MESSAGE_BYTES = 112, TEXT_BYTES = 152 };
+    if (f == NULL || f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_BYTES) {
+        return TEXT_BYTES;
+    }
+    if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
+        return MESSAGE_BYTES + ((const ProtobufCMessageDescriptor *)f->descriptor)->sizeof_message;
+    }
+    const uint64_t packed_bytes = inner.at != NULL ? (uint64_t)(inner.end - inner.at) : 0;
+    return NUMBER_BYTES *
+           (1 + packed_bytes / (f->type == PROTOBUF_C_TYPE_FLOAT ? sizeof(float) : 1));
+}
+
+static bool is_bounded(const ProtobufCMessageDescriptor *d, struct scan s, unsigned depth,
+                       struct usage *used)
+{
+    if (depth > DR_PB_DEPTH_MAX || ++used->messages > DR_PB_MESSAGES_MAX) {
         return false;
     }
-    --*left;
     while (s.at < s.end) {
         uint64_t tag = 0;
         struct scan inner;
@@ -81,8 +100,9 @@ static bool is_bounded(const ProtobufCMessageDescriptor *d, struct scan s, unsig
         const ProtobufCFieldDescriptor *f =
             tag >> 3 <= INT32_MAX ? protobuf_c_message_descriptor_get_field(d, (unsigned)(tag >> 3))
                                   : NULL;
+        used->bytes += cost_of_field(f, inner);
         bool is_message = f != NULL && f->type == PROTOBUF_C_TYPE_MESSAGE && inner.at != NULL;
-        if (is_message && !is_bounded(f->descriptor, inner, depth + 1, left)) {
+        if (is_message && !is_bounded(f->descriptor, inner, depth + 1, used)) {
             return false;
         }
     }
@@ -91,8 +111,9 @@ static bool is_bounded(const ProtobufCMessageDescriptor *d, struct scan s, unsig
 
 bool dr_pb_is_bounded(const ProtobufCMessageDescriptor *d, const uint8_t *data, size_t bytes)
 {
-    uint32_t left = DR_PB_MESSAGES_MAX;
-    return is_bounded(d, (struct scan){data, data + bytes}, 0, &left);
+    struct usage used = {0};
+    return is_bounded(d, (struct scan){data, data + bytes}, 0, &used) &&
+           used.bytes <= dr_cost_limit(bytes, DR_COST_BINARY);
 }
 
 /* --- messages become JSON --- */

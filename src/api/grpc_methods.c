@@ -385,7 +385,8 @@ static json_t *unpack(const struct dr_grpc_method *m, const uint8_t *data, size_
 {
     if (!dr_pb_is_bounded(m->request, data, bytes)) {
         fail(out, GRPC_STATUS_INVALID_ARGUMENT, "",
-             "Format error in body: the message is invalid or nested too deeply");
+             "Format error in body: the message is invalid, is nested too deeply, or has too many "
+             "values for its size");
         return NULL;
     }
     ProtobufCMessage *message =

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "api/rest_private.h"
+#include "base/cost.h"
 #include "base/mem.h"
 #include "base/redact.h"
 #include "management/access/access.h"
@@ -347,6 +348,18 @@ static enum dr_code run_route(struct dr_call *c, struct dr_err *err)
     return c->route->run(c, err);
 }
 
+/* Only those who may write have a use for dense keys and points. Peers pass on what gRPC took. */
+static bool is_affordable(const struct dr_call *c)
+{
+    enum dr_cost_factor factor = DR_COST_ORDINARY;
+    if (c->route->is_peer) {
+        factor = DR_COST_BINARY;
+    } else if (c->route->body_bytes_max != 0 && has_role(c, DR_ROLE_OPERATE)) {
+        factor = DR_COST_DENSE;
+    }
+    return dr_cost_of_json(c->body.data, c->body.len) <= dr_cost_limit(c->body.len, factor);
+}
+
 static enum MHD_Result answer(struct dr_call *c)
 {
     struct dr_err err = {0};
@@ -363,6 +376,11 @@ static enum MHD_Result answer(struct dr_call *c)
     }
     if (c->discarded > 0) {
         fail_large(c);
+        return dr_call_send(c, NULL, NULL);
+    }
+    if (!is_affordable(c)) {
+        dr_call_fail(c, MHD_HTTP_CONTENT_TOO_LARGE, "TOO_LARGE",
+                     "the body has too many values for its size; send several requests");
         return dr_call_send(c, NULL, NULL);
     }
     c->status = MHD_HTTP_OK;

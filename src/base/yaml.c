@@ -31,7 +31,7 @@ static bool must_be_json(const char *name, const char *text)
            (text[0] == '{' && !isalpha((unsigned char)text[1 + strspn(text + 1, " \t\n")]));
 }
 
-static enum dr_code read_text(struct dr_yaml *d, const char *text, struct dr_err *err)
+static enum dr_code read_text(struct dr_yaml *d, const char *text, bool is_file, struct dr_err *err)
 {
     struct dr_err json_err = {0};
     const enum dr_code rc =
@@ -41,22 +41,28 @@ static enum dr_code read_text(struct dr_yaml *d, const char *text, struct dr_err
         return DR_OK;
     }
     return rc != DR_INPUT || must_be_json(d->name, text) ? dr_fail(err, rc, "%s", json_err.msg)
-                                                         : dr_yaml_read(d, text, err);
+                                                         : dr_yaml_read(d, text, is_file, err);
 }
 
-enum dr_code dr_yaml_parse(const char *name, const char *text, struct dr_yaml **out,
-                           struct dr_err *err)
+static enum dr_code parse(const char *name, const char *text, bool is_file, struct dr_yaml **out,
+                          struct dr_err *err)
 {
     struct dr_yaml *d = dr_calloc(1, sizeof *d);
     *out = NULL;
     d->name = dr_strdup(name);
-    const enum dr_code rc = read_text(d, text, err);
+    const enum dr_code rc = read_text(d, text, is_file, err);
     if (rc != DR_OK) {
         dr_yaml_destroy(d);
         return rc;
     }
     *out = d;
     return DR_OK;
+}
+
+enum dr_code dr_yaml_parse(const char *name, const char *text, struct dr_yaml **out,
+                           struct dr_err *err)
+{
+    return parse(name, text, false, out, err);
 }
 
 enum dr_code dr_yaml_load(const char *path, size_t bytes_max, struct dr_yaml **out,
@@ -70,7 +76,7 @@ enum dr_code dr_yaml_load(const char *path, size_t bytes_max, struct dr_yaml **o
                        bytes_max);
     }
     DR_TRY(rc);
-    return dr_yaml_parse(dr_text_source(path), text, out, err);
+    return parse(dr_text_source(path), text, true, out, err);
 }
 
 void dr_yaml_destroy(struct dr_yaml *d)

@@ -37,7 +37,9 @@ static inline json_t *position_create(size_t line, json_t *inside)
 const char *dr_json_show(const char *text, char *buf, size_t buf_bytes);
 
 /* yaml_read.c: sets the root and its place. */
-DR_MUST enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *err);
+/* A text that is not a file may come from a request, and has the limits of base/cost.h. */
+DR_MUST enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_file,
+                                  struct dr_err *err);
 
 /* yaml_fold.c: the scalar `value`, which is written at `source`, with a line end after each SQL
  * comment. JSON's false if the lines cannot be found. */

@@ -4,12 +4,15 @@
 #include <string.h>
 #include <yaml.h>
 
+#include "base/cost.h"
 #include "base/mem.h"
 #include "base/set.h"
 #include "base/words.h"
 #include "base/yaml_private.h"
 
 enum { VALUE_BYTES = 32, SHOWN_BYTES = 64 };
+/* The memory of a value with its place, and of the copy for each byte that an alias counts. */
+enum { SCALAR_COST_BYTES = 280, COLLECTION_COST_BYTES = 600, ALIAS_COST_BYTES = 16 };
 
 struct reader {
     yaml_parser_t parser;
@@ -18,6 +21,7 @@ struct reader {
     json_t *anchors;    /* name: [value, inside, bytes, height], and then sql if it has one */
     size_t bytes;       /* of all values so far, with aliases expanded */
     size_t alias_bytes; /* the part of it that aliases added */
+    size_t alias_bytes_max;
     bool is_in_set;     /* every text below a job's key "set" is SQL */
     unsigned job_depth; /* of the keys of jobs, below the current key of the root */
     struct dr_err *err;
@@ -201,10 +205,10 @@ static enum dr_code read_alias(struct reader *r, unsigned depth, struct node *ou
     const size_t bytes = (size_t)json_integer_value(json_array_get(anchor, 2));
     r->bytes += bytes;
     r->alias_bytes += bytes;
-    if (r->alias_bytes > DR_YAML_ALIAS_BYTES_MAX) {
-        return dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: aliases expand to more than %d bytes",
+    if (r->alias_bytes > r->alias_bytes_max) {
+        return dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: aliases expand to more than %zu bytes",
                        r->name, r->event.start_mark.line + 1, r->event.start_mark.column + 1,
-                       DR_YAML_ALIAS_BYTES_MAX);
+                       r->alias_bytes_max);
     }
     out->value = json_incref(json_array_get(anchor, 0));
     out->inside = json_incref(json_array_get(anchor, 1));
@@ -385,13 +389,51 @@ static enum dr_code read_stream(struct reader *r, struct node *root, size_t *lin
     return rc;
 }
 
-enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *err)
+/* Builds nothing. Stops at a mistake, which the reader reports. */
+static uint64_t estimate_cost(const char *text)
 {
-    /* A block of text at the end reads the same with and without a final line end. */
+    yaml_parser_t parser;
+    yaml_event_t e;
+    uint64_t sum = 0;
+    int depth = 0;
+    if (!yaml_parser_initialize(&parser)) {
+        dr_mem_exit();
+    }
+    yaml_parser_set_encoding(&parser, YAML_UTF8_ENCODING);
+    yaml_parser_set_input_string(&parser, (const unsigned char *)text, strlen(text));
+    while (depth <= DR_JSON_DEPTH_MAX && yaml_parser_parse(&parser, &e) &&
+           e.type != YAML_NO_EVENT) {
+        if (e.type == YAML_SEQUENCE_START_EVENT || e.type == YAML_MAPPING_START_EVENT) {
+            depth++;
+            sum += COLLECTION_COST_BYTES;
+        } else if (e.type == YAML_SEQUENCE_END_EVENT || e.type == YAML_MAPPING_END_EVENT) {
+            depth--;
+        } else {
+            sum += SCALAR_COST_BYTES;
+        }
+        yaml_event_delete(&e);
+    }
+    yaml_parser_delete(&parser);
+    return sum;
+}
+
+enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_file, struct dr_err *err)
+{
     const size_t length = strlen(text);
+    const uint64_t limit = dr_cost_limit(length, DR_COST_DENSE);
+    if (!is_file && estimate_cost(text) > limit) {
+        return dr_fail(err, DR_INPUT, "%s: has too many values for YAML; write it as JSON",
+                       d->name);
+    }
+    /* A block of text at the end reads the same with and without a final line end. */
     DR_AUTO(free)
     char *whole = dr_asprintf("%s%s", text, length > 0 && text[length - 1] == '\n' ? "" : "\n");
-    struct reader r = {.name = d->name, .text = whole, .anchors = json_object(), .err = err};
+    struct reader r = {.name = d->name,
+                       .text = whole,
+                       .anchors = json_object(),
+                       .alias_bytes_max =
+                           is_file ? DR_YAML_ALIAS_BYTES_MAX : (size_t)(limit / ALIAS_COST_BYTES),
+                       .err = err};
     struct node root = {0};
     size_t line = 1;
     enum dr_code rc = DR_OK;
