@@ -395,9 +395,11 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
 {
     char why[DR_REASON_BYTES];
     struct dr_api *api = c->api;
-    bool can_work = is_ready(api, why, sizeof why);
+    /* Waiting for a silent server takes longer than Prometheus allows. */
+    const bool asks_state = !dr_alerter_is_state_lost(api->metrics);
+    bool can_work = asks_state && is_ready(api, why, sizeof why);
     (void)pthread_mutex_lock(&api->scrape);
-    if (read_state(api, err) != DR_OK) {
+    if (asks_state && read_state(api, err) != DR_OK) {
         dr_log_err(api->serve->log, DR_LOG_WARN, "the metrics are not up to date", err);
         dr_err_clear(err);
         can_work = false;

@@ -216,6 +216,12 @@ void dr_alerter_set_gauges(const struct dr_alerter *a, struct dr_metrics *m, boo
     }
 }
 
+bool dr_alerter_is_state_lost(struct dr_metrics *m)
+{
+    static const char *const name = "unreachable_state";
+    return dr_metric_value(dr_metrics_get(m, &alert_firing, &name)) > 0;
+}
+
 static struct dr_alerter *create(struct dr_queue *q, const char *data_dir,
                                  const struct dr_alert_rules *rules, struct dr_log *log)
 {

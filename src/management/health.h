@@ -158,6 +158,8 @@ struct dr_alerter *dr_alerter_create_for_host(const char *data_dir,
                                               struct dr_log *log);
 /* Sets drover_alert_firing to what was last known, or to 0 if another daemon is in charge. */
 void dr_alerter_set_gauges(const struct dr_alerter *a, struct dr_metrics *m, bool is_in_charge);
+/* Whether the gauge of unreachable_state is set. Any thread; does not block. */
+bool dr_alerter_is_state_lost(struct dr_metrics *m);
 void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r);
 void dr_alerter_destroy(struct dr_alerter *a);
 /* Alert rules for Prometheus (YAML) with the same thresholds, over the daemon's metrics. */

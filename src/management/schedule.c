@@ -483,11 +483,10 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
     dr_alerter_create(t->config.queue, &alerts, t->config.log, &t->alerter);
     t->host_alerter =
         dr_alerter_create_for_host(dr_queue_data_dir(t->config.queue), &alerts, t->config.log);
-    if (t->schedule.is_enabled && t->schedule.health_ms > 0) { /* a restart resolves nothing */
-        dr_alerter_set_gauges(t->alerter, t->config.metrics, true);
-        dr_alerter_set_gauges(t->host_alerter, t->config.metrics, true);
-        t->exports_alerts = true;
-    }
+    /* The gauges start from the record, so that a restart resolves nothing. */
+    t->exports_alerts = t->schedule.is_enabled && t->schedule.health_ms > 0;
+    dr_alerter_set_gauges(t->alerter, t->config.metrics, t->exports_alerts);
+    dr_alerter_set_gauges(t->host_alerter, t->config.metrics, t->exports_alerts);
     for (int r = 0; r < ROUNDS; r++) {
         plan_round(t, (enum round)r);
     }
