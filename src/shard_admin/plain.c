@@ -46,9 +46,9 @@ static const struct {
                 "NOT attisdropped AND attrelid = " THIS_CLASS,
             .key = "SELECT attname FROM pg_index JOIN pg_attribute ON (attrelid, attnum) = "
                    "(indrelid, indkey[0]) WHERE indisprimary AND indrelid = " THIS_CLASS,
-            .rows =
-                "SELECT greatest(reltuples::bigint, pg_stat_get_live_tuples(oid)) FROM pg_class "
-                "WHERE oid = " THIS_CLASS,
+            .rows = "SELECT greatest(reltuples::bigint, "
+                    "/*probe*/pg_stat_get_live_tuples(oid)/*else 0*/) FROM pg_class "
+                    "WHERE oid = " THIS_CLASS,
             .schema = "SELECT current_schema()",
             .index_count =
                 "SELECT count(*) FROM pg_index WHERE indisvalid AND indrelid = " THIS_CLASS,

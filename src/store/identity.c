@@ -8,9 +8,15 @@
 #include "base/url.h"
 #include "store/description.h"
 
-enum { RUN, INSTALLATION, HOST, SERVER_ID, STARTED, MAY_BE_STANDBY, FACT_COUNT };
+enum { RUN, INSTALLATION, HOST, SERVER_ID, STARTED, MAY_BE_STANDBY };
 enum { WAL_STARTED = 1, WAL_NOW, WAL_WRITABLE_SINCE, WAL_TIMELINE, WAL_POSITION };
+enum { WAL_OID = WAL_POSITION + 1, WAL_RESET, FACT_COUNT }; /* older releases lack these */
 enum { CLOCK_DOUBT_S = 600 };
+
+bool dr_identity_has_id(const char *words)
+{
+    return words[0] != '\0' && words[0] != ' ';
+}
 
 bool dr_identity_shares_word(const char *a, const char *b)
 {
@@ -51,7 +57,8 @@ static bool is_other_server(const uint64_t *planned, dr_wall_ms planned_at, cons
  * from there. Only a promoted standby, which begins a timeline, may have lost the end of it. */
 static bool is_copy(const uint64_t *planned, const uint64_t *found)
 {
-    if (found[WAL_STARTED] == planned[WAL_STARTED]) {
+    if (found[WAL_STARTED] == planned[WAL_STARTED] || found[WAL_TIMELINE] == 0 ||
+        planned[WAL_TIMELINE] == 0) {
         return false;
     }
     if (found[WAL_TIMELINE] == planned[WAL_TIMELINE]) {
@@ -61,13 +68,34 @@ static bool is_copy(const uint64_t *planned, const uint64_t *found)
            found[WAL_WRITABLE_SINCE] < planned[WAL_NOW];
 }
 
+/* The time of the statistics' reset outlasts an orderly restart. */
+bool dr_identity_is_unproven(const char *planned, const char *found)
+{
+    uint64_t before[FACT_COUNT], now[FACT_COUNT];
+    if (!read_facts(planned, " " DR_IDENTITY_WAL, before) ||
+        !read_facts(found, " " DR_IDENTITY_WAL, now) || before[WAL_OID] != now[WAL_OID]) {
+        return false;
+    }
+    const bool ran_at_plan =
+        now[WAL_STARTED] != 0 && before[WAL_STARTED] != 0 && now[WAL_STARTED] < before[WAL_NOW];
+    const bool is_same_server = ran_at_plan
+                                    ? now[WAL_STARTED] == before[WAL_STARTED]
+                                    : now[WAL_RESET] != 0 && now[WAL_RESET] == before[WAL_RESET];
+    return !is_same_server && (dr_identity_has_id(planned) != dr_identity_has_id(found) ||
+                               (before[WAL_TIMELINE] == 0) != (now[WAL_TIMELINE] == 0));
+}
+
 /* An SQLite file is known by its path, since a backup that is copied there gets a new inode. */
 bool dr_identity_is_other(const char *planned, dr_wall_ms planned_at, const char *found)
 {
     uint64_t before[FACT_COUNT], now[FACT_COUNT];
     if (read_facts(planned, " " DR_IDENTITY_WAL, before) &&
-        read_facts(found, " " DR_IDENTITY_WAL, now) && is_copy(before, now)) {
-        return true;
+        read_facts(found, " " DR_IDENTITY_WAL, now)) {
+        const bool has_other_oid = before[WAL_OID] != 0 && before[WAL_OID] != now[WAL_OID];
+        if (is_copy(before, now) || dr_identity_is_unproven(planned, found) ||
+            (has_other_oid && !dr_identity_shares_word(planned, found))) {
+            return true;
+        }
     }
     /* Some servers report a bucket's last change, so only a time before the plan counts. */
     if (read_facts(planned, " " DR_IDENTITY_BUCKET, before) &&

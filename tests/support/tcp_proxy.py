@@ -81,6 +81,10 @@ class TcpProxy:
             self.connections += 1
             Link(self, client, server).start()
 
+    def rewrite(self, data):
+        """What the server gets in the place of a request."""
+        return data
+
     def choose(self, data):
         """The rule that strikes this request, or None."""
         with self.lock:
@@ -121,6 +125,7 @@ class Link:
 
     def forth(self):
         while data := self.client.recv(BYTES):
+            data = self.proxy.rewrite(data)
             rule = self.proxy.choose(data)
             if rule is not None and rule.do == "cut_before":
                 return

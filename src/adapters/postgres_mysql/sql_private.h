@@ -163,9 +163,8 @@ struct sql_store {
     uint32_t takes_skipped; /* batches until sql_store_take tries again */
     struct sql_store_table *table[SQL_STORE_TABLES_MAX];
     uint32_t table_next;
-    char *last_table;           /* schema.name that was changed last: its autovacuum is a brake */
-    uint32_t blind;             /* enum sql_store_brake bits that the server does not let us read */
-    unsigned identity_refusals; /* for dr_identity_read_sql */
+    char *last_table; /* schema.name that was changed last: its autovacuum is a brake */
+    uint32_t blind;   /* enum sql_store_brake bits that the server does not let us read */
     struct sql_store_pace pace;
     struct dr_legal_holds *holds;  /* NULL until there are any */
     struct dr_key_list keys;       /* of a listed walk */
@@ -565,6 +564,9 @@ enum sql_store_brake {
     SQL_STORE_BRAKE_HORIZON = 1 << 4,
     SQL_STORE_BRAKE_WAITS = 1 << 5,
     SQL_STORE_BRAKE_FLOW = 1 << 6,
+    SQL_STORE_BRAKE_CLIENTS = 1 << 7,
+    SQL_STORE_BRAKE_IDENTITY = 1 << 8, /* these two only warn */
+    SQL_STORE_BRAKE_SIZE = 1 << 9,
 };
 /* The server's health figures; -1 where one is not available. */
 struct sql_store_vitals {
@@ -572,7 +574,7 @@ struct sql_store_vitals {
     bool is_replica_down; /* a replica that cannot be asked, or does not replicate */
     char replica[96];     /* the worst one, for the message */
     char why_down[160];
-    bool is_standby; /* found in pg_stat_replication, not named in the URL */
+    bool is_standby; /* reported by the primary, not named in the URL */
     int64_t lag_s;
     int64_t history;
     int64_t slot_bytes;

@@ -144,7 +144,7 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
 {
     struct sql_store *s = impl;
     DR_TRY(node == NULL ? DR_OK : sql_store_find_node(node, err));
-    return dr_identity_read_sql(s->db, &s->identity_refusals, out, err);
+    return dr_identity_read_sql(s->db, out, err);
 }
 
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)

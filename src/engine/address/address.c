@@ -37,6 +37,13 @@ enum dr_code dr_address_compare(const struct dr_address_plan *plan,
     if (!dr_identity_is_other(plan->identity.database, plan->at, found->database)) {
         return DR_OK;
     }
+    if (dr_identity_is_unproven(plan->identity.database, found->database)) {
+        return dr_fail(err, DR_REFUSED,
+                       "nothing shows that this is the database of operation %" PRId64
+                       ", because the login has lost or gained " DR_IDENTITY_GRANT
+                       " since the plan; undo that, or roll back with --url and --same-database",
+                       plan->op_id);
+    }
     return dr_fail(
         err, DR_REFUSED,
         "the address of operation %" PRId64
@@ -58,7 +65,7 @@ enum dr_code dr_address_confirm(const struct dr_address_plan *plan, struct dr_st
 enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *db, struct dr_err *err)
 {
     struct dr_store_identity found = {0};
-    DR_TRY(dr_identity_read_sql(db, &(unsigned){0}, &found, err));
+    DR_TRY(dr_identity_read_sql(db, &found, err));
     return dr_address_compare(plan, &found, err);
 }
 

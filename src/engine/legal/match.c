@@ -55,7 +55,8 @@ enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *
         return LEGAL_SAME;
     }
     const bool is_proven_other =
-        rules->has_stable_identity && hold->identity[0] != '\0' && identity[0] != '\0' &&
+        rules->has_stable_identity && dr_identity_has_id(hold->identity) &&
+        dr_identity_has_id(identity) &&
         (rules->may_be_same == NULL ||
          !rules->may_be_same(hold->store_url, hold->identity, url, identity));
     return is_proven_other ? LEGAL_OTHER : LEGAL_PERHAPS;

@@ -14,6 +14,7 @@
 #include "engine/privacy/subject/subject.h"
 #include "engine/request/paths.h"
 #include "obs/log.h"
+#include "store/identity.h"
 
 enum {
     NAME_BYTES_MAX = 100,
@@ -282,7 +283,9 @@ static enum dr_code examine_store(struct dr_queue *q, struct dr_store *store, st
         DR_TRY(legal_list_archived(q, a->url, &archived, err));
     }
     DR_TRY(dr_store_examine_legal(store, a->selection, &archived, &a->count, err));
-    return dr_store_identify(store, NULL, &a->identity, err);
+    DR_TRY(dr_store_identify(store, NULL, &a->identity, err));
+    dr_identity_drop_changing(a->identity.database); /* an older release would take it for an id */
+    return DR_OK;
 }
 
 static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_err *err)

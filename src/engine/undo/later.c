@@ -108,14 +108,15 @@ static bool may_be_same_today(const struct look *k, const char *planned)
     const struct dr_store_description *store = dr_store_describe(k->other.store_url);
     const char *node = store != NULL && store->identity.is_server_wide ? k->lease->node : NULL;
     if (dr_store_identify(k->env->session.store, node, &own, &ignored) != DR_OK ||
-        own.database[0] == '\0' || dr_identity_shares_word(own.database, planned)) {
+        !dr_identity_has_id(own.database) || dr_identity_shares_word(own.database, planned)) {
         return true;
     }
     const enum dr_code rc = dr_address_identify(k->other.store_url, node, &other, &ignored);
     if (rc != DR_OK) {
         return rc != DR_NOT_FOUND;
     }
-    return other.database[0] == '\0' || dr_identity_shares_word(own.database, other.database) ||
+    return !dr_identity_has_id(other.database) ||
+           dr_identity_shares_word(own.database, other.database) ||
            (node != NULL && strcmp(own.history, other.history) == 0);
 }
 

@@ -7,6 +7,7 @@
 #include "base/fault.h"
 #include "base/password.h"
 #include "base/str.h"
+#include "base/url.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/children.h"
 #include "engine/legal/counts.h"
@@ -30,6 +31,7 @@ enum {
     TURN_MS = 2000,
     ANSWER_MS_MAX = 120000,
     BRAKE_LOG_MS = 30000,
+    READ_ONLY_RETRIES = 2,
     BRAKED_MS = 10000,
     CHILD_POLL_MS = 1000 /* for its progress; its end wakes the step at once */
 };
@@ -215,6 +217,7 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
         dr_wrap(err, "no reading of %s's health", l->node);
         return rc;
     }
+    s->is_read_only = !h.is_ok && h.brake == DR_BRAKE_READ_ONLY;
     if (!h.is_ok) {
         uint64_t ms = h.wait_hint_ms > 0 ? h.wait_hint_ms : HEALTH_RETRY_MS;
         dr_control_lane_unhealthy(w->pool->control, l, ms, &h);
@@ -478,6 +481,13 @@ static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr
     dr_sqldb_set_gate(&gate);
     rc = run_step(w, s, l, undo, err);
     dr_sqldb_set_gate(NULL);
+    /* After a failover, the next try connects again, and waits if that server is read-only. */
+    if (rc == DR_READONLY && l->tries < READ_ONLY_RETRIES && !dr_url_is_file(l->store_url)) {
+        rc = err->code = DR_UNREACHABLE;
+    }
+    if (s->is_read_only) { /* a new connection may lead to the new primary */
+        dr_worker_forget_store(w, l->store_url);
+    }
     return rc;
 }
 

@@ -284,6 +284,7 @@ struct worker {
         struct dr_session session;
         struct dr_layout *layout;
         char health_node[DR_NAME_BYTES];
+        bool is_read_only;       /* at the last reading of its health */
         dr_mono_ms health_until; /* a good reading of health_node holds until then */
         bool has_clients;        /* by that reading, */
         char *ping_url;          /* like this; or NULL */

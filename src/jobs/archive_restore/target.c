@@ -55,11 +55,11 @@ static enum dr_code compare_databases(const struct dr_request *r, const struct r
         return DR_OK;
     }
     t->is_other = job->has_url && !dr_url_is_same_location(s->source.store_url, r->store_url);
-    return t->is_other || planned[0] == '\0' || found.database[0] == '\0'
+    const bool is_other = dr_identity_is_other(planned, s->source.created_at, found.database);
+    const bool has_ids = dr_identity_has_id(planned) && dr_identity_has_id(found.database);
+    return t->is_other || (!has_ids && !is_other)
                ? DR_OK
-               : judge_other_database(
-                     s, planned,
-                     dr_identity_is_other(planned, s->source.created_at, found.database), t, err);
+               : judge_other_database(s, planned, is_other, t, err);
 }
 
 static enum dr_code check_engines(const struct dr_request *r, const struct restore_selection *s,

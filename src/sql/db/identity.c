@@ -9,24 +9,17 @@
 
 #include "base/hash.h"
 #include "sql/db/identity.h"
+#include "sql/db/probe.h"
 
 enum { UUID_BYTES = 36, WORD_BYTES = 128, SIGNS_VALID_MS = 2000 };
 
 /* The columns of each statement. */
 enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT };
 
-/* A crash of one backend restarts PostgreSQL under the same postmaster, and resets the statistics.
- * A promotion ends the recovery. */
-#define POSTGRES(system_id)                                                                        \
-    "SELECT " system_id ", NULL::text, d.oid::text, concat_ws(' ', d.oid, "                        \
-    "extract(epoch FROM pg_catalog.pg_postmaster_start_time()), pg_catalog.pg_is_in_recovery(), "  \
-    "(SELECT extract(epoch FROM stats_reset) FROM pg_catalog.pg_stat_archiver)), NULL::text "      \
-    "FROM pg_catalog.pg_database d WHERE d.datname = pg_catalog.current_database()"
-
 /* The uptime is counted up to the start of the statement, so the difference never varies. */
 #define STARTED(status)                                                                            \
-    "(SELECT UNIX_TIMESTAMP() - CAST(VARIABLE_VALUE AS SIGNED) FROM " status                       \
-    " WHERE VARIABLE_NAME = 'Uptime')"
+    "/*probe*/(SELECT UNIX_TIMESTAMP() - CAST(VARIABLE_VALUE AS SIGNED) FROM " status              \
+    " WHERE VARIABLE_NAME = 'Uptime')/*else (UUID_SHORT() >> 24 & 4294967295)*/"
 #define SERVER(started) "CONCAT_WS(' ', @@hostname, @@port, @@datadir, @@server_id, " started ")"
 /* See DR_IDENTITY_SERVER. */
 #define FACTS(installation, started, may_be_standby)                                               \
@@ -42,8 +35,9 @@ enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT 
  * end of a UUID() is drawn at random when the server starts, which also shows a restart within one
  * second. */
 #define MARIADB(started)                                                                           \
-    "SELECT (SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = "   \
-    "'wsrep_cluster_state_uuid'), run, DATABASE(), CONCAT(run, ' ', @@global.read_only), " FACTS(  \
+    "SELECT /*probe*/(SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE "          \
+    "VARIABLE_NAME = 'wsrep_cluster_state_uuid')/*else NULL*/, "                                   \
+    "run, DATABASE(), CONCAT(run, ' ', @@global.read_only), " FACTS(                               \
         "CONCAT(@@datadir, @@server_id)", started,                                                 \
         "@@gtid_slave_pos <> ''") " "                                                              \
                                   "FROM (SELECT CONCAT(" SERVER(                                   \
@@ -51,21 +45,14 @@ enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT 
 
 struct engine {
     const char *name;
-    const char *facts;  /* the prefix of their word */
-    const char *sql[4]; /* each leaves out a part that a login may be refused; then NULL */
+    const char *facts; /* the prefix of their word */
+    const char *sql;
 };
-static const struct engine postgres = {
-    "postgresql",
-    DR_IDENTITY_WAL,
-    {identity_postgres_sql,
-     POSTGRES("(SELECT system_identifier::text FROM pg_catalog.pg_control_system())"),
-     POSTGRES("NULL::text")}};
-static const struct engine mysql = {
-    "mysql",
-    DR_IDENTITY_SERVER,
-    {MYSQL(STARTED("performance_schema.global_status")), MYSQL("UUID_SHORT() >> 24")}};
-static const struct engine mariadb = {
-    "mariadb", DR_IDENTITY_SERVER, {MARIADB(STARTED("information_schema.GLOBAL_STATUS"))}};
+static const struct engine postgres = {"postgresql", DR_IDENTITY_WAL, identity_postgres_sql};
+static const struct engine mysql = {"mysql", DR_IDENTITY_SERVER,
+                                    MYSQL(STARTED("performance_schema.global_status"))};
+static const struct engine mariadb = {"mariadb", DR_IDENTITY_SERVER,
+                                      MARIADB(STARTED("information_schema.GLOBAL_STATUS"))};
 
 struct reading {
     const struct engine *engine;
@@ -124,13 +111,12 @@ static void add_server_word(const struct reading *r, const struct dr_value *v)
     }
 }
 
-static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t count,
-                                  struct dr_err *err)
+static void take_identity(const struct reading *r, const struct dr_sql_cell *row)
 {
-    const struct reading *r = arg;
     char running[WORD_BYTES];
-    if (count != COLUMN_COUNT) {
-        return dr_fail(err, DR_CORRUPT, "the server's identity cannot be read");
+    struct dr_value v[COLUMN_COUNT];
+    for (size_t i = 0; i < COLUMN_COUNT; i++) {
+        v[i] = row[i].value;
     }
     add_lasting_words(r, &v[LASTING_ID], &v[DATABASE_ID]);
     if (v[RUNNING_ID].len > 0) {
@@ -139,7 +125,6 @@ static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t 
     }
     add_server_word(r, v);
     (void)snprintf(r->out->history, sizeof r->out->history, "%016" PRIx64, hash_of(&v[HISTORY]));
-    return DR_OK;
 }
 
 static enum dr_code take_any(void *has_row, const struct dr_value *v, uint32_t count,
@@ -179,27 +164,21 @@ static void ask_about_replication(struct dr_sqldb *db, char *words)
     }
 }
 
-enum dr_code dr_identity_read_sql(struct dr_sqldb *db, unsigned *refusals,
-                                  struct dr_store_identity *out, struct dr_err *err)
+enum dr_code dr_identity_read_sql(struct dr_sqldb *db, struct dr_store_identity *out,
+                                  struct dr_err *err)
 {
     const struct dr_sqldb_info *info = dr_sqldb_info(db);
     struct reading r = {.engine = info->dialect == DR_SQL_POSTGRES ? &postgres
                                   : info->is_mysql                 ? &mysql
                                                                    : &mariadb,
                         .out = out};
-    for (; r.engine->sql[*refusals] != NULL; ++*refusals) {
-        const enum dr_code rc =
-            dr_sqldb_query(db, r.engine->sql[*refusals], NULL, 0, take_identity, &r, err);
-        if (rc == DR_OK && info->is_mysql) {
-            ask_about_replication(db, out->database);
-        }
-        const bool is_refused =
-            rc == DR_DENIED || rc == DR_NOT_FOUND || rc == DR_UNSUPPORTED || rc == DR_INPUT;
-        /* A login that fails on a new connection is also DR_DENIED. */
-        if (!is_refused || !dr_sqldb_is_alive(db)) {
-            return rc;
-        }
-        dr_err_clear(err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    struct dr_sql_rows rows;
+    if (dr_sql_probe(&x, r.engine->sql, &rows) && rows.columns == COLUMN_COUNT) {
+        take_identity(&r, rows.at[0]);
     }
-    return DR_OK;
+    if (info->is_mysql) {
+        ask_about_replication(db, out->database);
+    }
+    return x.rc;
 }

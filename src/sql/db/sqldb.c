@@ -292,7 +292,12 @@ enum dr_code dr_sqldb_open_any(const char *url, struct dr_sqldb **out, struct dr
                                : dr_sqldb_open(url, out, err);
 }
 
-static bool is_idle(const struct dr_sqldb *db)
+struct sqldb_spare *sqldb_session(struct dr_sqldb *db)
+{
+    return &db->opened;
+}
+
+bool sqldb_is_idle(const struct dr_sqldb *db)
 {
     return db->tx == TX_NONE && !db->keeps_locks && !db->is_pinned;
 }
@@ -300,7 +305,7 @@ static bool is_idle(const struct dr_sqldb *db)
 enum dr_code dr_sqldb_borrow(const char *url, struct dr_sqldb **out, struct dr_err *err)
 {
     DR_AUTO(secret) char *resolved = NULL;
-    if (lent == NULL || lent->is_lent_out || !is_idle(lent) || lent->watched != NULL ||
+    if (lent == NULL || lent->is_lent_out || !sqldb_is_idle(lent) || lent->watched != NULL ||
         lent->info.dialect == DR_SQL_SQLITE || dr_named_resolve(url, &resolved, NULL) != DR_OK ||
         strcmp(resolved != NULL ? resolved : url, lent->url) != 0) {
         return dr_sqldb_open_any(url, out, err);
@@ -340,7 +345,7 @@ void dr_sqldb_close(struct dr_sqldb *db)
     lent = lent == db ? NULL : lent;
     dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
     if (db->impl != NULL && !db->is_borrowed &&
-        !sqldb_spare_keep(db->url, &db->opened, is_idle(db))) {
+        !sqldb_spare_keep(db->url, &db->opened, sqldb_is_idle(db))) {
         disconnect(db);
     }
     dr_text_wipe(db->url); /* it holds the password */
@@ -471,8 +476,8 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
     return rc == DR_OK ? DR_OK : settle_failure(db, rc, is_harmless, is_shielded, err);
 }
 
-enum dr_code sqldb_query_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb_row_fn row,
-                                  void *arg, struct dr_err *err)
+enum dr_code sqldb_send_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb_row_fn row,
+                                 void *arg, struct dr_err *err)
 {
     struct sqldb_spare *session = &db->opened;
     const uint64_t hash = dr_fnv1a(DR_FNV_START, sql, strlen(sql));
@@ -482,7 +487,7 @@ enum dr_code sqldb_query_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb
         n++;
     }
     if (n == SQLDB_PREPARED_MAX || db->info.is_pooled || db->is_borrowed) {
-        return dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
+        return sqldb_send_query(db, sql, NULL, 0, row, arg, err);
     }
     const bool is_new = n == session->prepared_count;
     DR_AUTO(free) char *prepare = dr_asprintf("PREPARE drover_read_%u AS %s", n, sql);
@@ -508,9 +513,9 @@ enum dr_code dr_sqldb_exec(struct dr_sqldb *db, const char *sql, const struct dr
     return rc;
 }
 
-enum dr_code dr_sqldb_query(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
-                            uint32_t param_count, dr_sqldb_row_fn row, void *arg,
-                            struct dr_err *err)
+enum dr_code sqldb_send_query(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
+                              uint32_t param_count, dr_sqldb_row_fn row, void *arg,
+                              struct dr_err *err)
 {
     uint64_t affected = 0;
     assert(sql != NULL);

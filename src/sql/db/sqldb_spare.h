@@ -30,7 +30,14 @@ uint64_t dr_sqldb_own_activity(enum dr_dialect dialect);
 
 /* ---- for sqldb.c ---- */
 
-enum { SQLDB_PREPARED_MAX = 32 };
+enum { SQLDB_PREPARED_MAX = 32, SQLDB_PROBED_MAX = 32 };
+
+/* Which parts of a query the server refuses; see probe.c. */
+struct sqldb_probed {
+    uint64_t hash;
+    dr_mono_ms until;
+    unsigned omitted;
+};
 
 struct sqldb_spare {
     const struct dr_sqldb_driver *driver;
@@ -40,6 +47,7 @@ struct sqldb_spare {
     bool needs_reset;                      /* the session may differ from a new one */
     uint64_t prepared[SQLDB_PREPARED_MAX]; /* the hashes of sqldb_query_prepared's statements */
     uint32_t prepared_count;
+    struct sqldb_probed probed[SQLDB_PROBED_MAX];
 };
 /* Call it for every statement of the connection. */
 void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction);

@@ -170,7 +170,7 @@ static enum dr_code check_planned(const struct dr_dest *d, struct dr_err *err)
     if (planned == NULL || d->is_recognised) {
         return DR_OK;
     }
-    DR_TRY(dr_identity_read_sql(d->db, &(unsigned){0}, &found, err));
+    DR_TRY(dr_identity_read_sql(d->db, &found, err));
     return dr_identity_is_other(planned, planned_at, found.database)
                ? dr_fail(err, DR_REFUSED,
                          "its address leads to another database than at the plan; correct that "

@@ -3,7 +3,8 @@
 -- its name or its client shows another consumer, which accepts new tables. Only pg_depend shows a published schema in every version.
 SELECT concat_ws(' ', slot_name, a.application_name) !~* 'debezium|dbz|cdc|jdbc|kafka|airbyte|fivetran|datastream|peerflow|realtime'
        AND (a.query ~ '^START_REPLICATION' AND a.query !~ 'SLOT ".*\(proto_version ') IS NOT TRUE
-FROM pg_catalog.pg_replication_slots LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = active_pid
+FROM /*probe*/pg_catalog.pg_replication_slots LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = active_pid
+     /*else (VALUES ('', '', '', current_database(), 'pgoutput')) a(slot_name, application_name, query, database, plugin)*/
 WHERE database = current_database() AND plugin = 'pgoutput'
   AND (EXISTS (SELECT FROM pg_catalog.pg_publication WHERE puballtables)
        OR EXISTS (SELECT FROM pg_catalog.pg_depend WHERE classid = to_regclass('pg_catalog.pg_publication_namespace')

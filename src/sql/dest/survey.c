@@ -113,7 +113,7 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
     }
     if (x->dialect != DR_SQL_SQLITE) {
         struct dr_store_identity identity = {0};
-        rc = dr_identity_read_sql(x->db, &(unsigned){0}, &identity, err);
+        rc = dr_identity_read_sql(x->db, &identity, err);
         x->s->identity = dr_arena_strdup(x->arena, identity.database);
     }
     return rc == DR_OK ? choose_schema(x, err) : rc;

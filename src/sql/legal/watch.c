@@ -233,7 +233,8 @@ static enum dr_code may_have_changed(struct dr_sqldb *db, const struct counted *
         [DR_SQL_POSTGRES] =
             "WITH RECURSIVE part AS (SELECT ?::text::regclass::oid AS oid UNION SELECT inhrelid "
             "FROM pg_catalog.pg_inherits JOIN part ON inhparent = part.oid) SELECT 'x' FROM part "
-            "WHERE pg_stat_get_xact_tuples_updated(oid) + pg_stat_get_xact_tuples_deleted(oid) > 0",
+            "WHERE /*probe*/pg_stat_get_xact_tuples_updated(oid) + "
+            "pg_stat_get_xact_tuples_deleted(oid) > 0/*else true*/",
         [DR_SQL_MARIADB] =
             "SELECT 'x' FROM (SELECT CONVERT(ACTION_STATEMENT USING utf8mb4) AS body FROM "
             "information_schema.TRIGGERS WHERE TRIGGER_SCHEMA <> 'sys' UNION ALL SELECT "

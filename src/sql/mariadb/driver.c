@@ -166,7 +166,8 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
         dr_err_clear(err);
         rc = mariadb_link_run_text(
             c,
-            "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', @@global.read_only, "
+            "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', "
+            "@@global.read_only OR @@innodb_read_only, "
             "IF(@@global.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', "
             "@@global.time_zone), @@lower_case_table_names, @@max_allowed_packet",
             &affected, note_facts, &facts, err);

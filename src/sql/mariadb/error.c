@@ -18,6 +18,7 @@ static const struct {
     {1036, DR_READONLY},    /* table is read only */
     {1792, DR_READONLY},    /* read-only transaction */
     {1836, DR_READONLY},    /* read-only mode */
+    {1874, DR_READONLY},    /* innodb_read_only */
     {1037, DR_NOMEM},       /* */
     {1038, DR_NOMEM},       /* sort memory */
     {1041, DR_NOMEM},       /* */
@@ -164,6 +165,9 @@ static enum dr_code code_of(unsigned number, const char *state, const char *text
         (strstr(text, "writeset size") != NULL || strstr(text, "wsrep_max_ws") != NULL ||
          strstr(text, "error 90") != NULL)) {
         return DR_NOMEM;
+    }
+    if (number == 1015 && strstr(text, "errno: 165") != NULL) {
+        return DR_READONLY; /* a lock under innodb_read_only */
     }
     if (number == 1030 && strstr(text, "error 28") != NULL) {
         return DR_FULL; /* ENOSPC of the storage engine */

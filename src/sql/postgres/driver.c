@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "sql/db/probe.h"
 #include "sql/postgres/postgres_private.h"
 
 enum {
@@ -98,6 +99,11 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
     }
     enum dr_code rc = postgres_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0, &affected,
                                    note_pooler, c, err);
+    if (dr_sql_is_unavailable(rc) && !c->is_lost) {
+        c->is_pooled = true; /* that way of working is right for any server */
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
     if (rc == DR_OK) {
         rc = make_settings(c, err);
     }
@@ -109,11 +115,10 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
         c->checks_client = checked == DR_OK;
     }
     if (rc == DR_OK) {
-        rc = postgres_run(
-            c,
-            "SELECT current_database()::text, current_schema()::text, pg_is_in_recovery() "
-            "OR current_setting('transaction_read_only')::bool",
-            NULL, 0, &affected, note_facts, c, err);
+        rc = postgres_run(c,
+                          "SELECT current_database()::text, current_schema()::text, "
+                          "current_setting('transaction_read_only')::bool",
+                          NULL, 0, &affected, note_facts, c, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");

@@ -161,6 +161,16 @@ static bool quotes_no_rows(const PGresult *result, const char *state)
            PQresultErrorField(result, PG_DIAG_CONTEXT) == NULL;
 }
 
+static const char *advise_grant(const char *message)
+{
+    if (dr_starts_with(message, "permission denied for function ")) {
+        return "; grant this login EXECUTE on it";
+    }
+    return fnmatch("permission denied for @(view|table) pg_*", message, FNM_EXTMATCH) == 0
+               ? "; grant this login SELECT on it"
+               : "";
+}
+
 enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, struct dr_err *err)
 {
     char message[MESSAGE_BYTES];
@@ -183,8 +193,8 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
                    detail == NULL ? "" : "; ", detail == NULL ? "" : detail);
     const size_t plain =
         quotes_no_rows(result, state) ? strnlen(message_text, strlen(message) + 2) : 0;
-    return dr_fail(err, code, "%s: %.*s%s (SQLSTATE %s)", c->shown, (int)plain, message_text,
-                   dr_redact(message_text + plain), state);
+    return dr_fail(err, code, "%s: %.*s%s%s (SQLSTATE %s)", c->shown, (int)plain, message_text,
+                   dr_redact(message_text + plain), advise_grant(message), state);
 }
 
 /* Finds the SQLSTATE in "FATAL: 28P01: ...", since libpq has no field for it after a failed

@@ -151,7 +151,8 @@ enum dr_code postgres_session_batch(struct pg_conn *c, const char *sql, struct p
 void postgres_session_note(struct pg_conn *c, const char *sql, const struct postgres_batch *b,
                            bool is_done)
 {
-    if (!c->is_pooled) {
+    if (!c->is_pooled || strcmp(sql, "SAVEPOINT drover_probe") == 0 ||
+        strcmp(sql, "ROLLBACK TO drover_probe") == 0) { /* a probe changes no setting */
         return;
     }
     if (b->status == PQTRANS_IDLE) {

@@ -19,9 +19,10 @@ enum { LISTED_BYTES_MAX = 200 };
 struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x)
 {
     static const char *const sql[] = {
-        [DR_SQL_POSTGRES] = "SELECT concat(extract(epoch FROM pg_postmaster_start_time()), ' ', "
-                            "extract(epoch FROM stats_reset)), txid_current(), '' FROM "
-                            "pg_catalog.pg_stat_archiver",
+        [DR_SQL_POSTGRES] =
+            "SELECT /*probe*/(SELECT concat(extract(epoch FROM pg_postmaster_start_time()), ' ', "
+            "extract(epoch FROM stats_reset)) FROM pg_catalog.pg_stat_archiver), txid_current()"
+            "/*else '', ''*/, ''",
         [DR_SQL_MARIADB] = "SELECT CONCAT(@@server_id, ' ', RIGHT(CAST(UUID() AS CHAR), 17)), '', "
                            "@@global.sql_mode",
         [DR_SQL_SQLITE] = "SELECT '', '', ''"};
@@ -32,15 +33,17 @@ struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x)
 static const char *ask_status(struct dr_sql_script *x, const struct dr_sql_batch *b)
 {
     const struct dr_sql_rows session = sql_update_read_session(x);
-    if (strcmp(dr_sql_cell(&session, 0, SQL_SESSION_SERVER),
-               dr_json_get_string(b->schema, "server")) != 0) {
+    const char *server = dr_sql_cell(&session, 0, SQL_SESSION_SERVER);
+    if (strcmp(server, dr_json_get_string(b->schema, "server")) != 0 ||
+        (x->is_pg && server[0] == '\0')) {
         return NULL;
     }
     if (b->batch->is_proven || !x->is_pg) {
         return b->batch->is_proven ? "committed" : NULL;
     }
     dr_sql_bind_text(x, dr_json_get_string(b->schema, "transaction"));
-    return dr_sql_string(x, "SELECT txid_status(?::text::bigint)");
+    return dr_sql_string(
+        x, "SELECT /*probe*/txid_status(id)/*else NULL*/ FROM (SELECT ?::text::bigint) t(id)");
 }
 
 static enum dr_code report_doubt(const struct dr_sql_batch *b, const uint64_t *rows,

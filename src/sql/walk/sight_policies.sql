@@ -15,5 +15,5 @@ SELECT CASE WHEN bool_or(permits AND qual <> 'false') AND bool_and(permits OR qu
 FROM policy
 HAVING (bool_or(permits AND qual = 'true') AND bool_and(permits OR qual = 'true')) IS NOT TRUE
    AND (SELECT CASE WHEN row_security_active(t.oid)
-                    THEN pg_relation_size(t.oid) > 0
-                         OR EXISTS (SELECT FROM pg_partition_tree(t.oid) WHERE pg_relation_size(relid) > 0) END FROM t)
+                    THEN /*probe*/pg_relation_size(t.oid)/*else 1*/ > 0
+                         OR EXISTS (SELECT FROM pg_partition_tree(t.oid) WHERE /*probe*/pg_relation_size(relid)/*else 1*/ > 0) END FROM t)

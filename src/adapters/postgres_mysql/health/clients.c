@@ -6,6 +6,7 @@
  * A monitor that looks in now and then is not such a client: it takes two of the last four
  * readings. Until that is clear, it counts as one, and the readings follow each other quickly. */
 #include "adapters/postgres_mysql/sql_private.h"
+#include "sql/db/probe.h"
 #include "sql/db/sqldb_spare.h"
 
 enum { SOON_MS = 40, RECENT_MS = 100, ACTIVE_PER_S = 20, ACTIVE_MIN = 4, OWN_SHARE = 16 };
@@ -23,14 +24,10 @@ enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, 
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
     struct sql_store_clients *last = &s->clients;
     x.is_repeated = last->are_certain;
-    const struct dr_sql_rows rows =
-        dr_sql_query(&x, "%s", x.is_pg ? postgres_sql : "SHOW GLOBAL STATUS LIKE 'Questions'");
-    if (x.rc == DR_DENIED || x.rc == DR_NOT_FOUND || x.rc == DR_INPUT || x.rc == DR_UNSUPPORTED ||
-        (dr_sql_ok(&x) && rows.count == 0)) {
-        s->may_yield = 0;
-        dr_sql_ignore_error(&x, x.rc);
-    }
+    struct dr_sql_rows rows;
+    dr_sql_probe(&x, x.is_pg ? postgres_sql : "SHOW GLOBAL STATUS LIKE 'Questions'", &rows);
     if (rows.count == 0) {
+        s->blind |= dr_sql_ok(&x) ? SQL_STORE_BRAKE_CLIENTS : 0U;
         return x.rc;
     }
     const struct dr_sql_cell *v = rows.at[0];
@@ -69,9 +66,10 @@ enum dr_code sql_store_ping(void *impl, uint64_t *waiters_out, struct dr_err *er
     }
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
     x.is_repeated = true;
-    const struct dr_sql_rows rows = dr_sql_query(
-        &x, "%s",
-        x.is_pg ? waiters_sql : "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'");
+    struct dr_sql_rows rows;
+    dr_sql_probe(&x,
+                 x.is_pg ? waiters_sql : "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'",
+                 &rows);
     *waiters_out = rows.count > 0 ? (uint64_t)rows.at[0][1].number : 0;
     s->blind |= rows.count == 0 ? SQL_STORE_BRAKE_WAITS : 0U;
     return x.rc == DR_UNREACHABLE ? x.rc : DR_OK;

@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: Apache-2.0
--- Asked of a standby, given the primary's position: its lag in seconds beyond its intended delay (-1: not a standby),
+-- Asked of a standby, given the primary's position: its lag in seconds beyond its intended delay (-1: not a standby, NULL: unknown),
 -- and that delay if it streams. One that is fed from an archive cannot have the segment that is still being written.
 SELECT CASE WHEN NOT pg_is_in_recovery() THEN -1
             WHEN is_streaming AND pg_last_wal_receive_lsn() <= pg_last_wal_replay_lsn() THEN 0
+            WHEN NOT is_streaming AND written < 0 THEN NULL
             WHEN NOT is_streaming AND pg_last_wal_replay_lsn() - '0/0' >= written - written % segment THEN 0
             ELSE GREATEST(EXTRACT(EPOCH FROM now() - COALESCE(pg_last_xact_replay_timestamp(),
                                                               pg_postmaster_start_time()))::bigint - delay, 0)

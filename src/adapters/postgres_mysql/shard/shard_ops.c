@@ -445,8 +445,10 @@ static void count_rows(struct dr_sql_script *x, const struct sql_shard_thing *t,
     const char *location = dr_sql_literal(x, t->quoted);
     const int64_t rows = count_upto(x, t, ROWS_EXACT_MAX + 1);
     const int64_t bytes =
-        x->is_pg ? dr_sql_number(x, "SELECT pg_catalog.pg_total_relation_size(%s)", location)
-                 : dr_sql_number(x, statistic, "DATA_LENGTH + INDEX_LENGTH", schema, t->table);
+        x->is_pg
+            ? dr_sql_number(x, "SELECT /*probe*/pg_catalog.pg_total_relation_size(%s)/*else 0*/",
+                            location)
+            : dr_sql_number(x, statistic, "DATA_LENGTH + INDEX_LENGTH", schema, t->table);
     const int64_t estimate =
         x->is_pg
             ? dr_sql_number(

@@ -13,6 +13,7 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "engine/queue/db/queue_private.h"
+#include "sql/db/probe.h"
 
 enum { DEAD_SHOWN_MS = 3600 * 1000, FORGET_MS = 24 * 3600 * 1000, WHEN_BYTES = 32 };
 
@@ -22,6 +23,19 @@ void dr_q_host_name(char name[DR_NAME_BYTES / 2])
         dr_copy_text(name, DR_NAME_BYTES / 2, "?");
     }
     name[DR_NAME_BYTES / 2 - 1] = '\0';
+}
+
+/* The link runs its own transactions, so it also takes its own savepoint. */
+enum dr_code dr_q_probe(struct queue_conn *c, const char *sql, int64_t *out, struct dr_err *err)
+{
+    DR_TRY(dr_q_change(c, &(uint64_t){0}, err, "SAVEPOINT probe", "")); /* sends what is pending */
+    enum dr_code rc = dr_q_int(c, out, 0, err, sql, "");
+    if (dr_sql_is_unavailable(rc)) {
+        *out = 0;
+        dr_err_clear(err);
+        rc = dr_q_run(c, err, "ROLLBACK TO probe", "");
+    }
+    return rc; /* the job's own savepoint releases this one */
 }
 
 /* Reads the next of some numbers that are separated by spaces. 0 at the end. */
@@ -119,7 +133,10 @@ static enum dr_code run_join(struct dr_queue *q, struct queue_job *job, struct d
     const int64_t lease_ms = DR_DAEMON_LEASE_MS;
     char host[DR_NAME_BYTES / 2];
     dr_q_host_name(host);
-    DR_TRY(dr_q_run(&q->w, err, daemon_epoch_sql, "iii", w->previous, m->beats, lease_ms));
+    int64_t was_primary = 0;
+    DR_TRY(dr_q_probe(&q->w, "SELECT pg_last_wal_replay_lsn() IS NULL", &was_primary, err));
+    DR_TRY(dr_q_run(&q->w, err, daemon_epoch_sql, "iiii", w->previous, m->beats, lease_ms,
+                    was_primary));
     DR_TRY(dr_q_run(&q->w, err, replace, "i", w->previous));
     DR_TRY(dr_q_run(&q->w, err, forget, "i", (int64_t)FORGET_MS));
     return dr_q_run(&q->w, err, add, "isissiiii", w->id, host, (int64_t)getpid(), DROVER_VERSION,

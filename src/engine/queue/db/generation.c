@@ -111,7 +111,7 @@ static enum dr_code note_home(struct dr_queue *q, bool is_copy, struct dr_err *e
     char text[PATH_MAX] = "";
     int64_t hash = 0, is_elsewhere = 0;
     if (dr_queue_is_shared(q)) {
-        DR_TRY(dr_q_int(&q->w, &hash, 0, err, server, ""));
+        DR_TRY(dr_q_probe(&q->w, server, &hash, err));
     }
     if (!dr_queue_is_shared(q) && realpath(q->db_path, text) != NULL) {
         (void)gethostname(text + strlen(text), sizeof text - strlen(text) - 1);
@@ -120,7 +120,7 @@ static enum dr_code note_home(struct dr_queue *q, bool is_copy, struct dr_err *e
     (void)snprintf(text, sizeof text, "%" PRId64, hash);
     if (is_copy) {
         DR_TRY(dr_q_int(&q->w, &is_elsewhere, 0, err, other, "s", text));
-        DR_TRY(raise_fact(q, DR_FACT_IS_COPY, is_elsewhere, err));
+        DR_TRY(raise_fact(q, DR_FACT_IS_COPY, is_elsewhere > 0 || hash == 0, err));
     }
     return set_fact(q, "home", text, err);
 }

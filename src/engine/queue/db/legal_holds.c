@@ -170,7 +170,8 @@ enum dr_code dr_queue_legal_versions(struct dr_queue *q, struct dr_legal_version
 {
     static const char shared[] =
         VERSION "CAST(extract(epoch from pg_postmaster_start_time()) * 1000000 AS bigint) +"
-                " CAST(pg_relation_filenode(to_regclass(? || '.legal_holds')) AS bigint)"
+                " (SELECT CAST(relfilenode AS bigint) FROM \"pg_class\""
+                " WHERE oid=to_regclass(? || '.legal_holds'))"
                 " FROM legal_holds";
     return dr_queue_is_shared(q)
                ? dr_q_each(&q->r, take_versions, out, err, shared, "s", q->schema)

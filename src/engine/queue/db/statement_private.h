@@ -50,6 +50,9 @@ DR_MUST enum dr_code dr_q_script(struct queue_conn *c, const char *sql, struct d
 /* First column of the first row; `absent` without a row or with NULL. */
 DR_MUST enum dr_code dr_q_int(struct queue_conn *c, int64_t *out, int64_t absent,
                               struct dr_err *err, const char *sql, const char *format, ...);
+/* PostgreSQL, in a transaction: the number that a query gives, or 0 if the server refuses it. */
+DR_MUST enum dr_code dr_q_probe(struct queue_conn *c, const char *sql, int64_t *out,
+                                struct dr_err *err);
 /* Calls `take` for each row. The statement must limit their number. */
 DR_MUST enum dr_code dr_q_each(struct queue_conn *c,
                                void (*take)(struct queue_statement *st, void *arg), void *arg,

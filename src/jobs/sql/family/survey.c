@@ -417,8 +417,10 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
         return rc == DR_OK ? dr_fail_text(err) : dr_sql_purge_suggest_tables(r, rc, err);
     }
     if (!is_erasure(r) && json_object_get(job, "tenant") == NULL) {
-        const enum dr_code ignored = dr_sql_purge_check_reader(r, &(bool){false}, NULL);
-        (void)ignored; /* the survey reports the same failure */
+        if (dr_sql_purge_check_reader(r, &(bool){false}, err) == DR_REFUSED) {
+            return DR_REFUSED;
+        }
+        dr_err_clear(err); /* the survey reports any other failure */
     }
     if (r->is_rehearsed) {
         expect_family(r, job);

@@ -3,10 +3,11 @@
 #include "jobs/sql/purge/access.h"
 
 #include "base/suggest.h"
+#include "base/url.h"
 #include "base/words.h"
 #include "data/warning.h"
 #include "jobs/sql/purge/kind.h"
-#include "sql/db/script.h"
+#include "sql/db/probe.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/table/table.h"
 
@@ -76,16 +77,28 @@ static enum dr_code check_reader(const struct dr_request *r, struct dr_sqldb *db
     return DR_OK;
 }
 
+/* Any other read-only server may become writable, so the run waits for it. */
+static enum dr_code refuse_reader_instance(struct dr_sqldb *db, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    if (x.dialect != DR_SQL_SQLITE && dr_sql_is_reader(&x)) {
+        dr_sql_fail(&x, DR_REFUSED,
+                    "the server is a read-only reader instance; use the cluster's writer endpoint");
+    }
+    return x.rc;
+}
+
 enum dr_code dr_sql_purge_check_reader(const struct dr_request *r, bool *is_reader_out,
                                        struct dr_err *err)
 {
     struct dr_sqldb *db = NULL;
     *is_reader_out = false;
-    if (!r->is_dry_run || dr_sql_purge_is_sharded(r)) {
+    if ((!r->is_dry_run && dr_url_is_file(r->store_url)) || dr_sql_purge_is_sharded(r)) {
         return DR_OK;
     }
     DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
-    const enum dr_code rc = check_reader(r, db, is_reader_out, err);
+    const enum dr_code rc =
+        r->is_dry_run ? check_reader(r, db, is_reader_out, err) : refuse_reader_instance(db, err);
     dr_sqldb_close(db);
     return rc;
 }

@@ -30,7 +30,7 @@ SELECT row_security_active(c.oid) AND (
                       ELSE contype = 'x' OR pg_get_constraintdef(oid) LIKE '%NULLS NOT DISTINCT%' END),
        -- enum dr_sight. A table without pages has no row to hide.
        CASE WHEN NOT row_security_active(c.oid) THEN 0
-            WHEN (SELECT sum(pg_relation_size(oid)) FROM tree) = 0 AND NOT (c.relkind = 'r' AND c.relhassubclass) THEN 0
+            WHEN (SELECT sum(/*probe*/pg_relation_size(oid)/*else 1*/) FROM tree) = 0 AND NOT (c.relkind = 'r' AND c.relhassubclass) THEN 0
             ELSE (SELECT CASE WHEN bool_or(polpermissive AND is_open) AND bool_and(polpermissive OR is_open) THEN 0
                               WHEN bool_or(polpermissive AND is_own) AND bool_and(polpermissive OR is_own) THEN 1
                               ELSE 2 END

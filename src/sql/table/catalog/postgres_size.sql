@@ -1,5 +1,5 @@
 -- The bytes and estimated rows of a table with its partitions, and whether ANALYZE would cover it.
-SELECT sum(pg_catalog.pg_total_relation_size(c.oid))::bigint,
+SELECT sum(/*probe*/pg_catalog.pg_total_relation_size(c.oid)/*else greatest(c.relpages, 0) * 8192::bigint*/)::bigint,
        sum(CASE WHEN c.relkind = 'r' THEN greatest(c.reltuples, 0) ELSE 0 END)::bigint,
        bool_and(CASE WHEN pg_catalog.pg_has_role(c.relowner, 'USAGE')
                        OR pg_catalog.pg_has_role(d.datdba, 'USAGE') THEN true
