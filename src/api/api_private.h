@@ -28,6 +28,8 @@ enum { API_PATH_BYTES = 256, API_TEXT_BYTES = 512, API_FIELD_BYTES = 128 };
 struct dr_tokens;
 /* DR_INPUT names the line, DR_REFUSED says that others may read or change the file. */
 DR_MUST enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_err *err);
+/* Leaves *t as it is on a failure. */
+DR_MUST enum dr_code dr_tokens_reload(struct dr_tokens *t, const char *path, struct dr_err *err);
 void dr_tokens_destroy(struct dr_tokens *t); /* accepts NULL */
 struct dr_grant {
     enum dr_api_role role;    /* up to DR_ROLE_ADMIN */
@@ -173,6 +175,9 @@ struct dr_kind_route {
  * does. The parameters are decoded into c->param and c->param2. */
 const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *allow_out,
                                      size_t allow_bytes);
+
+/* Whether a reload has taken away a role that the call had at its start. */
+bool dr_call_is_revoked(const struct dr_call *c);
 
 /* page.c: if the request is for a file of the web page, fills the answer. These need no token. */
 bool dr_page_answer(struct dr_call *c, const char *path);

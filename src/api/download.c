@@ -21,7 +21,7 @@ enum {
 
 struct download {
     struct dr_api *api;
-    struct MHD_Connection *connection;
+    const struct dr_call *call;
     int64_t op_id;
     bool allows_damage, is_framed;
     struct dr_rows *rows;
@@ -112,9 +112,9 @@ static enum dr_code make_head(struct download *d, struct dr_err *err)
 /* The time that a filter needs to find the next rows must not count as the client's silence. */
 static enum dr_code make_piece_untimed(struct download *d, struct dr_err *err)
 {
-    (void)MHD_set_connection_option(d->connection, MHD_CONNECTION_OPTION_TIMEOUT, 0U);
+    (void)MHD_set_connection_option(d->call->connection, MHD_CONNECTION_OPTION_TIMEOUT, 0U);
     enum dr_code rc = make_piece(d, err);
-    (void)MHD_set_connection_option(d->connection, MHD_CONNECTION_OPTION_TIMEOUT,
+    (void)MHD_set_connection_option(d->call->connection, MHD_CONNECTION_OPTION_TIMEOUT,
                                     (unsigned)DR_API_TIMEOUT_S);
     return rc;
 }
@@ -122,6 +122,9 @@ static enum dr_code make_piece_untimed(struct download *d, struct dr_err *err)
 static ssize_t read_download(void *arg, uint64_t position, char *buf, size_t buf_bytes)
 {
     struct download *d = arg;
+    if (dr_call_is_revoked(d->call)) {
+        return MHD_CONTENT_READER_END_WITH_ERROR;
+    }
     if (d->unsent_bytes == 0 && !d->has_ended) {
         struct dr_err err = {0};
         if (make_piece_untimed(d, &err) != DR_OK) {
@@ -203,7 +206,7 @@ static enum dr_code answer(struct dr_call *c, const struct dr_archive_view *look
 {
     struct download *d = dr_calloc(1, sizeof *d);
     *d = (struct download){.api = c->api,
-                           .connection = c->connection,
+                           .call = c,
                            .op_id = c->op_id,
                            .allows_damage = asked->allows_damage,
                            .is_framed = asked->is_framed,

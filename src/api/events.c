@@ -18,6 +18,7 @@ enum { RECOUNT_EVENTS = 10, WAITS_FOR_MAX = 5 };
 
 struct stream {
     struct dr_api *api;
+    const struct dr_call *call;
     int64_t op_id; /* 0: the list */
     int64_t offset;
     char search[SEARCH_BYTES];
@@ -228,8 +229,8 @@ static ssize_t read_stream(void *arg, uint64_t position, char *buf, size_t buf_b
 {
     struct stream *s = arg;
     struct dr_err err = {0};
-    if (s->unsent[0] == '\0' &&
-        (dr_wait_ms(INTERVAL_MS, is_stopping, s->api) || next_event(s, &err) != DR_OK)) {
+    if (s->unsent[0] == '\0' && (dr_wait_ms(INTERVAL_MS, is_stopping, s->api) ||
+                                 dr_call_is_revoked(s->call) || next_event(s, &err) != DR_OK)) {
         return MHD_CONTENT_READER_END_OF_STREAM;
     }
     const size_t bytes = strnlen(s->unsent, buf_bytes);
@@ -275,6 +276,7 @@ enum dr_code dr_api_events(struct dr_call *c, struct dr_err *err)
 {
     struct stream *s = dr_calloc(1, sizeof *s);
     s->api = c->api;
+    s->call = c;
     const enum dr_code rc = open_stream(c, s, err);
     if (rc != DR_OK) {
         destroy_stream(s);

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs the daemon: starts the HTTP server and the worker pool, and stops both. */
+/* Runs the daemon: starts the HTTP server and the worker pool, and stops both. A thread of its own
+ * reloads the tokens and the configuration. */
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/api_private.h"
+#include "base/bell.h"
 #include "engine/worker/worker.h"
 #include "management/access/access.h"
 #include "management/health.h"
@@ -14,9 +16,127 @@
 #include "management/policy/runner.h"
 #include "management/policy_start.h"
 
-static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
+enum { RELOAD_POLL_MS = 200 };
+
+struct daemon {
+    struct dr_api *api;
+    struct dr_serve *serve;
+    const struct dr_config *first;
+    struct dr_scheduler *scheduler;
+    struct dr_notifier *notifier;
+    struct dr_bell ending;
+};
+
+static const json_t *json_of(const struct dr_config *c)
 {
-    const struct dr_serve *s = api->serve;
+    return c == NULL ? NULL : c->json;
+}
+
+static void start_scheduler(struct daemon *d)
+{
+    const struct dr_serve *s = d->serve;
+    struct dr_err err = {0};
+    const struct dr_scheduler_config schedule = {.queue = s->queue,
+                                                 .context = s->context,
+                                                 .log = s->log,
+                                                 .metrics = d->api->metrics,
+                                                 .config = json_of(s->config),
+                                                 .recovers = true};
+    if (dr_scheduler_start(&schedule, &d->scheduler, &err) != DR_OK) {
+        dr_log_err(s->log, DR_LOG_WARN, "health checks, alerts and cleanup will not run", &err);
+    }
+}
+
+static void record_access(const struct dr_api *api)
+{
+    struct dr_err err = {0};
+    if (dr_access_record_open(api->serve, dr_tokens_have_senders(api->tokens), &err) != DR_OK) {
+        dr_log_err(api->serve->log, DR_LOG_WARN, "health will not show what tokens can reach",
+                   &err);
+    }
+}
+
+static bool differs(const json_t *before, const json_t *now, const char *key)
+{
+    const json_t *a = json_object_get(before, key), *b = json_object_get(now, key);
+    return a != b && !json_equal(a, b);
+}
+
+static void name_fixed_keys(struct dr_log *log, const json_t *first, const json_t *now)
+{
+    static const char event[] = "this change needs a restart";
+    static const char *const fixed[] = {"state",      "archive",  "encryption", "threads",
+                                        "log_level",  "log_file", "policies",   "subject_map",
+                                        "allow_rows", NULL};
+    for (const char *const *key = fixed; *key != NULL; key++) {
+        if (differs(first, now, *key)) {
+            dr_log(log, DR_LOG_WARN, event, "key=%s", *key);
+        }
+    }
+    if (dr_scheduler_expires_archives(first) != dr_scheduler_expires_archives(now)) {
+        dr_log(log, DR_LOG_WARN, event, "key=%s", "maintenance.expire_archives");
+    }
+}
+
+/* A mistake in one file does not hold back the other. */
+static void reload(struct daemon *d)
+{
+    struct dr_serve *s = d->serve;
+    struct dr_err err = {0};
+    const json_t *before = s->config->json;
+    const struct dr_config *now = NULL;
+    unsigned failed = 0;
+    if (s->tokens_path != NULL && dr_tokens_reload(d->api->tokens, s->tokens_path, &err) != DR_OK) {
+        dr_log_err(s->log, DR_LOG_ERROR, "the tokens file is wrong; the old tokens stay", &err);
+        failed++;
+    }
+    if (dr_config_reload(d->first, dr_queue_data_dir(s->queue), &now, &err) != DR_OK) {
+        dr_log_err(s->log, DR_LOG_ERROR, "the configuration is wrong; the old one stays", &err);
+        failed++;
+    }
+    s->config = now;
+    name_fixed_keys(s->log, d->first->json, now->json);
+    if (differs(before, now->json, "alerts") || differs(before, now->json, "notify") ||
+        differs(before, now->json, "maintenance") || differs(before, now->json, "tend")) {
+        dr_scheduler_stop(d->scheduler);
+        dr_notifier_stop(d->notifier);
+        start_scheduler(d);
+        d->notifier = dr_notifier_start(s->queue, now->json, s->log);
+    }
+    record_access(d->api);
+    dr_log(s->log, DR_LOG_INFO, "reloaded", "failed_files=%u", failed);
+}
+
+static void *reloader_main(void *arg)
+{
+    struct daemon *d = arg;
+    while (d->serve->ask_reload != NULL && dr_bell_wait(&d->ending, RELOAD_POLL_MS)) {
+        if (atomic_exchange(d->serve->ask_reload, false)) {
+            reload(d);
+        }
+    }
+    return NULL;
+}
+
+static enum dr_code run_with_reloader(struct daemon *d, const struct dr_pool_config *pool,
+                                      struct dr_err *err)
+{
+    pthread_t thread;
+    dr_bell_init(&d->ending);
+    if (pthread_create(&thread, NULL, reloader_main, d) != 0) {
+        dr_bell_fini(&d->ending);
+        return dr_fail(err, DR_NOMEM, "cannot start a thread for reloading");
+    }
+    const enum dr_code rc = dr_pool_run(pool, err);
+    dr_bell_close(&d->ending);
+    (void)pthread_join(thread, NULL);
+    dr_bell_fini(&d->ending);
+    return rc;
+}
+
+static enum dr_code run_pool(struct dr_api *api, struct dr_serve *s, struct dr_err *err)
+{
+    struct daemon d = {.api = api, .serve = s, .first = s->config};
     const struct dr_pool_config pool = {
         .queue = s->queue,
         .log = s->log,
@@ -24,41 +144,29 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
         .context = s->context,
         .timeline = api->timeline,
         .threads = s->threads,
-        .expires_archives =
-            dr_scheduler_expires_archives(s->config == NULL ? NULL : s->config->json),
+        .expires_archives = dr_scheduler_expires_archives(json_of(d.first)),
         .is_forever = true,
         .ask_stop = s->ask_stop,
     };
     struct dr_mirror *mirror = NULL;
-    struct dr_scheduler *scheduler = NULL;
     const struct dr_mirror_config mirrored = {.queue = s->queue, .log = s->log};
-    const struct dr_scheduler_config schedule = {.queue = s->queue,
-                                                 .context = s->context,
-                                                 .log = s->log,
-                                                 .metrics = api->metrics,
-                                                 .config =
-                                                     s->config == NULL ? NULL : s->config->json,
-                                                 .recovers = true};
     if (dr_mirror_start(&mirrored, &mirror, err) != DR_OK) {
         dr_log_err(s->log, DR_LOG_WARN, "status records will not be written", err);
         dr_err_clear(err);
     }
-    if (dr_scheduler_start(&schedule, &scheduler, err) != DR_OK) {
-        dr_log_err(s->log, DR_LOG_WARN, "health checks, alerts and cleanup will not run", err);
-        dr_err_clear(err);
-    }
+    start_scheduler(&d);
     *s->error_source = DR_AT_DATA;
-    struct dr_notifier *notifier = dr_notifier_start(s->queue, schedule.config, s->log);
+    d.notifier = dr_notifier_start(s->queue, json_of(d.first), s->log);
     struct dr_policy_runner *policies =
         dr_policy_daemon_start(s->queue, s->context, s->config, s->log, s->is_loading);
     if (policies == NULL) {
         atomic_store(s->is_loading, false);
     }
-    enum dr_code rc = dr_pool_run(&pool, err);
+    enum dr_code rc = run_with_reloader(&d, &pool, err);
     dr_policy_runner_stop(policies);
-    dr_scheduler_stop(scheduler);
+    dr_scheduler_stop(d.scheduler);
     dr_mirror_stop(mirror); /* by now the final states are in the queue */
-    dr_notifier_stop(notifier);
+    dr_notifier_stop(d.notifier);
     if (rc == DR_STOPPED) { /* a normal shutdown */
         dr_err_clear(err);
         return DR_OK;
@@ -109,10 +217,7 @@ enum dr_code dr_api_serve(const struct dr_serve *given, struct dr_err *err)
         dr_log(s->log, DR_LOG_WARN, "no tokens: every program on this machine may do everything",
                "remedy=%s", "--tokens FILE");
     }
-    if (dr_access_record_open(s, dr_tokens_have_senders(api->tokens), err) != DR_OK) {
-        dr_log_err(s->log, DR_LOG_WARN, "health will not show what tokens can reach", err);
-        dr_err_clear(err);
-    }
+    record_access(api);
     announce(s, dr_api_port(api));
     dr_log(s->log, DR_LOG_INFO, "serving", "listen=%s port=%u data=%s", s->listen,
            (unsigned)dr_api_port(api), dr_queue_data_dir(s->queue));
@@ -120,7 +225,7 @@ enum dr_code dr_api_serve(const struct dr_serve *given, struct dr_err *err)
         dr_log(s->log, DR_LOG_INFO, "serving gRPC", "listen=%s port=%u", s->grpc_listen,
                (unsigned)dr_api_grpc_port(api));
     }
-    rc = run_pool(api, err);
+    rc = run_pool(api, &copy, err);
     dr_log_event(s->log, DR_LOG_INFO, "ending");
 out:
     dr_api_stop(api);

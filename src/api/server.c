@@ -153,6 +153,13 @@ static bool authenticate(struct dr_call *c)
     return c->role != DR_ROLE_NONE;
 }
 
+bool dr_call_is_revoked(const struct dr_call *c)
+{
+    struct dr_call now = {.api = c->api, .connection = c->connection};
+    (void)authenticate(&now);
+    return now.role < c->role || (c->has_rows && !now.has_rows) || (c->has_holds && !now.has_holds);
+}
+
 static bool is_json_type(const char *type)
 {
     static const char json[] = "application/json";
@@ -339,6 +346,9 @@ static enum dr_code parse_body(struct dr_call *c, struct dr_err *err)
 
 static enum dr_code run_route(struct dr_call *c, struct dr_err *err)
 {
+    if (dr_call_is_revoked(c)) {
+        return dr_fail(err, DR_DENIED, "the token was revoked while the body was sent");
+    }
     DR_TRY(parse_body(c, err));
     /* A body that is a job is checked after it has been parsed. */
     if (!c->route->is_catalog && !c->route->is_peer && c->route->run != dr_api_submit &&

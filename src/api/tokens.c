@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the tokens file at start-up, and checks tokens. The file has lines "ROLE:TOKEN" or
+/* Reads the tokens file, and checks tokens. The file has lines "ROLE:TOKEN" or
  * "ROLE:NAME:TOKEN"; empty lines and lines that start with # are skipped. It may also be JSON:
  * [{"role": "operate", "name": "console", "token": "..."}]. The audit shows the name.
  * ROLE may end with "+rows" and "+holds"; "rows" alone means "read+rows". */
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -30,6 +31,8 @@ struct dr_tokens {
     uint32_t count;
     struct token token[TOKENS_MAX];
 };
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* between lookups and a reload */
 
 const char *dr_role_name(enum dr_api_role role)
 {
@@ -218,6 +221,17 @@ enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_
     return DR_OK;
 }
 
+enum dr_code dr_tokens_reload(struct dr_tokens *t, const char *path, struct dr_err *err)
+{
+    struct dr_tokens *fresh = NULL;
+    DR_TRY(dr_tokens_load(path, &fresh, err));
+    (void)pthread_mutex_lock(&mutex);
+    *t = *fresh;
+    (void)pthread_mutex_unlock(&mutex);
+    dr_tokens_destroy(fresh);
+    return DR_OK;
+}
+
 void dr_tokens_destroy(struct dr_tokens *t)
 {
     if (t != NULL) {
@@ -267,21 +281,23 @@ bool dr_token_is(const char *expected, const char *given)
 struct dr_grant dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
                                size_t name_bytes)
 {
-    const struct dr_grant none = {.role = DR_ROLE_NONE};
+    struct dr_grant grant = {.role = DR_ROLE_NONE};
     unsigned char padded[TOKEN_BYTES] = {0};
     uint32_t at = TOKENS_MAX;
     size_t length = strnlen(token, TOKEN_BYTES);
     if (length == 0 || length == TOKEN_BYTES) {
-        return none;
+        return grant;
     }
     memcpy(padded, token, length);
+    (void)pthread_mutex_lock(&mutex);
     for (uint32_t i = 0; i < t->count; i++) { /* no early exit, to keep the time constant */
         at = differ(padded, t->token[i].text) == 0 ? i : at;
     }
     explicit_bzero(padded, sizeof padded);
-    if (at == TOKENS_MAX) {
-        return none;
+    if (at < TOKENS_MAX) {
+        dr_copy_text(name, name_bytes, t->token[at].name);
+        grant = t->token[at].grant;
     }
-    dr_copy_text(name, name_bytes, t->token[at].name);
-    return t->token[at].grant;
+    (void)pthread_mutex_unlock(&mutex);
+    return grant;
 }

@@ -319,8 +319,8 @@ static const struct dr_command start_commands[] = {
      .action = dr_cli_work, .reach.why_local = "it does the work in this process"},
     {"serve", "", 0, 0, "run as a daemon with an HTTP API and a web page",
      "Runs all queued operations and serves the HTTP API (docs/reference/http-api.md). SIGTERM or "
-     "Ctrl-C "
-     "ends it after the current batch. Each line of the tokens file is ROLE:TOKEN or "
+     "Ctrl-C ends it after the current batch. SIGHUP reloads the configuration and the tokens. "
+     "Each line of the tokens file is ROLE:TOKEN or "
      "ROLE:NAME:TOKEN, with the role read, operate or admin. Only a role with +rows, such as "
      "read+rows, may read archived rows. The file must be readable only by its "
      "owner. Without tokens the daemon answers only for localhost, loopback addresses, the host of "

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command serve. Checks its options, and runs the catalog's peer from before the first request
  * until after the last. */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -311,6 +312,13 @@ static void dr_auto_access(struct access *given)
     json_decref(given->allowed_hosts);
 }
 
+static atomic_bool is_reload_asked;
+
+static void on_hangup(int number)
+{
+    atomic_store(&is_reload_asked, true);
+}
+
 enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(access) struct access given = {0};
@@ -319,6 +327,8 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_catalog_port port = {0};
     bool has_catalog = false;
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
+    (void)sigaction(SIGHUP, &(struct sigaction){.sa_handler = on_hangup, .sa_flags = SA_RESTART},
+                    NULL);
     dr_sqldb_skip_default_files();
     DR_AUTO(secret)
     char *points_url = dr_strdup(dr_args_text(c->args, "points-store", "")); /* argv gets wiped */
@@ -351,6 +361,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .threads = (uint32_t)threads,
         .context = &c->context,
         .ask_stop = &c->stop->is_asked,
+        .ask_reload = &is_reload_asked,
         .error_source = &c->error_source,
         .state_url = c->state_url,
         .points_url = points_url,

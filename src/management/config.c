@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "archive/keys/keys.h"
 #include "base/file.h"
@@ -13,6 +14,7 @@
 #include "base/words.h"
 #include "engine/option.h"
 #include "engine/outside/outside.h"
+#include "engine/request/reloaded.h"
 #include "engine/schema/schema.h"
 #include "management/health.h"
 #include "management/notify.h"
@@ -189,12 +191,9 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_object(&r, "outside", false, &(const json_t *){NULL});
     DR_TRY(read_route_sections(&r, name, err));
     DR_TRY(dr_jr_finish(&r));
-    DR_TRY(dr_outside_configure(json_object_get(c->json, "outside"), name, err));
+    DR_TRY(dr_outside_check_section(json_object_get(c->json, "outside"), name, err));
     if (encryption != NULL) {
         DR_TRY(read_encryption(c, encryption, name, err));
-    }
-    if (stores != NULL) {
-        DR_TRY(dr_named_configure(stores, name, err));
     }
     if (protect != NULL) {
         DR_TRY(read_protect(c, protect, name, err));
@@ -216,11 +215,16 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     if (rc == DR_INPUT) {
         dr_wrap(err, "%s", name);
     }
-    return rc;
+    DR_TRY(rc);
+    /* These two take effect, so they come last. */
+    DR_TRY(dr_named_configure(stores, name, err));
+    dr_outside_configure(json_object_get(c->json, "outside"));
+    return DR_OK;
 }
 
 enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err)
 {
+    c->path = dr_strdup(path);
     struct dr_yaml *file = NULL;
     enum dr_code rc = dr_schema_load(DR_SCHEMA_CONFIG, path, &file, err);
     if (rc == DR_NOT_FOUND) {
@@ -239,11 +243,58 @@ enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err
     return rc;
 }
 
+static struct dr_config *reloaded; /* the latest; `older` leads to the others */
+
+static void release(struct dr_config *c)
+{
+    json_decref(c->json);
+    dr_free(c->path);
+    dr_free(c->policies);
+    memset(c, 0, sizeof *c);
+}
+
+enum dr_code dr_config_reload(const struct dr_config *first, const char *data_dir,
+                              const struct dr_config **out, struct dr_err *err)
+{
+    char found[PATH_BYTES];
+    struct stat facts;
+    struct dr_config fresh = {0};
+    const char *path = first->path != NULL ? first->path : found;
+    *out = reloaded != NULL ? reloaded : first;
+    if (first->path == NULL) {
+        DR_TRY(dr_config_find(data_dir, found, sizeof found, &(bool){false}, err));
+    }
+    if (path[0] == '\0') {
+        return DR_OK;
+    }
+    /* A pipe that was read before, or a file that is being written, would protect nothing. */
+    if (stat(path, &facts) != 0 || facts.st_size == 0) {
+        return dr_fail(err, DR_INPUT, "%s is missing or empty", path);
+    }
+    const enum dr_code rc = dr_config_load(&fresh, path, err);
+    if (rc == DR_OK) {
+        struct dr_config *c = dr_malloc(sizeof *c);
+        *c = *first;
+        c->json = json_incref(fresh.json);
+        c->rules = fresh.rules;
+        c->allowed_hosts = fresh.allowed_hosts;
+        c->older = reloaded;
+        *out = reloaded = c;
+        dr_job_rules_replace(&c->rules);
+    }
+    release(&fresh);
+    return rc;
+}
+
 void dr_config_fini(struct dr_config *c)
 {
     dr_named_clear();
-    (void)(dr_outside_configure(NULL, NULL, NULL) == DR_OK);
-    json_decref(c->json);
-    dr_free(c->policies);
-    memset(c, 0, sizeof *c);
+    dr_outside_configure(NULL);
+    dr_job_rules_replace(NULL);
+    while (reloaded != NULL) {
+        DR_AUTO(free) struct dr_config *last = reloaded;
+        json_decref(last->json);
+        reloaded = last->older;
+    }
+    release(c);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The configuration file (JSON or YAML), read and checked once when drover starts. A plain value
+/* The configuration file (JSON or YAML), read and checked when drover starts. A plain value
  * that nobody changes afterwards, so any thread may read it. */
 #pragma once
 
@@ -11,7 +11,9 @@
 #include "obs/log.h"
 
 struct dr_config {
-    json_t *json; /* owns what the others borrow */
+    json_t *json;            /* owns what the others borrow */
+    char *path;              /* owned; NULL: there is no file */
+    struct dr_config *older; /* of those that were reloaded */
     struct dr_job_rules rules;
     const json_t *allowed_hosts; /* strings; NULL: none */
     bool allows_rows;            /* a daemon without tokens serves rows */
@@ -35,6 +37,11 @@ DR_MUST enum dr_code dr_config_find(const char *data_dir, char *path_out, size_t
                                     bool *has_foreign_out, struct dr_err *err);
 /* Fills the zeroed *c. DR_INPUT names file, line and key; DR_NOT_FOUND when there is no file. */
 DR_MUST enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err);
+/* Reads the file again. *out is the configuration in force, also after a failure. Only its `json`,
+ * `rules` and `allowed_hosts` differ from `first`. Other threads may still use older ones, so all
+ * last until dr_config_fini. One thread. */
+DR_MUST enum dr_code dr_config_reload(const struct dr_config *first, const char *data_dir,
+                                      const struct dr_config **out, struct dr_err *err);
 /* DR_INPUT unless `name`, which may be NULL, is a host name. `where` is its key or option. */
 DR_MUST enum dr_code dr_config_check_host(const char *where, const char *name, struct dr_err *err);
 void dr_config_fini(struct dr_config *c); /* accepts a zeroed struct */

@@ -3,13 +3,14 @@
  * "protect" that match nothing. Any thread. */
 #include "engine/queue/documents.h"
 #include "engine/request/protect.h"
+#include "engine/request/reloaded.h"
 #include "management/health_private.h"
 #include "management/serve.h"
 
 enum dr_code dr_findings_of_protect(const struct dr_job_rules *rules, struct dr_health_report *r,
                                     struct dr_err *err)
 {
-    DR_AUTO(json) json_t *patterns = dr_protect_find_unmatched(&rules->protect);
+    DR_AUTO(json) json_t *patterns = dr_protect_find_unmatched(&dr_job_rules_now(rules)->protect);
     DR_AUTO(json) json_t *list = json_array();
     for (size_t i = 0; i < json_array_size(patterns); i++) {
         DR_TRY(dr_json_add(list, json_pack("{s:O}", "name", json_array_get(patterns, i)), err));

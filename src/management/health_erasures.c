@@ -7,6 +7,7 @@
 #include "engine/privacy/subject/subject.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/legal_holds.h"
+#include "engine/request/reloaded.h"
 #include "management/health_private.h"
 
 static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
@@ -90,7 +91,7 @@ static enum dr_code finish(void *arg, const struct dr_erasure *e, struct dr_err 
         DR_TRY(dr_queue_load_document(q, name, &saved, err));
     }
     if (saved != NULL &&
-        (dr_job_prepare(context->rules, context,
+        (dr_job_prepare(dr_job_rules_now(context->rules), context,
                         json_pack("{s:s, s:b, s:I}", "kind", dr_subject_service()->kind->name,
                                   "replay", true, "finish", (json_int_t)e->op_id),
                         "job", &p, &source, err) != DR_OK ||

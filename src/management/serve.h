@@ -25,7 +25,7 @@ struct dr_command_call; /* management/command_call.h */
 struct dr_serve {
     struct dr_queue *queue; /* owned already */
     struct dr_log *log;
-    const struct dr_config *config;
+    const struct dr_config *_Atomic config; /* a reload replaces it */
     const char *listen;               /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
     const char *tokens_path;          /* NULL: no tokens, which only loopback addresses allow */
     const json_t *allowed_hosts;      /* strings, beside those of the configuration; may be NULL */
@@ -35,6 +35,7 @@ struct dr_serve {
     uint32_t threads;                 /* of the pool; 0: its default */
     const struct dr_context *context; /* for stores that need the catalog; may be NULL */
     const atomic_bool *ask_stop;
+    atomic_bool *ask_reload;            /* set by SIGHUP; may be NULL */
     enum dr_error_source *error_source; /* what the current call is accessing */
     const char *state_url, *points_url; /* as they were given, or NULL */
     atomic_bool *is_loading;            /* the policies; set by the daemon itself; may be NULL */

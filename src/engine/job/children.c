@@ -16,6 +16,7 @@
 #include "engine/privacy/tombstones/record.h"
 #include "engine/queue/children.h"
 #include "engine/queue/step_env.h"
+#include "engine/request/reloaded.h"
 #include "sql/db/sqldb_catalog.h"
 
 #define JOB_KEY "child"
@@ -63,8 +64,8 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
                        "this job would bring a password into the shared state; name its stores "
                        "under \"stores\" in the configuration");
     }
-    if (context != NULL && context->rules != NULL) {
-        rules = *context->rules;
+    if (context != NULL && dr_job_rules_now(context->rules) != NULL) {
+        rules = *dr_job_rules_now(context->rules);
     }
     rules.defaults = tuning != NULL ? tuning : rules.defaults;
     json_t *copy = json_deep_copy(job);

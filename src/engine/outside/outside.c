@@ -17,7 +17,7 @@
 enum { TIMEOUT_S = 30, TIMEOUT_S_MAX = 600 };
 enum { RETRY_MS = 30000, DOUBLINGS_MAX = 7, SWEEP_MS = 30000 };
 
-static json_t *parties;
+static const json_t *_Atomic parties;
 
 static enum dr_code read_party(const json_t *party, const char *where, struct dr_hook *out,
                                struct dr_err *err)
@@ -39,9 +39,13 @@ static enum dr_code read_party(const json_t *party, const char *where, struct dr
                          "%s: needs one of webhook, task, and command as a list of texts", where);
 }
 
-enum dr_code dr_outside_configure(json_t *section, const char *path, struct dr_err *err)
+void dr_outside_configure(const json_t *section)
 {
     parties = section;
+}
+
+enum dr_code dr_outside_check_section(json_t *section, const char *path, struct dr_err *err)
+{
     DR_JSON_MEMBERS (name, party, section) {
         DR_AUTO(free) char *where = dr_asprintf("%s.outside.%s", path, name);
         DR_TRY(read_party(party, where, &(struct dr_hook){0}, err));

@@ -4,8 +4,10 @@
 
 #include "engine/queue/erasures.h"
 
-/* Checks and borrows the section "outside" (may be NULL) of a configuration, before threads run. */
-DR_MUST enum dr_code dr_outside_configure(json_t *section, const char *path, struct dr_err *err);
+/* Checks the section "outside" (may be NULL) of a configuration, and completes its paths. */
+DR_MUST enum dr_code dr_outside_check_section(json_t *section, const char *path,
+                                              struct dr_err *err);
+void dr_outside_configure(const json_t *section); /* borrows it for as long as threads run */
 bool dr_outside_has_party(const char *name);
 
 /* Adds the planned rows to a new certificate, which is not verified while any is pending. */

@@ -260,7 +260,7 @@ static struct comparison compare(const struct dr_serve *s, const char *url, stru
 {
     struct comparison x = {url, reach, .here = json_object(), .anywhere = json_object()};
     const char *key;
-    json_t *value, *stores = json_object_get(s->config->json, "stores");
+    json_t *value, *config = s->config->json, *stores = json_object_get(config, "stores");
     compare_state(&x, s->state_url); /* first, because it takes back what a store may add again */
     json_object_foreach(stores, key, value)
     {
@@ -273,7 +273,7 @@ static struct comparison compare(const struct dr_serve *s, const char *url, stru
                         value);
         }
     }
-    json_object_foreach(s->config->json, key, value)
+    json_object_foreach(config, key, value)
     {
         compare_url(&x, dr_json_get_text(value, "store"), NULL); /* the section of a kind's route */
     }
@@ -337,10 +337,14 @@ enum dr_code access_check_file(const struct dr_command_call *c, const char *path
     /* SQLite may read "file:" as a URI. */
     const bool is_own = dr_starts_with(path, "file:") || !resolve_path(path, real) ||
                         is_within(real, dr_queue_data_dir(c->serve->queue)) ||
-                        is_within(real, c->serve->config->log_file);
-    return is_own ? c->need(c->call, DR_ROLE_ADMIN,
-                            "a path that may lead to the daemon's data folder or log", err)
-                  : access_check_unnamed(c, "the path of a file", err);
+                        is_within(real, c->serve->config->log_file) ||
+                        is_within(real, c->serve->config->path) ||
+                        is_within(real, c->serve->tokens_path);
+    return is_own
+               ? c->need(c->call, DR_ROLE_ADMIN,
+                         "a path that may lead to the daemon's data folder, configuration or log",
+                         err)
+               : access_check_unnamed(c, "the path of a file", err);
 }
 
 static enum dr_code check_reach(const struct dr_command_call *c, const char *url, struct reach *r,

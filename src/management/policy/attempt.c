@@ -15,6 +15,7 @@
 #include "engine/encryption/encryption.h"
 #include "engine/operation/error_source.h"
 #include "engine/plan/warnings.h"
+#include "engine/request/reloaded.h"
 #include "management/policy/policy_private.h"
 
 enum { TRIES_MAX = 5 };
@@ -311,7 +312,8 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
         return dr_fail(err, DR_INPUT,
                        "the URL of a store was not known when the policy file was read");
     }
-    DR_TRY(dr_policy_prepare(c->rules, c->context, job, false, p, &o->error_source, err));
+    DR_TRY(dr_policy_prepare(dr_job_rules_now(c->rules), c->context, job, false, p,
+                             &o->error_source, err));
     DR_TRY(judge(c->queue, p, o, err));
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     o->is_nothing_due = dr_job_is_nothing_due(p);
@@ -363,8 +365,9 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
 {
     struct dr_prepared p = {0};
     struct dr_err failure = {0};
-    struct outcome o = {.attempt = t,
-                        .verdict = {.rules = c->rules, .context = c->context, .arena = t->arena}};
+    struct outcome o = {
+        .attempt = t,
+        .verdict = {.rules = dr_job_rules_now(c->rules), .context = c->context, .arena = t->arena}};
     if ((failure.code = plan(c, &p, &o, &failure)) != DR_OK) {
         o.failure = &failure;
     }

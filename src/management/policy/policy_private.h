@@ -209,9 +209,10 @@ void dr_policy_tell_edit(const struct policy_edit *e, char reason_out[DR_REASON_
 /* ---- watch.c ---- */
 
 struct policy_watch {
-    struct dr_policy_set *set; /* the last good one, or NULL */
-    char *path;                /* where it has last looked */
-    uint64_t seen, loaded;     /* signatures of the file; 0: there is none */
+    struct dr_policy_set *set;        /* the last good one, or NULL */
+    char *path;                       /* where it has last looked */
+    uint64_t seen, loaded;            /* signatures of the file; 0: there is none */
+    const struct dr_job_rules *rules; /* of the configuration with which it was loaded */
     bool has_looked, is_missing;
     struct dr_err wrong; /* why the file is not the set */
 };

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "base/hash.h"
+#include "engine/request/reloaded.h"
 #include "management/policy/policy_private.h"
 
 /* It follows links, so it changes when Kubernetes swaps the folder of a ConfigMap. */
@@ -28,16 +29,18 @@ bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_
     w->path = path;
     const uint64_t before = w->seen;
     w->seen = signature_of(path);
-    if (w->has_looked && (w->seen != before || w->seen == w->loaded)) {
+    const struct dr_job_rules *rules = dr_job_rules_now(c->rules);
+    if (w->has_looked && (w->seen != before || (w->seen == w->loaded && w->rules == rules))) {
         return false;
     }
-    const enum dr_code rc = dr_policy_load(path, c->rules, NULL, &set, &why);
+    const enum dr_code rc = dr_policy_load(path, rules, NULL, &set, &why);
     if (rc == DR_NOMEM || signature_of(path) != w->seen) { /* it is still being written */
         dr_policy_set_destroy(set);
         return false;
     }
     w->has_looked = true;
     w->loaded = w->seen;
+    w->rules = rules;
     w->wrong = why;
     w->is_missing = rc == DR_NOT_FOUND && c->path == NULL;
     if (rc == DR_OK) {

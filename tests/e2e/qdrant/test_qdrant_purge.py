@@ -311,6 +311,21 @@ def the_api_key_comes_from_the_url_or_a_variable(s):
 
 
 @case
+def each_request_reads_the_key_and_a_refusal_is_tried_again(s):
+    before = s.create()
+    secret, config, deletes = pathlib.Path(s.data + ".key"), pathlib.Path(s.data + ".json"), []
+    secret.write_text(KEY)
+    config.write_text(json.dumps({"stores": {"vectors": {"url": s.server.url, "password_file": str(secret)}}}))
+
+    def spoil_the_next_request(method, path, body):
+        deletes.append("/points/delete" in path)
+        secret.write_text("wrong" if deletes[-1] and sum(deletes) == 3 else KEY)
+    s.server.before = spoil_the_next_request
+    s.purge("--config", config, url="vectors", QDRANT_API_KEY="")
+    assert sum(deletes) > 3 and s.points() == without_acme(before)
+
+
+@case
 def a_daemon_takes_the_job_over_http(s):
     before = s.create()
     with serving("--data", s.data + ".daemon", "--no-catalog", variables={"QDRANT_API_KEY": KEY}) as daemon:

@@ -1,0 +1,210 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+# labels: idle long
+"""Passwords from files and commands: they may change during a run, in SQL, Redis and the state, and are never kept."""
+import contextlib
+import json
+import pathlib
+import socket
+import ssl
+import struct
+import sys
+
+import paths  # noqa: F401
+import redis_site
+from harness import (BLOCKED, DROVER, INPUT, STORE, ask, case, run_cases, run_drover, running, same, serving, start_command,
+                     until)
+from ports import reserve_port
+from qdrant_server import make_certificate
+from sql_site import Site
+
+TOKEN = "db:5432/?Action=connect&X-Amz-Credential=QZQZ%2F+@#&X-Amz-Security-Token="
+FILE, COMMAND = {"password_file": "secret"}, {"password_command": ["./print", "a b;$c"]}
+
+
+class Rotating(Site):
+    def reset(self):
+        self.home = pathlib.Path(self.folder + "-home")
+        self.home.mkdir()
+        self.secret, self.log, self.config = self.home / "secret", self.home / "log", self.home / "drover.json"
+        self.secret.write_text(self.password)
+        self.script('[ "$1" = \'a b;$c\' ] && echo >>calls && cat secret')
+        self.plain = self.url.replace(":" + self.password_url, "")
+        self.fill("t", "id int PRIMARY KEY", "n", rows=100)
+
+    def script(self, line):
+        (self.home / "print").write_text(f"#!/bin/sh\ncd {self.home}\n{line}\n")
+        (self.home / "print").chmod(0o700)
+
+    def name(self, source, url=None):
+        self.config.write_text(json.dumps({"stores": {"shop": {"url": url or self.plain, **source}}}))
+
+    def run(self, *words, **how):
+        return run_drover(self.data, "--config", self.config, *words, **how)
+
+    def change(self, password):
+        """Also ends the sessions that used the old one."""
+        if self.dialect == "postgres":
+            self.admin(f"ALTER ROLE drover PASSWORD '{password}';"
+                       "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'drover';")
+        else:
+            self.admin(f"ALTER USER drover IDENTIFIED BY '{password}'; KILL USER drover;")
+
+    def left(self):
+        return int(self.admin("SELECT count(*) FROM t;"))
+
+    @contextlib.contextmanager
+    def purging(self, *words, left):
+        with self.log.open("w") as log, running(DROVER, "--data", self.data, "--config", self.config, *words, "--rate", "50",
+                                                "--batch-max", "5", stdout=log, stderr=log) as process:
+            until(lambda: left() < 90 or process.poll() is not None, pause=0.02)
+            yield process
+
+    def rotate_late(self, process, password, refusal):
+        """The new password arrives only after the server has refused the old one."""
+        until(lambda: refusal in self.log.read_text() or process.poll() is not None)
+        self.run("health")
+        self.secret.write_text(password + "\n")
+        same(process.wait(120), 0, self.log.read_text())
+        kept = [self.log, *pathlib.Path(self.data).rglob("*")]
+        same([path for path in kept if path.is_file() and b"QZQZ" in path.read_bytes()], [])
+
+
+PURGE = "sql", "purge", "--url", "shop", "--table", "t", "--where", "id > 0", "--allow-all", "--yes"
+
+
+@case("postgres", "mariadb")
+def a_run_waits_for_the_new_password(site, *options):
+    site.name(COMMAND if site.dialect == "postgres" else FILE)
+    password = TOKEN + "%2F" * 300
+    with site.purging(*PURGE, *options, left=site.left) as process:
+        site.change(password)
+        site.rotate_late(process, password, "28P01" if site.dialect == "postgres" else "1045")
+    same(site.left(), 0)
+    site.run("rollback", "1", "--yes")
+    same(site.left(), 100)
+
+
+@case(long=("postgres", "mariadb"))
+def a_purge_with_children_waits_too(site):
+    site.fill("c", "id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES t (id)", "n", rows=100)
+    a_run_waits_for_the_new_password(site, "--with-children")
+
+
+@case(long=("postgres", "mariadb"))
+def a_purge_into_a_history_table_waits_too(site):
+    site.sql("CREATE TABLE history (id int PRIMARY KEY);")
+    a_run_waits_for_the_new_password(site, "--dest", "shop", "--dest-table", "history")
+
+
+@case("mariadb")
+def a_redis_run_waits_for_the_new_password(site):
+    with contextlib.closing(redis_site.Site(DROVER, "redis-server", site.home)) as redis:
+        server = redis.server("user purger on >first ~* +@all")
+        server.many(("SET", f"k:{n}", n) for n in range(100))
+        site.secret.write_text("first")
+        site.name(COMMAND, server.url.replace("//", "//purger@"))
+        with site.purging("redis", "purge", "--url", "shop", "--match", "k:*", "--yes", left=lambda: server("DBSIZE")) as process:
+            server.many([("ACL", "SETUSER", "purger", "resetpass", ">" + TOKEN), ("CLIENT", "KILL", "USER", "purger")])
+            site.rotate_late(process, TOKEN, "WRONGPASS")
+        same(server("DBSIZE"), 0)
+
+
+@case("postgres")
+def a_lost_privilege_blocks_at_once(site):
+    site.name(FILE)
+    with site.purging(*PURGE, left=site.left) as process:
+        site.admin("REVOKE DELETE ON t FROM drover;")
+        same(process.wait(60), BLOCKED)
+
+
+@case("postgres")
+def connections_share_one_run_of_the_command(site):
+    site.name(COMMAND)
+    site.run("stores")
+    assert not (site.home / "calls").exists()
+    site.run(*PURGE)
+    assert len((site.home / "calls").read_text()) <= 2
+
+
+@case("postgres")
+def a_plan_fails_at_once_and_shows_no_output(site):
+    site.name(COMMAND)
+    for line, code in ("echo QZQZ", STORE), ("echo QZQZ; echo QZQZ >&2; exit 3", INPUT), ("true", INPUT), ("yes QZQZ", INPUT):
+        site.script(line)
+        said = site.run(*PURGE, code=code, timeout=25).stderr
+        assert "QZQZ" not in said and (code == STORE or "password_command" in said), said
+    for wrong in "cat secret", [], [1], ["./missing"]:
+        site.name({"password_command": wrong})
+        assert "password_command" in site.run(*PURGE, code=INPUT).stderr
+    site.name(FILE | COMMAND)
+    site.run("stores", code=INPUT)
+
+
+@case("postgres")
+def a_url_cannot_name_a_command(site):
+    site.purge("t", "id > 0", url=f"{site.plain}?password_command={site.home}/print", code=INPUT)
+
+
+@case("mariadb")
+def a_long_token_reaches_the_cleartext_plugin_over_tls(site):
+    """The test plays the login of RDS, because no open server has such a plugin without PAM."""
+    def send(link, number, body):
+        link.sendall(struct.pack("<I", len(body) | number << 24) + body)
+
+    def read(link, count):
+        data = b""
+        while len(data) < count:
+            assert (more := link.recv(count - len(data)))
+            data += more
+        return data
+
+    def receive(link):
+        return read(link, int.from_bytes(read(link, 4)[:3], "little"))
+
+    authority, *pair = make_certificate(site.home)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(*pair)
+    token = TOKEN + "%2F" * 1500
+    site.secret.write_text(token + "\n")
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        site.name(COMMAND, f"mysql://app@127.0.0.1:{server.getsockname()[1]}/shop?ssl-mode=VERIFY_IDENTITY&ssl-ca={authority}")
+        with start_command([DROVER, "--data", site.data, "--config", site.config, "stores", "--connect"]):
+            link = server.accept()[0]
+            send(link, 0, b"\x0a8.0.35\0" + struct.pack("<I8sxHBHHB10x", 1, b"s" * 8, 0xFFFF, 45, 2, 0x3F, 21)
+                 + b"s" * 12 + b"\0mysql_native_password\0")
+            receive(link)
+            with tls.wrap_socket(link, server_side=True) as link:
+                receive(link)
+                send(link, 3, b"\xfemysql_clear_password\0")
+                same(receive(link), token.encode() + b"\0")
+
+
+@case("postgres")
+def the_state_takes_a_new_password(site):
+    site.config.write_text(json.dumps({"state": {"url": site.plain, **FILE}, "archive": "s3://drover/a"}))
+    aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{reserve_port()}", "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b",
+           "AWS_REGION": "us-east-1"}  # an idle daemon needs no bucket
+    with site.log.open("w") as log:
+        site.admin("CREATE SCHEMA drover_state; CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS"
+                   " $$BEGIN RAISE 'frozen_schema'; END$$; ALTER SCHEMA drover_state OWNER TO drover;"
+                   "CREATE EVENT TRIGGER refuse ON ddl_command_start EXECUTE FUNCTION refuse();")
+        assert "frozen_schema" in site.run("serve", "--listen", "127.0.0.1:0", code=None, variables=aws).stderr
+        site.admin("DROP EVENT TRIGGER refuse;")
+        with serving("--data", site.data, "--config", site.config, "--no-catalog", variables=aws, stderr=log) as daemon:
+            same(json.loads(site.run("stores", "--json").stdout)["stores"], [])
+            site.change(TOKEN)
+            until(lambda: "28P01" in site.log.read_text())
+            site.secret.write_text(TOKEN)
+            until(lambda: ask(daemon.port, "GET", "/operations")[0] == 200)
+        for source in COMMAND, {"password_env": "OWN"}:
+            site.config.write_text(json.dumps({"state": {"url": site.plain, **source}}))
+            site.run("status", variables={"OWN": TOKEN, **aws})
+
+
+def open_site(kind, folder):
+    return Rotating(kind, f"{folder}/{kind}")
+
+
+sys.exit(run_cases(open_site))
