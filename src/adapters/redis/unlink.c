@@ -47,8 +47,13 @@ static enum dr_code unlink_some(struct redis_erase_run *run, const struct dr_ite
     }
     enum dr_code rc =
         redis_exchange(run->s, run->range->node, call, calls, REDIS_ERASE_POINT_SENT, err);
-    for (size_t c = 0; rc == DR_OK && c < calls; c++) {
-        rc = count_unlink(run, &call[c], &item[at], err);
+    const bool is_answered = rc == DR_OK;
+    for (size_t c = 0; is_answered && c < calls; c++) {
+        if (rc == DR_OK) {
+            rc = count_unlink(run, &call[c], &item[at], err);
+        } else if (call[c].reply->type == REDIS_REPLY_INTEGER) { /* it ran despite the failure */
+            (void)count_unlink(run, &call[c], &item[at], err);
+        }
         at += (size_t)call[c].argc - 1;
     }
     redis_calls_free(call, calls);

@@ -100,8 +100,8 @@ static void look_fini(struct look *l)
     dr_free(l->state);
 }
 
-/* A name that has lost versions counts as gone, so that a rollback brings them back. The walk
- * finds the rest of it again. */
+/* A name that has lost versions is not marked as stayed, so that a rollback brings them back. It is
+ * counted when the walk has found and deleted the rest. */
 enum dr_code objects_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                            struct dr_tally *tally, struct dr_err *err)
 {
@@ -110,8 +110,8 @@ enum dr_code objects_probe(void *impl, const struct dr_range *range, const struc
     for (size_t i = 0; rc == DR_OK && i < batch->count; i++) {
         batch->item[i].has_stayed = l.state[i] == SAME || l.state[i] == CHANGED;
         tally->same += l.state[i] == SAME;
-        tally->changed += l.state[i] == CHANGED;
-        tally->absent += !batch->item[i].has_stayed;
+        tally->changed += l.state[i] == CHANGED || l.state[i] == PARTLY_GONE;
+        tally->absent += l.state[i] == ABSENT;
     }
     look_fini(&l);
     return rc;
@@ -165,13 +165,14 @@ enum dr_code objects_erase(void *impl, const struct dr_range *range, const struc
 {
     struct look l = {.store = impl, .batch = batch};
     enum dr_code rc = look_init(&l, range, err);
-    if (rc == DR_OK && (rc = delete_unchanged(&l, err)) == DR_UNREACHABLE) {
+    const bool is_seen = rc == DR_OK;
+    if (is_seen && (rc = delete_unchanged(&l, err)) == DR_UNREACHABLE) {
         const struct dr_err why = *err;
         rc = dr_fail(err, DR_UNKNOWN, "%s", why.msg);
     }
-    for (size_t i = 0; rc == DR_OK && i < batch->count; i++) {
+    for (size_t i = 0; is_seen && i < batch->count; i++) {
         batch->item[i].has_stayed = l.state[i] != SAME;
-        tally->erased += l.state[i] == SAME;
+        tally->erased += rc == DR_OK && l.state[i] == SAME;
         tally->absent += l.state[i] == ABSENT;
         tally->changed += l.state[i] == CHANGED || l.state[i] == PARTLY_GONE;
     }

@@ -265,9 +265,8 @@ static enum dr_code erase(struct group *g, struct dr_step_report *report, struct
         rc = erase_attached(g, &owners, &attached, err);
         finish_orphans(g, rc);
     }
-    if (rc != DR_OK) { /* frames are probed when the step begins again */
-        run->lease->checkpoint.done +=
-            run->spec.with_archive || rc == DR_UNKNOWN ? 0 : owners.erased;
+    if (rc != DR_OK) {
+        dr_step_count_failed(run, rc, &owners);
         return rc;
     }
     dr_fault_point("erase.after");

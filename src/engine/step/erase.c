@@ -55,7 +55,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     return dr_step_resume_slice(run, err);
 }
 
-/* The reply to an erase was lost. An archived batch is probed when the step begins again. Without
+/* An erase has failed. An archived batch is probed when the step begins again. Without
  * an archive its items would be unknown by then, so they are counted now. */
 static uint64_t count_absent(struct dr_step_run *run)
 {
@@ -87,6 +87,41 @@ static bool is_remote(const struct dr_step_run *run)
     return run->spec.with_archive && dr_remote_is_repository(&run->env->archive.repository);
 }
 
+/* Generated keys need not have been there, so their absence says nothing. */
+static bool has_generated_keys(const struct dr_step_run *run)
+{
+    return run->spec.range.access == DR_BY_KEYS &&
+           (dr_store_can(run->env->session.store) & DR_CAN_KEY_LIST) != 0;
+}
+
+void dr_step_count_failed(struct dr_step_run *run, enum dr_code rc, const struct dr_tally *tally)
+{
+    if (tally->is_undone || rc == DR_STALE) {
+        return;
+    }
+    const bool is_given_back = rc == DR_LOST || rc == DR_STOPPED;
+    if (run->spec.with_archive) {
+        /* A retry begins with this probe, but a blocked step may never begin again. */
+        if (dr_code_retry(rc) == DR_RETRY_NEVER && !is_given_back) {
+            dr_ahead_end(run);
+            dr_step_keep_notes(run, DR_REMOTE_BRIEFLY);
+            if (dr_step_resolve_open_frames(run, &(struct dr_err){0}) == DR_OK) {
+                dr_step_keep_notes(run, DR_REMOTE_PATIENTLY);
+            }
+        }
+        return;
+    }
+    uint64_t gone = rc == DR_UNKNOWN ? 0 : tally->erased; /* a failover may undo those */
+    if (!has_generated_keys(run) && !is_given_back && rc != DR_UNREACHABLE) {
+        if (rc == DR_UNKNOWN) {
+            await_outcome(run);
+        }
+        const uint64_t absent = count_absent(run);
+        gone = absent > tally->absent + gone ? absent - tally->absent : gone;
+    }
+    run->lease->checkpoint.done += gone;
+}
+
 /* Everything that must be done before the batch is lost to the store. A bucket has it already. */
 static enum dr_code secure_batch(void *arg, struct dr_err *err)
 {
@@ -106,6 +141,7 @@ static void note_erased(struct dr_step_run *run, const struct dr_tally *tally,
     if (run->spec.with_archive) {
         dr_step_note_outcomes(run, tally->erased);
     }
+    dr_survivors_note_erased(&run->survivors, run->env->batch, tally->erased);
     dr_passes_note(&run->passes, run->env->batch, tally);
     report->items = tally->erased;
 }
@@ -151,11 +187,15 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
 {
     struct dr_tally tally = {0};
     enum dr_code rc = secure_batch(run, err);
-    if (rc == DR_OK) {
+    const bool is_secured = rc == DR_OK;
+    if (is_secured) {
         rc = erase_secured(run, &tally, err);
     }
     dr_ahead_join(run);
     dr_step_note_undone(run, &tally);
+    if (is_secured && rc != DR_OK) {
+        dr_step_count_failed(run, rc, &tally);
+    }
     DR_TRY(rc);
     note_erased(run, &tally, report);
     return DR_OK;
@@ -234,6 +274,7 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
         report->is_done = report->is_done && rc == DR_OK;
     }
     if (report->is_done && run->spec.with_archive) {
+        dr_survivors_count_gone(run);
         dr_step_seal(run);
     }
     return rc;
@@ -302,14 +343,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     }
     report->read = b->looked > b->count ? b->looked : b->count;
     report->bytes = b->bytes;
-    const enum dr_code rc = erase_scanned(run, &own, is_sent, report, err);
-    /* Generated keys need not have been there: their absence says nothing. */
-    if (rc == DR_UNKNOWN && !run->spec.with_archive && run->move == NULL &&
-        run->spec.range.access != DR_BY_KEYS) {
-        await_outcome(run);
-        run->lease->checkpoint.done += count_absent(run);
-    }
-    DR_TRY(rc);
+    DR_TRY(erase_scanned(run, &own, is_sent, report, err));
     return advance(run, report, err);
 }
 

@@ -187,6 +187,7 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
         return rc;
     }
     if (run->writer != NULL && frame.deleted + frame.stayed == 0) {
+        DR_TRY(tally.same > 0 ? dr_survivors_keep(run, err) : DR_OK);
         dr_step_note_frame(run, run->env->batch, n, DR_ARCHIVE_PROBABLE, tally.absent);
     } else if (run->writer != NULL && 2 * tally.absent < batch->count) {
         /* Most items are back, so readers must expect them again. The outcomes stay as they are. */

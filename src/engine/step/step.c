@@ -218,6 +218,8 @@ void dr_step_end(struct dr_step_run *run)
         run->partition_ops->close(run->partition);
     }
     dr_batch_destroy(run->spare);
+    dr_batch_destroy(run->survivors.batch);
+    dr_set_fini(&run->survivors.keys);
     dr_move_end(run->move);
     dr_arena_destroy(run->arena);
     dr_passes_fini(&run->passes);

@@ -62,6 +62,18 @@ struct slices {
     char *spec; /* of slice `entered`, or NULL; dr_free */
 };
 
+/* The items of an interrupted batch that its probe has still found (survivors.c). */
+struct survivors {
+    struct dr_batch *batch; /* NULL: none */
+    struct dr_set keys;
+    uint64_t counted; /* later batches have erased at most so many of them */
+};
+/* Call after probing the environment's batch. Keeps only the first such batch. */
+DR_MUST enum dr_code dr_survivors_keep(struct dr_step_run *run, struct dr_err *err);
+void dr_survivors_note_erased(struct survivors *s, const struct dr_batch *b, uint64_t erased);
+/* Call once, at the end of the step. Leaves out batches with attached items. */
+void dr_survivors_count_gone(struct dr_step_run *run);
+
 struct open_frame {
     uint64_t number;
     uint64_t upto;   /* the segment's length with it */
@@ -85,6 +97,7 @@ struct dr_step_run {
     struct dr_cursor cursor;
     struct passes passes;
     struct slices slices;
+    struct survivors survivors;
     bool is_update, has_new_server;
     bool has_open_frame;        /* archived, outcome not known */
     bool is_commit_put_off;     /* until the bucket knows that the frame is partial */
@@ -135,6 +148,10 @@ bool dr_step_is_key_store(const struct dr_step_run *run);
 
 /* Copies the run's cursor to the checkpoint, or clears it at the end of the range. */
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end);
+
+/* Counts what an erase of the environment's batch deleted before it failed with `rc`. The step must
+ * end afterwards. */
+void dr_step_count_failed(struct dr_step_run *run, enum dr_code rc, const struct dr_tally *tally);
 
 extern const struct step_ops dr_step_ops_erase;
 extern const struct step_ops dr_step_ops_restore;

@@ -124,6 +124,42 @@ def cut(cluster, drover, **rule):
 
 
 @case
+def late_delete(cluster, drover):
+    """The connection breaks, and the delete is applied only after the retry has probed its documents."""
+    held = []
+
+    def deliver_late(request):
+        held.append(request)
+        if len(held) == 1:
+            proxy.set(Rule("delay", DELETE, seconds=0))
+        else:
+            cluster.router.sock.sendall(held[0])
+            assert cluster.router.reply()["n"] > 0
+
+    with contextlib.closing(Trigger(cluster, Rule("cut_before", DELETE), deliver_late)) as proxy:
+        drover.run(*drover.live(proxy.uri, collections=["ranged"], filter={"k": {"$gte": 10, "$lt": 40}}))
+    same((len(held), drover.items_done()), (2, DOCUMENTS - cluster.left()))
+
+
+@case
+def applied_and_refused(cluster, drover, **keys):
+    point = FailPoint(cluster.router, "failCommand", {"times": 1}, failCommands=["delete"], errorCode=13)
+
+    def arm(request):
+        cluster.router.sock.sendall(request)
+        assert cluster.router.reply()["n"] > 0
+        point.on()
+
+    with before(cluster, DELETE, arm) as proxy:
+        drover.run(*drover.live(proxy.uri, **JOB, **keys), exit_code=9)
+        point.off()
+        same(drover.items_done(), DOCUMENTS - cluster.left())
+        drover.run("quarantine", "retry", "1")
+        drover.run("run", "1", "--yes", "--quiet")
+    same((cluster.left(), drover.items_done()), (0, DOCUMENTS))
+
+
+@case
 def unwritable_status_documents(cluster, drover):
     with FailPoint(cluster.router, "failCommand", failCommands=["update"], errorCode=91):
         drover.run(*drover.live(direct(cluster), **JOB))
@@ -257,6 +293,9 @@ partial = functools.partial
 CONCERN_TIMEOUT = {"code": 64, "errmsg": "waiting for replication timed out", "errInfo": {"wtimeout": True}}
 # The cases that count documents by shard come before those that move chunks.
 CASES = {
+    "a delete that lands after the probe is counted": late_delete,
+    "a blocked batch is counted": applied_and_refused,
+    "a blocked batch is counted without an archive": partial(applied_and_refused, irreversible=True),
     "a primary that steps down": partial(failing_deletes, errorCode=10107),
     "a label says to try again": partial(failing_deletes, errorCode=91, errorLabels=["RetryableWriteError"]),
     "write conflicts": partial(failing_deletes, errorCode=112),

@@ -411,5 +411,23 @@ def an_undo_warns_of_keys_that_have_expired(site):
     assert names(server) == {b"job:lasting"}
 
 
+@case(REDIS)
+def a_batch_that_is_refused_half_way_is_counted(site):
+    server, keys = site.server(), [f"job:{n}" for n in range(900)]
+    for words in [], ["--irreversible"]:
+        server.many(("SADD", key, 1) for key in keys)
+        server("ACL", "SETUSER", "job", "on", ">secret", "+@all", "~*")
+        purge(site, server.url.replace("//", "//job:secret@"), "--match", "job:*", "--batch-min", "1000", *words,
+              code=KILLED, fault="erase.read=kill")
+        server("ACL", "SETUSER", "job", "resetkeys", "%R~*", *(b"~" + key for key in list(server.client.keys())[:-1]))
+        site.run("work")
+        blocked = site.run("status", "last")
+        assert 0 < blocked["items"]["done"] == len(keys) - len(names(server)), (blocked["items"], len(names(server)))
+        server("ACL", "SETUSER", "job", "allkeys")
+        site.run("quarantine", "retry", blocked["id"])
+        site.run("work")
+        assert (site.run("status", "last")["items"]["done"], names(server)) == (len(keys), set())
+
+
 if __name__ == "__main__":
     sys.exit(main())
