@@ -69,6 +69,7 @@ def only_read_write(cluster, drover):
     parts = drover.json(*drover.drop(uri))["parts"]
     assert "config" in parts[0]["warning"], parts
     refused_for(drover, uri, "config", drop_when_empty=True)
+    assert "dropDatabase" in drover.run(*drover.drop(uri, drop_when_empty=True, irreversible=True), "--json").stdout
     drover.run(*drover.live(uri))
     same((cluster.left(), drover.items_done()), (0, documents))
     drover.roll_back()

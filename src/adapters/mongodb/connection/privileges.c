@@ -103,6 +103,15 @@ enum dr_code mongodb_may_bypass_validation(struct mongodb_store *s, bool *may_ou
     return ask_may(s, "bypassDocumentValidation", may_out, err);
 }
 
+enum dr_code mongodb_may_drop_database(struct mongodb_store *s, const char *database, bool *may_out,
+                                       struct dr_err *err)
+{
+    DR_AUTO(bson) bson_t *login = NULL;
+    DR_TRY(read_login(s, &login, err));
+    *may_out = may(login, "dropDatabase", database, "") || !is_enforced(s, login);
+    return DR_OK;
+}
+
 enum dr_code mongodb_check_may_insert(struct mongodb_store *s, struct dr_err *err)
 {
     bool may_insert = true;

@@ -591,10 +591,14 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
 
 static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err *err)
 {
+    bool has_right = true;
+    if (w->may_drop) {
+        DR_TRY(mongodb_may_drop_database(w->s, w->survey->database, &has_right, err));
+    }
     DR_AUTO(json)
-    json_t *extra = json_pack("{s:s, s:i, s:b, s:O, s:O}", "version", w->s->version, "wire",
+    json_t *extra = json_pack("{s:s, s:i, s:b, s:O, s:O, s:b}", "version", w->s->version, "wire",
                               w->s->wire, "is_router", (int)w->s->is_router, "balancer", balancer,
-                              "collections", w->collections);
+                              "collections", w->collections, "is_drop_denied", !has_right);
     bool is_ok =
         extra != NULL && (w->selection == NULL || mongodb_selection_describe(w->selection, extra));
     for (uint32_t i = 0; is_ok && i < w->s->shard_count; i++) {

@@ -30,9 +30,11 @@ DR_MUST enum dr_code mongodb_dispatch(struct mongodb_store *s, const char *datab
 DR_MUST enum dr_code mongodb_is_empty(struct mongodb_store *s, bool *is_empty_out,
                                       struct dr_err *err);
 
-/* ---- privileges.c: all about s->coll ---- */
+/* ---- privileges.c: about s->coll, unless a database is named ---- */
 DR_MUST enum dr_code mongodb_may_bypass_validation(struct mongodb_store *s, bool *may_out,
                                                    struct dr_err *err);
+DR_MUST enum dr_code mongodb_may_drop_database(struct mongodb_store *s, const char *database,
+                                               bool *may_out, struct dr_err *err);
 DR_MUST enum dr_code mongodb_check_may_insert(struct mongodb_store *s, struct dr_err *err);
 /* The validator of an entry of listCollections, if it refuses inserts. */
 bool mongodb_active_validator(const bson_t *listed, bson_t *out);

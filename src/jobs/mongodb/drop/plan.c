@@ -425,6 +425,12 @@ static void drop_database(struct dr_plan *p, struct dr_walk *walks, uint32_t cou
             return;
         }
     }
+    if (dr_json_get_flag(p->extra, "is_drop_denied")) {
+        dr_warn(
+            p->warnings, DR_WARN_MISSING_PRIVILEGE,
+            "the operation will delete everything and then be blocked, because the login may not "
+            "drop the database; grant dropDatabase (role dbAdmin), or name the collections");
+    }
     struct dr_walk *last = &walks[count - 1];
     struct dr_plan_step step = dr_walk_step(p, DR_STEP_COMMAND, DR_STAGE_DROP_DATABASE);
     step.node = dr_walk_chunk(last, 0)->node;
