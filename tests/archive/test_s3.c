@@ -83,15 +83,6 @@ static void odd_keys_are_written_listed_read_and_removed(void **state)
     dr_str_fini(&wanted);
 }
 
-static void a_new_object_does_not_replace_another(void **state)
-{
-    assert_code(dr_s3_put_new(s3, "a", "one", 3, 0, &err), DR_OK);
-    assert_code(dr_s3_put_new(s3, "a", "one", 3, 0, &err), DR_OK);
-    assert_code(dr_s3_put_new(s3, "a", "two", 3, 0, &err), DR_EXISTS);
-    assert_code(dr_s3_put_new(s3, "a", "on", 2, 0, &err), DR_EXISTS);
-    suite_expect(&repository, "a", 0, 9, "one", 3);
-}
-
 static void upload(const char *name, const char *data, size_t bytes, bool finishes)
 {
     struct dr_s3_upload *u = NULL;
@@ -215,7 +206,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         REPOSITORY_PLAIN_SUITE(open_prefix, close_prefix),
         TEST(odd_keys_are_written_listed_read_and_removed),
-        TEST(a_new_object_does_not_replace_another),
         TEST(an_upload_appears_whole_or_leaves_nothing),
         TEST(removal_deletes_every_version),
         TEST(a_locked_object_is_refused_and_stays_visible),

@@ -47,7 +47,9 @@ static void wrong_urls_and_settings_are_refused(void **state)
         {"AWS_REGION", "eu/west"},
         {"AWS_PROFILE", "absent"},
         {"AWS_MAX_ATTEMPTS", "0"},
-        {"AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "true"},
+        {"AWS_DEFAULT_PROFILE", "absent"},
+        {"DROVER_ARCHIVE_SSE", "yes"},
+        {"DROVER_RESTORE_SSE_KEY_ID", "without-a-method"},
         {"DROVER_S3_ADDRESSING", "dns"}};
     for (size_t i = 0; i < sizeof urls / sizeof urls[0]; i++) {
         expect_refusal(urls[i]);
@@ -100,6 +102,10 @@ static void addresses_of_amazon_follow_region_and_bucket(void **state)
     expect_refusal("s3://b");
     set("AWS_ENDPOINT_URL", "http://localhost");
     expect_address("s3://b", "us-east-2", "http://localhost/b/a");
+    set("AWS_REGION", "us-east-2");
+    set("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "true");
+    expect_address("s3://b", "us-east-2", "https://b.s3-fips.dualstack.us-east-2.amazonaws.com/a");
+    set("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "");
 }
 
 static void a_profile_gives_endpoint_region_and_keys(void **state)

@@ -9,7 +9,8 @@ import os
 import subprocess
 import urllib.parse
 
-from harness import SUPPORT, run_command
+from harness import SUPPORT, ask, run_command, running, until
+from ports import reserve_port
 
 
 def why_no_bucket():
@@ -26,11 +27,25 @@ def s3_server(folder, *buckets):
         subprocess.run([SUPPORT / "s3_server.sh", "stop", folder], check=False)
 
 
+@contextlib.contextmanager
+def minio_server(programs, folder):
+    """The same for MinIO, with a KMS key named "own"."""
+    port, key, secret = reserve_port(), "drover-test", "secret-of-the-test"
+    variables = {"MINIO_ROOT_USER": key, "MINIO_ROOT_PASSWORD": secret, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
+                 "MINIO_KMS_SECRET_KEY": f"own:{'A' * 43}=", "MINIO_CI_CD": "on", "HOME": folder}
+    with running(f"{programs}/minio", "server", "--address", f"127.0.0.1:{port}", f"{folder}/minio",
+                 variables=variables):
+        until(lambda: ask(port, "GET", "/minio/health/cluster")[0] == 200, ignoring=OSError)
+        yield {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}", "AWS_ACCESS_KEY_ID": key,
+               "AWS_SECRET_ACCESS_KEY": secret, "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true",
+               "MC_HOST_own": f"http://{key}:{secret}@127.0.0.1:{port}", "MC_CONFIG_DIR": f"{folder}/mc"}
+
+
 def quote(text):
     return urllib.parse.quote(text, safe="")
 
 
-def send(method, path, body=b"", headers=None, **query):
+def exchange(method, path, body, headers, query):
     """Signs by itself, so that the tests do not share a mistake with drover's client."""
     host = os.environ["AWS_ENDPOINT_URL"].removeprefix("http://")
     now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y%m%dT%H%M%SZ")
@@ -50,5 +65,10 @@ def send(method, path, body=b"", headers=None, **query):
     reply = connection.getresponse()
     data = reply.read()
     connection.close()
-    assert reply.status < 300, (method, path, data)
-    return {name.lower(): value for name, value in reply.getheaders()}, data
+    return reply.status, {name.lower(): value for name, value in reply.getheaders()}, data
+
+
+def send(method, path, body=b"", headers=None, **query):
+    status, headers, data = exchange(method, path, body, headers, query)
+    assert status < 300, (method, path, data)
+    return headers, data

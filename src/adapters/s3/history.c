@@ -106,6 +106,8 @@ static enum dr_code read_version(const struct objects_store *s, const struct obj
         struct dr_s3_piece piece = {.name = r->name,
                                     .version = dr_json_get_text(version, "id"),
                                     .offset = offset,
+                                    .asks_upload =
+                                        is_hashed && (r->content != NULL || r->parts != NULL),
                                     .bytes = is_hashed ? OBJECTS_PART_BYTES : 1};
         rc = dr_s3_read(s->s3, &piece, err);
         if (rc == DR_OK && offset == 0 && json_object_update(version, piece.facts) != 0) {

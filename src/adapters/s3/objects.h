@@ -14,6 +14,7 @@
 #include "store/store.h"
 
 #define DR_OBJECTS_ENCODING "s3-object"
+#define DR_OBJECTS_SCRATCH ".drover-rehearsal"
 
 enum {
     DR_OBJECTS_LISTED_MAX = 100000, /* keys, and prefixes */

@@ -19,6 +19,7 @@ struct objects_store {
     struct dr_arena *arena;
     struct dr_objects_selection selection;
     bool is_unlisted; /* the server does not say when the bucket was created */
+    json_t *example;  /* the facts of an object that the last survey has selected, or NULL */
 };
 
 static inline bool objects_has_versions(const struct objects_store *s)
@@ -75,8 +76,15 @@ DR_MUST enum dr_code objects_read(const struct objects_store *s, struct objects_
 /* Whether both versions have equal values, or none, under these keys. The list ends with NULL. */
 bool objects_agree(const json_t *a, const json_t *b, const char *const *keys);
 
-/* ---- walk.c, erase.c, restore.c: as in struct dr_store_ops ---- */
+/* ---- restore.c ---- */
 
+/* Whether today's version has the tags and at least the headers of the archived one. */
+bool objects_has_facts_of(const json_t *archived, const json_t *today);
+
+/* ---- walk.c, erase.c, restore.c, rehearse.c: as in struct dr_store_ops ---- */
+
+enum dr_code objects_check_undo(void *impl, const struct dr_range *range,
+                                struct dr_undo_check *check, struct dr_err *err);
 enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *survey,
                             struct dr_err *err);
 enum dr_code objects_count(void *impl, const struct dr_range *range, uint64_t *count_out,

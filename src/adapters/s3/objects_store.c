@@ -89,6 +89,7 @@ static void close_store(void *impl)
     struct objects_store *s = impl;
     if (s != NULL) {
         forget_spec(s);
+        json_decref(s->example);
         dr_s3_destroy(s->s3);
         dr_free(s);
     }
@@ -173,6 +174,7 @@ const struct dr_store_ops *dr_store_objects_ops(void)
         .erase = objects_erase,
         .probe = objects_probe,
         .restore = objects_restore,
+        .check_undo = objects_check_undo,
     };
     return &ops;
 }

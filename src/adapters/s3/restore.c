@@ -38,10 +38,16 @@ static bool has_headers_of(const json_t *a, const json_t *b, bool is_archived)
     return true;
 }
 
+bool objects_has_facts_of(const json_t *archived, const json_t *today)
+{
+    static const char *const facts[] = {"tags", NULL};
+    return objects_agree(archived, today, facts) && has_headers_of(archived, today, true);
+}
+
 static bool is_copy(const json_t *archived, const json_t *today)
 {
-    static const char *const facts[] = {"marker", "hash", "tags", NULL};
-    return objects_agree(archived, today, facts) && has_headers_of(archived, today, true) &&
+    static const char *const facts[] = {"marker", "hash", NULL};
+    return objects_agree(archived, today, facts) && objects_has_facts_of(archived, today) &&
            has_headers_of(today, archived, false);
 }
 
@@ -110,6 +116,17 @@ static enum dr_code send_content(const struct restore *r, const struct object *o
     return DR_OK;
 }
 
+/* Sending a large object takes long, and the server may ignore the condition on its last request.
+ */
+static enum dr_code check_still_free(const struct restore *r, const struct object *o,
+                                     struct dr_err *err)
+{
+    struct objects_reading reading = {.name = o->name, .depth = OBJECTS_LISTED};
+    const enum dr_code rc = objects_read(r->store, &reading, err);
+    DR_AUTO(json) json_t *today = reading.history;
+    return json_array_size(today) > 0 ? DR_EXISTS : rc;
+}
+
 static enum dr_code write_version(const struct restore *r, const struct object *o, size_t k,
                                   bool is_new, struct dr_err *err)
 {
@@ -121,7 +138,8 @@ static enum dr_code write_version(const struct restore *r, const struct object *
     }
     enum dr_code rc = dr_s3_upload_create(r->store->s3, o->name, &upload, err);
     if (rc == DR_OK && (rc = dr_s3_upload_describe(upload, version, is_new, err)) == DR_OK &&
-        (rc = send_content(r, o, k, upload, err)) == DR_OK) {
+        (rc = send_content(r, o, k, upload, err)) == DR_OK &&
+        (!is_new || !o->has_parts || (rc = check_still_free(r, o, err)) == DR_OK)) {
         rc = dr_s3_upload_finish(upload, err);
     }
     dr_s3_upload_destroy(upload);

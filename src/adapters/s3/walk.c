@@ -94,7 +94,9 @@ static enum dr_code take_current(struct listing *l, struct dr_err *err)
         (l->obstacle = find_obstacle(l->name, f, &l->is_obstacle_of_archive)) != NULL) {
         l->odd_name = dr_strdup(l->name);
     }
-    if (l->example == NULL && !f->is_deleted) {
+    const bool is_folder = l->name[0] != '\0' && l->name[strlen(l->name) - 1] == '/';
+    if (l->example == NULL && !is_folder && !f->is_deleted &&
+        strstr(l->name, DR_OBJECTS_SCRATCH) == NULL) {
         l->example = dr_strdup(l->name);
     }
     if (l->wanted == 0) {
@@ -265,6 +267,7 @@ enum dr_code objects_examine(void *impl, struct dr_legal_hold *hold, struct dr_l
 }
 
 struct census {
+    struct objects_store *store;
     struct dr_arena *arena;
     struct dr_collection *collection;
     struct dr_chunk *chunk;
@@ -274,12 +277,14 @@ struct census {
 };
 
 /* S3 hides that an object has tags from a login that may not read them. */
-static enum dr_code try_reading(const struct listing *l, struct dr_err *err)
+static enum dr_code try_reading(struct objects_store *s, const struct listing *l,
+                                struct dr_err *err)
 {
     struct dr_s3_piece piece = {.name = l->example, .bytes = 1, .asks_tags = true};
-    const enum dr_code rc = dr_s3_read(l->store->s3, &piece, err);
+    const enum dr_code rc = dr_s3_read(s->s3, &piece, err);
     dr_free(piece.data);
-    json_decref(piece.facts);
+    json_decref(s->example);
+    s->example = piece.facts;
     return rc == DR_NOT_FOUND ? DR_OK : rc;
 }
 
@@ -304,7 +309,7 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
         return DR_OK;
     }
     c->is_tried = true;
-    return try_reading(l, err);
+    return try_reading(c->store, l, err);
 }
 
 static const char *describe_census(const struct objects_store *s, const struct census *c)
@@ -324,8 +329,8 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
 {
     struct objects_store *s = impl;
     DR_AUTO(json) json_t *job = json_loads(spec, 0, NULL);
-    struct census c = {.arena = survey->arena,
-                       .is_archived = !dr_json_get_flag(job, "irreversible")};
+    struct census c = {
+        .store = s, .arena = survey->arena, .is_archived = !dr_json_get_flag(job, "irreversible")};
     DR_TRY(objects_begin(s, spec, err));
     const size_t chunks = (s->selection.count + DR_OBJECTS_SLICE - 1) / DR_OBJECTS_SLICE;
     const char *name = dr_arena_printf(c.arena, "s3.%s", s->bucket);

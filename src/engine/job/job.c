@@ -333,8 +333,10 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     DR_TRY(dr_plan_make(p->request, p->survey, can, &p->plan, err));
     DR_TRY(dr_legal_hold_plan(p->plan, p->session.store, err));
     if (context != NULL && context->archive_url != NULL) {
+        *error_source_out = DR_AT_STORE;
         DR_TRY(
             dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err));
+        *error_source_out = DR_AT_NOTHING;
     }
     DR_TRY(dr_encryption_plan(context == NULL ? NULL : context->queue, p->plan, err));
     DR_TRY(run_phase(check_promise, p, err));

@@ -10,6 +10,8 @@
 #include "engine/encryption/encryption.h"
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
+#include "engine/store_purge.h"
+#include "store/description.h"
 
 enum { REHEARSED_PARTS_MAX = 25 }; /* a tenant may have hundreds of tables */
 
@@ -50,6 +52,11 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
         if (r->obstacle != NULL) {
             dr_plan_add_scope(p, "rehearsal", "none (%s)", r->obstacle);
         }
+        return;
+    }
+    const struct dr_store_description *store = dr_store_describe(p->request->store_url);
+    if (store != NULL && store->purge != NULL && store->purge->rehearses_on_scratch) {
+        dr_plan_add_scope(p, "rehearsal", "a scratch copy was written and found equal");
         return;
     }
     const char *share =

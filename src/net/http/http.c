@@ -288,9 +288,11 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
 {
     CURL *e = r->easy;
     long timeout_ms = request->timeout_ms > INT32_MAX ? INT32_MAX : (long)request->timeout_ms;
+    const bool is_head = request->method != NULL && strcmp(request->method, "HEAD") == 0;
     CURLcode failed[] = {
         curl_easy_setopt(e, CURLOPT_URL, request->url),
         curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, request->method),
+        curl_easy_setopt(e, CURLOPT_NOBODY, is_head ? 1L : 0L),
         curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, request->is_once ? 1L : 0L),
         curl_easy_setopt(e, CURLOPT_PRIVATE, r),
         curl_easy_setopt(e, CURLOPT_ERRORBUFFER,

@@ -159,14 +159,28 @@ static enum dr_code read_url(struct dr_s3 *s3, const char *url, struct dr_err *e
     return DR_OK;
 }
 
+static bool is_on(const char *value)
+{
+    return value != NULL && strcasecmp(value, "true") == 0;
+}
+
 static enum dr_code read_endpoint(struct dr_s3 *s3, const struct s3_profile *profile,
                                   const char *variable, const char *key, const char **out,
                                   struct dr_err *err)
 {
     const char *url = s3_setting(NULL, variable, NULL);
+    if (is_on(s3_setting(profile, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
+                         "ignore_configured_endpoint_urls"))) {
+        return DR_OK;
+    }
     if (url == NULL) {
         variable = "AWS_ENDPOINT_URL";
         url = s3_setting(profile, variable, key);
+    }
+    if (url == NULL && s3->endpoint == NULL && profile->lacks_services) {
+        return dr_fail(err, DR_INPUT,
+                       "the AWS profile \"%.100s\" names a services section that does not exist",
+                       profile->name);
     }
     if (url == NULL && (url = s3_setting(profile, NULL, "endpoint_url")) == NULL) {
         return DR_OK;
@@ -204,17 +218,11 @@ static enum dr_code read_addressing(struct dr_s3 *s3, const struct s3_profile *p
     return DR_OK;
 }
 
-static bool is_on(const char *value)
-{
-    return value != NULL && strcasecmp(value, "true") == 0;
-}
-
 /* As in the AWS CLI, an endpoint that is named wins over FIPS and dual-stack. */
 static enum dr_code read_variants(struct dr_s3 *s3, const struct s3_profile *profile,
                                   struct dr_err *err)
 {
     static const char dualstack[] = "AWS_USE_DUALSTACK_ENDPOINT";
-    static const char ignore[] = "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS";
     const char *for_s3 = s3_setting(profile, dualstack, "s3.use_dualstack_endpoint");
     s3->is_fips = is_on(s3_setting(profile, "AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint"));
     s3->is_sts_dualstack = is_on(s3_setting(profile, dualstack, "use_dualstack_endpoint"));
@@ -222,13 +230,28 @@ static enum dr_code read_variants(struct dr_s3 *s3, const struct s3_profile *pro
     if (s3->is_fips && s3->endpoint == NULL && dr_starts_with(s3->region, "cn-")) {
         return dr_fail(err, DR_INPUT, "AWS_USE_FIPS_ENDPOINT: %s has no such endpoint", s3->region);
     }
-    /* Either server may have a bucket of this name, so do not guess. */
-    if ((s3->endpoint != NULL || s3->sts_endpoint != NULL) &&
-        is_on(s3_setting(profile, ignore, "ignore_configured_endpoint_urls"))) {
-        return dr_fail(err, DR_INPUT,
-                       "%s (or its key in the profile) is true, but an endpoint is set; set it to "
-                       "false, or remove the endpoint",
-                       ignore);
+    return DR_OK;
+}
+
+static enum dr_code read_encryption(struct dr_s3 *s3, const char *variable,
+                                    const char *key_variable, struct s3_encryption *out,
+                                    struct dr_err *err)
+{
+    const char *method = s3_setting(NULL, variable, NULL);
+    const char *key = s3_setting(NULL, key_variable, NULL);
+    out->variable = variable;
+    if (method != NULL) {
+        if (!dr_is_listed(method, "AES256 aws:kms aws:kms:dsse")) {
+            return dr_fail(err, DR_INPUT, "%s must be AES256, aws:kms or aws:kms:dsse", variable);
+        }
+        out->line[0] = dr_arena_printf(s3->arena, S3_ENCRYPTION_HEADER ": %s", method);
+    }
+    if (key != NULL) {
+        if (method == NULL || !dr_starts_with(method, "aws:kms") || strpbrk(key, " \r\n") != NULL) {
+            return dr_fail(err, DR_INPUT, "%s must be a key's id or ARN, and needs %s=aws:kms",
+                           key_variable, variable);
+        }
+        out->line[1] = dr_arena_printf(s3->arena, S3_ENCRYPTION_HEADER "-aws-kms-key-id: %s", key);
     }
     return DR_OK;
 }
@@ -259,6 +282,10 @@ static enum dr_code read_settings(struct dr_s3 *s3, const struct s3_profile *pro
         read_endpoint(s3, profile, "AWS_ENDPOINT_URL_S3", "s3.endpoint_url", &s3->endpoint, err));
     DR_TRY(read_endpoint(s3, profile, "AWS_ENDPOINT_URL_STS", "sts.endpoint_url", &s3->sts_endpoint,
                          err));
+    DR_TRY(read_encryption(s3, "DROVER_ARCHIVE_SSE", "DROVER_ARCHIVE_SSE_KEY_ID",
+                           &s3->archive_encryption, err));
+    DR_TRY(read_encryption(s3, "DROVER_RESTORE_SSE", "DROVER_RESTORE_SSE_KEY_ID",
+                           &s3->restore_encryption, err));
     return read_addressing(s3, profile, err);
 }
 

@@ -160,10 +160,24 @@ static enum dr_code from_variables(struct search *s, struct dr_err *err)
     struct s3_credentials *c = s->found;
     DR_TRY(read_variable("AWS_ACCESS_KEY_ID", c->key_id, sizeof c->key_id, err));
     DR_TRY(read_variable("AWS_SECRET_ACCESS_KEY", c->secret, sizeof c->secret, err));
-    if ((c->key_id[0] == '\0') != (c->secret[0] == '\0')) {
+    if (c->key_id[0] != '\0' && c->secret[0] == '\0') {
         return dr_fail(err, DR_DENIED, "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
     }
-    return read_variable("AWS_SESSION_TOKEN", c->token, sizeof c->token, err);
+    DR_TRY(read_variable("AWS_SECURITY_TOKEN", c->token, sizeof c->token, err));
+    return c->token[0] != '\0' ? DR_OK
+                               : read_variable("AWS_SESSION_TOKEN", c->token, sizeof c->token, err);
+}
+
+/* Passing over such a source would act under another identity than the user has chosen. */
+static enum dr_code refuse_source(const struct search *s, const char *key, struct dr_err *err)
+{
+    if (s3_setting(&s->profile, NULL, key) == NULL) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_DENIED,
+                   "the AWS profile \"%.100s\" uses %s, which drover does not support; set the "
+                   "variables that `aws configure export-credentials --format env` prints",
+                   s->profile.name, key);
 }
 
 static enum dr_code assume_role(struct search *s, const struct dr_str *form, struct dr_err *err)
@@ -206,7 +220,11 @@ static enum dr_code from_web_identity(struct search *s, struct dr_err *err)
     const char *role = s3_setting(&s->profile, "AWS_ROLE_ARN", "role_arn");
     const char *session = s3_setting(&s->profile, "AWS_ROLE_SESSION_NAME", "role_session_name");
     if (path == NULL) {
-        return DR_OK;
+        return refuse_source(s, "role_arn", err);
+    }
+    if (s3_setting(&s->profile, NULL, "web_identity_token_file") == NULL) {
+        DR_TRY(refuse_source(s, "source_profile", err));
+        DR_TRY(refuse_source(s, "credential_source", err));
     }
     if (role == NULL) {
         return dr_fail(err, DR_DENIED, "%s needs AWS_ROLE_ARN", variable);
@@ -225,28 +243,32 @@ static enum dr_code from_web_identity(struct search *s, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code from_profile(struct search *s, struct dr_err *err)
+/* The keys and the token come from the same file. */
+static enum dr_code read_keys(struct search *s, bool is_config, struct dr_err *err)
 {
-    /* Passing over one of these would act under another identity than the user has chosen. */
-    static const char *const unsupported[] = {"role_arn", "sso_session", "sso_start_url",
-                                              "credential_process"};
     const struct s3_profile *p = &s->profile;
-    for (size_t i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
-        if (s3_setting(p, NULL, unsupported[i]) != NULL) {
-            return dr_fail(err, DR_DENIED,
-                           "the AWS profile \"%.100s\" uses %s, which drover does not support; "
-                           "set the variables that `aws configure export-credentials --format "
-                           "env` prints",
-                           p->name, unsupported[i]);
-        }
-    }
-    const char *key_id = s3_setting(p, NULL, "aws_access_key_id");
-    const char *secret = s3_setting(p, NULL, "aws_secret_access_key");
-    if (key_id == NULL && secret == NULL) {
+    const char *key_id = s3_file_setting(p, is_config, "aws_access_key_id");
+    const char *token = s3_file_setting(p, is_config, "aws_security_token");
+    if (key_id == NULL) {
         return DR_OK;
     }
-    return keep(s->found, "the AWS profile", key_id, secret,
-                s3_setting(p, NULL, "aws_session_token"), NULL, err);
+    return keep(
+        s->found, "the AWS profile", key_id, s3_file_setting(p, is_config, "aws_secret_access_key"),
+        token != NULL ? token : s3_file_setting(p, is_config, "aws_session_token"), NULL, err);
+}
+
+static enum dr_code from_credentials_file(struct search *s, struct dr_err *err)
+{
+    DR_TRY(refuse_source(s, "sso_account_id", err));
+    DR_TRY(refuse_source(s, "sso_role_name", err));
+    return read_keys(s, false, err);
+}
+
+static enum dr_code from_config_file(struct search *s, struct dr_err *err)
+{
+    DR_TRY(refuse_source(s, "login_session", err));
+    DR_TRY(refuse_source(s, "credential_process", err));
+    return read_keys(s, true, err);
 }
 
 /* The token may travel in the clear only to this machine, or to the agent of ECS or EKS. */
@@ -329,7 +351,8 @@ static enum dr_code search(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_cred
                            struct dr_err *err)
 {
     static enum dr_code (*const sources[])(struct search *, struct dr_err *) = {
-        from_variables, from_web_identity, from_profile, from_container, from_instance};
+        from_variables,   from_web_identity, from_credentials_file,
+        from_config_file, from_container,    from_instance};
     struct search s = {.s3 = s3, .deadline = deadline, .found = out};
     out->key_id[0] = '\0';
     out->expires_at = 0;

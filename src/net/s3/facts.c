@@ -3,12 +3,23 @@
  * Any thread. */
 #include <ctype.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "base/json_build.h"
 #include "base/words.h"
 #include "net/s3/s3_private.h"
 
 #define METADATA "x-amz-meta-"
+
+/* Some servers never send the count of an object's tags, so its absence means nothing until this
+ * process has seen one. This is the hash of the endpoint that sent it. */
+static _Atomic uint64_t endpoint_with_tag_counts;
+
+static bool is_checksum(const char *name)
+{
+    return dr_is_listed(name, "x-amz-checksum-crc32 x-amz-checksum-crc32c x-amz-checksum-crc64nvme "
+                              "x-amz-checksum-sha1 x-amz-checksum-sha256");
+}
 
 static bool is_copied(const char *name)
 {
@@ -65,44 +76,105 @@ static enum dr_code read_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
     return rc;
 }
 
-enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *lines, uint64_t bytes,
-                           struct dr_err *err)
+/* Takes the lines apart. Returns all headers, with their names in lower case. */
+static json_t *parse_headers(char *lines)
 {
-    json_t *headers = json_object(), *tags = json_object();
-    const char *etag = "", *modified = "";
-    bool has_tags = piece->asks_tags;
-    enum dr_code rc = DR_OK;
+    json_t *headers = json_object();
     for (char *value = NULL; (value = strsep(&lines, "\n")) != NULL && value[0] != '\0';) {
         char *name = strsep(&value, ":");
         for (char *at = name; *at != '\0'; at++) {
             *at = (char)tolower((unsigned char)*at);
         }
-        if (value == NULL) {
-            continue;
-        }
-        value[strcspn(value, "\r")] = '\0';
-        etag = strcmp(name, "etag") == 0 ? value : etag;
-        modified = strcmp(name, "last-modified") == 0 ? value : modified;
-        has_tags =
-            has_tags || (strcmp(name, "x-amz-tagging-count") == 0 && strcmp(value, "0") != 0);
-        if (strcmp(name, "x-amz-missing-meta") == 0) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "%.300s has an object with metadata that HTTP cannot carry", s3->url);
-        } else if (is_copied(name)) {
+        if (value != NULL) {
+            value[strcspn(value, "\r")] = '\0';
             dr_json_put(&headers, name, value_json(value));
         }
     }
-    if (rc == DR_OK && has_tags && piece->offset == 0) {
-        rc = read_tags(s3, piece, &tags, err);
+    return headers;
+}
+
+/* `count` is the answer's count of tags, or NULL. */
+static enum dr_code find_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece, const char *count,
+                              json_t **tags, struct dr_err *err)
+{
+    const uint64_t endpoint = XXH3_64bits(dr_s3_endpoint(s3), strlen(dr_s3_endpoint(s3)));
+    const bool has_tags = count != NULL && strcmp(count, "0") != 0;
+    if (has_tags) {
+        endpoint_with_tag_counts = endpoint;
     }
-    json_t *facts = json_pack("{s:s, s:s, s:I, s:o, s:o}", "etag", etag, "modified", modified,
-                              "bytes", (json_int_t)bytes, "headers", headers, "tags", tags);
-    if (rc != DR_OK || facts == NULL) {
-        json_decref(facts);
-        return rc != DR_OK ? rc : dr_fail_text(err);
+    if (has_tags || piece->asks_tags) {
+        return read_tags(s3, piece, tags, err);
     }
-    piece->facts = facts;
+    const bool is_folder = piece->name[strlen(piece->name) - 1] == '/'; /* SeaweedFS would hang */
+    if (is_folder || s3->endpoint == NULL || endpoint == endpoint_with_tag_counts) {
+        return DR_OK;
+    }
+    const enum dr_code rc = read_tags(s3, piece, tags, err);
+    return dr_code_retry(rc) == DR_RETRY_NEVER ? DR_OK : rc;
+}
+
+/* The answer for a range has no checksum. The ETag of an upload in parts ends with their number,
+ * and depends on their size. */
+static enum dr_code add_upload(struct dr_s3 *s3, const struct dr_s3_piece *piece, const char *etag,
+                               json_t **facts, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str lines = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    const bool has_parts = strchr(etag, '-') != NULL;
+    uint64_t part_bytes = 0;
+    s3_query_add(&query, "partNumber", has_parts ? "1" : NULL);
+    s3_query_add(&query, "versionId", piece->version);
+    const struct s3_request request = {.action = "read",
+                                       .method = "HEAD",
+                                       .name = piece->name,
+                                       .query = &query,
+                                       .header = has_parts ? NULL : "x-amz-checksum-mode: ENABLED",
+                                       .answer_lines = &lines};
+    const enum dr_code rc = s3_send(s3, &request, &reply, err);
+    if (rc != DR_OK) {
+        return dr_code_retry(rc) == DR_RETRY_NEVER ? DR_OK : rc;
+    }
+    DR_AUTO(json) json_t *headers = parse_headers(lines.data);
+    if (has_parts && dr_parse_u64(dr_json_get_string(headers, "content-length"), &part_bytes)) {
+        dr_json_put(facts, "part_bytes", json_integer((json_int_t)part_bytes));
+    }
+    DR_JSON_MEMBERS (name, value, headers) {
+        if (is_checksum(name) && !has_parts && strcmp(reply.headers[S3_ETAG].value, etag) == 0) {
+            dr_json_put(facts, "checksum", json_pack("{s:O}", name, value));
+        }
+    }
     return DR_OK;
+}
+
+enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *lines, uint64_t bytes,
+                           struct dr_err *err)
+{
+    DR_AUTO(json) json_t *all = parse_headers(lines);
+    DR_AUTO(json) json_t *headers = json_object();
+    DR_AUTO(json) json_t *tags = json_object();
+    const char *etag = dr_json_get_string(all, "etag");
+    if (all == NULL || json_object_get(all, "x-amz-missing-meta") != NULL) {
+        return dr_fail(err, DR_REFUSED, "%.300s has an object with metadata that HTTP cannot carry",
+                       s3->url);
+    }
+    DR_JSON_MEMBERS (name, value, all) {
+        if (is_copied(name)) {
+            dr_json_put(&headers, name, json_deep_copy(value));
+        }
+    }
+    if (piece->offset == 0) {
+        DR_TRY(find_tags(s3, piece, dr_json_get_text(all, "x-amz-tagging-count"), &tags, err));
+    }
+    DR_AUTO(json)
+    json_t *facts = json_pack("{s:s, s:s, s:I, s:O, s:O}", "etag", etag, "modified",
+                              dr_json_get_string(all, "last-modified"), "bytes", (json_int_t)bytes,
+                              "headers", headers, "tags", tags);
+    if (piece->offset == 0 && piece->asks_upload) {
+        DR_TRY(add_upload(s3, piece, etag, &facts, err));
+    }
+    piece->facts = json_incref(facts);
+    return facts == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static const char *tag_line(const json_t *tags, struct dr_arena *arena)
@@ -118,12 +190,19 @@ static const char *tag_line(const json_t *tags, struct dr_arena *arena)
 }
 
 /* The facts come from an archive, which is input: they must not add other headers. */
-enum dr_code s3_lines_from_facts(const json_t *facts, struct s3_lines *out, struct dr_err *err)
+enum dr_code s3_lines_from_facts(const struct dr_s3 *s3, const json_t *facts, unsigned extras,
+                                 struct s3_lines *out, struct dr_err *err)
 {
     const json_t *tags = json_object_get(facts, "tags"), *json = NULL;
     const char *name = NULL;
     size_t count = 0;
-    out->arena = dr_arena_create(1024);
+    DR_JSON_MEMBERS (header, value, json_object_get(facts, "checksum")) {
+        if ((extras & S3_WITH_CHECKSUM) != 0 && is_checksum(header) && json_is_string(value) &&
+            strpbrk(json_string_value(value), "\r\n") == NULL) {
+            out->line[count++] =
+                dr_arena_printf(out->arena, "%s: %s", header, json_string_value(value));
+        }
+    }
     if (json_object_size(tags) > 0) {
         out->line[count++] = tag_line(tags, out->arena);
     }
@@ -134,6 +213,11 @@ enum dr_code s3_lines_from_facts(const json_t *facts, struct s3_lines *out, stru
         if ((json_is_array(json) && !dr_percent_decode(value)) || strpbrk(value, "\r\n") != NULL ||
             !is_copied(name) || strpbrk(name, "\r\n:; ") != NULL || count == S3_LINES_MAX) {
             return dr_fail(err, DR_INPUT, "the object's headers are malformed or too many");
+        }
+        if (((extras & S3_WITH_CLASS) == 0 && strcmp(name, "x-amz-storage-class") == 0) ||
+            (s3->restore_encryption.line[0] != NULL &&
+             dr_starts_with(name, S3_ENCRYPTION_HEADER))) {
+            continue;
         }
         if (strcmp(name, "content-type") == 0) {
             out->content_type = value;

@@ -47,6 +47,10 @@ static enum dr_code visit_entry(struct walk *w, const struct s3_xml *entry, stru
         return DR_OK;
     }
     const char *key = read_key(w, entry, is_folder ? "Prefix" : "Key");
+    if (key != NULL && key[0] != '\0' && key[strlen(key) - 1] == '/' &&
+        dr_starts_with(w->prefix, key) && strcmp(key, w->prefix) != 0) {
+        return DR_OK; /* SeaweedFS also lists the marker of the enclosing folder */
+    }
     if (key == NULL || !dr_starts_with(key, w->prefix)) {
         return w->prefix[0] != '/'
                    ? fail_listing(w, "a key outside the prefix", err)

@@ -144,49 +144,16 @@ enum dr_code dr_s3_stat(struct dr_s3 *s3, const char *name, uint64_t limit_ms, u
     return get(s3, name, 0, &byte, 1, limit_ms, &got, bytes_out, err);
 }
 
-static enum dr_code put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
-                        const char *condition, uint64_t limit_ms, struct dr_err *err)
+enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
+                       uint64_t limit_ms, struct dr_err *err)
 {
     DR_AUTO(s3_reply) struct s3_reply reply = {0};
     const struct s3_request request = {.action = "write",
                                        .method = "PUT",
                                        .name = name,
-                                       .header = condition,
+                                       .encryption = &s3->archive_encryption,
                                        .body = bytes == 0 ? "" : data,
                                        .body_bytes = bytes,
                                        .limit_ms = limit_ms};
     return s3_send(s3, &request, &reply, err);
-}
-
-enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
-                       uint64_t limit_ms, struct dr_err *err)
-{
-    return put(s3, name, data, bytes, NULL, limit_ms, err);
-}
-
-enum dr_code dr_s3_put_new(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
-                           uint64_t limit_ms, struct dr_err *err)
-{
-    const dr_mono_ms start = dr_mono_now();
-    enum dr_code rc = put(s3, name, data, bytes, "If-None-Match: *", limit_ms, err);
-    if (rc != DR_EXISTS) {
-        return rc;
-    }
-    /* The object may be our own, from an attempt whose reply was lost. */
-    const uint64_t spent_ms = (uint64_t)(dr_mono_now() - start);
-    if (limit_ms != 0) {
-        limit_ms = limit_ms > spent_ms ? limit_ms - spent_ms : 1;
-    }
-    size_t got = 0;
-    DR_AUTO(free) char *stored = dr_try_malloc(bytes + 1);
-    rc = stored == NULL ? dr_fail_nomem(err)
-                        : dr_s3_get(s3, name, 0, stored, bytes + 1, limit_ms, &got, err);
-    if (rc == DR_NOT_FOUND) {
-        return dr_fail(err, DR_UNREACHABLE, "%.300s/%.200s is being removed", s3->url, name);
-    }
-    DR_TRY(rc);
-    if (got != bytes || (bytes > 0 && memcmp(stored, data, bytes) != 0)) {
-        return dr_fail(err, DR_EXISTS, "%.300s/%.200s exists with other content", s3->url, name);
-    }
-    return DR_OK;
 }

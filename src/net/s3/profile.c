@@ -126,22 +126,26 @@ static enum dr_code read_file(struct s3_profile *p, const char *kind, const char
 
 enum dr_code s3_profile_init(struct s3_profile *p, struct dr_err *err)
 {
-    const char *chosen = s3_setting(NULL, "AWS_PROFILE", NULL);
-    bool is_found = false;
+    const char *variable = s3_setting(NULL, "AWS_DEFAULT_PROFILE", NULL) != NULL
+                               ? "AWS_DEFAULT_PROFILE"
+                               : "AWS_PROFILE";
+    const char *chosen = s3_setting(NULL, variable, NULL);
+    bool is_found = false, has_services = false;
     *p = (struct s3_profile){.arena = dr_arena_create(4096),
                              .name = chosen == NULL ? "default" : chosen};
-    enum dr_code rc = read_file(p, "profile", p->name, &is_found, err);
-    const char *services = s3_setting(p, NULL, "services");
-    DR_TRY(rc);
-    if (services != NULL) {
-        DR_TRY(read_file(p, "services", services, &is_found, err));
-    }
+    DR_TRY(read_file(p, "profile", p->name, &is_found, err));
+    p->of_config = p->settings;
     DR_TRY(read_file(p, "", p->name, &is_found, err));
+    const char *services = s3_setting(p, NULL, "services");
+    if (services != NULL) {
+        DR_TRY(read_file(p, "services", services, &has_services, err));
+        p->lacks_services = !has_services;
+    }
     if (!is_found && strcmp(p->name, "default") != 0) {
         return dr_fail(err, DR_INPUT,
-                       "AWS_PROFILE is \"%.100s\", but the shared config and credentials files "
+                       "%s is \"%.100s\", but the shared config and credentials files "
                        "have no such profile",
-                       p->name);
+                       variable, p->name);
     }
     return DR_OK;
 }
@@ -154,19 +158,28 @@ void s3_profile_fini(struct s3_profile *p)
     dr_arena_destroy(p->arena);
 }
 
+static const char *find_value(const struct s3_setting *from, const struct s3_setting *upto,
+                              const char *key)
+{
+    for (const struct s3_setting *s = from; s != upto; s = s->next) {
+        if (strcasecmp(s->key, key) == 0) {
+            return s->value[0] == '\0' ? NULL : s->value;
+        }
+    }
+    return NULL;
+}
+
 const char *s3_setting(const struct s3_profile *p, const char *variable, const char *key)
 {
     const char *value = variable == NULL ? NULL : getenv(variable);
     if (value != NULL && value[0] != '\0') {
         return value;
     }
-    if (p == NULL || key == NULL) {
-        return NULL;
-    }
-    for (const struct s3_setting *s = p->settings; s != NULL; s = s->next) {
-        if (strcasecmp(s->key, key) == 0) {
-            return s->value[0] == '\0' ? NULL : s->value;
-        }
-    }
-    return NULL;
+    return p == NULL || key == NULL ? NULL : find_value(p->settings, NULL, key);
+}
+
+const char *s3_file_setting(const struct s3_profile *p, bool is_config, const char *key)
+{
+    return is_config ? find_value(p->of_config, NULL, key)
+                     : find_value(p->settings, p->of_config, key);
 }

@@ -373,6 +373,18 @@ enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, stru
     return rc;
 }
 
+enum dr_code dr_s3_locks_new_objects(struct dr_s3 *s3, bool *out, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str query = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    s3_query_add(&query, "object-lock", "");
+    const struct s3_request request = {
+        .action = "read the Object Lock settings of", .method = "GET", .query = &query};
+    const enum dr_code rc = s3_send(s3, &request, &reply, err);
+    *out = s3_xml_child(s3_xml_child(reply.xml, "Rule"), "DefaultRetention") != NULL;
+    return rc == DR_UNSUPPORTED || reply.http.status == 404 ? DR_OK : rc;
+}
+
 enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str query = {0};

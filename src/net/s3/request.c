@@ -115,6 +115,9 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
     for (size_t i = 0; r->lines != NULL && r->lines->line[i] != NULL; i++) {
         headers[count++] = r->lines->line[i];
     }
+    for (size_t i = 0; r->encryption != NULL && r->encryption->line[i] != NULL; i++) {
+        headers[count++] = r->encryption->line[i];
+    }
     headers[count] = r->header;
     const char *type = r->root != NULL && r->body_bytes > 0 ? "application/xml"
                        : r->lines != NULL                   ? r->lines->content_type
@@ -262,6 +265,11 @@ enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *r, struct s3_rep
     enum dr_code rc = check_request(s3, r, err);
     if (rc == DR_OK && (rc = hash_body(&c, err)) == DR_OK) {
         rc = repeat(&c, reply_out, err);
+    }
+    if (r->encryption != NULL && err != NULL &&
+        strcmp(reply_out->error_code, "AccessDenied") == 0) {
+        rc = dr_fail(err, rc, "%s; if the bucket's policy demands encryption, set %s to match it",
+                     err->msg, r->encryption->variable);
     }
     if (rc != DR_OK) {
         char name[200];

@@ -50,10 +50,6 @@ const char *dr_s3_endpoint(const struct dr_s3 *s3);
 /* Creates or replaces an object. */
 DR_MUST enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
                                uint64_t limit_ms, struct dr_err *err);
-/* The same, but DR_EXISTS if the object exists with other content. Some servers ignore the
- * condition, and some answer DR_UNSUPPORTED. */
-DR_MUST enum dr_code dr_s3_put_new(struct dr_s3 *s3, const char *name, const void *data,
-                                   size_t bytes, uint64_t limit_ms, struct dr_err *err);
 /* Reads `bytes` at `offset`, or fewer at the object's end. */
 DR_MUST enum dr_code dr_s3_get(struct dr_s3 *s3, const char *name, uint64_t offset, void *data,
                                size_t bytes, uint64_t limit_ms, size_t *got_out,
@@ -102,6 +98,8 @@ DR_MUST enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *o
 /* The second at which the bucket was created, by which two servers' buckets of one name differ. 0
  * at Amazon, where names are unique. DR_NOT_FOUND if the server does not list it. */
 DR_MUST enum dr_code dr_s3_created_at(struct dr_s3 *s3, int64_t *seconds_out, struct dr_err *err);
+/* Whether the bucket has Object Lock with a default retention. */
+DR_MUST enum dr_code dr_s3_locks_new_objects(struct dr_s3 *s3, bool *out, struct dr_err *err);
 /* Appends the prefix of each lifecycle rule that removes objects or their versions. */
 DR_MUST enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err);
 
@@ -109,9 +107,10 @@ DR_MUST enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, str
 struct dr_s3_piece {
     const char *name, *version; /* version NULL: the current one */
     uint64_t offset;
-    size_t bytes;   /* at least 1; out: fewer at the object's end */
-    bool asks_tags; /* also if the answer does not say that there are some */
-    char *data;     /* out; dr_free */
+    size_t bytes;     /* at least 1; out: fewer at the object's end */
+    bool asks_tags;   /* also if the answer does not say that there are some */
+    bool asks_upload; /* adds "checksum": {HEADER: VALUE} or "part_bytes" to the facts, if known */
+    char *data;       /* out; dr_free */
     /* Out; json_decref. {"etag", "modified", "bytes", "headers": {NAME: VALUE}}, and at offset 0
      * "tags": {KEY: VALUE}. A value that is not UTF-8 is percent-encoded, and inside a list. */
     json_t *facts;
@@ -123,7 +122,8 @@ DR_MUST enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, str
 DR_MUST enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name,
                                          struct dr_s3_upload **out, struct dr_err *err);
 /* Before the first write: gives the object the headers and tags in `facts` (see dr_s3_piece). With
- * `is_new`, the upload fails with DR_EXISTS if the object exists. */
+ * `is_new`, the upload fails with DR_EXISTS if the object exists, unless the server ignores that.
+ * The condition, the storage class and the checksum are left out if the server rejects them. */
 DR_MUST enum dr_code dr_s3_upload_describe(struct dr_s3_upload *upload, const json_t *facts,
                                            bool is_new, struct dr_err *err);
 DR_MUST enum dr_code dr_s3_upload_write(struct dr_s3_upload *upload, const void *data, size_t bytes,

@@ -50,12 +50,6 @@ enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, siz
     return CALL(dr_s3_put)(s3, name, data, bytes, limit_ms, err);
 }
 
-enum dr_code dr_s3_put_new(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
-                           uint64_t limit_ms, struct dr_err *err)
-{
-    return CALL(dr_s3_put_new)(s3, name, data, bytes, limit_ms, err);
-}
-
 enum dr_code dr_s3_get(struct dr_s3 *s3, const char *name, uint64_t offset, void *data,
                        size_t bytes, uint64_t limit_ms, size_t *got_out, struct dr_err *err)
 {
@@ -104,6 +98,11 @@ enum dr_code dr_s3_created_at(struct dr_s3 *s3, int64_t *seconds_out, struct dr_
 enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, struct dr_err *err)
 {
     return CALL(dr_s3_versioning)(s3, out, err);
+}
+
+enum dr_code dr_s3_locks_new_objects(struct dr_s3 *s3, bool *out, struct dr_err *err)
+{
+    return CALL(dr_s3_locks_new_objects)(s3, out, err);
 }
 
 enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err)

@@ -15,7 +15,7 @@ enum {
     S3_AMAZON_URL_BYTES = 128,
     S3_IDLE_MAX = 32,   /* kept connections */
     S3_LINES_MAX = 400, /* S3 allows 2 kB of metadata */
-    S3_OWN_LINES_MAX = 8,
+    S3_OWN_LINES_MAX = 12,
     S3_TOKEN_BYTES = 16384,      /* session tokens are usually below 4 kB */
     S3_FILE_BYTES_MAX = 1 << 22, /* of a file with settings or credentials */
 };
@@ -40,6 +40,8 @@ struct s3_profile {
     struct dr_arena *arena;
     const char *name;
     struct s3_setting *settings;
+    struct s3_setting *of_config; /* the end of that list, without the credentials file */
+    bool lacks_services;          /* it names a section that does not exist */
 };
 
 /* Reads the chosen profile from both shared files. Call s3_profile_fini() in any case. */
@@ -48,6 +50,9 @@ void s3_profile_fini(struct s3_profile *profile);
 /* The variable, or else the profile's key, such as "region" or "s3.addressing_style". Each of the
  * three may be NULL. Returns NULL for a missing or empty value. */
 const char *s3_setting(const struct s3_profile *profile, const char *variable, const char *key);
+
+/* Like s3_setting(), in only one of the two files. */
+const char *s3_file_setting(const struct s3_profile *profile, bool is_config, const char *key);
 
 /* credentials.c */
 
@@ -67,6 +72,13 @@ void s3_credentials_reject(struct dr_s3 *s3, const struct s3_credentials *reject
 
 enum s3_versioning { S3_NOT_ASKED, S3_UNVERSIONED, S3_VERSIONED };
 
+#define S3_ENCRYPTION_HEADER "x-amz-server-side-encryption"
+
+struct s3_encryption {
+    const char *variable;
+    const char *line[3]; /* headers, up to a NULL */
+};
+
 struct dr_s3 {
     struct dr_arena *arena; /* owns the texts */
     const char *url, *bucket;
@@ -76,6 +88,8 @@ struct dr_s3 {
     bool is_virtual_host, hides_names;
     bool is_fips, is_dualstack, is_sts_dualstack; /* which of Amazon's endpoints */
     uint64_t attempts_max;
+    struct s3_encryption archive_encryption, restore_encryption;
+    _Atomic bool rejects_conditions; /* on a write */
     _Atomic enum s3_versioning versioning;
     _Atomic bool has_version_ids; /* in replies; some servers without versions send them too */
 
@@ -130,8 +144,9 @@ struct s3_request {
     size_t answer_bytes; /* of an object's data */
     const char *root;    /* the XML element that a success must bring, or NULL */
     uint64_t limit_ms;
-    bool is_for_server; /* at a configured endpoint, and for no bucket */
-    bool is_slow;       /* the server may work for minutes before it answers */
+    bool is_for_server;                     /* at a configured endpoint, and for no bucket */
+    bool is_slow;                           /* the server may work for minutes before it answers */
+    const struct s3_encryption *encryption; /* NULL unless it creates an object */
 };
 
 struct s3_reply {
@@ -199,6 +214,8 @@ struct s3_lines {
     const char *line[S3_LINES_MAX + 1];
     const char *content_type; /* or NULL */
 };
-/* The headers that give a new object these facts. Destroy out->arena in any case. */
-DR_MUST enum dr_code s3_lines_from_facts(const json_t *facts, struct s3_lines *out,
-                                         struct dr_err *err);
+/* What an object can be written without, the least important first. */
+enum { S3_WITH_CLASS = 1, S3_WITH_CHECKSUM = 2, S3_WITH_CONDITION = 4 };
+/* The headers that give a new object these facts, in out->arena. `extras` has S3_WITH_*. */
+DR_MUST enum dr_code s3_lines_from_facts(const struct dr_s3 *s3, const json_t *facts,
+                                         unsigned extras, struct s3_lines *out, struct dr_err *err);

@@ -12,6 +12,8 @@
  * size doubles every 250 parts, so that the 10,000 parts of S3 hold about 1 TB. */
 enum {
     PART_BYTES = 8 << 20,
+    PART_BYTES_MIN = 5 << 20,
+    PART_BYTES_MAX = 64 << 20, /* a part is held in memory */
     EVEN_PARTS = 8000,
     PARTS_PER_DOUBLING = 250,
     PARTS_MAX = 10000,
@@ -27,8 +29,10 @@ struct dr_s3_upload {
     uint32_t parts;
     struct dr_str pending;   /* the next part */
     struct dr_str part_list; /* XML */
-    struct s3_lines lines;   /* without an arena unless the object was described */
-    const char *condition;   /* a header line, or NULL */
+    uint64_t part_bytes;
+    bool is_multipart; /* even with a single part */
+    json_t *facts;     /* NULL unless the object is a copy */
+    unsigned extras;   /* S3_WITH_* */
 };
 
 enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s3_upload **out,
@@ -38,6 +42,7 @@ enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s
     *out = NULL;
     u->name = dr_strdup(name);
     u->s3 = s3;
+    u->part_bytes = PART_BYTES;
     (void)snprintf(u->marker, sizeof u->marker, "%016" PRIx64, dr_random());
     dr_str_add(&u->part_list, "<CompleteMultipartUpload>");
     *out = u;
@@ -47,22 +52,73 @@ enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s
 enum dr_code dr_s3_upload_describe(struct dr_s3_upload *u, const json_t *facts, bool is_new,
                                    struct dr_err *err)
 {
-    u->condition = is_new ? "If-None-Match: *" : NULL;
-    return s3_lines_from_facts(facts, &u->lines, err);
+    const uint64_t bytes = dr_json_get_count(facts, "bytes");
+    const uint64_t part_bytes = dr_json_get_count(facts, "part_bytes");
+    const json_t *class = json_object_get(json_object_get(facts, "headers"), "x-amz-storage-class");
+    u->facts = json_deep_copy(facts);
+    u->extras |= class != NULL ? S3_WITH_CLASS : 0;
+    u->extras |= json_object_get(facts, "checksum") != NULL ? S3_WITH_CHECKSUM : 0;
+    u->extras |= is_new && !u->s3->rejects_conditions ? S3_WITH_CONDITION : 0;
+    /* The copy gets the original's ETag if it is divided in the same way. */
+    u->is_multipart = part_bytes > 0;
+    if (part_bytes >= PART_BYTES_MIN && part_bytes <= PART_BYTES_MAX &&
+        bytes / part_bytes < EVEN_PARTS) {
+        u->part_bytes = part_bytes;
+    } else if (strchr(dr_json_get_string(facts, "etag"), '-') == NULL && bytes <= PART_BYTES_MAX) {
+        u->part_bytes = PART_BYTES_MAX + 1;
+    }
+    return DR_OK;
+}
+
+static enum dr_code send_with(struct dr_s3_upload *u, struct s3_request request, unsigned extras,
+                              struct s3_reply *reply, struct dr_err *err)
+{
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(1024);
+    struct s3_lines lines = {.arena = arena};
+    s3_reply_fini(reply);
+    request.name = u->name;
+    if (u->id == NULL) { /* the first request describes the object */
+        DR_TRY(s3_lines_from_facts(u->s3, u->facts, extras, &lines, err));
+        request.lines = &lines;
+        request.encryption =
+            u->facts != NULL ? &u->s3->restore_encryption : &u->s3->archive_encryption;
+    }
+    if ((extras & S3_WITH_CONDITION) != 0) {
+        request.header = "If-None-Match: *";
+    }
+    return s3_send(u->s3, &request, reply, err);
+}
+
+/* Servers do not say reliably which header they reject. So this tries each subset of the extras
+ * that the request can carry, beginning with all of them. */
+static enum dr_code send_adapting(struct dr_s3_upload *u, struct s3_request request,
+                                  unsigned carried, struct s3_reply *reply, struct dr_err *err)
+{
+    const unsigned wanted = u->extras & carried;
+    for (unsigned extras = wanted;; extras = (extras - 1) & wanted) {
+        const enum dr_code rc = send_with(u, request, extras, reply, err);
+        const bool is_rejected =
+            rc == DR_UNSUPPORTED || (rc == DR_INPUT && reply->http.status == 400);
+        if (rc == DR_OK && (wanted & ~extras & S3_WITH_CONDITION) != 0) {
+            u->s3->rejects_conditions = true;
+        }
+        if (!is_rejected || extras == 0) {
+            return rc;
+        }
+    }
 }
 
 /* Sends a request about the upload. `part` is NULL unless it carries one. */
 static enum dr_code send_step(struct dr_s3_upload *u, struct s3_request request, const char *part,
-                              struct s3_reply *reply_out, struct dr_err *err)
+                              unsigned carried, struct s3_reply *reply_out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str query = {0};
     s3_query_add(&query, "partNumber", part);
     s3_query_add(&query, "uploadId", u->id);
     s3_query_add(&query, "uploads", u->id == NULL ? "" : NULL);
     request.action = "upload";
-    request.name = u->name;
     request.query = &query;
-    return s3_send(u->s3, &request, reply_out, err);
+    return send_adapting(u, request, carried, reply_out, err);
 }
 
 static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
@@ -72,11 +128,10 @@ static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
     (void)snprintf(header, sizeof header, S3_UPLOAD_MARKER_HEADER ": %s", u->marker);
     const struct s3_request request = {
         .method = "POST",
-        .header = u->lines.arena == NULL ? header : NULL, /* a copy gets nothing of ours */
-        .lines = &u->lines,
+        .header = u->facts == NULL ? header : NULL, /* a copy gets nothing of ours */
         .body = "",
         .root = "InitiateMultipartUploadResult"};
-    DR_TRY(send_step(u, request, NULL, &reply, err));
+    DR_TRY(send_step(u, request, NULL, S3_WITH_CLASS, &reply, err));
     const char *id = s3_xml_text(reply.xml, "UploadId");
     if (id[0] == '\0') {
         return dr_fail(err, DR_IO, "%.300s gave no id for an upload", u->s3->url);
@@ -96,7 +151,7 @@ static enum dr_code send_part(struct dr_s3_upload *u, struct dr_err *err)
     (void)snprintf(number, sizeof number, "%" PRIu32, ++u->parts);
     const struct s3_request request = {
         .method = "PUT", .body = u->pending.data, .body_bytes = u->pending.len};
-    enum dr_code rc = send_step(u, request, number, &reply, err);
+    enum dr_code rc = send_step(u, request, number, 0, &reply, err);
     dr_str_add(&u->part_list, "<Part>");
     dr_html_add(&u->part_list, "PartNumber", number);
     dr_html_add(&u->part_list, "ETag", reply.headers[S3_ETAG].value);
@@ -112,7 +167,7 @@ enum dr_code dr_s3_upload_write(struct dr_s3_upload *u, const void *data, size_t
     while (bytes > 0) {
         const uint32_t doublings =
             u->parts < EVEN_PARTS ? 0 : (u->parts - EVEN_PARTS) / PARTS_PER_DOUBLING;
-        const size_t room = ((size_t)PART_BYTES << doublings) - u->pending.len;
+        const size_t room = ((size_t)u->part_bytes << doublings) - u->pending.len;
         const size_t taken = bytes < room ? bytes : room;
         if (!dr_str_try_add(&u->pending, next, taken)) {
             return dr_fail_nomem(err);
@@ -138,17 +193,14 @@ static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)
     DR_AUTO(s3_reply) struct s3_reply reply = {0};
     const struct s3_request request = {.action = "write",
                                        .method = "PUT",
-                                       .name = u->name,
-                                       .header = u->condition,
-                                       .lines = &u->lines,
                                        .body = dr_str_text(&u->pending),
                                        .body_bytes = u->pending.len};
-    return s3_send(u->s3, &request, &reply, err);
+    return send_adapting(u, request, u->extras, &reply, err);
 }
 
 enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
 {
-    if (u->id == NULL) {
+    if (u->id == NULL && !(u->is_multipart && u->pending.len > 0)) {
         return put_whole(u, err);
     }
     enum dr_code rc = u->pending.len > 0 ? send_part(u, err) : DR_OK;
@@ -156,13 +208,12 @@ enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
     DR_TRY(rc);
     DR_AUTO(s3_reply) struct s3_reply reply = {0};
     const struct s3_request request = {.method = "POST",
-                                       .header = u->condition,
                                        .body = u->part_list.data,
                                        .body_bytes = u->part_list.len,
                                        .root = "CompleteMultipartUploadResult",
                                        .limit_ms = COMPLETE_MS,
                                        .is_slow = true};
-    rc = send_step(u, request, NULL, &reply, err);
+    rc = send_step(u, request, NULL, S3_WITH_CONDITION, &reply, err);
     if (rc != DR_OK && !(rc == DR_CONFLICT && is_stored(u))) {
         return rc;
     }
@@ -182,12 +233,12 @@ void dr_s3_upload_destroy(struct dr_s3_upload *u)
          * (docs/operating/protecting-archives.md). */
         DR_AUTO(s3_reply) struct s3_reply reply = {0};
         const struct s3_request request = {.method = "DELETE", .limit_ms = ABORT_MS};
-        (void)send_step(u, request, NULL, &reply, NULL);
+        (void)send_step(u, request, NULL, 0, &reply, NULL);
     }
     dr_str_fini(&u->pending);
     dr_str_fini(&u->part_list);
     dr_free(u->id);
     dr_free(u->name);
-    dr_arena_destroy(u->lines.arena);
+    json_decref(u->facts);
     dr_free(u);
 }

@@ -153,6 +153,15 @@ def the_current_version_is_current_again_although_an_older_one_predates_versioni
 
 
 @case
+def the_marker_of_a_folder_goes_with_its_objects(s):
+    s.bucket = "versioned"
+    s.put("4/scans/1.pdf")
+    s.put("4/scans/", b"")
+    assert "rehearsed" not in s.purge(prefix="4").stderr
+    assert s.objects() == {}
+
+
+@case
 def a_leading_slash_does_not_select_the_name_without_it(s):
     s.put("4/photo")
     for option, name in ("--prefix", "4"), ("--object", "4/photo"):

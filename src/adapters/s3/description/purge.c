@@ -184,6 +184,13 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
     part->strategy = DR_BY_KEY_LIST;
     part->why = "lists the objects by their names";
     add_scope(p, p->request->details);
+    if (!p->request->irreversible && part->estimated > 0) {
+        static const struct dr_range whole_job = {.is_spec_of_request = true};
+        dr_plan_add_scope(p, "scratch",
+                          "a real run tests the undo on " DR_OBJECTS_SCRATCH
+                          " in the first folder");
+        part->first_range = p->request->is_dry_run || p->request->is_preview ? NULL : &whole_job;
+    }
     if (p->request->is_dry_run) {
         dr_warn(p->warnings, DR_WARN_REMARK,
                 "rights were not checked: the real run needs s3:DeleteObject%s",
@@ -267,6 +274,7 @@ const struct dr_store_purge dr_s3_purge = {
          .finish = finish},
     .expected_url = expected_url,
     .guards_whole_collection = true,
+    .rehearses_on_scratch = true,
     .skips_empty_chunks = true,
     .plan_part = plan_part,
     .narrow = narrow,

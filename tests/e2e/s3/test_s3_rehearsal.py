@@ -1,0 +1,289 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+# labels: asan
+"""The undo of a purge on MinIO, and on servers that lack a part of S3. Usage: BUILD [NAME...]
+
+A relay in front of MinIO plays those servers. Logins, encryption and Object Lock are MinIO's own."""
+import base64
+import contextlib
+import hashlib
+import itertools
+import json
+import os
+import pathlib
+import sys
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qsl, unquote
+from xml.etree import ElementTree
+
+import paths  # noqa: F401
+from harness import (BLOCKED, KILLED, REFUSED, STORE, SUPPORT, ask, run_command, run_drover, run_each, same,
+                     scratch_folder, serving, skip_suite_if)
+from s3_client import exchange, minio_server, send
+
+MINIO = run_command([SUPPORT / "conda.sh", "bin", "minio"], code=None)
+SCRATCH, SSE = "a/.drover-rehearsal", "x-amz-server-side-encryption"
+numbers = itertools.count()
+cases = []
+case = cases.append
+
+
+class Relay(BaseHTTPRequestHandler):
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
+    def answer(self):
+        site = self.server.site
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        path, _, query = self.path.partition("?")
+        dropped = "host", "authorization", "expect", "x-amz-date", "x-amz-content-sha256", *site.ignored
+        headers = {name.lower(): value for name, value in self.headers.items() if name.lower() not in dropped}
+        site.methods.add(self.command)
+        if error := site.refuse(self.command, headers):
+            status, headers, data = error[0], {}, f"<Error><Code>{error[1]}</Code></Error>".encode()
+        else:
+            status, headers, data = exchange(self.command, unquote(path), body, headers, dict(parse_qsl(query, True)))
+            headers |= site.edit(path)
+        self.send_response_only(status)
+        for name, value in {"content-length": len(data), **headers, "transfer-encoding": None}.items():
+            if value is not None:
+                self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(data)
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = answer
+
+
+def digest(name, data):
+    return base64.b64encode(hashlib.new(name, data).digest()).decode()
+
+
+class Site:
+    """A data folder, and a versioned bucket with three objects."""
+
+    def __init__(self, folder, relay):
+        relay.site, self.bucket = self, f"bucket-{next(numbers)}"
+        self.data, self.ignored, self.methods = f"{folder}/{self.bucket}", (), set()
+        self.refuse, self.edit = lambda method, headers: None, lambda path: {}
+        self.variables = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{relay.server_port}"}
+        self.send("PUT", "", x_amz_bucket_object_lock_enabled="true")
+        for n in range(3):
+            self.send("PUT", f"a/{n}", b"x", x_amz_tagging=f"n={n}", x_amz_checksum_sha256=digest("sha256", b"x"))
+
+    def send(self, method, name, body=b"", query=(), **headers):
+        headers = {key.replace("_", "-"): value for key, value in headers.items()}
+        return send(method, f"/{self.bucket}/{name}", body, headers | {"content-md5": digest("md5", body)},
+                    **dict(query))
+
+    def versions(self):
+        listing = ElementTree.fromstring(self.send("GET", "", query={"versions": ""})[1])
+        return [key.text for key in listing.iterfind(".//{*}Key")]
+
+    def facts(self, *headers):
+        return [(name, self.send("GET", name, query={"tagging": ""})[1],
+                 *map(self.send("HEAD", name, x_amz_checksum_mode="ENABLED")[0].get, ("etag", *headers)))
+                for name in self.versions()]
+
+    def drover(self, *words, **how):
+        return run_drover(self.data, *words, "--json", variables=self.variables, **how)
+
+    def purge(self, *words, **how):
+        return self.drover("s3", "purge", "--url", f"s3://{self.bucket}", "--prefix", "a", "--yes", *words, **how)
+
+    def plan(self):
+        """Whether a plan that is saved was rehearsed, and the codes of its warnings."""
+        job = pathlib.Path(self.data + ".json")
+        job.write_text(json.dumps({"kind": "s3.purge", "store": f"s3://{self.bucket}", "prefixes": ["a"]}))
+        plan = json.loads(run_drover(f"{self.data}.{next(numbers)}", "plan", job, "--save", "--json",
+                                     variables=self.variables).stdout)
+        return plan["rehearsed"], [warning["code"] for warning in plan["warnings"]]
+
+    def count(self):
+        return json.loads(self.drover("status", "last").stdout)["items"]["done"]
+
+    def round_trip(self, *words, headers=()):
+        before = self.facts(*headers)
+        self.purge(*words)
+        same(self.versions(), [])
+        self.drover("rollback", "last", "--yes")
+        same(self.facts(*headers), before)
+
+    def log_in(self, *actions):
+        """As a user who may read the bucket, and do these things below a/."""
+        name, bucket, policy = f"user-{next(numbers)}", f"arn:aws:s3:::{self.bucket}", pathlib.Path(self.data + ".iam")
+        policy.write_text(json.dumps({"Version": "2012-10-17", "Statement": [
+            {"Effect": "Allow", "Action": ["s3:List*", "s3:GetBucket*"], "Resource": bucket},
+            {"Effect": "Allow", "Action": ["s3:GetObject*", *actions], "Resource": bucket + "/a/*"}]}))
+        run_command([MINIO.stdout.strip() + "/mc", "admin", "user", "svcacct", "add", "own", "drover-test",
+                     "--access-key", name, "--secret-key", "secret-of-a-user", "--policy", policy])
+        self.variables = {"AWS_ACCESS_KEY_ID": name, "AWS_SECRET_ACCESS_KEY": "secret-of-a-user"}
+
+    def hold(self, status):
+        self.send("PUT", "a/1", f"<LegalHold><Status>{status}</Status></LegalHold>".encode(), {"legal-hold": ""})
+
+    def put_parts(self, name, *sizes):
+        begun = ElementTree.fromstring(self.send("POST", name, query={"uploads": ""})[1])
+        upload, parts = {"uploadId": begun.findtext("{*}UploadId")}, ""
+        for n, size in enumerate(sizes, 1):
+            etag = self.send("PUT", name, bytes(size), upload | {"partNumber": str(n)})[0]["etag"]
+            parts += f"<Part><PartNumber>{n}</PartNumber><ETag>{etag}</ETag></Part>"
+        self.send("POST", name, f"<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>".encode(), upload)
+
+
+@case
+def checksums_etags_and_classes_come_back(s):
+    s.send("PUT", "a/whole", bytes(9_000_000), x_amz_storage_class="REDUCED_REDUNDANCY")
+    s.put_parts("a/two-parts", 5 << 20, 1)
+    s.put_parts("a/one-part", 1)
+    same(s.plan(), (True, []))
+    s.round_trip(headers=("x-amz-checksum-sha256", "x-amz-storage-class"))
+
+
+@case
+def a_server_without_conditions_and_checksums_takes_objects_and_archives(s):
+    s.put_parts("a/one-part", 1)
+    s.refuse = lambda _, headers: any(name.startswith(("if-", "x-amz-checksum")) for name in headers) and (501, "")
+    same(s.plan(), (True, ["incomplete_undo"]))
+    s.round_trip("--archive", "s3://vault/plain")
+
+
+@case
+def an_ignored_condition_is_reported_and_overwrites_nothing(s):
+    s.ignored = ["if-none-match"]
+    same(s.plan(), (True, ["incomplete_undo"]))
+    s.purge()
+    s.send("PUT", "a/1", b"newer")
+    same(json.loads(s.drover("rollback", "1", "--yes").stdout)["items"]["conflicts"], 1)
+    same(s.send("GET", "a/1")[1], b"newer")
+
+
+@case
+def the_name_of_a_tier_is_not_sent_back(s):
+    s.edit = lambda path: {} if path.endswith(SCRATCH) else {"x-amz-storage-class": "WARM"}
+    same(s.plan(), (True, ["incomplete_undo"]))
+    s.round_trip(headers=["x-amz-checksum-sha256"])
+
+
+@case
+def tags_are_kept_although_their_count_is_not_sent(s):
+    s.edit = lambda _: {"x-amz-tagging-count": None, "cache-control": "added by the server"}
+    s.round_trip()
+
+
+@case
+def a_server_that_loses_tags_is_refused_if_the_objects_have_some(s):
+    s.ignored = ["x-amz-tagging"]
+    s.purge(code=REFUSED)
+    same(len(s.versions()), 3)
+    for name in s.versions():
+        s.send("DELETE", name, query={"tagging": ""})
+    s.round_trip()
+
+
+@case
+def a_full_bucket_can_be_purged(s):
+    s.refuse = lambda method, _: method == "PUT" and (400, "XMinioAdminBucketQuotaExceeded")
+    same(s.plan(), (False, ["not_checked"]))
+
+
+@case
+def a_dry_run_names_the_scratch_object_and_only_reads(s):
+    assert ".drover-rehearsal" in s.purge("--dry-run").stdout
+    same(s.methods, {"GET"})
+
+
+@case
+def the_next_run_removes_what_a_kill_has_left(s):
+    before = s.versions()
+    s.purge(code=KILLED, fault="objects.rehearsed=kill")
+    assert SCRATCH in s.versions()
+    s.purge()
+    s.drover("rollback", "last", "--yes")
+    same((s.versions(), s.count()), (before, 3))
+
+
+@case
+def nothing_is_written_under_a_default_retention(s):
+    s.send("PUT", "", b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
+           b"<Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>",
+           {"object-lock": ""})
+    same(s.plan(), (False, ["not_checked"]))
+    s.round_trip()
+
+
+@case
+def limited_logins_are_not_refused_and_leave_nothing(s):
+    for actions in ["s3:PutObject*"], ["s3:DeleteObject*"], ["s3:PutObject*", "s3:DeleteObject*"]:
+        s.log_in(*actions)
+        same((s.plan()[0], len(s.versions())), (len(actions) == 2, 3))
+    s.round_trip()
+
+
+@case
+def a_policy_that_demands_encryption_leads_to_the_settings(s):
+    s.refuse = lambda method, headers: method == "PUT" and SSE not in headers and (403, "AccessDenied")
+    assert "DROVER_ARCHIVE_SSE" in s.purge("--archive", "s3://vault/secret", code=STORE).stderr
+    s.variables["DROVER_ARCHIVE_SSE"] = "AES256"
+    assert "DROVER_RESTORE_SSE" in s.purge("--archive", "s3://vault/secret").stderr
+    s.variables |= {"DROVER_RESTORE_SSE": "aws:kms", "DROVER_RESTORE_SSE_KEY_ID": "own"}
+    s.drover("rollback", "last", "--yes")
+    same([fact[-1] for fact in s.facts(SSE + "-aws-kms-key-id")], ["arn:aws:kms:own"] * 3)
+
+
+@case
+def a_failing_bucket_is_a_bad_gateway(s):
+    with serving("--data", s.data, "--archive", "s3://vault/away",
+                 variables=s.variables | {"AWS_MAX_ATTEMPTS": "1"}) as daemon:
+        s.refuse = lambda method, _: method == "PUT" and (503, "ServiceUnavailable")
+        job = {"kind": "s3.purge", "store": f"s3://{s.bucket}", "prefixes": ["a"]}
+        status, text = ask(daemon.port, "POST", "/operations", job)
+        same(status, 502, text)
+
+
+@case
+def a_blocked_batch_is_counted_once_when_it_is_retried(s):
+    for words in [], ["--archive", "s3://vault/blocked"], ["--irreversible"]:
+        for n in range(3):
+            s.send("PUT", f"a/{n}")
+        s.hold("ON")
+        op = str(json.loads(s.purge(*words, code=BLOCKED).stdout)["id"])
+        same((s.count(), s.versions()), (2, ["a/1"]))
+        s.hold("OFF")
+        s.drover("quarantine", "retry", op)
+        s.drover("work")
+        same((s.count(), s.versions()), (3, []))
+
+
+@case
+def a_blocked_batch_is_stopped_and_rolled_back(s):
+    before = s.facts()
+    s.hold("ON")
+    s.purge(code=BLOCKED)
+    s.drover("stop", "1", "--yes")
+    items = json.loads(s.drover("rollback", "1", "--yes").stdout)["items"]
+    same((items["done"], items["undone"], s.facts()), (2, 2, before))
+
+
+@case
+def old_versions_come_back_although_no_object_counts_as_deleted(s):
+    s.purge("--irreversible")
+    for body in b"old", b"new":
+        s.send("PUT", "a/1", body)
+    s.hold("ON")
+    s.purge(code=BLOCKED)
+    same((s.count(), len(s.versions())), (0, 1))
+    s.drover("rollback", "last", "--yes")
+    same((len(s.versions()), s.send("GET", "a/1")[1]), (3, b"new"))
+
+
+def main():
+    skip_suite_if(MINIO.returncode and MINIO.stdout.strip(), "MinIO", len(cases))
+    with scratch_folder() as folder, minio_server(MINIO.stdout.strip(), folder) as settings:
+        os.environ.update(settings)
+        send("PUT", "/vault")
+        relay = ThreadingHTTPServer(("127.0.0.1", 0), Relay)
+        threading.Thread(target=relay.serve_forever, daemon=True).start()
+        return run_each(cases, lambda _: contextlib.nullcontext(Site(folder, relay)))
+
+
+sys.exit(main())
