@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # labels: idle threads=src/api/serve.c
 """SIGHUP reloads a daemon's tokens and configuration, while its operations go on."""
+import concurrent.futures
 import contextlib
 import json
 import pathlib
@@ -66,8 +67,9 @@ def a_revoked_token_loses_its_open_stream_even_if_the_configuration_is_wrong(sit
 def a_new_configuration_applies_as_a_whole_and_work_goes_on(site):
     for table in "t", "kept":
         site.fill(table, "id int PRIMARY KEY", "n", rows=100)
-    with Daemon(site).running() as d:
-        d.purge(site.url, "t", "--rate", "1", "--batch-max", "1", "--no-wait")
+    with Daemon(site).running() as d, concurrent.futures.ThreadPoolExecutor() as pool:
+        purge = pool.submit(d.purge, site.url, "t", "--rate", "1", "--batch-max", "1")
+        until(lambda: len(site.rows("t")) < 100)
         d.reload(stores={"shop": site.url}, protect=["kept"], threads=2, notify={"command": f"touch {d.folder}/told"})
         d.wait_for_log(failed_files=0)
         d.wait_for_log(key="threads")
@@ -76,6 +78,7 @@ def a_new_configuration_applies_as_a_whole_and_work_goes_on(site):
         d.purge("shop", "kept", code=REFUSED)
         d.purge("other", "kept", code=INPUT)
         d.drover("tune", "1", "--rate", "1000")
+        purge.result()
         until((d.folder / "told").exists)
         same(site.rows("t"), [])
 
