@@ -8,6 +8,7 @@
 
 #include "base/bell.h"
 #include "base/mem.h"
+#include "base/password.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/legal_holds.h"
 #include "management/health_private.h"
@@ -15,7 +16,7 @@
 #include "tables/health/manticore.h"
 
 enum { SLICE_MS = 500, QUORUM_MS = 2000, MINUTE_MS = 60 * 1000, OFF = -1 };
-enum { HOST_MS = 10000, HOST_REPEATS = 2 };
+enum { HOST_MS = 10000, HOST_REPEATS = 2, LOGIN_REPEATS = DR_PASSWORD_PATIENCE_MS / HOST_MS };
 
 static const char by_drover[] = "drover";
 
@@ -361,7 +362,8 @@ static void look_at_host(struct dr_scheduler *t)
                             dr_health_count(&r, "low_disk_space", false);
     t->host_repeats = issues == t->host_issues ? t->host_repeats + 1 : 0;
     t->host_issues = issues;
-    if (t->host_repeats < HOST_REPEATS) {
+    const bool awaits_login = rc != DR_OK && dr_password_has_failed(dr_mono_now() - HOST_MS);
+    if (t->host_repeats < (awaits_login ? LOGIN_REPEATS : HOST_REPEATS)) {
         return;
     }
     dr_alerter_look(t->host_alerter, &r);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/password.h"
 #include "base/str.h"
 #include "engine/encryption/encryption.h"
 #include "engine/queue/children.h"
@@ -263,14 +264,13 @@ void dr_control_note_batch(struct dr_control *c, int64_t op_id)
 
 bool dr_control_awaits_login(struct dr_control *c, int64_t op_id, bool is_unattended)
 {
-    enum { LOGIN_PATIENCE_MS = 5 * 60 * 1000 };
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
     if (o != NULL && o->refused_since == 0) {
         o->refused_since = dr_mono_now();
     }
     const bool awaits = o != NULL && (o->has_worked || is_unattended) &&
-                        dr_mono_now() - o->refused_since < LOGIN_PATIENCE_MS;
+                        dr_mono_now() - o->refused_since < DR_PASSWORD_PATIENCE_MS;
     (void)pthread_mutex_unlock(&c->mutex);
     return awaits;
 }

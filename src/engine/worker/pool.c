@@ -24,6 +24,7 @@ enum {
     RETRY_FIRST_MS = 200,
     RETRY_MAX_MS = 60000,
     TICK_MS = 100,
+    WARN_AGAIN_MS = 60000,
     QUEUE_PATIENCE_MS = 10000, /* a queue that fails for longer ends the run */
     CLEANUPS_MAX = 8,
     CLEANUP_EVERY_MS = 2000,
@@ -55,7 +56,9 @@ static void note_shared(struct pool *p, enum dr_code rc, const struct dr_err *er
 {
     const bool has_failed = rc != DR_OK && rc != DR_LOST;
     const bool had_failed = atomic_exchange(&p->failing_since, has_failed) != 0;
-    if (has_failed && !had_failed) {
+    /* The cause may change, as when a restart is followed by refused logins. */
+    if (has_failed && (!had_failed || dr_mono_now() - p->warned_at >= WARN_AGAIN_MS)) {
+        p->warned_at = dr_mono_now();
         dr_log_err(p->config->log, DR_LOG_WARN, "waiting for the shared state", err);
     } else if (had_failed && !has_failed) {
         dr_log_event(p->config->log, DR_LOG_INFO, "the shared state answers again");

@@ -348,6 +348,7 @@ struct pool {
     struct dr_bell workers_gone;       /* leases are renewed until this is closed */
     struct dr_bell cleanup_tasks;      /* an operation has ended; closed with workers_gone */
     atomic_int_fast64_t failing_since; /* the queue fails since then (mono ms); 0: it works */
+    _Atomic dr_mono_ms warned_at;      /* about shared state that fails */
     pthread_mutex_t mutex;
     struct dr_err fatal; /* the first failure that ends the pool */
     struct dr_pace

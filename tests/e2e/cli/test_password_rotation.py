@@ -195,7 +195,7 @@ def the_state_takes_a_new_password(site):
         with serving("--data", site.data, "--config", site.config, "--no-catalog", variables=aws, stderr=log) as daemon:
             same(json.loads(site.run("stores", "--json").stdout)["stores"], [])
             site.change(TOKEN)
-            until(lambda: "28P01" in site.log.read_text())
+            until(lambda: "28P01" in ask(daemon.port, "GET", "/operations")[1])
             site.secret.write_text(TOKEN)
             until(lambda: ask(daemon.port, "GET", "/operations")[0] == 200)
         for source in COMMAND, {"password_env": "OWN"}:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # labels: slow
 """A rolling drop on a cluster with access control. "defect:" is explained in test_mongodb_rolling_drop.sh."""
+import contextlib
 import json
 import os
 import sys
@@ -9,9 +10,10 @@ from unittest import mock
 
 import paths  # noqa: F401
 from mongodb_cases import STATUS, TENANT, main
-from test_mongodb_faults import DELETE, before
+from test_mongodb_faults import DELETE, Trigger, before
 import mongo_tool
 from harness import same
+from tcp_proxy import Rule
 
 SIZE = 60
 COLLECTIONS = ("ranged", "hashed", "plain")
@@ -201,6 +203,22 @@ def new_password(cluster, drover):
                    for path in drover.folder.rglob("*") if path.is_file())
 
 
+def rotation_during_the_run(cluster, drover):
+    log_in_as(cluster, "turning", [role("readWrite", TENANT), role("read", "config")])
+    secret, password = drover.folder / "secret", "n@w:/?&%41 #"
+    secret.write_text(PASSWORD)
+    (drover.folder / "data").mkdir()
+    with contextlib.closing(Trigger(cluster, Rule("cut_after", DELETE, 3),
+                                    lambda _: cluster.router.admin(updateUser="turning", pwd=password))) as proxy:
+        store = {"url": proxy.uri.replace("//", "//turning@"), "password_command": ["cat", str(secret)]}
+        (drover.folder / "data/drover.json").write_text(json.dumps({"stores": {"tenants": store}}))
+        drover.start(*drover.live("tenants", collections=["ranged"]))
+        drover.wait_until_explained("Authentication", operation=1)
+        secret.write_text(password)
+        drover.finish()
+    same(cluster.left("ranged"), 0)
+
+
 CASES = {
     "a wrong password is refused and not shown": wrong_password,
     "readWrite on the tenant and read on config are enough": documented_roles,
@@ -213,6 +231,7 @@ CASES = {
     "documents that only a bypass of the validator brings back": no_right_to_bypass_validation,
     "a sharded collection is dropped only by a login that can shard it again": no_right_to_shard,
     "a rollback takes a new password from a variable": new_password,
+    "a run waits for a rotated password": rotation_during_the_run,
 }
 
 if __name__ == "__main__":
