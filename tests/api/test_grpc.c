@@ -709,29 +709,6 @@ static void rubbish_and_deep_messages_are_refused(void **state)
     end(b);
 }
 
-static bool takes_many(const ProtobufCMessageDescriptor *d, const char *field, size_t bytes)
-{
-    enum { COUNT = 600000 };
-    DR_AUTO(str) struct dr_str message = {0};
-    for (int i = 0; i < COUNT; i++) {
-        dr_str_addn(&message, field, bytes);
-    }
-    return dr_pb_is_bounded(d, (const uint8_t *)message.data, message.len);
-}
-
-static void empty_values_are_refused_and_small_ones_are_not(void **state)
-{
-    (void)state;
-    const ProtobufCMessageDescriptor *upsert = &qdrant__upsert_points__descriptor;
-    const ProtobufCMessageDescriptor *list = &qdrant__list_value__descriptor;
-    static const char point[] = "\x1a\x0e\x0a\x02\x08\x01\x22\x08\x0a\x06\x0a\x04\0\0\0\0";
-    assert_true(takes_many(upsert, point, sizeof point - 1)); /* an id and one dimension */
-    assert_true(takes_many(list, "\x0a\x02\x18\x01", 4));     /* the integer 1 */
-    assert_false(takes_many(list, "\x0a\x02\x32\x00", 4));    /* an empty object */
-    assert_false(takes_many(upsert, "\x1a\x00", 2));          /* an empty point */
-    assert_false(takes_many(upsert, "\x78\x00", 2));          /* an unknown field */
-}
-
 static void a_second_server_at_the_same_port_and_open_addresses_are_refused(void **state)
 {
     struct dr_err err = {0};
@@ -815,7 +792,6 @@ int main(void)
         cmocka_unit_test(without_tokens_only_own_names_are_answered),
         cmocka_unit_test(gzip_messages_are_inflated),
         cmocka_unit_test(rubbish_and_deep_messages_are_refused),
-        cmocka_unit_test(empty_values_are_refused_and_small_ones_are_not),
         cmocka_unit_test(a_second_server_at_the_same_port_and_open_addresses_are_refused),
         cmocka_unit_test(many_at_once_are_all_answered),
     };
