@@ -323,6 +323,15 @@ def every_url_parameter(folder):
             assert home in caller.ask("read+holds", "/legal-holds", hold)[1]
 
 
+def header_variables(folder):
+    nowhere = f"127.0.0.1:{reserve_port()}"
+    hook = {name: {"webhook": f"http://{nowhere}", "headers": {"Key": {"env": name}}} for name in "ABC"}
+    with daemon(folder, env=dict.fromkeys("ABCD", "invented"), alerts=hook["A"], notify=hook["B"],
+                outside={"crm": hook["C"]}) as caller:
+        same({name for name in "ABCD" if caller.denies_hold(f"postgres://a@{nowhere}/d?password_env={name}")},
+             set(hook))
+
+
 def default_passwords(folder):
     home, other = (f"127.0.0.1:{reserve_port()}" for _ in range(2))
     forms = {"PGPASSWORD": "postgres://a@%s/d", "MYSQL_PWD": "mysql://a@%s/d", "QDRANT_API_KEY": "http://%s"}

@@ -294,6 +294,7 @@ def test_every_option_needs_the_role_of_its_mark(folder):
 
 test_every_route_and_body_key_needs_its_role = marks.every_route
 test_a_command_and_its_route_need_the_same_role = marks.every_pair
+test_the_secret_of_a_header_is_not_a_password = marks.header_variables
 test_every_job_key_is_marked_and_checked = marks.every_job_key
 test_every_url_parameter_is_marked_and_checked = marks.every_url_parameter
 test_default_passwords_go_to_their_own_address = marks.default_passwords
