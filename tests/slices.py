@@ -29,6 +29,7 @@ SLICES = {
     "fuzz": ("long fuzz/", "every parser under libFuzzer"),
     "programs": ("(plain|asan) ", "every C program, as shipped and under ASan"),
     "other-servers": ("(mysql|valkey) ", "the C programs of MariaDB on MySQL, and those of Redis on Valkey"),
+    "newer-servers": ("newer ", "the SQL suites on PostgreSQL 18 and MariaDB 11.8"),
     "crash": ("long crash/crash.py", "5,000 kills on SQLite"),
     "crash-mariadb": ("long crash/crash_sql.py 1", "2,000 kills on MariaDB"),
     "crash-postgres": ("long crash/crash_sql.py 2", "2,000 kills on PostgreSQL"),

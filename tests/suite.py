@@ -18,11 +18,13 @@ from runner import Task, run
 TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
 TIMES = Path("build/test-times.tsv")
 STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
+OTHER_SERVERS = ("mysql", "valkey", "newer")  # each has a script support/on_NAME.sh
+USES_SQL_SERVERS = re.compile(r"e2e/(sql|undo)/|e2e/\w+/test_(legal_holds_sql|subject_shop|shared_state)")
 
 
 @dataclass
 class Run:
-    """One run of a test. Its `place` is a variant, or one of quick, core, long, mysql and valkey."""
+    """One run of a test. Its `place` is a variant, or one of quick, core, long and OTHER_SERVERS."""
     place: str
     test: Test
     arguments: str = ""
@@ -58,7 +60,7 @@ def core_runs(test):
 
 
 def all_runs(test):
-    chosen = {variant: test.value(variant) for variant in ("plain", "asan", "tsan") if test.has(variant)}
+    chosen = {variant: test.value(variant) for variant in ("plain", "asan", "tsan", "newer") if test.has(variant)}
     if not test.has("plain", "asan", "soak-only"):
         chosen["asan" if test.is_program else "plain"] = ""
     if test.values("core") == [""]:
@@ -77,6 +79,7 @@ def long_runs(test):
 
 def soak_runs(test):
     places = ["plain", *filter(test.has, ("mysql", "valkey"))] if test.is_program else []
+    places += ["newer"] * bool(test.has("mysql", "newer") or USES_SQL_SERVERS.match(test.name))
     places += ["asan"] * (not is_shipped_only(test)) + ["tsan"] * test.has("tsan", "threads")
     return ([] if test.is_program else long_runs(test)) + [short_run(place, test) for place in places]
 
@@ -105,9 +108,9 @@ def check_threads():
 def command_of(each, seconds):
     test, folder = each.test, builds.VARIANTS[each.variant][0]
     limit = ["timeout" if test.has("network") else "tests/one.sh", str(seconds)]
+    limit += [f"tests/support/on_{each.place}.sh"] * (each.place in OTHER_SERVERS)
     if test.is_program:
-        wrapper = [f"tests/support/on_{each.place}.sh"] * (each.place in ("mysql", "valkey"))
-        return [*limit, *wrapper, f"{folder}/{test.stem}", *each.arguments.split()]
+        return [*limit, f"{folder}/{test.stem}", *each.arguments.split()]
     # The installed program loads only the libraries that it needs, and starts ten times as fast.
     if each.variant != "coverage" and not test.has("whole-build", "network"):
         folder += "/as-installed"

@@ -20,7 +20,7 @@ for task in "$@"; do
     case "$task" in
     build) want="$want gcc libc6-dev make cmake pkg-config libsqlite3-dev libjansson-dev libyaml-dev libzstd-dev libxxhash-dev libsodium-dev libunistring-dev tzdata" ;;
     test) want="$want $for_tests" ;;
-    test-all) want="$want $for_tests $repack ccache debootstrap zsh fish clang libclang-rt-dev mariadb-plugin-spider nodejs npm nutcracker pgbouncer sysbench python3-django python3-psycopg2 python3-mysqldb chromium fonts-dejavu-core" ;;
+    test-all) want="$want $for_tests $repack ccache debootstrap patchelf zsh fish clang libclang-rt-dev mariadb-plugin-spider nodejs npm nutcracker pgbouncer sysbench python3-django python3-psycopg2 python3-mysqldb chromium fonts-dejavu-core" ;;
     check) want="$want clang-format clang-tidy cppcheck flake8 mypy shellcheck clang libclang-rt-dev" ;;
     package) want="$want dpkg-dev patchelf" ;;
     demo) want="$want sqlite3 ninja-build" ;;

@@ -88,8 +88,8 @@ class Host:
         self.addresses = {}
         self.output = ""  # of the last example
         self.missing = {}  # a pattern for the examples that need a server which is not installed, and the reason
-        cache = os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache"
-        os.environ.setdefault("DROVER_TEST_SERVERS", f"{cache}/drover/servers")
+        script = pathlib.Path(__file__).resolve().parents[1] / "support/server_cache.sh"
+        os.environ["DROVER_TEST_SERVERS"] = subprocess.check_output([script], text=True).strip()
         kept = {name: value for name, value in os.environ.items() if re.match(KEPT_VARIABLES, name)}
         path = f"{build}:{os.environ['PATH']}"
         os.environ.clear()

@@ -5,10 +5,10 @@
 #   conda.sh install [NAME...]   installs the missing ones, by default all, or does nothing without micromamba
 #   conda.sh bin NAME            prints the folder of its programs, or else why there is none, and fails
 #
-# They are kept in $DROVER_TEST_SERVERS, by default ~/.cache/drover/servers. DROVER_TEST_NAME_BIN, such as
+# They are kept in the folder that server_cache.sh names. DROVER_TEST_NAME_BIN, such as
 # DROVER_TEST_MONGODB_BIN, names another folder of programs, for example of another version.
 set -eu
-cache=${DROVER_TEST_SERVERS:-${XDG_CACHE_HOME:-$HOME/.cache}/drover/servers}
+cache=$("$(dirname "$0")/server_cache.sh")
 
 # NAME PACKAGE...
 table='mongodb mongodb=8.0

@@ -27,6 +27,7 @@ from sql_database import why_missing
 
 SUPPORT = pathlib.Path(__file__).resolve().parent
 IS_LONG = "--long" in sys.argv
+IS_ON_NEWER = "SQL_SERVER_MARIADB" in os.environ  # see on_newer.sh
 BUILD, *NAMES = [word for word in sys.argv[1:] if word != "--long"] or ["build/test"]
 BUILD = os.path.abspath(BUILD)
 DROVER = os.path.join(BUILD, "drover")
@@ -204,6 +205,8 @@ def case(*kinds, long=()):
         is_asked = IS_LONG or "mysql" in " ".join(NAMES)
         is_spared = not is_asked and "mariadb" in kinds and zlib.crc32(function.__name__.encode()) % 3
         for kind in dict.fromkeys((*kinds, *(long if IS_LONG else ()))):
+            if IS_ON_NEWER and kind in ("sqlite", "mysql"):
+                continue
             if is_chosen(f"{kind} {function.__name__}") and not (is_spared and kind == "mysql"):
                 cases.setdefault(kind, []).append(function)
         return function

@@ -19,8 +19,8 @@
 #
 # SQL_SERVER_TEMPLATES names a folder where an empty data directory of each kind is kept and copied from.
 # SQL_SERVER_QUICK_LOGIN=1 makes a login to PostgreSQL cheaper than in production, so benchmarks do not set it.
-# Run by root, the servers run as an ordinary user (SQL_SERVER_USER, else "nobody"). MySQL stays root, because
-# its programs are in root's home.
+# Run by root, the servers run as an ordinary user (SQL_SERVER_USER, else "nobody"). MySQL stays root.
+# SQL_SERVER_POSTGRES and SQL_SERVER_MARIADB name the folders of other servers than the system's.
 set -euo pipefail
 
 self=$(readlink -f "$0")
@@ -30,6 +30,7 @@ password_url='dr%40ver%3A1%2F2%25'
 # The same password as PostgreSQL stores it, but hashed once instead of 4,096 times.
 quick_password='SCRAM-SHA-256$1:ZHJvdmVyLXRlc3Qtc2FsdA==$N4RV9TyhAIsFU/jRSDOdhKfu+3Xoik84/BL9tckrlU4=:mOOFTtWQ2xAc/ajGOSjlx/SdS26fbp732Ld9EjH6J+Y='
 wait_tenths_max=3000
+mariadb_base=${SQL_SERVER_MARIADB:+${SQL_SERVER_MARIADB%/*}}
 
 say() { echo "sql_server.sh: $*" >&2; }
 die() { say "$*"; exit 1; }
@@ -57,7 +58,7 @@ pg_folders() { # newest version first
 
 pg_program() {
     # shellcheck disable=SC2046
-    find_program "$1" $(pg_folders)
+    find_program "$1" ${SQL_SERVER_POSTGRES:+"$SQL_SERVER_POSTGRES"} $(pg_folders)
 }
 
 mysql_folder() { "$(dirname "$self")/conda.sh" bin mysql; }
@@ -157,7 +158,8 @@ wait_ready() { # dir kind password
 make_mariadb() { # dir
     local try
     for try in 1 2 3; do
-        TMPDIR=$1 "${as_user[@]}" "$(find_program mariadb-install-db /usr/bin)" --no-defaults --datadir="$1/data" \
+        TMPDIR=$1 "${as_user[@]}" "$(find_program mariadb-install-db "${mariadb_base:-/usr}/bin")" --no-defaults \
+            --datadir="$1/data" ${mariadb_base:+--basedir="$mariadb_base" --force} \
             --auth-root-authentication-method=normal --skip-test-db --innodb-log-file-size=32M \
             >"$1/log" 2>&1 && return
         grep -iE 'error|signal|abort' "$1/log" >&2 || tail -20 "$1/log" >&2
@@ -171,7 +173,8 @@ make_mariadb() { # dir
 command_mariadb() { # dir port, server options
     local dir=$1 port=$2
     shift 2
-    printf '%s\n' "$(find_program mariadbd /usr/sbin)" --no-defaults --datadir="$dir/data" \
+    printf '%s\n' "$(find_program mariadbd "${SQL_SERVER_MARIADB:-/usr/sbin}")" --no-defaults --datadir="$dir/data" \
+        ${mariadb_base:+--basedir="$mariadb_base" --plugin-dir="$mariadb_base/lib/mysql/plugin"} \
         --socket="$dir/sql.sock" --tmpdir="$dir" --pid-file="$dir/data/server.pid" --port="$port" \
         --bind-address=127.0.0.1 --skip-name-resolve --innodb-flush-log-at-trx-commit=2 \
         --innodb-buffer-pool-size=64M --innodb-log-file-size=32M --innodb-flush-method=nosync \
@@ -333,7 +336,9 @@ stop_after() { # dir mark
 # Initialising costs far more than copying. A template appears by a rename, so it is whole or absent.
 # Servers that start together wait for the one that makes it.
 make_data() { # dir kind
-    local template=${SQL_SERVER_TEMPLATES:+$SQL_SERVER_TEMPLATES/$2} draft
+    local variable=SQL_SERVER_${2^^} draft
+    local programs=${!variable:-}
+    local template=${SQL_SERVER_TEMPLATES:+$SQL_SERVER_TEMPLATES/$2${programs//\//-}}
     if [ -z "$template" ]; then
         "make_$2" "$1"
         return

@@ -8,7 +8,7 @@ project=$(cd "$(dirname "$0")/../../.." && pwd)
 . "$project/tests/support/debian_root.sh"
 enter_namespaces "$@"
 root=$ROOTS/trixie
-servers=${DROVER_TEST_SERVERS:-${XDG_CACHE_HOME:-$HOME/.cache}/drover/servers}
+servers=$("$project/tests/support/server_cache.sh")
 
 lend() { # lend FOLDER PLACE
     mkdir -p "$1" "$root$2"

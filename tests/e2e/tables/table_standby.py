@@ -13,6 +13,8 @@ MARIADB_PRIMARY = ("--server-id=2", "--log-bin=bin", "--log-bin-trust-function-c
 
 
 def postgres_program(name):
+    if "SQL_SERVER_POSTGRES" in os.environ:
+        return os.path.join(os.environ["SQL_SERVER_POSTGRES"], name)
     found = sorted(glob.glob(f"/usr/lib/postgresql/*/bin/{name}"), key=lambda path: float(path.split("/")[4]))
     return found[-1] if found else name
 
