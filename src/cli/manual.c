@@ -36,6 +36,7 @@ static const struct {
     const char *text;
 } environment[] = {
     {"DROVER_DATA", "the data folder when --data is not given"},
+    {"DROVER_CONFIG", "the configuration file when --config is not given"},
     {"DROVER_KEY_FILE", "the secret keys of encrypted archives when --key-file is not given"},
     {"DROVER_MASK_KEY_FILE", "a file with the secret of the mask hash, instead of drover's own"},
     {"DROVER_ARCHIVE", "the bucket for archives when --archive is not given"},

@@ -46,6 +46,10 @@ static enum dr_code load_config(struct dr_cli *c, struct dr_err *err)
 {
     char beside[PATH_BYTES];
     const char *path = dr_cli_has_kind_config(c) ? NULL : dr_args_text(c->args, "config", NULL);
+    const char *variable = getenv("DROVER_CONFIG");
+    if (path == NULL && variable != NULL && variable[0] != '\0') {
+        path = variable;
+    }
     if (path == NULL) {
         bool has_foreign = false;
         const enum dr_code found =

@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+apiVersion: v2
+name: drover
+description: Deletes and changes data in live databases, with an undo
+version: 0.5.0
+appVersion: 0.5.0
+kubeVersion: ">=1.27.0-0"
