@@ -52,7 +52,7 @@ test:
 
 test-all:
 	@tools/deps.sh build test-all package
-	@tests/support/conda.sh install && tests/support/debian13.sh install
+	@for source in conda debian13 promtool; do tests/support/$$source.sh install || exit; done
 	@tests/run.sh all $(if $(ONLY),'$(ONLY)')
 
 check:
@@ -74,14 +74,14 @@ fuzz:
 soak:
 ifneq ($(SLICE),list)
 	@tools/deps.sh build test-all demo check package
-	@tests/support/conda.sh install && tests/support/debian13.sh install
+	@for source in conda debian13 promtool; do tests/support/$$source.sh install || exit; done
 endif
 	@tests/run.sh soak $(if $(SLICE),--slice $(SLICE))
 	$(if $(SLICE),,@$(MAKE) coverage)
 
 coverage:
 	@tools/deps.sh build test-all
-	@tests/support/conda.sh install && tests/support/debian13.sh install
+	@for source in conda debian13 promtool; do tests/support/$$source.sh install || exit; done
 	@find build/coverage -name '*.gcda' -delete 2>/dev/null || true
 	@tests/run.sh coverage $(ONLY); code=$$?; tools/coverage.py build/coverage && exit $$code
 

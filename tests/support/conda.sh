@@ -18,7 +18,6 @@ valkey valkey-server=9
 duckdb duckdb-cli=1.5
 seaweedfs seaweedfs=4.18
 minio minio-server=2025.01 minio-client
-prometheus prometheus=2.34
 postgres postgresql=18
 kubernetes kubernetes-server=1.34 kubernetes-helm=4 etcd=3.4
 actionlint actionlint=1.7'

@@ -3,7 +3,7 @@
 # Prints the path of promtool, or fails. "install" unpacks it from Debian's package, if apt can get that.
 # conda-forge's Prometheus has no promtool, and installing Debian's would start a server.
 set -eu
-cache=${DROVER_TEST_SERVERS:-${XDG_CACHE_HOME:-$HOME/.cache}/drover/servers}/promtool
+cache=$("$(dirname "$0")/server_cache.sh")/promtool
 PATH=$PATH:$cache/usr/bin
 if [ "${1:-}" != install ]; then
     command -v promtool
