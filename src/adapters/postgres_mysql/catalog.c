@@ -218,6 +218,9 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
     for (uint32_t i = 0; is_good && i < from->column_count; i++) {
         derive_column(t, &from->column[i]);
     }
+    const char *time = from->hypertable.time_column;
+    const int time_at = time == NULL ? -1 : sql_store_column_find(t, time);
+    t->time = time_at < 0 ? NULL : &t->column[time_at];
     for (uint32_t i = 0; is_good && i < from->index_count; i++) {
         if (!from->index[i].is_hidden) { /* which cannot be forced */
             t->index[t->index_count++] = derive_index(t, &from->index[i]);

@@ -99,6 +99,7 @@ static void add_key_arrays(struct dr_sql_script *q, const struct sql_store_table
     const struct sql_store_column *first = &t->column[t->key[0]];
     const bool is_any = t->key_count == 1 && !t->is_partitioned &&
                         (first->class != SQL_STORE_PLAIN || strcmp(first->type, "uuid") == 0);
+    struct sql_store_times times = {0};
     dr_str_addc(&q->text, '(');
     sql_store_add_key_columns(q, t);
     dr_str_add(&q->text, is_any ? ") = ANY (ARRAY(SELECT " : ") IN (SELECT * FROM (SELECT ");
@@ -107,6 +108,9 @@ static void add_key_arrays(struct dr_sql_script *q, const struct sql_store_table
         for (uint64_t i = from; i < upto; i++) {
             dr_str_addc(&array, i == from ? '{' : ',');
             add_element(&array, &keys[pick[i] * t->key_count + k]);
+            if (&t->column[t->key[k]] == t->time) {
+                sql_store_times_add(&times, &keys[pick[i] * t->key_count + k]);
+            }
         }
         dr_str_addc(&array, '}');
         dr_sql_bind_text(q, dr_sql_keep(q, &array));
@@ -119,6 +123,7 @@ static void add_key_arrays(struct dr_sql_script *q, const struct sql_store_table
         dr_str_addf(&q->text, " LIMIT (SELECT %d)) drover_keys LIMIT (SELECT %d))", INT32_MAX,
                     INT32_MAX);
     }
+    sql_store_add_times(q, t, &times, &(bool){false});
 }
 
 bool sql_store_chains_keys(const struct dr_sql_script *q, const struct sql_store_table *t)

@@ -91,8 +91,9 @@ struct sql_store_table {
     dr_mono_ms loaded_at;
     uint32_t column_count;
     struct sql_store_column *column;
-    uint32_t stored_count;   /* columns that are not computed */
-    const char *schema_text; /* for dr_batch.schema */
+    const struct sql_store_column *time; /* of a hypertable, else NULL */
+    uint32_t stored_count;               /* columns that are not computed */
+    const char *schema_text;             /* for dr_batch.schema */
     uint32_t archived_count;
     uint32_t index_count;
     struct sql_store_index *index;
@@ -597,3 +598,20 @@ enum dr_code sql_store_ping(void *impl, uint64_t *waiters_out, struct dr_err *er
 /* Sets has_clients in a good reading, which may then expire sooner. */
 enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, struct dr_err *err);
 void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings);
+
+/* ---- hypertable.c ---- */
+
+/* The span of some rows' values in t->time. It borrows them. */
+struct sql_store_times {
+    struct dr_value first, last;
+    uint64_t count;
+    bool has_unordered;
+};
+
+void sql_store_times_add(struct sql_store_times *times, const struct dr_value *v);
+/* Adds a term that all of those rows meet, or nothing. */
+void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *t,
+                         const struct sql_store_times *times, bool *is_first);
+/* Refuses a walk that reaches a compressed chunk, and warns of continuous aggregates. */
+enum dr_code sql_store_survey_hypertable(struct sql_store *s, const struct sql_store_walk *w,
+                                         struct dr_warnings *warnings, struct dr_err *err);

@@ -130,7 +130,7 @@ enum dr_code sql_store_table_usable(const struct sql_store_table *t, bool allow_
                        "%s is not an ordinary table (a view, a foreign table or a sequence)",
                        t->shown);
     }
-    if (t->key_count == 0 && !allow_no_key) {
+    if (t->key_count == 0 && !allow_no_key && t->time == NULL) {
         (void)dr_fail(err, DR_UNSUPPORTED,
                       "table %s has no usable key: a primary key or a unique index over columns "
                       "that are never NULL is needed to identify its rows; add one, or set "

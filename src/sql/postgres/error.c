@@ -171,6 +171,13 @@ static const char *advise_grant(const char *message)
                : "";
 }
 
+/* TimescaleDB does not translate its messages, and its functions change their names. */
+static bool is_about_compression(const char *message)
+{
+    return dr_starts_with(message, "transparent decompression only supports") ||
+           dr_starts_with(message, "locking compressed tuples");
+}
+
 enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, struct dr_err *err)
 {
     char message[MESSAGE_BYTES];
@@ -183,6 +190,14 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
     copy_message(message, sizeof message, primary);
     note_refusal(c, result, state);
     c->needs_no_transaction = strcmp(state, "25001") == 0;
+    if (is_about_compression(message)) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: the job reaches compressed chunks of a hypertable, whose rows cannot "
+                       "be locked. Leave out their times, or pause the compression policy and run "
+                       "SELECT decompress_chunk(c, true) FROM show_chunks('TABLE', older_than => "
+                       "TIME) c, with a TIME at or after the end of the last selected chunk",
+                       c->shown);
+    }
     enum dr_code code = code_of(state);
     if (code == DR_UNREACHABLE || PQstatus(c->pq) != CONNECTION_OK) {
         code = DR_UNREACHABLE;

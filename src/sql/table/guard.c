@@ -51,6 +51,9 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
          "not be archived; grant PROCESS, so that drover can name the table"},
         {t->has_zoned_index, DR_OBSTACLE_UNFIT, DR_SQL_ZONED_INDEX},
         {!t->is_transactional, DR_OBSTACLE_FAMILY, "its engine has no transactions"},
+        {t->hypertable.has_compressed_chunks, DR_OBSTACLE_FAMILY,
+         "it has compressed chunks, whose rows cannot be locked; pause its compression policy, and "
+         "run decompress_chunk() on each of show_chunks()"},
         {t->is_versioned, DR_OBSTACLE_FAMILY, "it is system-versioned"},
     };
     for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {

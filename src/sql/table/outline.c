@@ -132,7 +132,8 @@ static const char *const table_lists[] = {
         "FROM pg_catalog.pg_class c JOIN "
         "pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'm') AND "
         "NOT "
-        "relispartition AND nspname !~ '^(pg_|information_schema$)' AND ?::text IN ('', nspname) "
+        "relispartition AND nspname !~ '^(pg_|_timescaledb_|information_schema$)' AND ?::text IN "
+        "('', nspname) "
         "ORDER BY 1, 2",
     [DR_SQL_SQLITE] = "SELECT schema, name FROM pragma_table_list WHERE schema = 'main' AND ? IN "
                       "('', schema) AND type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2",

@@ -39,7 +39,8 @@ static void add_relative(struct sql_reading *r, struct dr_sql_relatives *list,
 
 static void take_partition(struct sql_reading *r, const struct dr_value *v)
 {
-    add_relative(r, sql_table_is_true(&v[3]) ? &r->table->heirs : &r->table->partitions, v);
+    struct dr_sql_table *t = r->table;
+    add_relative(r, sql_table_is_true(&v[3]) && !t->is_partitioned ? &t->heirs : &t->partitions, v);
 }
 
 static void run(struct sql_reading *r, const char *before, const char *quoted, const char *after)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes a table from the catalog. Runs on the thread of the connection. */
 #include <text/sql/table/catalog/postgres_restrictions.sql.h>
+#include <text/sql/table/catalog/timescale_table.sql.h>
 
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
@@ -33,7 +34,18 @@ static void take_table(struct sql_reading *r, const struct dr_value *v)
         r->lacks_parents = !sql_table_is_true(&v[18]);
         r->has_restrictions = t->has_row_security || !r->lacks_partitions || !r->lacks_parents ||
                               sql_table_is_true(&v[19]);
+        r->has_timescale = sql_table_is_true(&v[20]);
     }
+}
+
+/* Its chunks inherit from it, but rows are routed to them as to partitions. */
+static void take_hypertable(struct sql_reading *r, const struct dr_value *v)
+{
+    r->table->is_partitioned = true;
+    r->table->hypertable =
+        (struct dr_sql_hypertable){.time_column = sql_table_text(r, &v[0]),
+                                   .has_compressed_chunks = sql_table_is_true(&v[1]),
+                                   .aggregates = sql_table_text(r, &v[2])};
 }
 
 static void take_restrictions(struct sql_reading *r, const struct dr_value *v)
@@ -60,6 +72,7 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
                  {DR_SQL_PRIVILEGES, sql_table_read_privileges}};
     const struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->table, take_table);
+    sql_table_ask(r, r->has_timescale ? timescale_table_sql : NULL, take_hypertable);
     sql_table_ask(r, r->has_restrictions ? postgres_restrictions_sql : NULL, take_restrictions);
     if (t->has_row_security && t->sight == DR_SEES_ALL) { /* perhaps only while it was empty */
         r->x.is_remembered = false;

@@ -128,7 +128,7 @@ struct dr_sql_trigger {
     bool is_firm;    /* it cannot or must not be kept from firing during a restore */
     bool is_rule;
     bool is_replacing; /* a rule with DO INSTEAD */
-    bool is_ours;      /* drover logs or fences a move with it, so it must fire */
+    bool is_ours;      /* of drover's moves or of TimescaleDB, so it must fire */
 };
 
 /* A partition (a leaf, on any level), or a table that inherits. */
@@ -147,6 +147,12 @@ struct dr_sql_privileges {
     bool may_delete, may_insert;
     bool may_create;        /* a table of this name */
     bool may_miss_triggers; /* MySQL lists them only to a login with the privilege TRIGGER */
+};
+
+struct dr_sql_hypertable {
+    const char *time_column; /* NULL: the table is not a hypertable of TimescaleDB */
+    const char *aggregates;  /* the names of its continuous aggregates, or NULL */
+    bool has_compressed_chunks;
 };
 
 struct dr_sql_table {
@@ -173,12 +179,13 @@ struct dr_sql_table {
     bool is_special; /* a foreign or virtual table, or a sequence */
     bool is_system;  /* it belongs to the server, or to a virtual table */
     bool is_transactional;
-    bool is_partitioned;   /* by PostgreSQL */
+    bool is_partitioned;   /* by PostgreSQL or TimescaleDB */
     bool is_without_rowid; /* SQLite */
     bool is_versioned;     /* MariaDB keeps the history of its rows */
     bool has_row_security; /* for this login */
     bool may_hide_rows;    /* its policies do not plainly let this login read and delete all rows */
     enum dr_sight sight;
+    struct dr_sql_hypertable hypertable;
     bool has_deferrable; /* a key, unique, exclusion or foreign key constraint */
     bool has_deferrable_trigger;
     bool can_check_itself; /* the loader could check what PostgreSQL's own triggers check */

@@ -19,7 +19,7 @@ struct sql_reading {
 
     size_t room, inner_room[4]; /* of the arrays that the running query fills */
     bool lacks_parents, lacks_children, lacks_triggers, lacks_partitions; /* false if not known */
-    bool has_restrictions, has_publications, has_shard_ledger, is_readable;
+    bool has_restrictions, has_publications, has_shard_ledger, has_timescale, is_readable;
     int64_t tables_opened; /* by this session of MariaDB, so far */
 };
 

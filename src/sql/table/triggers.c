@@ -28,10 +28,19 @@ static void add_name(struct sql_reading *r, const char **list, const char *name)
 
 static bool is_ours(const char *name)
 {
-    static const char *const patterns[] = {
-        "drover_capture*",    "drover_fence*",   "drover_log_?_*",   "drover_mirror*",
-        "drover_[cf][iud]_*", "drover_key",      "drover_deletes_*", "drover_updates_*",
-        "drover_writes",      "drover_policies", "drover_mark"};
+    static const char *const patterns[] = {"drover_capture*",
+                                           "drover_fence*",
+                                           "drover_log_?_*",
+                                           "drover_mirror*",
+                                           "drover_[cf][iud]_*",
+                                           "drover_key",
+                                           "drover_deletes_*",
+                                           "drover_updates_*",
+                                           "drover_writes",
+                                           "drover_policies",
+                                           "drover_mark",
+                                           "ts_insert_blocker",
+                                           "ts_cagg_invalidation_trigger"};
     for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++) {
         if (fnmatch(patterns[i], name, 0) == 0) {
             return true;

@@ -16,4 +16,5 @@ FROM policy
 HAVING (bool_or(permits AND qual = 'true') AND bool_and(permits OR qual = 'true')) IS NOT TRUE
    AND (SELECT CASE WHEN row_security_active(t.oid)
                     THEN /*probe*/pg_relation_size(t.oid)/*else 1*/ > 0
+                         OR EXISTS (SELECT FROM pg_inherits WHERE inhparent = t.oid AND /*probe*/pg_relation_size(inhrelid)/*else 1*/ > 0)
                          OR EXISTS (SELECT FROM pg_partition_tree(t.oid) WHERE /*probe*/pg_relation_size(relid)/*else 1*/ > 0) END FROM t)

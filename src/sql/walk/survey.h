@@ -42,6 +42,7 @@ struct dr_sql_survey {
     bool is_unique;        /* the walk is ordered by a unique key alone */
     bool is_by_key;        /* that key is the table's own, so no write moves a row in the walk */
     bool uses_index;
+    bool needs_no_key;    /* to delete quickly: the time of a hypertable's row leads to it */
     bool serves;          /* an index narrows what the expression selects */
     const char *cascades; /* "a (on delete cascade), b (on delete set null)", or NULL */
     bool may_cascade;     /* a cascade cannot be ruled out, so `references` is empty */

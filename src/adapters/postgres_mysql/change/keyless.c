@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tables without a key: the whole row is its identity, and rows are deleted one at a time.
+ * PostgreSQL first tries a whole batch by the positions at which it was read.
  *
  * Identical rows ("twins") may be spread over several batches. An archived row therefore ends with
  * the number of its twins outside the batch, if it has any. Otherwise a rollback would take those
@@ -15,7 +16,7 @@
 enum { AHEAD_ROWS_MAX = 500000, AHEAD_BYTES_MAX = 48 * 1024 * 1024, UNLOCKED_TRIES_MAX = 8 };
 
 struct sql_store_ahead {
-    struct dr_batch *rows; /* a row is its key; the value is PostgreSQL's ctid */
+    struct dr_batch *rows; /* a row is its key; the value is PostgreSQL's tableoid and ctid */
     int64_t *later;        /* how many twins of each row come after it */
     uint64_t from, upto;   /* the rows that were handed out last */
     uint64_t token;        /* of the scan that may go on with these rows */
@@ -104,14 +105,29 @@ static void add_same_row(struct dr_sql_script *q, const struct sql_store_table *
         }
         sql_store_add_and(q, is_first);
         add_same_value(q, c, &row[c->archived_at]);
-        if (is_searchable(t, i)) {
+        if (c == t->time || is_searchable(t, i)) {
             sql_store_add_and(q, is_first);
             sql_store_add_equal(q, c, &row[c->archived_at]);
         }
     }
 }
 
-/* `position` is a ctid at which the row was seen, or NULL. */
+/* The length of the tableoid in a position such as 16384(0,1). */
+static size_t oid_length(const struct dr_item *position)
+{
+    const char *text = (const char *)position->value;
+    return (size_t)((const char *)memchr(text, '(', position->value_len) - text);
+}
+
+static struct dr_value ctid_of(const struct dr_item *position)
+{
+    const size_t skipped = oid_length(position);
+    return (struct dr_value){.type = DR_V_TEXT,
+                             .data = (const char *)position->value + skipped,
+                             .len = position->value_len - skipped};
+}
+
+/* `position` is where the row was seen, or NULL. */
 static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value *row,
                                const struct dr_item *position, uint64_t *affected_out,
                                struct dr_err *err)
@@ -123,14 +139,18 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
     if (c->store->is_pg) { /* without a lock, only xmin reveals an update that it has waited for */
         const char *version =
             c->table->skips_locks ? "tableoid, ctid, xmin::text" : "tableoid, ctid";
-        dr_str_addf(&q.text, " WHERE (%s) = (SELECT %s FROM %s", version, version, from);
+        dr_str_add(&q.text, " WHERE ");
+        if (c->table->time != NULL) {
+            sql_store_add_equal(&q, c->table->time, &row[c->table->time->archived_at]);
+            dr_str_add(&q.text, " AND ");
+        }
+        dr_str_addf(&q.text, "(%s) = (SELECT %s FROM %s", version, version, from);
     }
     if (position != NULL) {
         sql_store_add_and(&q, &is_first);
         dr_str_add(&q.text, "ctid = ?::tid");
-        dr_sql_bind(&q, &(struct dr_value){.type = DR_V_TEXT,
-                                           .data = position->value,
-                                           .len = position->value_len});
+        const struct dr_value ctid = ctid_of(position);
+        dr_sql_bind(&q, &ctid);
     }
     add_same_row(&q, c->table, row, &is_first);
     /* The row is compared as text in UTC. It equals a selected row in every column, so an
@@ -177,6 +197,98 @@ static enum dr_code count_identical(struct sql_store_change *c, const struct dr_
     return q.rc;
 }
 
+/* Narrows a statement on a hypertable to the times of the batch. */
+static void add_batch_times(struct dr_sql_script *q, const struct sql_store_change *c)
+{
+    struct sql_store_times times = {0};
+    struct dr_value *row = make_row(c);
+    for (uint64_t i = 0; c->table->time != NULL && i < c->batch->count; i++) {
+        if (decode_row(c, &c->batch->item[i], row, &(struct dr_err){0}) != DR_OK) {
+            return;
+        }
+        sql_store_times_add(&times, &row[c->table->time->archived_at]);
+    }
+    sql_store_add_times(q, c->table, &times, &(bool){false});
+}
+
+/* False if a row of the batch has no known position. The length of the lists is hidden from the
+ * planner, which would otherwise read a whole table instead. */
+static bool add_positions(struct dr_sql_script *q, const struct sql_store_change *c)
+{
+    DR_AUTO(str) struct dr_str ctids = {0};
+    DR_AUTO(str) struct dr_str positions = {0};
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        const struct dr_item *seen = find_ahead(c, i);
+        if (seen == NULL) {
+            return false;
+        }
+        const struct dr_value ctid = ctid_of(seen);
+        dr_str_addn(&ctids, " ", i > 0);
+        dr_str_addn(&ctids, ctid.data, ctid.len);
+        dr_str_addn(&positions, " ", i > 0);
+        dr_str_addn(&positions, (const char *)seen->value, seen->value_len);
+    }
+    dr_str_add(&q->text,
+               " WHERE ctid = ANY ((SELECT string_to_array(?::text, ' ')::tid[])::tid[])");
+    dr_sql_bind_text(q, dr_sql_keep(q, &ctids));
+    if (c->table->is_partitioned) {
+        dr_str_add(&q->text, " AND (tableoid::text || ctid::text IN (SELECT "
+                             "unnest((SELECT string_to_array(?::text, ' '))))) IS TRUE");
+        dr_sql_bind_text(q, dr_sql_keep(q, &positions));
+    }
+    return true;
+}
+
+struct deletion {
+    struct dr_set awaited; /* how many times the batch has each row that has not come yet */
+    struct dr_str text;
+    uint64_t matched;
+};
+
+static enum dr_code match_deleted(void *arg, const struct dr_value *value, uint32_t count,
+                                  struct dr_err *err)
+{
+    struct deletion *d = arg;
+    dr_str_clear(&d->text);
+    dr_values_encode(value, count, &d->text);
+    if (dr_set_get(&d->awaited, d->text.data, d->text.len) > 0) {
+        --*dr_set_put(&d->awaited, d->text.data, d->text.len);
+        d->matched++;
+    }
+    return DR_OK;
+}
+
+/* Another row may have taken a position since it was read. So the statement stands only if it
+ * has deleted exactly the rows of the batch. It gives up on a row that is in use. */
+static enum dr_code delete_by_positions(struct sql_store_change *c, bool *is_done_out,
+                                        struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
+    if (!add_positions(&q, c)) {
+        return DR_OK;
+    }
+    add_batch_times(&q, c);
+    if (c->walk.spec.zone == NULL) { /* as in delete_one */
+        sql_store_add_selection(&q, &c->walk, &(bool){false});
+    }
+    dr_str_add(&q.text, " RETURNING ");
+    sql_store_add_archived(&q, c->table);
+    DR_TRY(dr_sql_command(&q, "SAVEPOINT drover_batch"));
+    DR_TRY(dr_sql_limit_lock_waits(q.db, SQL_STORE_PATIENT_MS, err));
+    struct deletion d = {0};
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        ++*dr_set_put(&d.awaited, c->batch->item[i].key, c->batch->item[i].key_len);
+    }
+    dr_sql_send(&q, match_deleted, &d);
+    *is_done_out = dr_sql_ok(&q) && q.count == c->batch->count && d.matched == q.count;
+    dr_set_fini(&d.awaited);
+    dr_str_fini(&d.text);
+    dr_sql_ignore_error(&q, DR_BUSY);
+    dr_sql_command(&q, *is_done_out ? NULL : "ROLLBACK TO drover_batch");
+    return dr_sql_command(&q, "RELEASE drover_batch");
+}
+
 enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err)
 {
     struct sql_store_change *c = change;
@@ -185,11 +297,15 @@ enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err)
         return sql_store_mask_keyless(c, err);
     }
     struct dr_value *row = make_row(c);
+    bool are_all_deleted = false;
+    if (c->store->is_pg && c->batch->count > 1 && !c->table->described->has_foreign_partition) {
+        DR_TRY(delete_by_positions(c, &are_all_deleted, err));
+    }
     for (uint64_t i = 0; i < c->batch->count; i++) {
         const struct dr_item *position = c->store->is_pg ? find_ahead(c, i) : NULL;
-        uint64_t affected = 0;
+        uint64_t affected = are_all_deleted;
         DR_TRY(decode_row(c, &c->batch->item[i], row, err));
-        if (position != NULL) {
+        if (affected == 0 && position != NULL) {
             DR_TRY(delete_one(c, row, position, &affected, err));
         }
         if (affected == 0) {
@@ -239,9 +355,10 @@ static void add_select(struct dr_sql_script *q, const struct sql_store_walk *w)
     bool is_first = true;
     dr_str_add(&q->text, "SELECT ");
     sql_store_add_archived(q, w->table);
-    dr_str_add(&q->text, q->is_pg ? ", ctid AS drover_ctid" : "");
+    dr_str_add(&q->text, q->is_pg ? ", tableoid::text || ctid::text AS drover_position" : "");
     sql_store_add_from(q, w);
     sql_store_add_selection(q, w, &is_first);
+    dr_str_add(&q->text, is_first ? " WHERE TRUE" : "");
 }
 
 static enum dr_code take_ahead(void *arg, const struct dr_value *value, uint32_t count,
@@ -282,6 +399,7 @@ static enum dr_code count_twins(struct dr_sql_script *q, struct reading *r)
     sql_store_change_sort(&r->change, a->rows);
     if (!a->rows->is_end) {
         add_select(q, r->walk);
+        add_batch_times(q, c);
         DR_TRY(dr_sql_send(q, count_twin, r));
     }
     for (uint64_t i = 0, first = 0; a->rows->is_end && i < a->rows->count; i++) {
@@ -304,7 +422,7 @@ static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk 
     const uint64_t rows_max = is_brief ? budget->items_max : AHEAD_ROWS_MAX;
     sql_store_forget_lists(s);
     struct sql_store_ahead *a = s->ahead = dr_calloc(1, sizeof *a);
-    struct reading r = {.walk = w, .ahead = a};
+    struct reading r = {.change.table = w->table, .walk = w, .ahead = a};
     DR_TRY(dr_batch_create(&a->rows, err));
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     add_select(&q, w);

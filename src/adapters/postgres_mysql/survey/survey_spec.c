@@ -516,7 +516,7 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     }
     DR_TRY(is_key_best || other.listing == NULL ? DR_OK : list_by(f, other.listing, err));
     DR_TRY(forbid_sorting(s, f, c->rows_matched, err));
-    if (!f->explained.uses_index && !f->serves) {
+    if (!f->explained.uses_index && !f->serves && w->table->time == NULL) {
         dr_warn(f->warnings, DR_WARN_SLOW,
                 "the statement does not follow an index: each batch would read or "
                 "sort the whole table");
@@ -592,6 +592,8 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
         s->clients.read_at == 0) {
         DR_TRY(sql_store_read_clients(s, &(struct dr_health){0}, err));
     }
+    DR_TRY(sql_store_survey_hypertable(s, &f->walk, f->warnings, err));
+    survey->sql->needs_no_key = f->walk.table->time != NULL;
     const enum dr_code rc = survey_walk(s, f, a, c, err);
     hint_at_quotes(rc, spec.written, err);
     DR_TRY(rc);

@@ -44,9 +44,14 @@ static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct
     return DR_OK;
 }
 
+static bool lacks_key(const struct dr_plan *p, const struct dr_sql_survey *f)
+{
+    return f->key == NULL && (!f->needs_no_key || p->request->mask != NULL);
+}
+
 static enum dr_code guard_key(struct dr_plan *p, const struct dr_sql_survey *f, struct dr_err *err)
 {
-    if (f->key == NULL && !wants(p)->allow_no_key) {
+    if (lacks_key(p, f) && !wants(p)->allow_no_key) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_NO_KEY, err,
             "%s: no usable key: no primary key and no unique index over columns that "
@@ -163,9 +168,10 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
                                     struct dr_err *err)
 {
     bool is_many = dr_sql_is_many(c->rows_matched, c->rows_total);
-    const char *walk = f->key == NULL ? "without a key, row by row"
-                                      : dr_plan_text(p, "by the %skey (%s)",
-                                                     f->is_unique ? "unique " : "", f->key);
+    const char *walk = lacks_key(p, f)  ? "without a key, row by row"
+                       : f->key == NULL ? "chunk by chunk"
+                                        : dr_plan_text(p, "by the %skey (%s)",
+                                                       f->is_unique ? "unique " : "", f->key);
     if (f->key_index != NULL) {
         walk = dr_plan_text(p, "%s, index %s", walk, f->key_index);
     }
@@ -297,14 +303,14 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
         DR_TRY(guard_plan(p, c, f, err));
         DR_TRY(choose_strategy(p, c, f, w, err));
     }
-    if (f->key == NULL) {
+    if (lacks_key(p, f)) {
         dr_warn(w->part.warnings, p->request->mask != NULL ? DR_WARN_INCOMPLETE_UNDO : DR_WARN_SLOW,
                 "%s",
                 p->request->mask != NULL
                     ? "without a key: rows are masked one at a time, and a rollback finds "
                       "only those that have not changed since"
-                : f->serves ? "without a key: rows are deleted one at a time"
-                            : "without a key: rows are deleted one at a time, and each "
+                : f->serves ? "without a key: rows may have to be deleted one at a time"
+                            : "without a key: rows may have to be deleted one at a time, and each "
                               "deletion may read the whole table");
     }
     if (f->advice != NULL && p->request->mask == NULL) {

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- The foreign keys that refer to a table or to its partitions, without the copies that the server makes for partitions.
+-- The foreign keys that refer to a table or to its partitions, without the copies that the server makes for partitions and chunks.
 -- A key that is declared on one partition of a child is also listed for those of its siblings that have none.
 WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid),
 tree AS (SELECT oid FROM t UNION SELECT relid::oid FROM t, pg_partition_tree(t.oid)),
@@ -8,6 +8,7 @@ declared AS (
            ARRAY(SELECT attname FROM unnest(conkey) WITH ORDINALITY u(number, place), pg_attribute
                  WHERE attrelid = conrelid AND attnum = number ORDER BY place) AS names
     FROM pg_constraint f WHERE contype = 'f' AND confrelid = ANY (ARRAY(SELECT oid FROM tree))
+      AND connamespace IS DISTINCT FROM to_regnamespace('_timescaledb_internal')
       AND (conparentid = 0 OR (SELECT confrelid FROM pg_constraint WHERE oid = f.conparentid) NOT IN (SELECT oid FROM tree))),
 listed AS (
     SELECT oid AS key, conrelid AS child FROM declared

@@ -7,5 +7,7 @@ SELECT sum(/*probe*/pg_catalog.pg_total_relation_size(c.oid)/*else greatest(c.re
                      ELSE pg_catalog.has_table_privilege(c.oid, 'MAINTAIN') END)::int
 FROM (SELECT pg_catalog.to_regclass(format('%I.%I', ?::text, ?::text)) AS oid) t
 JOIN pg_catalog.pg_class c ON c.oid = ANY (ARRAY(
-    SELECT t.oid::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree(t.oid)))
+    SELECT t.oid::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree(t.oid)
+    UNION SELECT inhrelid FROM pg_inherits JOIN pg_class k ON k.oid = inhrelid
+    WHERE inhparent = t.oid AND k.relnamespace = to_regnamespace('_timescaledb_internal')))
 JOIN pg_catalog.pg_database d ON d.datname = current_database()

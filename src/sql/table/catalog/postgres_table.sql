@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- The constants are right unless postgres_restrictions.sql has to be asked, which takes long to plan.
 SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v', 'm'),
-       c.relnamespace::regnamespace::text ~ '^(pg_|information_schema$)'
+       c.relnamespace::regnamespace::text ~ '^(pg_|information_schema$|_timescaledb_c)'
            OR EXISTS (SELECT FROM pg_attribute WHERE attname = 'token_floor' AND attrelid = ( -- drover's shared state
                       SELECT oid FROM pg_class s WHERE s.relname = 'shared_state' AND s.relnamespace = c.relnamespace)),
        true, c.relkind = 'p', false, row_security_active(c.oid), false, getdatabaseencoding()::text, false, false, true, false,
@@ -11,5 +11,6 @@ SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v'
        c.relhassubclass, c.relhastriggers OR c.relhasrules,
        EXISTS (SELECT FROM pg_constraint WHERE confrelid = c.oid),
        EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f'),
-       EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND condeferrable)
+       EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND condeferrable),
+       EXISTS (SELECT FROM pg_namespace WHERE nspname = 'timescaledb_information')
 FROM pg_class c WHERE c.oid = to_regclass(format('%I.%I', ?::text, ?::text))

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What TimescaleDB's hypertables need beyond a partitioned table. Runs on the store's thread.
+ *
+ * The server leaves out a chunk only if constants rule it out. A statement that names rows by a
+ * list therefore also names the span of their times. Otherwise it would search and lock every
+ * chunk, and fail on a compressed one. */
+#include <string.h>
+
+#include "adapters/postgres_mysql/sql_private.h"
+#include "data/warning.h"
+
+/* Times are read in UTC, so those of the years 1 to 9999 sort like their texts. */
+static bool is_ordered(const struct dr_value *v)
+{
+    const char *text = v->data;
+    return v->type == DR_V_INT || (v->type == DR_V_TEXT && v->len >= strlen("2000-01-01") &&
+                                   text[4] == '-' && text[v->len - 1] != 'C');
+}
+
+static bool is_before(const struct dr_value *a, const struct dr_value *b)
+{
+    if (a->type == DR_V_INT) {
+        return a->i < b->i;
+    }
+    const int order = memcmp(a->data, b->data, a->len < b->len ? a->len : b->len);
+    return order != 0 ? order < 0 : a->len < b->len;
+}
+
+void sql_store_times_add(struct sql_store_times *times, const struct dr_value *v)
+{
+    if (!is_ordered(v)) {
+        times->has_unordered = true;
+    } else if (times->count++ == 0) {
+        times->first = times->last = *v;
+    } else if (is_before(v, &times->first)) {
+        times->first = *v;
+    } else if (is_before(&times->last, v)) {
+        times->last = *v;
+    }
+}
+
+void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *t,
+                         const struct sql_store_times *times, bool *is_first)
+{
+    if (times->count > 0 && !times->has_unordered) {
+        sql_store_add_and(q, is_first);
+        dr_str_addf(&q->text, "%s BETWEEN %s AND %s", t->time->quoted, t->time->param,
+                    t->time->param);
+        dr_sql_bind(q, &times->first);
+        dr_sql_bind(q, &times->last);
+    }
+}
+
+enum dr_code sql_store_survey_hypertable(struct sql_store *s, const struct sql_store_walk *w,
+                                         struct dr_warnings *warnings, struct dr_err *err)
+{
+    const struct dr_sql_hypertable *hypertable = &w->table->described->hypertable;
+    if (hypertable->aggregates != NULL) {
+        dr_warn(warnings, DR_WARN_AFFECTS_APPLICATION,
+                "a refresh of the purged times also takes their rows out of the continuous "
+                "aggregates (%s); to keep those, purge only what is older than the refresh window",
+                hypertable->aggregates);
+    }
+    if (!hypertable->has_compressed_chunks) {
+        return DR_OK;
+    }
+    /* Compressed rows have no position. The server objects unless it can rule all of them out. */
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
+    dr_str_addf(&q.text, "SELECT ctid::text FROM %s", w->table->from);
+    sql_store_add_choice(&q, w, &(bool){true});
+    (void)dr_sql_query(&q, " LIMIT 0");
+    return q.rc;
+}
