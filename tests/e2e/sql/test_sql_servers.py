@@ -175,6 +175,17 @@ def a_login_without_update_loses_no_write_between_comparing_and_deleting(db):
 
 
 @case("postgres")
+def only_archived_rows_go_when_keyless_rows_change_their_positions(db):
+    db.fill("moved", "id int", "n", 60)
+    with stopped(db, "erase.archived@1", *db.job("moved", "id <= 50"), "--allow-no-key", "--batch-max", "10"):
+        db.sql("CREATE INDEX mixed ON moved ((id > 50), id DESC); CLUSTER moved USING mixed;")
+        whole = db.rows("moved")
+    assert len(db.rows("moved")) == 10
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("moved") == whole
+
+
+@case("postgres")
 def a_login_without_update_spares_a_keyless_row_that_it_has_waited_for(db):
     db.fill("awaited", "id int", "n", 20)
     job = *db.job("awaited", "id <= 10", narrow_login(db, "awaited")), "--allow-no-key"

@@ -59,13 +59,13 @@ def old_rows_go_and_come_back(site):
     for key in KEYS:
         site.make(key)
         site.there_and_back("metrics", OLD)
+        site.sql("INSERT INTO metrics VALUES ('0044-03-15 BC', 3), ('0001-06-01', 3), ('12020-01-01', 3)")
         site.there_and_back("metrics", "device = 3")
 
 
 @case("postgres")
 def an_age_needs_no_consent_and_dropped_chunks_are_made_again(site):
     site.make()
-    site.sql("INSERT INTO metrics VALUES ('0044-03-15 BC', 1), ('0001-06-01', 1)")
     old = site.rows("metrics")
     site.sql("INSERT INTO metrics VALUES (now(), 1)")
     site.drover("sql", "purge", "--url", site.url, "--table", "metrics", "--older-than", "90d", "--field", "time",

@@ -478,6 +478,11 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     }
     DR_TRY(read_ends(s, f, err));
     DR_TRY(explain_both(s, f, err));
+    if (w->index == NULL && w->table->time != NULL && w->spec.where != NULL &&
+        dr_sql_has_name(w->spec.where, w->table->time->name)) {
+        f->serves = true; /* the server reads only the chunks of those times */
+        return count_rows(s, f, NULL, c, err);
+    }
     if (f->moment != NULL && w->index != NULL) {
         DR_TRY(find_serving(s, w, is_key_given, &other, err));
     }
@@ -516,7 +521,7 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     }
     DR_TRY(is_key_best || other.listing == NULL ? DR_OK : list_by(f, other.listing, err));
     DR_TRY(forbid_sorting(s, f, c->rows_matched, err));
-    if (!f->explained.uses_index && !f->serves && w->table->time == NULL) {
+    if (!f->explained.uses_index && !f->serves) {
         dr_warn(f->warnings, DR_WARN_SLOW,
                 "the statement does not follow an index: each batch would read or "
                 "sort the whole table");
