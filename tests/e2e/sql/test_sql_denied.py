@@ -20,18 +20,20 @@ from sql_site import Site
 from harness import INNODB, IS_LONG, case, run_cases, run_drover, scratch_folder, skip_suite_if, start_over
 import wide_site
 
-JOBS = {"purge": ("purge",), "state": ("purge",), "children": ("purge", "--with-children"),
+# The first is slow enough for a reading of health between its batches.
+JOBS = {"purge": ("purge", "--rate", "12"), "state": ("purge",), "children": ("purge", "--with-children"),
         "update": ("update", "--set", "n = n + 1")}
 # These describe the schema, the login or the meaning of a condition.
 NEEDED = re.compile(r"pg_get_\w+|pg_partition_\w+|pg_has_role|pg_settings|pg_roles|"
                     r"information_schema\.(?!innodb|\w+_status)\w+")
-# The shared state's lock, its version, and how it notices a restart or a failover.
-NEEDED_BY_STATE = {"pg_advisory_xact_lock", "pg_tables", "txid_current_if_assigned", "pg_postmaster_start_time"}
+# Locks, and how the shared state finds its tables and notices a change, a restart or a failover.
+NEEDED_BY = {"children": {"pg_advisory_xact_lock"},
+             "state": {"pg_advisory_xact_lock", "pg_tables", "txid_current_if_assigned", "pg_postmaster_start_time"}}
 numbers = itertools.count()
 
 
 def is_needed(name, job):
-    return NEEDED.fullmatch(name) or (job == "state" and name in NEEDED_BY_STATE)
+    return NEEDED.fullmatch(name) or name in NEEDED_BY.get(job, ())
 
 
 class Trial:
@@ -104,7 +106,7 @@ class Trial:
 
 def run_trials(db, trials, restarts=True):
     """Returns their faults."""
-    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
         list(pool.map(Trial.change, trials))
         if restarts:
             db.tell("halt")
@@ -139,7 +141,8 @@ def jobs_work_without_all_optional_functions(db):
     names = discover(db)
     pairs = itertools.product(JOBS, WAYS) if IS_LONG else zip(JOBS, itertools.cycle(WAYS))
     trials = [without(db, job, names, way) for job, way in pairs]
-    needy = [Trial(db, ["pg_settings"], jobs=["purge"]), Trial(db, ["pg_postmaster_start_time"], jobs=["state"])]
+    needy = [Trial(db, ["pg_settings"], jobs=["purge"]), Trial(db, ["pg_postmaster_start_time"], jobs=["state"]),
+             Trial(db, ["pg_advisory_xact_lock"], jobs=["children"])]
     faults = run_trials(db, trials + needy)
     assert not faults, faults
     assert all(trial.has_warned for trial in trials), [(trial.jobs, trial.has_warned) for trial in trials]

@@ -80,6 +80,16 @@ def a_reader_is_refused_but_may_be_named_as_a_replica(db):
         db.there_and_back("t", "id <= 10", "--replica", reader.url)
 
 
+@case("postgres", "mariadb")
+def a_replica_that_hides_its_lag_is_a_warning(db):
+    db.fill("t", COLUMNS, "n, n", 100)
+    if db.kind == "postgres":
+        deny(db, WAL)
+    else:
+        db.admin("REVOKE SLAVE MONITOR ON *.* FROM drover;")
+    assert "grant" in db.purge("t", "id <= 10", "--replica", db.url)
+
+
 class Demoting(Renamer):
     """From the first COMMIT on, the open connections lead to a reader, and new ones to the writer."""
 

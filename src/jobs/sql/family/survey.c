@@ -371,6 +371,9 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
     db->commits_nothing = true;
     db->holds = dr_store_legal_holds(store);
     db->is_dry_run = request->is_dry_run;
+    if (db->x.is_pg && !request->irreversible) { /* a rollback needs it; NULL locks nothing */
+        dr_sql_count(&db->x, "SELECT pg_advisory_xact_lock((SELECT NULL::bigint))");
+    }
     r.model = create_model(db, request, job);
     if (r.model != NULL && family_ok(db)) {
         family_slices_fix(r.model, request, job, s->collection);
