@@ -22,6 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 import paths  # noqa: F401
 from client_lib import reserve_port
 from daemons_site import Machine, Site, url_at
+from denials import deny
 from frozen import freeze
 from tcp_proxy import Rule
 from s3_client import why_no_bucket
@@ -273,6 +274,21 @@ def a_failover_gives_out_nothing_twice(site):
         run(machine, "pause", 1, code=UNREACHABLE)
     finally:
         site.administer("SET default_transaction_read_only = off; ALTER DATABASE drover RESET ALL;")
+
+
+@case(long=("postgres",))
+def a_failover_is_noticed_without_wal_functions(site):
+    deny(site.state, ["pg_current_wal_lsn", "pg_last_wal_replay_lsn", "pg_control_system"], "raises")
+    machine = Machine(site, has_key=False)
+    make_table(site, "t")
+    submit(machine, "t")
+    site.copy_state()
+    submit(machine, "t")
+    lost = site.number("SELECT max(op_id) FROM steps")
+    site.fail_over()
+    machine.env["DROVER_STATE"] = site.state.url
+    make_table(site, "u")
+    assert machine.drover(*purge("u"))["id"] > lost
 
 
 @case("postgres", long=(POOL,))

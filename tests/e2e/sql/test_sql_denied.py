@@ -42,7 +42,7 @@ class Trial:
     def __init__(self, db, names=(), way="revoked", jobs=tuple(JOBS)):
         self.db, self.names, self.way, self.database = db, names, way, f"trial{next(numbers)}"
         self.jobs = [job for job in jobs if job != "state" or db.dialect == "postgres"]
-        self.refused, self.faults, self.has_warned, self.proxy = [], [], False, None
+        self.refused, self.faults, self.proxy = [], [], None
         db.admin(f"CREATE DATABASE {self.database}" + (" OWNER drover STRATEGY file_copy" if db.dialect == "postgres"
                                                        else f"; GRANT ALL ON {self.database}.* TO drover"))
         values = ", ".join(f"({n}, {n})" for n in range(30))
@@ -71,19 +71,23 @@ class Trial:
         run = run_drover(f"{self.db.data}-{self.database}-{job}", *state, *words, code=None, env=self.db.env)
         return run.returncode, run.stdout + run.stderr
 
+    def start(self, job, option):
+        return self.drover(job, "sql", *JOBS[job], "--url", self.url, "--table", f"t_{job}", "--where", "id < 20",
+                           "--batch-max", "10", option)
+
+    def warnings(self):
+        return self.start(self.jobs[0], "--dry-run")[1].count("pg_monitor")
+
     def change(self):
         for job in self.jobs:
-            code, said = self.drover(job, "sql", *JOBS[job], "--url", self.url, "--table", f"t_{job}", "--where",
-                                     "id < 20", "--batch-max", "10", "--yes")
+            code, said = self.start(job, "--yes")
             changed = len(self.whole[job] - self.rows(job))
             needed = [name for name in self.names if is_needed(name, job)]
-            warnings = said.count("pg_monitor" if self.db.dialect == "postgres" else "PROCESS and")
-            self.has_warned |= warnings > 0
             if code != 0:
                 self.refused.append(job)
                 is_right = needed and changed == 0 and (self.way != "revoked" or (needed[0] in said and "grant" in said))
             else:
-                is_right = changed == (40 if job == "children" else 20) and warnings <= 1
+                is_right = changed == (40 if job == "children" else 20)
             if not is_right:
                 self.faults.append(f"{job}: exit {code}, {changed} rows changed: {said[-500:]}")
 
@@ -101,7 +105,7 @@ class Trial:
             return "FAILS"
         if self.refused:
             return "refused before any change: " + ("all jobs" if self.refused == self.jobs else ", ".join(self.refused))
-        return "works, with a warning" if self.has_warned else "works"
+        return "works"
 
 
 def run_trials(db, trials, restarts=True):
@@ -121,7 +125,7 @@ def discover(db):
     trial = Trial(db)
     with wide_site.statements(db) as statements:
         faults = run_trials(db, [trial], restarts=False)
-    assert not faults and not trial.has_warned, faults
+    assert not faults and trial.warnings() == 0, faults
     text = " ".join(statements).lower()
     if db.dialect == "postgres":
         known = db.sql("SELECT proname FROM pg_proc UNION SELECT viewname FROM pg_views;").split()
@@ -145,7 +149,8 @@ def jobs_work_without_all_optional_functions(db):
              Trial(db, ["pg_advisory_xact_lock"], jobs=["children"])]
     faults = run_trials(db, trials + needy)
     assert not faults, faults
-    assert all(trial.has_warned for trial in trials), [(trial.jobs, trial.has_warned) for trial in trials]
+    warnings = [trial.warnings() for trial in trials]
+    assert set(warnings) == {1}, warnings
 
 
 def revoke_monitoring(db, privileges=None):

@@ -13,6 +13,8 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_url.h"
 
+enum { NAMED_REPLICA = 1 << 16 }; /* in `blind`, beside enum sql_store_brake */
+
 /* A name and a number. */
 struct reading {
     const char *name;
@@ -20,8 +22,8 @@ struct reading {
 };
 
 /* No rows if the server refuses the query. */
-static struct dr_sql_rows read_rows(struct sql_store *s, struct dr_sql_script *x,
-                                    enum sql_store_brake brake, const char *sql)
+static struct dr_sql_rows read_rows(struct sql_store *s, struct dr_sql_script *x, unsigned brake,
+                                    const char *sql)
 {
     struct dr_sql_rows rows;
     if (!dr_sql_probe(x, sql, &rows) && dr_sql_ok(x)) {
@@ -31,8 +33,8 @@ static struct dr_sql_rows read_rows(struct sql_store *s, struct dr_sql_script *x
 }
 
 /* The row with the largest number. */
-static struct reading read_vital(struct sql_store *s, struct dr_sql_script *x,
-                                 enum sql_store_brake brake, const char *sql)
+static struct reading read_vital(struct sql_store *s, struct dr_sql_script *x, unsigned brake,
+                                 const char *sql)
 {
     const struct dr_sql_rows rows = read_rows(s, x, brake, sql);
     struct reading worst = {NULL, -1};
@@ -263,7 +265,7 @@ static void read_senders(struct standbys *all, struct dr_sql_script *x)
     " WHERE UPPER(session_id) <> 'MASTER_SESSION_ID' AND /*probe*/(" updated                       \
     " < NOW() - INTERVAL '5' MINUTE) IS NOT TRUE/*else TRUE*/"
 
-static void read_aurora(struct standbys *all, struct dr_sql_script *x)
+static void read_aurora(struct standbys *all, struct dr_sql_script *x, unsigned brake)
 {
     static const char postgres[] =
         READERS("replica_lag_in_msec", "aurora_replica_status()", "last_update_timestamp");
@@ -274,7 +276,7 @@ static void read_aurora(struct standbys *all, struct dr_sql_script *x)
         READERS("replica_lag_in_msec", "mysql.ro_replica_status", "last_updated_timestamp");
     struct dr_sql_rows rows;
     if (x->is_pg || !dr_sql_probe(x, mysql, &rows)) {
-        rows = read_rows(all->store, x, SQL_STORE_BRAKE_LAG, x->is_pg ? postgres : older);
+        rows = read_rows(all->store, x, brake, x->is_pg ? postgres : older);
     }
     for (size_t i = 0; i < rows.count; i++) {
         if (!is_ignored(all->store, rows.at[i])) {
@@ -292,9 +294,9 @@ static enum dr_code ask_replica(struct sql_store_replica *r, struct standbys *al
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(r->db, NULL, err);
     all->lag_s = x.is_pg ? read_standby_lag_s(all, &x) : read_slave_lag_s(&x);
     if (all->lag_s == LAG_HIDDEN && dr_sql_is_aurora(&x)) {
-        read_aurora(all, &x);
+        read_aurora(all, &x, NAMED_REPLICA);
     } else if (all->lag_s == LAG_HIDDEN && dr_sql_ok(&x)) {
-        all->store->blind |= SQL_STORE_BRAKE_LAG;
+        all->store->blind |= NAMED_REPLICA;
     }
     return x.rc;
 }
@@ -337,7 +339,7 @@ enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals 
         read_senders(&all, &x);
     }
     if (is_aurora && !out->is_replica_down) {
-        read_aurora(&all, &x);
+        read_aurora(&all, &x, SQL_STORE_BRAKE_LAG);
     }
     return x.rc;
 }
@@ -358,9 +360,10 @@ enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *ou
 void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings)
 {
     static const struct {
-        enum sql_store_brake brake;
+        unsigned brake;
         const char *text;
     } all[] = {
+        {NAMED_REPLICA, "the lag of a named replica"},
         {SQL_STORE_BRAKE_LAG, "the lag of standbys"},
         {SQL_STORE_BRAKE_HISTORY, "InnoDB's history length"},
         {SQL_STORE_BRAKE_SLOTS, "replication slots"},
@@ -378,8 +381,11 @@ void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings
             dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", all[i].text);
         }
     }
+    /* Whoever names a replica relies on that brake, and must hear of it in an unattended run too.
+     */
+    const bool is_relied_on = (s->blind & NAMED_REPLICA) != 0;
     if (names.len > 0) {
-        dr_warn(warnings, DR_WARN_HEALTH_UNWATCHED,
+        dr_warn(warnings, is_relied_on ? DR_WARN_NOT_CHECKED : DR_WARN_HEALTH_UNWATCHED,
                 "drover cannot see %s; if the server offers that, grant %s", names.data,
                 s->is_pg            ? "pg_monitor"
                 : s->info->is_mysql ? "PROCESS and REPLICATION CLIENT"

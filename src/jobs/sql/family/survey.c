@@ -206,6 +206,16 @@ static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_
     return dr_json_set(job, "moment", json_incref(moment), err);
 }
 
+/* The other warnings of the table's survey are about a purge without children. */
+static void keep_brake_warnings(const struct dr_collection *table, struct dr_warnings *warnings)
+{
+    for (const struct dr_warning *w = dr_warnings_first(table->warnings); w != NULL; w = w->next) {
+        if (w->code == DR_WARN_HEALTH_UNWATCHED || w->code == DR_WARN_NOT_CHECKED) {
+            dr_warn(warnings, w->code, "%s", w->text);
+        }
+    }
+}
+
 static void create_survey(struct dr_survey **out)
 {
     *out = dr_calloc(1, sizeof **out);
@@ -379,6 +389,8 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         family_slices_fix(r.model, request, job, s->collection);
         if (s->collection == NULL) {
             list_hidden(r.model, s);
+        } else {
+            keep_brake_warnings(s->collection, request->warnings);
         }
         family_census_choose(r.model);
         family_census_count(r.model);
