@@ -264,8 +264,8 @@ def a_failover_gives_out_nothing_twice(site):
     closed = Machine(site).gates[0]
     closed.close()
     machine.env["DROVER_STATE"] = site.state.url.replace("@", f"@127.0.0.1:{closed.port},")
-    make_table(site, "t")
-    op = machine.drover(*purge("t"))["id"]
+    make_table(site, "u")
+    op = machine.drover(*purge("u"))["id"]
     first = [site.number(f"SELECT min({column}) FROM steps WHERE op_id = {op}")
              for column in ("op_id", "id", "lease_token")]
     assert all(new > old for new, old in zip(first, given)), (first, given)
