@@ -12,8 +12,8 @@ import sys
 
 import paths  # noqa: F401
 import redis_site
-from harness import (BLOCKED, DROVER, INPUT, STORE, ask, case, run_cases, run_drover, running, same, serving, start_command,
-                     until)
+from harness import (BLOCKED, DROVER, INPUT, STORE, ask, case, run_cases, run_drover, running, same, serving,
+                     start_command, until)
 from ports import reserve_port
 from qdrant_server import make_certificate
 from sql_site import Site
@@ -55,8 +55,8 @@ class Rotating(Site):
 
     @contextlib.contextmanager
     def purging(self, *words, left):
-        with self.log.open("w") as log, running(DROVER, "--data", self.data, "--config", self.config, *words, "--rate", "50",
-                                                "--batch-max", "5", stdout=log, stderr=log) as process:
+        command = DROVER, "--data", self.data, "--config", self.config, *words, "--rate", "50", "--batch-max", "5"
+        with self.log.open("w") as log, running(*command, stdout=log, stderr=log) as process:
             until(lambda: left() < 90 or process.poll() is not None, pause=0.02)
             yield process
 
@@ -104,7 +104,8 @@ def a_redis_run_waits_for_the_new_password(site):
         server.many(("SET", f"k:{n}", n) for n in range(100))
         site.secret.write_text("first")
         site.name(COMMAND, server.url.replace("//", "//purger@"))
-        with site.purging("redis", "purge", "--url", "shop", "--match", "k:*", "--yes", left=lambda: server("DBSIZE")) as process:
+        with site.purging("redis", "purge", "--url", "shop", "--match", "k:*", "--yes",
+                          left=lambda: server("DBSIZE")) as process:
             server.many([("ACL", "SETUSER", "purger", "resetpass", ">" + TOKEN), ("CLIENT", "KILL", "USER", "purger")])
             site.rotate_late(process, TOKEN, "WRONGPASS")
         same(server("DBSIZE"), 0)
@@ -130,7 +131,8 @@ def connections_share_one_run_of_the_command(site):
 @case("postgres")
 def a_plan_fails_at_once_and_shows_no_output(site):
     site.name(COMMAND)
-    for line, code in ("echo QZQZ", STORE), ("echo QZQZ; echo QZQZ >&2; exit 3", INPUT), ("true", INPUT), ("yes QZQZ", INPUT):
+    for line, code in (("echo QZQZ", STORE), ("echo QZQZ; echo QZQZ >&2; exit 3", INPUT), ("true", INPUT),
+                       ("yes QZQZ", INPUT)):
         site.script(line)
         said = site.run(*PURGE, code=code, timeout=25).stderr
         assert "QZQZ" not in said and (code == STORE or "password_command" in said), said
@@ -169,7 +171,8 @@ def a_long_token_reaches_the_cleartext_plugin_over_tls(site):
     site.secret.write_text(token + "\n")
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(60)
-        site.name(COMMAND, f"mysql://app@127.0.0.1:{server.getsockname()[1]}/shop?ssl-mode=VERIFY_IDENTITY&ssl-ca={authority}")
+        site.name(COMMAND, f"mysql://app@127.0.0.1:{server.getsockname()[1]}/shop"
+                           f"?ssl-mode=VERIFY_IDENTITY&ssl-ca={authority}")
         with start_command([DROVER, "--data", site.data, "--config", site.config, "stores", "--connect"]):
             link = server.accept()[0]
             send(link, 0, b"\x0a8.0.35\0" + struct.pack("<I8sxHBHHB10x", 1, b"s" * 8, 0xFFFF, 45, 2, 0x3F, 21)
@@ -184,8 +187,8 @@ def a_long_token_reaches_the_cleartext_plugin_over_tls(site):
 @case("postgres")
 def the_state_takes_a_new_password(site):
     site.config.write_text(json.dumps({"state": {"url": site.plain, **FILE}, "archive": "s3://drover/a"}))
-    aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{reserve_port()}", "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b",
-           "AWS_REGION": "us-east-1"}  # an idle daemon needs no bucket
+    aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{reserve_port()}", "AWS_ACCESS_KEY_ID": "a",
+           "AWS_SECRET_ACCESS_KEY": "b", "AWS_REGION": "us-east-1"}  # an idle daemon needs no bucket
     with site.log.open("w") as log:
         site.admin("CREATE SCHEMA drover_state; CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS"
                    " $$BEGIN RAISE 'frozen_schema'; END$$; ALTER SCHEMA drover_state OWNER TO drover;"

@@ -46,13 +46,15 @@ class Daemon:
         return run_command([DROVER, "--server", self.process.url, *words], variables={"DROVER_TOKEN": OLD}, **how)
 
     def purge(self, store, table, *words, **how):
-        self.drover("sql", "purge", "--url", store, "--table", table, "--where", "id > 0", "--allow-all", "--yes", *words, **how)
+        self.drover("sql", "purge", "--url", store, "--table", table, "--where", "id > 0", "--allow-all", "--yes",
+                    *words, **how)
 
 
 @case("sqlite")
 def a_revoked_token_loses_its_open_stream_even_if_the_configuration_is_wrong(site):
     with Daemon(site).running() as d:
-        with urllib.request.urlopen(urllib.request.Request(d.process.url + "/events", headers={"api-key": OLD})) as stream:
+        request = urllib.request.Request(d.process.url + "/events", headers={"api-key": OLD})
+        with urllib.request.urlopen(request) as stream:
             d.tokens.write_text(f"admin:ann:{NEW}\n")
             d.reload(unknown=1)
             until(lambda: not stream.readline(), 60)
@@ -87,7 +89,8 @@ def a_new_configuration_applies_as_a_whole_and_work_goes_on(site):
 def policies_are_read_again_for_a_new_store(site):
     d = Daemon(site)
     (d.folder / "drover.json").write_text(json.dumps({"stores": {"other": site.url}}))
-    (d.folder / "policies.yaml").write_text('policies: {old: {store: shop, table: t, where: id > 0, schedule: "@weekly"}}')
+    (d.folder / "policies.yaml").write_text(
+        'policies: {old: {store: shop, table: t, where: id > 0, schedule: "@weekly"}}')
     with d.running():
         d.wait_for_log(level="error")
         d.reload(stores={"shop": site.url})
