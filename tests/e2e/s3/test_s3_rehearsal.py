@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan
+# labels: plain='^(?!limited)' long
 """The undo of a purge on MinIO, and on servers that lack a part of S3. Usage: BUILD [NAME...]
 
 A relay in front of MinIO plays those servers. Logins, encryption and Object Lock are MinIO's own."""
@@ -49,7 +49,8 @@ class Relay(BaseHTTPRequestHandler):
             if value is not None:
                 self.send_header(name, value)
         self.end_headers()
-        self.wfile.write(data)
+        if self.command != "HEAD":
+            self.wfile.write(data)
 
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = answer
 

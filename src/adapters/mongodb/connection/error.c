@@ -325,7 +325,7 @@ enum dr_code mongodb_fail_partly(enum dr_code rc, uint64_t erased, struct dr_err
     if (erased == 0 || rc == DR_CORRUPT) {
         return rc;
     }
-    dr_wrap(err, "%llu items were deleted, then", (unsigned long long)erased);
+    dr_wrap(err, "%llu documents were deleted, then", (unsigned long long)erased);
     if (err != NULL) {
         err->code = DR_UNKNOWN;
     }
