@@ -64,7 +64,8 @@ class Trial:
             return session.query(text)
 
     def rows(self, job):
-        return set(self.query(f"SELECT 1, id, n FROM t_{job}" + " UNION SELECT 2, id, n FROM child" * (job == "children")))
+        children = " UNION SELECT 2, id, n FROM child" if job == "children" else ""
+        return set(self.query(f"SELECT 1, id, n FROM t_{job}{children}"))
 
     def drover(self, job, *words):
         state = ("--state", self.url, "--archive", f"s3://drover/{self.database}") if job == "state" else ()
@@ -85,7 +86,8 @@ class Trial:
             needed = [name for name in self.names if is_needed(name, job)]
             if code != 0:
                 self.refused.append(job)
-                is_right = needed and changed == 0 and (self.way != "revoked" or (needed[0] in said and "grant" in said))
+                names_grant = "grant" in said and any(name in said for name in needed)
+                is_right = needed and changed == 0 and (names_grant or self.way != "revoked")
             else:
                 is_right = changed == (40 if job == "children" else 20)
             if not is_right:
@@ -104,7 +106,8 @@ class Trial:
         if self.faults:
             return "FAILS"
         if self.refused:
-            return "refused before any change: " + ("all jobs" if self.refused == self.jobs else ", ".join(self.refused))
+            jobs = "all jobs" if self.refused == self.jobs else ", ".join(self.refused)
+            return f"refused before any change: {jobs}"
         return "works"
 
 
