@@ -250,6 +250,7 @@ static enum dr_code copy_document(const struct document_copy *c, const char *nam
     shift_operation(c, document, "operation");
     shift_operation(c, document, "finishes");
     shift_operation(c, document, "finished_by");
+    shift_operation(c, document, "part_of");
     DR_JSON_EACH (row, json_object_get(document, "repeats")) {
         shift_operation(c, row, "operation");
     }
