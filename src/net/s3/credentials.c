@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "base/instant.h"
 #include "base/json.h"
+#include "base/program.h"
 #include "base/text.h"
 #include "base/words.h"
 #include "net/s3/s3_private.h"
@@ -136,23 +137,25 @@ out:
     return rc;
 }
 
+static enum dr_code keep_json(struct search *s, const char *source, const char *text,
+                              const char *token_key, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *json = NULL;
+    struct dr_err unshown; /* it quotes the text */
+    if (text == NULL || dr_json_parse(source, text, strlen(text), &json, &unshown) != DR_OK) {
+        return dr_fail(err, DR_UNREACHABLE, "the answer of %s is not JSON", source);
+    }
+    return keep(s->found, source, dr_json_get_text(json, "AccessKeyId"),
+                dr_json_get_text(json, "SecretAccessKey"), dr_json_get_text(json, token_key),
+                dr_json_get_text(json, "Expiration"), err);
+}
+
 static enum dr_code fetch_json(struct search *s, const char *source, struct dr_http_request request,
                                struct dr_err *err)
 {
-    char *body = NULL;
-    DR_AUTO(json) json_t *json = NULL;
-    struct dr_err unshown; /* it quotes the text */
+    DR_AUTO(secret) char *body = NULL;
     DR_TRY(fetch(s, source, request, false, &body, err));
-    enum dr_code rc = DR_OK;
-    if (body == NULL || dr_json_parse(source, body, strlen(body), &json, &unshown) != DR_OK) {
-        rc = dr_fail(err, DR_UNREACHABLE, "the answer of %s is not JSON", source);
-    } else {
-        rc = keep(s->found, source, dr_json_get_text(json, "AccessKeyId"),
-                  dr_json_get_text(json, "SecretAccessKey"), dr_json_get_text(json, "Token"),
-                  dr_json_get_text(json, "Expiration"), err);
-    }
-    dr_text_wipe(body);
-    return rc;
+    return keep_json(s, source, body, "Token", err);
 }
 
 static enum dr_code from_variables(struct search *s, struct dr_err *err)
@@ -174,10 +177,11 @@ static enum dr_code refuse_source(const struct search *s, const char *key, struc
     if (s3_setting(&s->profile, NULL, key) == NULL) {
         return DR_OK;
     }
-    return dr_fail(err, DR_DENIED,
-                   "the AWS profile \"%.100s\" uses %s, which drover does not support; set the "
-                   "variables that `aws configure export-credentials --format env` prints",
-                   s->profile.name, key);
+    return dr_fail(
+        err, DR_DENIED,
+        "the AWS profile \"%.100s\" uses %s, which drover does not support; use another "
+        "profile with credential_process = aws configure export-credentials --profile %.100s",
+        s->profile.name, key, s->profile.name);
 }
 
 static enum dr_code assume_role(struct search *s, const struct dr_str *form, struct dr_err *err)
@@ -264,11 +268,26 @@ static enum dr_code from_credentials_file(struct search *s, struct dr_err *err)
     return read_keys(s, false, err);
 }
 
+/* A shell splits the line, as in Amazon's SDKs for Go and Java. */
+static enum dr_code from_process(struct search *s, const char *command, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *words = json_pack("[s, s, s]", "/bin/sh", "-c", command);
+    DR_AUTO(secret) char *output = NULL;
+    const int64_t left_ms = s->deadline - dr_mono_now();
+    const enum dr_code rc =
+        dr_program_run(words, "", left_ms < 1 ? 1 : (uint64_t)left_ms, &output, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "credential_process of the AWS profile \"%.100s\"", s->profile.name);
+        return rc == DR_BUSY ? DR_UNREACHABLE : DR_DENIED;
+    }
+    return keep_json(s, "credential_process", output, "SessionToken", err);
+}
+
 static enum dr_code from_config_file(struct search *s, struct dr_err *err)
 {
     DR_TRY(refuse_source(s, "login_session", err));
-    DR_TRY(refuse_source(s, "credential_process", err));
-    return read_keys(s, true, err);
+    const char *command = s3_setting(&s->profile, NULL, "credential_process");
+    return command != NULL ? from_process(s, command, err) : read_keys(s, true, err);
 }
 
 /* The token may travel in the clear only to this machine, or to the agent of ECS or EKS. */

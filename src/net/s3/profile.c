@@ -29,7 +29,7 @@ static char *trim(char *text)
 static char *unquote(char *text)
 {
     const size_t len = strlen(text);
-    if (len < 2 || strchr("\"'", text[0]) == NULL || text[len - 1] != text[0]) {
+    if (len < 2 || strchr("\"'", text[0]) == NULL || strchr(text + 1, text[0]) != text + len - 1) {
         return text;
     }
     text[len - 1] = '\0';

@@ -18,6 +18,7 @@ import paths  # noqa: F401
 from harness import IS_LONG, check_same, choose, finish, run_command, run_drover, scratch_folder, skip
 
 BOTOCORE = "import botocore.session as s; s.get_session().create_client('s3').get_bucket_versioning(Bucket='b')"
+PRINTED = {"Version": 1, "AccessKeyId": "P", "SecretAccessKey": "secret", "SessionToken": "p"}
 seen: list[str] = []
 
 
@@ -47,6 +48,8 @@ CASES = {
     "old token in a file": ("", "", keys("F") + "aws_security_token=t", "default eu-d-1 F t"),
     "file before a process": ("", "credential_process=false", keys("F"), "default eu-d-1 F"),
     "process before config": ("", keys("C") + "credential_process=false", "", None),
+    "process": ("", keys("C") + f"credential_process='echo' '{json.dumps(PRINTED)}'", "", "default eu-d-1 P p"),
+    "process without JSON": ("", "credential_process=echo no", "", None),
     "sign-on without a role": ("", "sso_start_url=URL", keys("F"), "default eu-d-1 F"),
     "role before a web identity": (WEB, "role_arn=r\nsource_profile=none", "", None),
     "web identity before a file": (WEB, "", keys("F"), "default eu-d-1 W w"),
