@@ -13,7 +13,9 @@
 #include <unistd.h>
 
 #include "base/backoff.h"
+#include "base/text.h"
 #include "base/words.h"
+#include "sql/db/sqldb_url.h"
 #include "sql/reclaim/reclaim_private.h"
 
 enum { VARIABLES_MAX = 96, GRACE_S = 3, ENDING_MS = 10000, OUTPUT_BYTES = 16384 };
@@ -23,8 +25,9 @@ enum { VARIABLES_MAX = 96, GRACE_S = 3, ENDING_MS = 10000, OUTPUT_BYTES = 16384 
 static const char settings[] =
     " -c lock_timeout=1500 -c row_security=off -c idle_in_transaction_session_timeout=0";
 
+/* `password` is an assignment that replaces the login's, or NULL. */
 static void list_variables(struct dr_sql_script *x, const struct dr_str *login,
-                           const char *variable[VARIABLES_MAX])
+                           const char *password, const char *variable[VARIABLES_MAX])
 {
     static const char *const inherited[] = {"PATH", "HOME", "KRB5CCNAME"};
     const char *options = "PGOPTIONS=";
@@ -39,6 +42,8 @@ static void list_variables(struct dr_sql_script *x, const struct dr_str *login,
          at += strlen(login->data + at) + 1) {
         if (dr_starts_with(login->data + at, "PGOPTIONS=")) {
             options = login->data + at;
+        } else if (password != NULL && dr_starts_with(login->data + at, "PGPASSWORD=")) {
+            variable[count++] = password;
         } else {
             variable[count++] = login->data + at;
         }
@@ -129,17 +134,28 @@ static void await(struct dr_sql_script *x, const struct dr_reclaim *r, pid_t pid
     }
 }
 
+/* The connection's password may have expired while other partitions were rebuilt. */
+static char *read_password(struct dr_sql_script *x, const struct dr_reclaim *r)
+{
+    DR_AUTO(sqldb_url) struct dr_sqldb_url url = {0};
+    if (dr_sql_ok(x) && r->url != NULL) {
+        x->rc = dr_sqldb_url_parse(r->url, &url, x->err);
+    }
+    return dr_or_empty(url.password)[0] != '\0' ? dr_asprintf("PGPASSWORD=%s", url.password) : NULL;
+}
+
 const char *reclaim_run_pg_repack(struct dr_sql_script *x, const struct dr_reclaim *r,
                                   const char *const *argument)
 {
     const char *variable[VARIABLES_MAX];
     char output[OUTPUT_BYTES] = "";
     DR_AUTO(str) struct dr_str login = {0};
+    DR_AUTO(secret) char *password = read_password(x, r);
     if (!dr_sql_ok(x)) {
         return "";
     }
     dr_sqldb_export_login(x->db, &login);
-    list_variables(x, &login, variable);
+    list_variables(x, &login, password, variable);
     const int fd = login.len > 0 ? memfd_create("pg_repack", MFD_CLOEXEC) : -1;
     if (fd < 0) {
         dr_sql_fail(x, DR_IO, "pg_repack cannot be given its connection and output");

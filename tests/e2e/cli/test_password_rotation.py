@@ -4,7 +4,9 @@
 """Passwords from files and commands: they may change during a run, in SQL, Redis and the state, and are never kept."""
 import contextlib
 import json
+import os
 import pathlib
+import shutil
 import socket
 import ssl
 import struct
@@ -12,7 +14,7 @@ import sys
 
 import paths  # noqa: F401
 import redis_site
-from harness import (BLOCKED, DROVER, INPUT, STORE, ask, case, run_cases, run_drover, running, same, serving,
+from harness import (BLOCKED, DROVER, INPUT, STORE, Skipped, ask, case, run_cases, run_drover, running, same, serving,
                      start_command, until)
 from ports import reserve_port
 from qdrant_server import make_certificate
@@ -109,6 +111,23 @@ def a_redis_run_waits_for_the_new_password(site):
             server.many([("ACL", "SETUSER", "purger", "resetpass", ">" + TOKEN), ("CLIENT", "KILL", "USER", "purger")])
             site.rotate_late(process, TOKEN, "WRONGPASS")
         same(server("DBSIZE"), 0)
+
+
+@case("postgres")
+def each_run_of_pg_repack_gets_the_current_password(site):
+    """The password changes after each run, as a token expires between two partitions."""
+    if not shutil.which("pg_repack"):
+        raise Skipped("pg_repack is not installed")
+    site.admin("CREATE EXTENSION pg_repack; ALTER ROLE drover SUPERUSER;")
+    site.fill("wide", "id int PRIMARY KEY, body text", f"n, '{'x' * 1800}'", rows=1000)
+    site.script(f"""{shutil.which("pg_repack")} "$@"
+                    psql -Xwqc "ALTER ROLE drover PASSWORD '$$'" && echo $$ >secret""")
+    (site.home / "print").rename(site.home / "pg_repack")
+    site.name(FILE)
+    ending = site.run("sql", "purge", "--url", "shop", "--table", "wide", "--where", "id > 200", "--reclaim", "--yes",
+                      "--json", variables={"PATH": f"{site.home}:{os.environ['PATH']}"})
+    same([result["outcome"] for result in json.loads(ending.stdout)["reclaimed"]], ["rebuilt"], ending.stderr)
+    assert site.secret.read_text() != site.password
 
 
 @case("postgres")
