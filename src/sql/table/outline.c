@@ -4,6 +4,7 @@
 
 #include <ctype.h>
 #include <string.h>
+#include <text/sql/table/catalog/postgres_outline.sql.h>
 
 #include "base/instant.h"
 #include "base/json_build.h"
@@ -127,14 +128,7 @@ static const char *const table_lists[] = {
     [DR_SQL_MARIADB] = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE "
                        "TABLE_SCHEMA = COALESCE(NULLIF(?, ''), DATABASE()) AND TABLE_TYPE IN "
                        "('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 1, 2",
-    [DR_SQL_POSTGRES] =
-        "SELECT nspname::text, relname::text, (relkind = 'm')::int, (NOT relispopulated)::int "
-        "FROM pg_catalog.pg_class c JOIN "
-        "pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'm') AND "
-        "NOT "
-        "relispartition AND nspname !~ '^(pg_|_timescaledb_|information_schema$)' AND ?::text IN "
-        "('', nspname) "
-        "ORDER BY 1, 2",
+    [DR_SQL_POSTGRES] = postgres_outline_sql,
     [DR_SQL_SQLITE] = "SELECT schema, name FROM pragma_table_list WHERE schema = 'main' AND ? IN "
                       "('', schema) AND type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2",
 };

@@ -308,6 +308,19 @@ def materialized_views_and_arrays_are_searched(s):
     assert "user_ids" in s.subject("find", "email=ann@m", code=INPUT)
 
 
+@case("postgres")
+def a_continuous_aggregate_is_searched(s):
+    """Built by hand as TimescaleDB builds it, because Debian's edition has none."""
+    s.sql("""CREATE SCHEMA timed; SET search_path = timed; CREATE TABLE users (id int PRIMARY KEY, email text);
+        INSERT INTO users VALUES (1, 'ann@m'); CREATE SCHEMA _timescaledb_internal;
+        CREATE TABLE _timescaledb_internal._materialized_hypertable_2 AS SELECT email FROM users;
+        CREATE VIEW daily AS TABLE _timescaledb_internal._materialized_hypertable_2;
+        CREATE VIEW ordinary AS TABLE daily;""")
+    s.write_map("\n  users: {store: db, database: timed, find: {email: email}}")
+    facts = s.erase_and_undo(["email=ann@m"], {"timed.users": ""})
+    assert found(facts) == {("daily", "email"): 1}, facts
+
+
 @case("sqlite", "postgres", long=ALL)
 def other_spellings_and_references_are_found(s):
     dashed = "7a1c2a9e-0b7d-4c55-9a31-d2e8f4b6a7aa"
