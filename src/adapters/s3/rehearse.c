@@ -98,7 +98,7 @@ static enum dr_code rehearse(const struct rehearsal *r, struct dr_err *err)
     DR_AUTO(json) json_t *facts = make_facts(example, true);
     DR_AUTO(json) json_t *today = NULL;
     enum dr_code rc = try_copy(r, facts, &today, err);
-    const bool lacks_tags = is_rejection(rc);
+    const bool lacks_tags = is_rejection(rc), ignores_tags = rc == DR_CONFLICT;
     if ((lacks_tags || rc == DR_DENIED) &&
         json_object_size(json_object_get(example, "tags")) == 0) {
         (void)json_object_clear(json_object_get(facts, "tags"));
@@ -115,7 +115,10 @@ static enum dr_code rehearse(const struct rehearsal *r, struct dr_err *err)
         note_limit(r, "has no conditional writes, so a rollback can overwrite an object that is "
                       "written at the same moment");
     }
-    if (lacks_tags) {
+    if (ignores_tags) { /* objects other than the example may have some */
+        dr_warn(r->warnings, DR_WARN_INCOMPLETE_UNDO,
+                "this server ignores the tags of a write, so objects come back without any");
+    } else if (lacks_tags) {
         note_limit(r, "does not store tags with a write, so objects come back without any");
     }
     if (strcmp(storage_class(facts), storage_class(today)) != 0) {

@@ -182,6 +182,13 @@ def a_server_that_loses_tags_is_refused_if_the_objects_have_some(s):
 
 
 @case
+def lost_tags_are_a_warning_if_the_first_object_has_none(s):
+    s.ignored = ["x-amz-tagging"]
+    s.send("DELETE", "a/0", query={"tagging": ""})
+    assert "tags" in s.purge().stderr
+
+
+@case
 def a_full_bucket_can_be_purged(s):
     s.refuse = lambda method, _: method == "PUT" and (400, "XMinioAdminBucketQuotaExceeded")
     same(s.plan(), (False, ["not_checked"]))
