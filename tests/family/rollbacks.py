@@ -222,7 +222,7 @@ def test_a_failover_before_the_check_is_not_certified(site):
                 DROVER_FAULT="family.certified=kill")
     backup.restore()
     site.drover(*GO_ON, code=BLOCKED)
-    assert dict(deleted=0, verified=False).items() <= site.report()["certificate"].items()
+    assert dict(deleted=0, verified=False).items() <= site.report()["certificate"].items(), site.report()
 
 
 @case("postgres")

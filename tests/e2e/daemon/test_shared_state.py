@@ -102,8 +102,9 @@ def check_damage_is_found(site, machine):
     assert any(6 in findings(machine, "damaged_archives") for _ in range(8))
     with unittest.mock.patch.dict(machine.env, AWS_SECRET_ACCESS_KEY="wrong"):
         assert findings(machine, "unreachable_archives") and not findings(machine, "damaged_archives")
-        [alert] = [alert for alert in machine.drover("alerts", "check") if alert["alert"] == "lost_archives"]
-        assert alert["unknown"] and not alert["firing"]
+        alerts = {alert["alert"]: alert for alert in machine.drover("alerts", "check", code=UNHEALTHY)}
+        assert alerts["lost_archives"]["unknown"] and not alerts["lost_archives"]["firing"]
+        assert alerts["unreachable_archives"]["firing"]
     assert findings(machine, "damaged_archives") == [1, 2, 3, 6]
     assert [found["operation"] for found in machine.drover("archive", "list") if found["damaged"]] == [6, 3, 2, 1]
 

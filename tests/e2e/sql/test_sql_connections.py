@@ -325,7 +325,7 @@ def a_replica_needs_no_database_and_its_failure_is_explained(db):
 
     db.admin("CREATE USER watcher " + ("PASSWORD" if db.dialect == "postgres" else "IDENTIFIED BY") + " 'pw';")
     assert ("28P01" if db.dialect == "postgres" else "1045") in warning("watcher:wrong")
-    assert ("not replicating" if db.dialect == "postgres" else "privilege") in warning("watcher:pw")  # wording: cause
+    assert ("not replicating" if db.dialect == "postgres" else "PROCESS") in warning("watcher:pw")  # wording: cause
 
 
 # ---- PgBouncer ----
