@@ -10,6 +10,7 @@
 #include "base/cost.h"
 #include "base/mem.h"
 #include "base/redact.h"
+#include "base/yaml.h"
 #include "management/access/access.h"
 
 enum {
@@ -537,6 +538,7 @@ enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct
 {
     int fd = -1;
     struct dr_api *api = dr_calloc(1, sizeof *api);
+    dr_yaml_expect_requests();
     *out = NULL;
     api->serve = s;
     api->metrics = m;

@@ -31,7 +31,8 @@ static bool must_be_json(const char *name, const char *text)
            (text[0] == '{' && !isalpha((unsigned char)text[1 + strspn(text + 1, " \t\n")]));
 }
 
-static enum dr_code read_text(struct dr_yaml *d, const char *text, bool is_file, struct dr_err *err)
+static enum dr_code read_text(struct dr_yaml *d, const char *text, bool is_trusted,
+                              struct dr_err *err)
 {
     struct dr_err json_err = {0};
     const enum dr_code rc =
@@ -41,16 +42,16 @@ static enum dr_code read_text(struct dr_yaml *d, const char *text, bool is_file,
         return DR_OK;
     }
     return rc != DR_INPUT || must_be_json(d->name, text) ? dr_fail(err, rc, "%s", json_err.msg)
-                                                         : dr_yaml_read(d, text, is_file, err);
+                                                         : dr_yaml_read(d, text, is_trusted, err);
 }
 
-static enum dr_code parse(const char *name, const char *text, bool is_file, struct dr_yaml **out,
+static enum dr_code parse(const char *name, const char *text, bool is_trusted, struct dr_yaml **out,
                           struct dr_err *err)
 {
     struct dr_yaml *d = dr_calloc(1, sizeof *d);
     *out = NULL;
     d->name = dr_strdup(name);
-    const enum dr_code rc = read_text(d, text, is_file, err);
+    const enum dr_code rc = read_text(d, text, is_trusted, err);
     if (rc != DR_OK) {
         dr_yaml_destroy(d);
         return rc;
@@ -59,10 +60,17 @@ static enum dr_code parse(const char *name, const char *text, bool is_file, stru
     return DR_OK;
 }
 
+static _Atomic bool expects_requests;
+
+void dr_yaml_expect_requests(void)
+{
+    expects_requests = true;
+}
+
 enum dr_code dr_yaml_parse(const char *name, const char *text, struct dr_yaml **out,
                            struct dr_err *err)
 {
-    return parse(name, text, false, out, err);
+    return parse(name, text, !expects_requests, out, err);
 }
 
 enum dr_code dr_yaml_load(const char *path, size_t bytes_max, struct dr_yaml **out,

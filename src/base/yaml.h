@@ -20,6 +20,8 @@ DR_MUST enum dr_code dr_yaml_parse(const char *name, const char *text, struct dr
 /* The same for a file of at most `bytes_max`; "-" is standard input. */
 DR_MUST enum dr_code dr_yaml_load(const char *path, size_t bytes_max, struct dr_yaml **out,
                                   struct dr_err *err);
+/* From now on a text may come from a request, so dr_yaml_parse has the limits of base/cost.h. */
+void dr_yaml_expect_requests(void);
 void dr_yaml_destroy(struct dr_yaml *d);
 
 /* Borrowed; json_incref keeps it beyond the document. No two places share a list or an object. */

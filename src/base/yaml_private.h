@@ -36,9 +36,9 @@ static inline json_t *position_create(size_t line, json_t *inside)
  * characters. `buf_bytes` is below 128. */
 const char *dr_json_show(const char *text, char *buf, size_t buf_bytes);
 
-/* yaml_read.c: sets the root and its place. */
-/* A text that is not a file may come from a request, and has the limits of base/cost.h. */
-DR_MUST enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_file,
+/* yaml_read.c: sets the root and its place. A text that is not trusted has the limits of
+ * base/cost.h. */
+DR_MUST enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_trusted,
                                   struct dr_err *err);
 
 /* yaml_fold.c: the scalar `value`, which is written at `source`, with a line end after each SQL

@@ -417,11 +417,11 @@ static uint64_t estimate_cost(const char *text)
     return sum;
 }
 
-enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_file, struct dr_err *err)
+enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_trusted, struct dr_err *err)
 {
     const size_t length = strlen(text);
     const uint64_t limit = dr_cost_limit(length, DR_COST_DENSE);
-    if (!is_file && estimate_cost(text) > limit) {
+    if (!is_trusted && estimate_cost(text) > limit) {
         return dr_fail(err, DR_INPUT, "%s: has too many values for YAML; write it as JSON",
                        d->name);
     }
@@ -431,8 +431,8 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_file, str
     struct reader r = {.name = d->name,
                        .text = whole,
                        .anchors = json_object(),
-                       .alias_bytes_max =
-                           is_file ? DR_YAML_ALIAS_BYTES_MAX : (size_t)(limit / ALIAS_COST_BYTES),
+                       .alias_bytes_max = is_trusted ? DR_YAML_ALIAS_BYTES_MAX
+                                                     : (size_t)(limit / ALIAS_COST_BYTES),
                        .err = err};
     struct node root = {0};
     size_t line = 1;

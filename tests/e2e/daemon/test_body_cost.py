@@ -47,6 +47,15 @@ def costly_shapes_are_refused(site):
 
 
 @case("sqlite")
+def a_map_on_the_command_line_is_not_limited_like_a_body(site):
+    site.fill("t", "id int PRIMARY KEY", "n", 3)
+    path = pathlib.Path(site.folder + "-map.yaml")
+    path.write_text(f"x-a: &a [{'{},' * 300}]\nx-b: [{'*a,' * 300}]\nidentities: [id]\nstores: {{s: '{site.url}'}}\n"
+                    "places: {t: {store: s, find: {id: id}}}")
+    site.drover("subject", "find", "--map", path, "id=1")
+
+
+@case("sqlite")
 def dense_keys_and_points_are_taken(site):
     count = 1000000 if IS_LONG else 120000
     site.fill("t", "a int, b int, PRIMARY KEY (a, b)", "n, n")
