@@ -143,15 +143,21 @@ static enum dr_code identify(const char *url, struct dr_store_identity *out, str
     return rc;
 }
 
-/* Unlike the system identifier, this needs no privilege, and differs in a promoted copy. */
+/* Unlike the system identifier, the time of the start differs in a promoted copy. If a server hides
+ * it, the cautious answer is "the same". */
 static enum dr_code is_same_postgres(const struct survey *x, bool *out, struct dr_err *err)
 {
-    static const char query[] = "SELECT concat(pg_postmaster_start_time(), current_database())";
+    static const char query[] =
+        "SELECT concat(oid, ' ', datname), /*probe*/pg_postmaster_start_time()::text/*else NULL*/ "
+        "FROM pg_database WHERE datname = current_database()";
     DR_AUTO(script) struct dr_sql_script source = dr_sql_script(x->source, x->arena, err);
     DR_AUTO(script) struct dr_sql_script dest = dr_sql_script(x->db, x->arena, err);
-    const char *at_source = dr_sql_string(&source, query);
+    const struct dr_sql_rows a = dr_sql_query(&source, query);
     DR_TRY(source.rc);
-    *out = dr_is_same_text(at_source, dr_sql_string(&dest, query));
+    const struct dr_sql_rows b = dr_sql_query(&dest, query);
+    const char *a_started = dr_sql_cell(&a, 0, 1), *b_started = dr_sql_cell(&b, 0, 1);
+    *out = strcmp(dr_sql_cell(&a, 0, 0), dr_sql_cell(&b, 0, 0)) == 0 &&
+           (a_started[0] == '\0' || b_started[0] == '\0' || strcmp(a_started, b_started) == 0);
     return dest.rc;
 }
 

@@ -22,7 +22,7 @@ import wide_site
 
 # The first is slow enough for a reading of health between its batches.
 JOBS = {"purge": ("purge", "--rate", "12"), "state": ("purge",), "children": ("purge", "--with-children"),
-        "update": ("update", "--set", "n = n + 1")}
+        "update": ("update", "--set", "n = n + 1"), "move": ("purge", "--into", "history")}
 # These describe the schema, the login or the meaning of a condition.
 NEEDED = re.compile(r"pg_get_\w+|pg_partition_\w+|pg_has_role|pg_settings|pg_roles|"
                     r"information_schema\.(?!innodb|\w+_status)\w+")
@@ -48,6 +48,7 @@ class Trial:
         values = ", ".join(f"({n}, {n})" for n in range(30))
         self.query("".join(f"CREATE TABLE t_{job} (id int PRIMARY KEY, n int); INSERT INTO t_{job} VALUES {values};"
                            for job in JOBS) +
+                   "CREATE TABLE history (id int PRIMARY KEY, n int);"
                    "CREATE TABLE child (id int PRIMARY KEY, n int, FOREIGN KEY (n) REFERENCES t_children (id));"
                    f"INSERT INTO child VALUES {values}")
         self.whole = {job: self.rows(job) for job in self.jobs}
@@ -74,7 +75,7 @@ class Trial:
 
     def start(self, job, option):
         return self.drover(job, "sql", *JOBS[job], "--url", self.url, "--table", f"t_{job}", "--where", "id < 20",
-                           "--batch-max", "10", option)
+                           "--batch-max", "10", *["--dest", self.url] * (job == "move"), option)
 
     def warnings(self):
         return self.start(self.jobs[0], "--dry-run")[1].count("pg_monitor")
