@@ -19,7 +19,8 @@ TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
 TIMES = Path("build/test-times.tsv")
 STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
 OTHER_SERVERS = ("mysql", "valkey", "newer")  # each has a script support/on_NAME.sh
-USES_SQL_SERVERS = re.compile(r"e2e/(sql|undo)/|e2e/\w+/test_(legal_holds_sql|subject_shop|shared_state)")
+USES_SQL_SERVERS = re.compile(r"e2e/(sql|undo)/test_(?!sql_timescale|sql_update_archive|rollback\.sh)|"
+                              r"e2e/\w+/test_(legal_holds_sql|subject_shop|shared_state)")
 
 
 @dataclass

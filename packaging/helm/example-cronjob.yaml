@@ -8,7 +8,9 @@ jobs:
   sessions:
     schedule: "30 2 * * *"
     args: [sql, purge, --yes, --idempotency-key, $(JOB_NAME), --url, shop, --table, sessions, --where, expires < now()]
-  alerts: # fails while there is one, and sends it if config.alerts has a webhook
+  # This fails while an alert fires, and sends it if config.alerts has a webhook. An empty volume counts as a lost
+  # state, so start the first purge yourself: kubectl create job first --from=cronjob/drover-sessions
+  alerts:
     schedule: "*/15 * * * *"
     args: [alerts, check]
   rollback: # kubectl create job undo --from=cronjob/drover-rollback

@@ -221,6 +221,8 @@ def test_a_failover_before_the_check_is_not_certified(site):
     site.drover("tenant", "drop", "--store", site.url, "--yes", "--tenant-column", "account=42", code=KILLED,
                 DROVER_FAULT="family.certified=kill")
     backup.restore()
+    if site.dialect == "postgres":  # with a shorter log than at the plan, it would be refused as a copy
+        site.sql("CREATE TABLE later AS SELECT generate_series(1, 50000) AS n")
     site.drover(*GO_ON, code=BLOCKED)
     assert dict(deleted=0, verified=False).items() <= site.report()["certificate"].items(), site.report()
 

@@ -204,10 +204,9 @@ def case(*kinds, long=()):
     def register(function):
         is_asked = IS_LONG or "mysql" in " ".join(NAMES)
         is_spared = not is_asked and "mariadb" in kinds and zlib.crc32(function.__name__.encode()) % 3
+        spared = ["sqlite", "mysql"] if IS_ON_NEWER else ["mysql"] * bool(is_spared)
         for kind in dict.fromkeys((*kinds, *(long if IS_LONG else ()))):
-            if IS_ON_NEWER and kind in ("sqlite", "mysql"):
-                continue
-            if is_chosen(f"{kind} {function.__name__}") and not (is_spared and kind == "mysql"):
+            if is_chosen(f"{kind} {function.__name__}") and kind not in spared:
                 cases.setdefault(kind, []).append(function)
         return function
     return register

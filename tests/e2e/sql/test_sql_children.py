@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan=^sqlite plain='^(?!sqlite)' long
+# labels: asan=^sqlite plain='^(?!sqlite)' newer long
 """A purge with children at the first try: test_sql_children.py BUILD [--long] [NAME...]
 
 Its options say all that a job file can, it names what it leaves, and it copes with limited logins and servers."""

@@ -22,8 +22,8 @@ LEFTOVERS = ("SELECT relname FROM pg_class WHERE relname ~ '^(pk|log|table)_[0-9
 
 def install(db, grants=True):
     if db.kind == "postgres":
-        if not shutil.which("pg_repack"):
-            raise Skipped("pg_repack is not installed")
+        if not shutil.which("pg_repack") or not db.rows("pg_available_extensions", "name = 'pg_repack'"):
+            raise Skipped("pg_repack is not installed for this server")
         db.admin("CREATE EXTENSION IF NOT EXISTS pg_repack;" + grants * "ALTER ROLE drover SUPERUSER;")
 
 
