@@ -369,6 +369,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     w->turn_until = w->turn_until != 0 ? w->turn_until : dr_mono_now() + TURN_MS;
     *is_done = report.is_done;
     l->tries = 0;
+    if (report.items > 0 || !*is_done) { /* a step with nothing to do may not have logged in */
+        dr_control_note_batch(c, l->op_id);
+    }
     if (!*is_done) {
         /* The next owner can keep to max_items only if no more than one batch is unsaved. */
         const bool is_durable = c->is_shared && is_counted && o.max_items > 0;
@@ -415,7 +418,6 @@ static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct
     dr_control_seen(w->pool->control, l);
     for (bool is_done = false; !is_done;) {
         DR_TRY(one_batch(w, s, l, *run_out, &is_done, err));
-        dr_control_note_batch(w->pool->control, l->op_id);
     }
     return DR_OK;
 }
@@ -713,7 +715,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "step leased", "op=%lld step=%lld node=%s",
            (long long)l->op_id, (long long)l->step_id, l->node);
     enum dr_code rc = run_lease(w, l, &err);
-    if (awaits_login(w, l, rc, w->pool->config->is_forever)) {
+    if (awaits_login(w, l, rc, w->pool->config->is_forever && !l->is_undo)) {
         rc = err.code = DR_UNREACHABLE;
     }
     if (rc != DR_OK && rc != DR_UNKNOWN && !dr_member_may_work(w->pool, w->term)) {
