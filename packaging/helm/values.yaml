@@ -12,7 +12,7 @@ image:
 
 # These three become files in /run/drover, where the configuration's relative paths start.
 config: {} # drover's configuration
-files: {} # the texts of further files by their names, such as policies.yaml
+files: {} # the texts of further files by their names. A daemon runs policies.yaml; without one, add a job for `policy run --due`
 secret: drover # your Secret. A daemon needs `tokens` in it, its jobs `job-token`, and the ServiceMonitor `metrics-token`
 moreSecrets: [] # the names of further Secrets for that folder
 

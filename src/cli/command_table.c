@@ -11,7 +11,7 @@ enum { COMMANDS_MAX = 160 };
 static const struct dr_option global_options[] = {
     {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
      .type = DR_OPT_TEXT},
-    {"config", "FILE", "configuration file (default $DROVER_CONFIG, or DATA/drover.yaml or .json)",
+    {"config", "FILE", "configuration (default $DROVER_CONFIG, DATA/drover.yaml or .json)",
      .type = DR_OPT_TEXT},
     {"policies", "FILE", "policy file (default $DROVER_POLICIES or DATA/policies.yaml)",
      .type = DR_OPT_TEXT},

@@ -181,6 +181,15 @@ static void send_alerts(struct dr_cli *c, const struct dr_alert_rules *rules, en
     }
 }
 
+void dr_cli_alert_lost_state(struct dr_cli *c, enum dr_code rc)
+{
+    struct dr_alert_rules rules;
+    struct dr_err ignored = {0};
+    if (rules_of(c, &rules, &ignored) == DR_OK && dr_cli_log(c, DR_LOG_WARN, &ignored) == DR_OK) {
+        send_alerts(c, &rules, rc, NULL);
+    }
+}
+
 /* Checks once, sends new and resolved alerts, and prints their state. */
 enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {

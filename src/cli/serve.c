@@ -253,7 +253,11 @@ static enum dr_code own_folder(struct dr_cli *c, bool *has_catalog_out, struct d
     const size_t count = sizeof catalog_options / sizeof catalog_options[0];
     struct dr_err lack = {0};
     *has_catalog_out = !dr_args_has(c->args, "no-catalog");
-    DR_TRY(dr_cli_queue(c, false, err));
+    const enum dr_code rc = dr_cli_queue(c, false, err);
+    if (rc == DR_UNREACHABLE || rc == DR_DENIED) { /* a supervisor would restart it unheard */
+        dr_cli_alert_lost_state(c, rc);
+    }
+    DR_TRY(rc);
     if (!dr_queue_is_shared(c->queue) || given_of(c->args, catalog_options, count) != NULL) {
         DR_TRY(dr_cli_own_folder(c, err));
     } else if (*has_catalog_out) {

@@ -138,7 +138,7 @@ static void test_nesting_and_aliases_have_limits(void **state)
         }
         dr_str_add(&text, "]\n");
     }
-    assert_refused("f.yaml", dr_str_text(&text), "f.yaml:6:");
+    assert_refused("f.yaml", dr_str_text(&text), "f.yaml:7:");
     dr_str_fini(&text);
 }
 

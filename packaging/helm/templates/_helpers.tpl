@@ -42,6 +42,9 @@ volumeMounts:
 {{- define "drover.workerEnv" -}}
 - {name: DROVER_DATA, value: /var/lib/drover/data}
 - {name: DROVER_CONFIG, value: /run/drover/drover.json}
+{{- if and (hasKey .Values.files "policies.yaml") (not .Values.config.policies) (not .Values.env.DROVER_POLICIES) }}
+- {name: DROVER_POLICIES, value: /run/drover/policies.yaml}
+{{- end }}
 {{- range $name, $value := .Values.env }}
 - {{ dict "name" $name "value" $value | toJson }}
 {{- end }}

@@ -51,6 +51,24 @@ void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *
     }
 }
 
+/* A compression policy also takes the chunks that earlier purges have emptied. The time is not
+ * cached, because a rollback may bring older rows back. */
+enum dr_code sql_store_skip_emptied_chunks(struct sql_store *s, struct sql_store_walk *w,
+                                           struct dr_arena *a, struct dr_err *err)
+{
+    const struct sql_store_table *t = w->table;
+    if (t->time == NULL || !t->described->hypertable.has_compressed_chunks) {
+        return DR_OK;
+    }
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, a, err);
+    const char *first =
+        dr_sql_string(&q, "SELECT quote_nullable((SELECT %s FROM %s ORDER BY 1 LIMIT 1))",
+                      t->time->quoted, t->from);
+    DR_TRY(q.rc);
+    w->earliest = dr_sql_format(&q, "%s >= %s", t->time->quoted, first);
+    return DR_OK;
+}
+
 enum dr_code sql_store_survey_hypertable(struct sql_store *s, const struct sql_store_walk *w,
                                          struct dr_warnings *warnings, struct dr_err *err)
 {
@@ -60,6 +78,10 @@ enum dr_code sql_store_survey_hypertable(struct sql_store *s, const struct sql_s
                 "a refresh of the purged times also takes their rows out of the continuous "
                 "aggregates (%s); to keep those, purge only what is older than the refresh window",
                 hypertable->aggregates);
+    }
+    if (w->table->time != NULL && w->spec.drops_partitions) {
+        dr_warn(warnings, DR_WARN_TABLES_LEFT,
+                "the chunks of a hypertable are only emptied; remove them with drop_chunks()");
     }
     if (!hypertable->has_compressed_chunks) {
         return DR_OK;

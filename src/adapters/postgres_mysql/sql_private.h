@@ -244,6 +244,7 @@ struct sql_store_walk {
     const struct dr_filter *filter;
     struct dr_purge_spec spec;
     const char *restorable; /* a further condition, for rows that are archived; or NULL */
+    const char *earliest;   /* one that all rows of a hypertable meet; or NULL */
     const struct sql_store_index *index; /* the index to follow; NULL: no order */
     uint32_t ref_count;                  /* columns rows are ordered by, identity last */
     int ref[2 * DR_KEY_PARTS_MAX];
@@ -612,6 +613,9 @@ void sql_store_times_add(struct sql_store_times *times, const struct dr_value *v
 /* Adds a term that all of those rows meet, or nothing. */
 void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *t,
                          const struct sql_store_times *times, bool *is_first);
+/* Sets w->earliest. */
+enum dr_code sql_store_skip_emptied_chunks(struct sql_store *s, struct sql_store_walk *w,
+                                           struct dr_arena *a, struct dr_err *err);
 /* Refuses a walk that reaches a compressed chunk, and warns of continuous aggregates. */
 enum dr_code sql_store_survey_hypertable(struct sql_store *s, const struct sql_store_walk *w,
                                          struct dr_warnings *warnings, struct dr_err *err);

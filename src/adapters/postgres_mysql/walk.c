@@ -205,6 +205,7 @@ enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, 
     DR_TRY(sql_store_table_usable(out->table, out->spec.allow_no_key, err));
     DR_TRY(sql_store_guard_legal(s, out, r->mask != NULL, err));
     DR_TRY(sql_store_filter_check(out->table, r->filter, err));
+    DR_TRY(sql_store_skip_emptied_chunks(s, out, a, err));
     sql_store_plan_references(out);
     switch (r->access) {
     case DR_BY_INDEX:
@@ -289,6 +290,10 @@ void sql_store_add_choice(struct dr_sql_script *q, const struct sql_store_walk *
     if (w->spec.where != NULL) {
         sql_store_add_and(q, is_first);
         dr_sql_add_where(&q->text, w->spec.where);
+    }
+    if (w->earliest != NULL) {
+        sql_store_add_and(q, is_first);
+        dr_str_add(&q->text, w->earliest);
     }
 }
 

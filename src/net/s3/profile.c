@@ -91,7 +91,7 @@ static void read_section(struct s3_profile *p, char *text, const char *kind, con
             if (value[0] == '\0' && group[0] == '\0') {
                 group = trim(line);
                 group_indent = indent;
-            } else {
+            } else if (group[0] != '\0' || strcmp(kind, "services") != 0) {
                 add_setting(p, group, trim(line), unquote(value));
             }
         }

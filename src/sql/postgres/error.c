@@ -193,7 +193,7 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
     if (is_about_compression(message)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the job reaches compressed chunks of a hypertable, whose rows cannot "
-                       "be locked. Leave out their times, or pause the compression policy and run "
+                       "be locked. Pause the compression policy, and run "
                        "SELECT decompress_chunk(c, true) FROM show_chunks('TABLE', older_than => "
                        "TIME) c, with a TIME at or after the end of the last selected chunk",
                        c->shown);

@@ -103,11 +103,12 @@ def a_lost_state_is_sent_once_and_resolves_nothing_else(site):
             same(set(before) - set(during), set())
             same((during["drover_ready"], during[gauge("failed_policies")]), ("0", "1"))
             until(lambda: "resolved" in heard("unreachable_state"))
-        with locked_out(site):
-            for _ in range(2):
-                run_drover(site.data, *options, "alerts", "check", code=STORE, variables=keys)
-        run_drover(site.data, *options, "alerts", "check", code=UNHEALTHY, variables=keys)
-        same(heard("unreachable_state"), ["firing", "resolved"] * 2)
+        for command in ("alerts", "check"), ("serve",):
+            with locked_out(site):
+                for _ in range(2):
+                    run_drover(site.data, *options, *command, code=STORE, variables=keys)
+            run_drover(site.data, *options, "alerts", "check", code=UNHEALTHY, variables=keys)
+        same(heard("unreachable_state"), ["firing", "resolved"] * 3)
         same(heard("failed_policies"), ["firing"])
 
 

@@ -236,14 +236,16 @@ def test_a_volume(cluster):
     cluster.api.helm("uninstall", "drover")
     check.that("deletionTimestamp" not in cluster.api.get("persistentvolumeclaims", "drover")["metadata"],
                "the volume outlasts the release")
-    cluster.install("cronjob", mode="daemon")
+    policies = "policies: {old: {store: shop, table: sessions, where: id < 0, schedule: '@yearly'}}"
+    cluster.install("cronjob", mode="daemon", files={"policies.yaml": policies})
     daemon = cluster.api.get("deployments", "drover")["spec"]["template"]["spec"]
     cluster.pods.append(Pod(cluster, daemon))
     wait_for("the daemon", lambda: cluster.pods[0].probe("readinessProbe"))
     check.that(cluster.api.get("cronjobs", "drover-rollback")["spec"]["suspend"], "the rollback has no schedule")
     Pod(cluster, cluster.job("rollback")).result()
     check.same(site.shop.sql("SELECT * FROM sessions ORDER BY id;"), whole, "a later daemon brings every row back")
-    Pod(cluster, daemon, ["stores", "--connect"]).result()  # as `kubectl exec` would
+    check.that(b'"old"' in Pod(cluster, daemon, ["policy", "list", "--json"]).process.communicate()[0],
+               "a command that is typed in the daemon's pod finds the policies")
 
 
 def test_wrong_values(cluster):

@@ -166,6 +166,17 @@ def other_chunks_may_be_compressed_and_all_before_the_rollback(site):
 
 
 @case("postgres")
+def emptied_chunks_may_be_compressed_before_the_next_night(site):
+    site.need_community_edition()
+    for key in KEYS:
+        site.make(key)
+        assert "drop_chunks" in site.purge("metrics", "time < '2020-01-05'", "--drop-partitions")
+        site.compress(", older_than => '2020-01-04'::date")
+        site.purge("metrics", "time < '2020-01-05'")
+        site.there_and_back("metrics", OLD)
+
+
+@case("postgres")
 def compression_during_a_purge_blocks_it(site):
     site.need_community_edition()
     site.make()

@@ -31,7 +31,7 @@ static void copy_indexes(const struct sql_store_table *t, struct dr_arena *a,
 
 static void warn_of_table(const struct sql_store_table *t, struct dr_warnings *warnings)
 {
-    if (t->key_count == 0 && t->by_enum == NULL && !t->is_view) {
+    if (t->key_count == 0 && t->by_enum == NULL && t->time == NULL && !t->is_view) {
         dr_warn(warnings, DR_WARN_SLOW,
                 "has no usable key: its rows can only be deleted one at a time");
     }
