@@ -4,45 +4,13 @@
  * The server leaves out a chunk only if constants rule it out. A statement that names rows by a
  * list therefore also names the span of their times. Otherwise it would search and lock every
  * chunk, and fail on a compressed one. */
-#include <string.h>
-
 #include "adapters/postgres_mysql/sql_private.h"
 #include "data/warning.h"
 
-/* Times are read in UTC, so those of the years 1 to 9999 sort like their texts. */
-static bool is_ordered(const struct dr_value *v)
-{
-    const char *text = v->data;
-    return v->type == DR_V_INT || (v->type == DR_V_TEXT && v->len >= strlen("2000-01-01") &&
-                                   text[4] == '-' && text[v->len - 1] != 'C');
-}
-
-static bool is_before(const struct dr_value *a, const struct dr_value *b)
-{
-    if (a->type == DR_V_INT) {
-        return a->i < b->i;
-    }
-    const int order = memcmp(a->data, b->data, a->len < b->len ? a->len : b->len);
-    return order != 0 ? order < 0 : a->len < b->len;
-}
-
-void sql_store_times_add(struct sql_store_times *times, const struct dr_value *v)
-{
-    if (!is_ordered(v)) {
-        times->has_unordered = true;
-    } else if (times->count++ == 0) {
-        times->first = times->last = *v;
-    } else if (is_before(v, &times->first)) {
-        times->first = *v;
-    } else if (is_before(&times->last, v)) {
-        times->last = *v;
-    }
-}
-
 void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *t,
-                         const struct sql_store_times *times, bool *is_first)
+                         const struct dr_sql_times *times, bool *is_first)
 {
-    if (times->count > 0 && !times->has_unordered) {
+    if (times->is_bounded) {
         sql_store_add_and(q, is_first);
         dr_str_addf(&q->text, "%s BETWEEN %s AND %s", t->time->quoted, t->time->param,
                     t->time->param);

@@ -99,7 +99,7 @@ static void add_key_arrays(struct dr_sql_script *q, const struct sql_store_table
     const struct sql_store_column *first = &t->column[t->key[0]];
     const bool is_any = t->key_count == 1 && !t->is_partitioned &&
                         (first->class != SQL_STORE_PLAIN || strcmp(first->type, "uuid") == 0);
-    struct sql_store_times times = {0};
+    struct dr_sql_times times = {0};
     dr_str_addc(&q->text, '(');
     sql_store_add_key_columns(q, t);
     dr_str_add(&q->text, is_any ? ") = ANY (ARRAY(SELECT " : ") IN (SELECT * FROM (SELECT ");
@@ -109,7 +109,7 @@ static void add_key_arrays(struct dr_sql_script *q, const struct sql_store_table
             dr_str_addc(&array, i == from ? '{' : ',');
             add_element(&array, &keys[pick[i] * t->key_count + k]);
             if (&t->column[t->key[k]] == t->time) {
-                sql_store_times_add(&times, &keys[pick[i] * t->key_count + k]);
+                dr_sql_times_add(&times, &keys[pick[i] * t->key_count + k]);
             }
         }
         dr_str_addc(&array, '}');

@@ -9,6 +9,7 @@
 #include "sql/db/script.h"
 #include "sql/legal/legal.h"
 #include "sql/rows/batch.h"
+#include "sql/rows/times.h"
 #include "sql/select/purge_spec.h"
 #include "sql/table/guard.h"
 #include "sql/text/sqlclock.h"
@@ -602,17 +603,9 @@ void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings
 
 /* ---- hypertable.c ---- */
 
-/* The span of some rows' values in t->time. It borrows them. */
-struct sql_store_times {
-    struct dr_value first, last;
-    uint64_t count;
-    bool has_unordered;
-};
-
-void sql_store_times_add(struct sql_store_times *times, const struct dr_value *v);
-/* Adds a term that all of those rows meet, or nothing. */
+/* Adds a term that limits t->time to `times`, or nothing. */
 void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *t,
-                         const struct sql_store_times *times, bool *is_first);
+                         const struct dr_sql_times *times, bool *is_first);
 /* Sets w->earliest. */
 enum dr_code sql_store_skip_emptied_chunks(struct sql_store *s, struct sql_store_walk *w,
                                            struct dr_arena *a, struct dr_err *err);

@@ -6,6 +6,7 @@
 #include "base/words.h"
 #include "data/value.h"
 #include "sql/rows/rows_private.h"
+#include "sql/rows/times.h"
 
 enum {
     LIST_KEYS_MAX = 900, /* MariaDB turns a longer list into a subquery */
@@ -412,6 +413,29 @@ static void add_value_list(struct scan *s, struct sql_list items, uint32_t pair)
     dr_str_addf(&r->x.text, has_null ? ") OR %s IS NULL)" : "))", p->to->quoted);
 }
 
+/* Rows are mostly purged by age, and the list of a large batch's times is too long. */
+static void add_time_span(struct sql_run *r, struct sql_list items, uint32_t pair)
+{
+    const struct sql_target *t = items.at[0]->target;
+    const struct sql_pair *p = &t->pair[pair];
+    const enum dr_logical_type type = p->to->logical;
+    struct dr_sql_times times = {0};
+    if (!r->x.is_pg || !can_filter(r, p) || !dr_is_same_text(p->from->type, p->to->type) ||
+        (type != DR_LOGICAL_DATE && type != DR_LOGICAL_TIMESTAMP &&
+         type != DR_LOGICAL_TIMESTAMPTZ)) {
+        return;
+    }
+    for (size_t i = 0; i < items.count; i++) {
+        dr_sql_times_add(&times, &items.at[i]->value[pair]);
+    }
+    if (times.is_bounded) {
+        dr_str_addf(&r->x.text, " AND %s BETWEEN ", p->to->quoted);
+        sql_rows_add_in_zone(r, t, p, &times.first);
+        dr_str_add(&r->x.text, " AND ");
+        sql_rows_add_in_zone(r, t, p, &times.last);
+    }
+}
+
 /* The conditions only spare reading: they let the server use any index that it has. */
 static void scan_whole(struct scan *s, struct sql_list items)
 {
@@ -429,6 +453,7 @@ static void scan_whole(struct scan *s, struct sql_list items)
             dr_str_add(&r->x.text, " AND ");
             add_range(r, &t->pair[pair], &range);
         }
+        add_time_span(r, items, pair);
         if (!(is_range && is_dense(&range, items.count)) && can_filter(r, &t->pair[pair]) &&
             lists++ < LISTS_MAX) {
             add_value_list(s, items, pair);

@@ -11,7 +11,8 @@ import pathlib
 import sys
 
 import paths  # noqa: F401
-from harness import BLOCKED, KILLED, REFUSED, SUPPORT, Skipped, case, run_cases, run_command, skip_suite_if
+from harness import (BLOCKED, KILLED, REFUSED, SUPPORT, Skipped, case, run_cases, run_command, skip_suite_if,
+                     start_over, until)
 from sql_site import Site
 
 OLD = "time < '2020-01-08'"
@@ -65,14 +66,35 @@ def old_rows_go_and_come_back(site):
 
 @case("postgres")
 def an_age_needs_no_consent_and_dropped_chunks_are_made_again(site):
-    site.make()
-    old = site.rows("metrics")
+    for key in KEYS:
+        start_over(site)
+        site.make(key)
+        old = site.rows("metrics")
+        site.sql("INSERT INTO metrics VALUES (now(), 1)")
+        site.drover("sql", "purge", "--url", site.url, "--table", "metrics", "--older-than", "90d", "--field", "time",
+                    "--yes")
+        assert len(site.rows("metrics")) == 1
+        site.sql("SELECT drop_chunks('metrics', now() + interval '9 days')")
+        site.comes_back(old)
+
+
+@case("postgres")
+def a_rollback_reads_only_the_chunks_of_its_rows(site):
+    site.make(rows=12000, step="1 second")
     site.sql("INSERT INTO metrics VALUES (now(), 1)")
-    site.drover("sql", "purge", "--url", site.url, "--table", "metrics", "--older-than", "90d", "--field", "time",
-                "--yes")
-    assert len(site.rows("metrics")) == 1
-    site.sql("SELECT drop_chunks('metrics', now() + interval '9 days')")
-    site.comes_back(old)
+    whole = site.rows("metrics")
+    site.purge("metrics", OLD, "--batch-min", "20000", batch=20000)
+    reads = ("SELECT seq_scan + idx_scan FROM pg_stat_all_tables WHERE relid = (SELECT show_chunks('metrics',"
+             " newer_than => '2021-01-01'::date))")
+
+    def settled_reads():
+        until(lambda: len(site.rows("pg_stat_activity", "usename = 'drover'", "pid")) == 1)
+        return site.number(reads)
+
+    before = settled_reads()
+    site.drover("rollback", "1", "--yes")
+    assert settled_reads() == before
+    assert site.rows("metrics") == whole
 
 
 @case("postgres")

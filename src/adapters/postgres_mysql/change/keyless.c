@@ -200,13 +200,13 @@ static enum dr_code count_identical(struct sql_store_change *c, const struct dr_
 /* Narrows a statement on a hypertable to the times of the batch. */
 static void add_batch_times(struct dr_sql_script *q, const struct sql_store_change *c)
 {
-    struct sql_store_times times = {0};
+    struct dr_sql_times times = {0};
     struct dr_value *row = make_row(c);
     for (uint64_t i = 0; c->table->time != NULL && i < c->batch->count; i++) {
         if (decode_row(c, &c->batch->item[i], row, &(struct dr_err){0}) != DR_OK) {
             return;
         }
-        sql_store_times_add(&times, &row[c->table->time->archived_at]);
+        dr_sql_times_add(&times, &row[c->table->time->archived_at]);
     }
     sql_store_add_times(q, c->table, &times, &(bool){false});
 }

@@ -154,7 +154,7 @@ static const json_t *main_child(const json_t *plan)
 {
     DR_JSON_EACH (child, json_object_get(plan, "Plans")) {
         const char *as = dr_json_get_text(child, "Parent Relationship");
-        if (as != NULL && (strcmp(as, "Outer") == 0 || strcmp(as, "Member") == 0)) {
+        if (as != NULL && dr_is_listed(as, "Outer Member child children")) { /* also custom scans */
             return child;
         }
     }
