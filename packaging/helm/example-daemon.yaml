@@ -5,7 +5,8 @@ replicas: 3
 tlsSecret: drover-tls
 serviceMonitor: {enabled: true}
 config:
-  state: {url: "postgres://drover@state-db/drover", password_file: state-password}
+  state: postgres://drover@state-db/drover
+  state_login: {password_file: state-password}
   archive: s3://drover/archives
   stores:
     shop: {url: "postgres://app@shop-db/shop", password_file: shop-password}

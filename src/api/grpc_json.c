@@ -80,7 +80,7 @@ static uint64_t cost_of_field(const ProtobufCFieldDescriptor *f, struct scan inn
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
         return MESSAGE_BYTES + ((const ProtobufCMessageDescriptor *)f->descriptor)->sizeof_message;
     }
-    const uint64_t packed_bytes = inner.at != NULL ? (uint64_t)(inner.end - inner.at) : 0;
+    const uint64_t packed_bytes = (uintptr_t)inner.end - (uintptr_t)inner.at;
     return NUMBER_BYTES *
            (1 + packed_bytes / (f->type == PROTOBUF_C_TYPE_FLOAT ? sizeof(float) : 1));
 }

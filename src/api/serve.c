@@ -65,9 +65,9 @@ static bool differs(const json_t *before, const json_t *now, const char *key)
 static void name_fixed_keys(struct dr_log *log, const json_t *first, const json_t *now)
 {
     static const char event[] = "this change needs a restart";
-    static const char *const fixed[] = {"state",      "archive",  "encryption", "threads",
-                                        "log_level",  "log_file", "policies",   "subject_map",
-                                        "allow_rows", NULL};
+    static const char *const fixed[] = {"state",       "state_login", "archive",  "encryption",
+                                        "threads",     "log_level",   "log_file", "policies",
+                                        "subject_map", "allow_rows",  NULL};
     for (const char *const *key = fixed; *key != NULL; key++) {
         if (differs(first, now, *key)) {
             dr_log(log, DR_LOG_WARN, event, "key=%s", *key);

@@ -29,12 +29,12 @@ static const struct check {
     const char *finding, *alert, *rule;
     const char *text; /* follows the value */
     enum measure measure;
+    bool needs_tables; /* a quiet alert is unknown while the catalog cannot be read */
+    bool is_mild, is_of_host;
     size_t limit_offset;   /* of a count in the rules; 0: the limit is 1 */
     const char *key;       /* of the details that the text names */
     const char *metric;    /* that the rule reads; NULL: drover_alert_firing */
     const char *hidden_by; /* while this is found, a quiet alert is unknown */
-    bool needs_tables;     /* likewise while the catalog cannot be read */
-    bool is_mild, is_of_host;
 } checks[] = {
     {NULL, "rollback_failure_rate", "RollbackFailureRate",
      "of the last day's rollbacks met a step that could not be undone at once",

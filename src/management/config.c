@@ -121,15 +121,18 @@ static enum dr_code read_route_sections(struct dr_jr *r, const char *name, struc
 static enum dr_code read_state(struct dr_config *c, struct dr_jr *r, const char *name,
                                struct dr_err *err)
 {
-    json_t *state = json_object_get(c->json, "state");
-    if (!json_is_object(state)) {
-        (void)dr_jr_string(r, "state", false, &c->state);
+    json_t *login = json_object_get(c->json, "state_login");
+    (void)dr_jr_string(r, "state", false, &c->state);
+    if (!dr_jr_object(r, "state_login", false, &c->state_entry)) {
         return DR_OK;
     }
-    DR_AUTO(free) char *where = dr_asprintf("%s.state", name);
-    return dr_jr_object(r, "state", false, &c->state_entry)
-               ? dr_named_read_entry(state, where, name, err)
-               : r->rc;
+    DR_AUTO(free) char *where = dr_asprintf("%s.state_login", name);
+    if (c->state == NULL || json_object_get(login, "url") != NULL) {
+        return dr_fail(err, DR_INPUT, "%s needs the database's URL under \"state\"", where);
+    }
+    DR_TRY(dr_json_set(login, "url", json_string(c->state), err));
+    c->state = NULL;
+    return dr_named_read_entry(login, where, name, err);
 }
 
 /* JSON has no comments, so a key that starts with // is one. */

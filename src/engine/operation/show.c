@@ -434,7 +434,6 @@ static void add_time(const char *label, dr_wall_ms at, struct dr_str *out)
 void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
     char a[COUNT_BYTES];
-    char b[COUNT_BYTES];
     char percent[COUNT_BYTES];
     char counts[DR_SHOW_COUNTS_BYTES];
     char url[URL_BYTES];
@@ -453,10 +452,10 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
                 op->requested_by, op->request_reason[0] != '\0' ? ": " : "", op->request_reason);
     show_percent(op, percent, sizeof percent);
     if (dr_show_has_count(op)) {
-        dr_str_addf(out, "items:     %s of about %s %s %s (%s)",
-                    dr_human_count(op->items_done, a, sizeof a),
-                    dr_human_count(op->items_estimated, b, sizeof b), dr_show_noun(op),
-                    dr_kinds_words(op->kind)->done, percent);
+        char items[DR_SHOW_ITEMS_BYTES];
+        dr_str_addf(
+            out, "items:     %s of about %s %s (%s)", dr_human_count(op->items_done, a, sizeof a),
+            dr_show_items(op, op->items_estimated, items), dr_kinds_words(op->kind)->done, percent);
     } else {
         dr_str_addf(out, "progress:  %s", percent);
     }

@@ -262,10 +262,15 @@ void dr_control_note_batch(struct dr_control *c, int64_t op_id)
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-bool dr_control_awaits_login(struct dr_control *c, int64_t op_id, bool is_unattended)
+bool dr_worker_awaits_login(const struct worker *w, const struct dr_lease *l, enum dr_code rc,
+                            bool is_unattended)
 {
+    struct dr_control *c = w->pool->control;
+    if ((rc != DR_DENIED && rc != DR_INPUT) || !dr_password_has_failed(w->leased_at)) {
+        return false;
+    }
     (void)pthread_mutex_lock(&c->mutex);
-    struct op_control *o = find_op(c, op_id);
+    struct op_control *o = find_op(c, l->op_id);
     if (o != NULL && o->refused_since == 0) {
         o->refused_since = dr_mono_now();
     }

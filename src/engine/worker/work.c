@@ -5,7 +5,6 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
-#include "base/password.h"
 #include "base/str.h"
 #include "base/url.h"
 #include "engine/encryption/encryption.h"
@@ -382,18 +381,11 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     return rc;
 }
 
-static bool awaits_login(struct worker *w, const struct dr_lease *l, enum dr_code rc,
-                         bool is_unattended)
-{
-    return (rc == DR_DENIED || rc == DR_INPUT) && dr_password_has_failed(w->leased_at) &&
-           dr_control_awaits_login(w->pool->control, l->op_id, is_unattended);
-}
-
 /* Another daemon may have the login, key or module that is missing here. */
 static enum dr_code leave_to_others(struct worker *w, const struct dr_lease *l,
                                     const struct dr_err *why)
 {
-    if (!w->pool->control->is_shared || awaits_login(w, l, why->code, false)) {
+    if (!w->pool->control->is_shared || dr_worker_awaits_login(w, l, why->code, false)) {
         return why->code;
     }
     dr_control_decline(w->pool->control, l->op_id, why->msg);
@@ -715,7 +707,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "step leased", "op=%lld step=%lld node=%s",
            (long long)l->op_id, (long long)l->step_id, l->node);
     enum dr_code rc = run_lease(w, l, &err);
-    if (awaits_login(w, l, rc, w->pool->config->is_forever && !l->is_undo)) {
+    if (dr_worker_awaits_login(w, l, rc, w->pool->config->is_forever && !l->is_undo)) {
         rc = err.code = DR_UNREACHABLE;
     }
     if (rc != DR_OK && rc != DR_UNKNOWN && !dr_member_may_work(w->pool, w->term)) {

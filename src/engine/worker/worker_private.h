@@ -185,9 +185,11 @@ void dr_control_set_claim(struct dr_control *c, int64_t op_id, uint32_t term, ui
  * `inability`, see dr_queue_release. */
 void dr_control_decline(struct dr_control *c, int64_t op_id, const char *inability);
 void dr_control_note_batch(struct dr_control *c, int64_t op_id);
+struct worker;
 /* Whether a failed login is tried again. A password and its server rarely change at the same
  * moment. Without `is_unattended`, only an operation that has worked in this process waits. */
-bool dr_control_awaits_login(struct dr_control *c, int64_t op_id, bool is_unattended);
+bool dr_worker_awaits_login(const struct worker *w, const struct dr_lease *l, enum dr_code rc,
+                            bool is_unattended);
 void dr_control_forget(struct dr_control *c, int64_t op_id);
 struct op_summary {
     int64_t op_id;

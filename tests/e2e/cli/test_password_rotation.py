@@ -205,7 +205,7 @@ def a_long_token_reaches_the_cleartext_plugin_over_tls(site):
 
 @case("postgres")
 def the_state_takes_a_new_password(site):
-    site.config.write_text(json.dumps({"state": {"url": site.plain, **FILE}, "archive": "s3://drover/a"}))
+    site.config.write_text(json.dumps({"state": site.plain, "state_login": FILE, "archive": "s3://drover/a"}))
     aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{reserve_port()}", "AWS_ACCESS_KEY_ID": "a",
            "AWS_SECRET_ACCESS_KEY": "b", "AWS_REGION": "us-east-1"}  # an idle daemon needs no bucket
     with site.log.open("w") as log:
@@ -221,7 +221,7 @@ def the_state_takes_a_new_password(site):
             site.secret.write_text(TOKEN)
             until(lambda: ask(daemon.port, "GET", "/operations")[0] == 200)
         for source in COMMAND, {"password_env": "OWN"}:
-            site.config.write_text(json.dumps({"state": {"url": site.plain, **source}}))
+            site.config.write_text(json.dumps({"state": site.plain, "state_login": source}))
             site.run("status", variables={"OWN": TOKEN, **aws})
 
 

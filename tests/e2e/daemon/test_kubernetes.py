@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""test_kubernetes.py BUILD: installs the Helm chart's examples in a real API server, and runs the pods that it admits as
+"""test_kubernetes.py BUILD: installs the chart's examples in a real API server, and runs the pods that it admits as
 processes, with their own arguments, files, variables and probes. Only addresses and the mounts' paths are replaced."""
 import contextlib
 import json
@@ -132,7 +132,7 @@ class Pod:
 
 def test_the_example(cluster):
     site, daemons = cluster.site, cluster.pods
-    cluster.install("daemon", {"state": {"url": url_at(site.state, site.state.port, has_password=False)}},
+    cluster.install("daemon", {"state": url_at(site.state, site.state.port, has_password=False)},
                     env={name: value for name, value in site.aws.items() if "KEY" not in name})
     deployment = cluster.api.get("deployments", "drover")["spec"]
     job = cluster.job("sessions")
