@@ -127,7 +127,12 @@ static enum dr_code read_state(struct dr_config *c, struct dr_jr *r, const char 
         return DR_OK;
     }
     DR_AUTO(free) char *where = dr_asprintf("%s.state_login", name);
-    if (c->state == NULL || json_object_get(login, "url") != NULL) {
+    struct dr_jr keys;
+    dr_jr_init(&keys, login, where, err);
+    (void)dr_jr_string(&keys, "password_file", false, &(const char *){NULL});
+    (void)dr_jr_array(&keys, "password_command", false, SIZE_MAX, &(const json_t *){NULL});
+    DR_TRY(dr_jr_finish(&keys));
+    if (c->state == NULL) {
         return dr_fail(err, DR_INPUT, "%s needs the database's URL under \"state\"", where);
     }
     DR_TRY(dr_json_set(login, "url", json_string(c->state), err));
