@@ -13,7 +13,7 @@ config:
         properties:
           url: {<<: *text, description: the store's URL}
           url_env: {<<: *text, description: the variable that holds the URL}
-          password_env: {<<: *text, description: the variable that holds the password}
+          password_env: &password_env {<<: *text, description: the variable that holds the password}
           password_file: &password_file {<<: *text, description: a file whose first line is the password}
           password_command: &password_command {<<: *texts, description: a program and its arguments; it has 30 seconds to print the password}
     archive: {<<: *text, description: a bucket for archives as s3://BUCKET/PREFIX}
@@ -21,7 +21,7 @@ config:
     state_login:
       <<: *closed
       description: the source of the password for the URL in state
-      properties: {password_file: *password_file, password_command: *password_command}
+      properties: {password_env: *password_env, password_file: *password_file, password_command: *password_command}
     subject_map: {<<: *text, description: the map for erasing a person (default subject-map.yaml in the data folder)}
     policies: {<<: *text, description: the policy file (default policies.yaml in the data folder)}
     protect: {<<: *texts, description: patterns of names that no job may erase}
