@@ -294,6 +294,10 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
         curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, request->method),
         curl_easy_setopt(e, CURLOPT_NOBODY, is_head ? 1L : 0L),
         curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, request->is_once ? 1L : 0L),
+        curl_easy_setopt(e, CURLOPT_USERNAME, request->user),
+        curl_easy_setopt(e, CURLOPT_PASSWORD, request->password),
+        curl_easy_setopt(e, CURLOPT_SSLCERT, request->cert_file),
+        curl_easy_setopt(e, CURLOPT_SSLKEY, request->key_file),
         curl_easy_setopt(e, CURLOPT_PRIVATE, r),
         curl_easy_setopt(e, CURLOPT_ERRORBUFFER,
                          has_unclear_host(request->url) ? NULL : r->failure),
@@ -397,7 +401,8 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
 {
     *out = (struct dr_http_answer){.tag = r->tag, .failure = classify_failure(r->easy, code)};
     out->elapsed_ms = (uint64_t)(dr_mono_now() - r->started);
-    out->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+    out->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION ||
+                        code == CURLE_SSL_CACERT_BADFILE || code == CURLE_SSL_CERTPROBLEM;
     if (out->failure != DR_HTTP_NONE) {
         const char *text = r->failure[0] != '\0' ? r->failure : curl_easy_strerror(code);
         if (r->is_out_of_memory) {

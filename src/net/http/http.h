@@ -28,13 +28,15 @@ struct dr_http_header {
 };
 
 struct dr_http_request {
-    const char *method;          /* "DELETE" */
-    const char *url;             /* copied */
-    const char *authorization;   /* value of the header, or NULL; copied; never logged */
-    const char *idempotency_key; /* value of the header, or NULL; copied */
-    uint64_t timeout_ms;         /* of the whole request */
-    void *tag;                   /* handed back */
-    const void *body;            /* copied; NULL: none */
+    const char *method;               /* "DELETE" */
+    const char *url;                  /* copied */
+    const char *authorization;        /* value of the header, or NULL; copied; never logged */
+    const char *user, *password;      /* for basic authentication instead, or NULL; copied */
+    const char *cert_file, *key_file; /* a client certificate in PEM, or NULL; copied */
+    const char *idempotency_key;      /* value of the header, or NULL; copied */
+    uint64_t timeout_ms;              /* of the whole request */
+    void *tag;                        /* handed back */
+    const void *body;                 /* copied; NULL: none */
     size_t body_bytes;
     const char *content_type;   /* of the body; NULL: "application/octet-stream"; copied */
     size_t answer_bytes_max;    /* keep the answer's body up to so much; 0: only its first bytes */
@@ -57,7 +59,7 @@ struct dr_http_answer {
     char detail[256]; /* for people: the failure, or the answer's first bytes */
     char *body;       /* NUL-terminated; the caller's (dr_free); NULL unless asked for and whole */
     size_t body_bytes;
-    bool is_untrusted; /* the failure is about the server's certificate */
+    bool is_untrusted; /* the failure is about the server's certificate, or the client's */
 };
 
 struct dr_http_config {
@@ -82,3 +84,15 @@ DR_MUST enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_reque
 DR_MUST enum dr_code dr_http_wait(struct dr_http *h, uint64_t wait_ms, struct dr_http_answer *out,
                                   bool *has_out, struct dr_err *err);
 uint32_t dr_http_open_count(const struct dr_http *h);
+
+/* Runs one request to its end, on a handle without open ones. The request must have a time limit.
+ */
+DR_MUST static inline enum dr_code dr_http_run(struct dr_http *h, const struct dr_http_request *r,
+                                               struct dr_http_answer *out, struct dr_err *err)
+{
+    DR_TRY(dr_http_start(h, r, err));
+    for (bool has_answer = false; !has_answer;) {
+        DR_TRY(dr_http_wait(h, r->timeout_ms, out, &has_answer, err));
+    }
+    return DR_OK;
+}

@@ -117,7 +117,7 @@ static enum dr_code fetch(struct search *s, const char *source, struct dr_http_r
     request.timeout_ms = left_ms < 1 ? 1 : (uint64_t)left_ms;
     request.answer_bytes_max = ANSWER_BYTES_MAX;
     enum dr_code rc = s3_http_create(s->s3, may_use_proxy, &http, err);
-    if (rc != DR_OK || (rc = s3_exchange(http, &request, &answer, err)) != DR_OK) {
+    if (rc != DR_OK || (rc = dr_http_run(http, &request, &answer, err)) != DR_OK) {
         goto out;
     }
     if (answer.failure != DR_HTTP_NONE) {

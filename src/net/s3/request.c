@@ -48,17 +48,6 @@ void s3_reply_fini(struct s3_reply *reply)
                                            [S3_UPLOAD_MARKER] = {.name = S3_UPLOAD_MARKER_HEADER}}};
 }
 
-enum dr_code s3_exchange(struct dr_http *http, const struct dr_http_request *request,
-                         struct dr_http_answer *answer_out, struct dr_err *err)
-{
-    bool has_answer = false;
-    DR_TRY(dr_http_start(http, request, err));
-    while (!has_answer) {
-        DR_TRY(dr_http_wait(http, request->timeout_ms, answer_out, &has_answer, err));
-    }
-    return DR_OK;
-}
-
 static enum dr_code exchange_on_kept(struct dr_s3 *s3, const struct dr_http_request *request,
                                      struct dr_http_answer *answer_out, struct dr_err *err)
 {
@@ -69,7 +58,7 @@ static enum dr_code exchange_on_kept(struct dr_s3 *s3, const struct dr_http_requ
         DR_TRY(
             s3_http_create(s3, s3->endpoint == NULL || !s3_is_loopback(s3->endpoint), &http, err));
     }
-    enum dr_code rc = s3_exchange(http, request, answer_out, err);
+    enum dr_code rc = dr_http_run(http, request, answer_out, err);
     pthread_mutex_lock(&s3->lock);
     if (rc == DR_OK && s3->idle_count < S3_IDLE_MAX) {
         s3->idle[s3->idle_count++] = http;

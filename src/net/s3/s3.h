@@ -22,6 +22,7 @@
 
 enum { DR_S3_LIMIT_MS = 30000, DR_S3_KEY_BYTES_MAX = 1024 };
 
+struct dr_http_request;
 struct dr_s3;
 struct dr_s3_upload;
 
@@ -46,6 +47,11 @@ void dr_s3_hide_names(struct dr_s3 *s3);
 const char *dr_s3_url(const struct dr_s3 *s3);
 /* The server's URL, or "" for Amazon's. Lives as long as the client. */
 const char *dr_s3_endpoint(const struct dr_s3 *s3);
+
+/* Sets `authorization` and `headers` of a request to another `service` of Amazon, in the arena.
+ * Its query must be sorted, have a "=" in every parameter, and be encoded in upper case. */
+DR_MUST enum dr_code dr_s3_sign(struct dr_s3 *s3, const char *service, struct dr_arena *arena,
+                                struct dr_http_request *request, struct dr_err *err);
 
 /* Creates or replaces an object. */
 DR_MUST enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,

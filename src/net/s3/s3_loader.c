@@ -44,6 +44,12 @@ const char *dr_s3_endpoint(const struct dr_s3 *s3)
     return endpoint;
 }
 
+enum dr_code dr_s3_sign(struct dr_s3 *s3, const char *service, struct dr_arena *arena,
+                        struct dr_http_request *request, struct dr_err *err)
+{
+    return CALL(dr_s3_sign)(s3, service, arena, request, err);
+}
+
 enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
                        uint64_t limit_ms, struct dr_err *err)
 {

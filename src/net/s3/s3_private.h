@@ -165,10 +165,6 @@ DR_MUST enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *request,
 void s3_reply_fini(struct s3_reply *reply);
 #define dr_auto_s3_reply s3_reply_fini
 
-/* Runs one HTTP request to its end. The request must have a time limit. */
-DR_MUST enum dr_code s3_exchange(struct dr_http *http, const struct dr_http_request *request,
-                                 struct dr_http_answer *answer_out, struct dr_err *err);
-
 /* errors.c */
 
 enum s3_remedy { S3_GIVE_UP, S3_REPEAT, S3_RENEW_CREDENTIALS };
@@ -195,6 +191,7 @@ struct s3_signing {
     struct dr_arena *arena;
     const struct s3_credentials *credentials;
     const char *region, *method, *url, *body_sha256;
+    const char *service;      /* NULL: S3 */
     const char *content_type; /* or NULL */
     const char **lines;       /* gets two more, from the arena */
     size_t count;

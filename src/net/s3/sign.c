@@ -62,8 +62,12 @@ static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, s
         lines[count++] = make_canonical(s->arena, line);
     }
     qsort(lines, count, sizeof *lines, compare_names);
-    dr_str_addf(&text, "%s\n%.*s\n%s\n", s->method, path_bytes, path,
-                path + path_bytes + (path[path_bytes] == '?'));
+    dr_str_addf(&text, "%s\n", s->method);
+    for (int i = 0; i < path_bytes; i++) { /* other services than S3 encode the path twice */
+        dr_str_addc(&text, path[i]);
+        dr_str_add(&text, path[i] == '%' && s->service != NULL ? "25" : "");
+    }
+    dr_str_addf(&text, "\n%s\n", path + path_bytes + (path[path_bytes] == '?'));
     for (size_t i = 0; i < count; i++) {
         dr_str_addf(&text, "%s\n", lines[i]);
         dr_str_addf(names, "%s%.*s", i == 0 ? "" : ";", (int)strcspn(lines[i], ":"), lines[i]);
@@ -84,12 +88,13 @@ const char *s3_sign(struct s3_signing *s)
     dr_copy_text(day, sizeof day, moment);
     s->lines[s->count++] = dr_arena_printf(s->arena, "Host: %.*s", (int)strcspn(host, "/"), host);
     s->lines[s->count++] = dr_arena_printf(s->arena, "x-amz-date: %s", moment);
-    const char *scope = dr_arena_printf(s->arena, "%s/%s/s3/aws4_request", day, s->region);
+    const char *service = s->service != NULL ? s->service : "s3";
+    const char *scope = dr_arena_printf(s->arena, "%s/%s/%s/aws4_request", day, s->region, service);
     DR_AUTO(str) struct dr_str names = {0};
     DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "AWS4-HMAC-SHA256\n%s\n%s\n", moment, scope);
     bool is_done = add_request_hash(s, &names, &text);
-    const char *const chain[] = {day, s->region, "s3", "aws4_request", text.data};
+    const char *const chain[] = {day, s->region, service, "aws4_request", text.data};
     unsigned char digest[DIGEST_BYTES] = {0};
     size_t secret_bytes = (size_t)snprintf(secret, sizeof secret, "AWS4%s", s->credentials->secret);
     for (size_t i = 0; is_done && i < sizeof chain / sizeof chain[0]; i++) {
@@ -105,4 +110,30 @@ const char *s3_sign(struct s3_signing *s)
                : dr_arena_printf(
                      s->arena, "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s",
                      s->credentials->key_id, scope, names.data, text.data);
+}
+
+enum dr_code dr_s3_sign(struct dr_s3 *s3, const char *service, struct dr_arena *arena,
+                        struct dr_http_request *request, struct dr_err *err)
+{
+    const char *none[S3_OWN_LINES_MAX] = {0};
+    struct s3_credentials credentials;
+    char region[S3_REGION_BYTES];
+    unsigned char digest[DIGEST_BYTES] = {0};
+    DR_AUTO(str) struct dr_str hash = {0};
+    if (!EVP_Digest(request->body, request->body_bytes, digest, NULL, EVP_sha256(), NULL)) {
+        return dr_fail_nomem(err);
+    }
+    dr_str_add_hex(&hash, digest, DIGEST_BYTES);
+    s3_copy_region(s3, region);
+    DR_TRY(s3_credentials_get(s3, dr_mono_now() + DR_S3_LIMIT_MS, &credentials, err));
+    struct s3_signing s = {
+        arena,        &credentials, region,  request->method,
+        request->url, hash.data,    service, .lines = dr_arena_memdup(arena, none, sizeof none)};
+    if (credentials.token[0] != '\0') {
+        s.lines[s.count++] = dr_arena_printf(arena, "x-amz-security-token: %s", credentials.token);
+    }
+    request->authorization = s3_sign(&s);
+    request->headers = s.lines;
+    explicit_bzero(&credentials, sizeof credentials);
+    return request->authorization != NULL ? DR_OK : dr_fail_nomem(err);
 }
