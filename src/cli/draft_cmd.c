@@ -101,7 +101,8 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
         return dr_fail(err, DR_USAGE, "--limit must be 1 to %d", DR_POLICIES_MAX);
     }
     DR_AUTO(secret) char *url = dr_strdup(dr_args_text(c->args, "url", ""));
-    const struct dr_draft_source source = {url, dr_args_text(c->args, "database", NULL)};
+    const struct dr_draft_source source = {url,
+                                           .database = dr_args_text(c->args, "database", NULL)};
     const struct dr_draft_judge judge = {&c->config.rules, plan_draft};
     dr_cli_hide_urls(c->args);
     c->error_source = DR_AT_STORE;

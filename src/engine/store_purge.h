@@ -20,7 +20,7 @@ struct dr_store_purge {
     const char *expected_url;     /* for the message about another store's URL; may be NULL */
     bool guards_whole_collection; /* kind.guard refuses a job that selects everything */
     bool skips_empty_chunks;
-    bool rehearses_on_scratch; /* instead of in a transaction; plan_part names the item */
+    const char *rehearsal; /* what the plan says of it, unless it is done in a transaction */
     /* Sets the strategy of one collection, and adds refusals, warnings and lines of scope. Pure. */
     enum dr_code (*plan_part)(struct dr_plan *p, struct dr_plan_part *part, struct dr_err *err);
     /* Optional. Narrows a scan of the chunk's node to chunk k, and may extend the step's title. */

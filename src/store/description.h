@@ -36,8 +36,15 @@ struct dr_restore_rules {
     const char *login_database; /* if set, any other path in --url chooses the database */
 };
 
-/* What the adapter's `outline` lists (sql/table/outline.h). */
-enum dr_outline_form { DR_OUTLINE_NONE, DR_OUTLINE_COLLECTIONS, DR_OUTLINE_PREFIXES };
+/* What the adapter's `outline` lists (sql/table/outline.h). With GROUPS, one name may stand for
+ * many collections. The adapter then gets the names that the caller uses, as JSON, for its
+ * database. */
+enum dr_outline_form {
+    DR_OUTLINE_NONE,
+    DR_OUTLINE_COLLECTIONS,
+    DR_OUTLINE_PREFIXES,
+    DR_OUTLINE_GROUPS
+};
 
 struct dr_store_description {
     const char *name;  /* as dr_url_engine returns it and records store it: "postgres" */

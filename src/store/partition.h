@@ -33,6 +33,9 @@ struct dr_partition_ops {
                             bool *is_same_out, struct dr_err *err);
     /* DR_BUSY if the table could not be locked in a moment. */
     enum dr_code (*detach)(struct dr_partition *p, struct dr_err *err);
+    /* For a store whose server does not show DETACHED, or NULL. The archive shows that an earlier
+     * try has got that far. */
+    void (*recall_detached)(struct dr_partition *p);
     /* Drops the detached rows. In the other states it removes what an interrupted try has left. */
     enum dr_code (*drop)(struct dr_partition *p, struct dr_err *err);
     /* Turns to the table that a rollback's options name instead, if that exists. Only `find` and

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What decoders share: their shape, and items that are JSON. One thread per state.
  *
- * A filter's field is a dotted path. A list matches if one of its elements does. */
+ * A filter's field is a dotted path, and a member's name may have dots too. A list matches if one
+ * of its elements does. */
 #include "archive/rows/decoder.h"
 #include "base/json_scan.h"
 #include "base/words.h"
@@ -31,6 +32,7 @@ struct state {
     const struct dr_filter *filter; /* NULL: all items */
     const struct rows_json_layout *layout;
     struct dr_value *row;
+    json_t *texts; /* the row's decoded strings */
     bool has_row;
 };
 
@@ -39,6 +41,7 @@ void rows_json_destroy(void *state)
     struct state *s = state;
     if (s != NULL) {
         dr_arena_destroy(s->arena);
+        json_decref(s->texts);
         dr_free(s);
     }
 }
@@ -49,6 +52,7 @@ enum dr_code rows_json_create(const struct rows_json_layout *layout, const json_
     struct state *s = dr_calloc(1, sizeof *s);
     s->arena = dr_arena_create(ARENA_BYTES);
     s->layout = layout;
+    s->texts = json_array();
     s->row = dr_arena_alloc(s->arena, layout->column_count * sizeof *s->row);
     const enum dr_code rc =
         filter == NULL ? DR_OK : dr_filter_parse(filter, s->arena, &s->filter, err);
@@ -94,7 +98,6 @@ static void note_scalar(struct search *s, struct dr_json_span text)
 
 static void search_path(struct search *s, struct dr_json_span value, const char *path, int depth)
 {
-    const size_t bytes = strcspn(path, ".");
     struct dr_json_span name, inner;
     if (value.at == NULL || depth > DEPTH_MAX || dr_json_span_is(value, "null")) {
         return;
@@ -109,8 +112,9 @@ static void search_path(struct search *s, struct dr_json_span value, const char 
     while (dr_json_scan_next(&value, &name, &inner)) {
         if (name.at == NULL) {
             search_path(s, inner, path, depth + 1);
-        } else if (dr_json_span_equals(name, (struct dr_json_span){path, bytes})) {
-            search_path(s, inner, path + bytes + (path[bytes] == '.'), depth + 1);
+        } else if (strncmp(path, name.at, name.len) == 0 && name.len <= strlen(path) &&
+                   strchr(".", path[name.len]) != NULL) {
+            search_path(s, inner, path + name.len + (path[name.len] == '.'), depth + 1);
         }
     }
 }
@@ -135,9 +139,15 @@ enum dr_code rows_json_start(void *state, const struct dr_archive_item *item,
 {
     struct state *s = state;
     const struct dr_json_span object = dr_json_scan_value(item->value, item->value_len);
+    (void)json_array_clear(s->texts);
     for (size_t i = 0; i < s->layout->column_count; i++) {
-        const struct dr_json_span text = dr_json_scan_member(object, s->layout->column[i].name);
-        const bool is_null = text.at == NULL || dr_json_span_is(text, "null");
+        struct dr_json_span text = dr_json_scan_member(object, s->layout->column[i].name);
+        bool is_null = text.at == NULL || dr_json_span_is(text, "null");
+        if (!is_null && s->layout->column[i].logical == DR_LOGICAL_TEXT) {
+            json_t *string = json_loadb(text.at, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+            text = (struct dr_json_span){json_string_value(string), json_string_length(string)};
+            is_null = json_array_append_new(s->texts, string) != 0 || text.at == NULL;
+        }
         s->row[i] = (struct dr_value){.type = is_null ? DR_V_NULL : DR_V_TEXT,
                                       .data = text.at,
                                       .len = is_null ? 0 : text.len};

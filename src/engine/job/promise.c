@@ -55,8 +55,8 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
         return;
     }
     const struct dr_store_description *store = dr_store_describe(p->request->store_url);
-    if (store != NULL && store->purge != NULL && store->purge->rehearses_on_scratch) {
-        dr_plan_add_scope(p, "rehearsal", "a scratch copy was written and found equal");
+    if (store != NULL && store->purge != NULL && store->purge->rehearsal != NULL) {
+        dr_plan_add_scope(p, "rehearsal", "%s", store->purge->rehearsal);
         return;
     }
     const char *share =

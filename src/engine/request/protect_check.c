@@ -73,7 +73,7 @@ static enum dr_code search_store(const char *store, const char *database, json_t
         remove_matching(&s, dr_or_empty(bucket), NULL);
     }
     DR_AUTO(json) json_t *outline = NULL;
-    const enum dr_code rc = dr_outline_read(store, database, false, &outline, &ignored);
+    const enum dr_code rc = dr_outline_read(store, database, NULL, false, &outline, &ignored);
     DR_JSON_EACH (table, json_object_get(outline, "tables")) {
         remove_matching(&s, dr_json_get_text(table, "database"), dr_json_get_text(table, "name"));
     }

@@ -139,6 +139,7 @@ place:
     database: {<<: *text, description: the database or schema}
     table: {<<: *text, description: by default the name of the place}
     collection: {<<: *text, description: by default the name of the place}
+    index: {<<: *text, description: 'the same as collection; also an alias, a pattern or a data stream'}
     find:
       <<: *lookup
       type: [object, array]

@@ -273,7 +273,11 @@ static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
         return note_frames(run, saved_frames, DR_ARCHIVE_STAYED, err);
     }
     run->is_partition_archived = true;
-    return DR_OK;
+    if (run->partition_ops->recall_detached == NULL) {
+        return DR_OK;
+    }
+    run->partition_ops->recall_detached(run->partition);
+    return find(run, err);
 }
 
 static enum dr_code begin_partition(struct dr_step_run *run, struct dr_err *err)

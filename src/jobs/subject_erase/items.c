@@ -186,7 +186,9 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         if (is_first && has_names(site)) {
             take_name(r, &(struct dr_item){.key = row->item->key, .key_len = row->item->key_len});
         } else if (!has_names(site)) {
-            subject_push(s, site->keys, json_pack("[O]", key));
+            subject_push(s, site->keys,
+                         json_pack(site->place->traits->has_local_keys ? "[O, s%]" : "[O]", key,
+                                   row->item->key, (size_t)row->item->key_len));
         }
         if (site->action == DR_SUBJECT_MASK && !site->is_mention) {
             subject_review_see(site, "", fields);

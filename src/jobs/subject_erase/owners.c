@@ -595,8 +595,8 @@ static void judge_lookup(struct judge *j, const struct subject_site *site, const
             continue;
         }
         if (l->by == DR_SUBJECT_BY_FIELDS || site->place->table != NULL) {
-            json_t *item = l->by == DR_SUBJECT_BY_FIELDS ? row : json_array_get(site->keys, n);
-            (void)json_object_set(items, name, item);
+            json_t *key = json_array_get(json_array_get(site->keys, n), 0);
+            (void)json_object_set(items, name, l->by == DR_SUBJECT_BY_FIELDS ? row : key);
         } else {
             (void)json_object_set_new(items, name,
                                       json_string(dr_set_key(&site->seen.ids, n, NULL)));

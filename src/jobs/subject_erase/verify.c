@@ -513,7 +513,7 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
                                     struct dr_err *err)
 {
     DR_AUTO(json) json_t *outline = NULL;
-    enum dr_code rc = dr_outline_read(v->command.store, database, false, &outline, err);
+    enum dr_code rc = dr_outline_read(v->command.store, database, mapped, false, &outline, err);
     json_t *tables = json_object_get(outline, "tables");
     json_t *blank =
         json_pack("{s:s, s:s, s:[], s:b}", "database",

@@ -28,7 +28,7 @@ struct check {
 /* The store that is being looked at. */
 struct site {
     const char *name, *url, *database;
-    json_t *outline;
+    json_t *outline, *named;
 };
 
 static bool is_same_store(const char *a, const char *b)
@@ -165,12 +165,20 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
     if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
                                               (p->mentions == NULL || p->owners != NULL)))) {
         json_decref(draft_reach(s->outline, table, mark_lookups(table, p)));
-    } else if (table == NULL && p->traits->is_sql && is_same_store(p->url, s->url) &&
-               (has_all_schemas || strcmp(home, here) == 0)) {
+    } else if (table == NULL &&
+               (p->traits->is_sql || draft_store(s->outline)->outline == DR_OUTLINE_GROUPS) &&
+               is_same_store(p->url, s->url) && (has_all_schemas || strcmp(home, here) == 0)) {
         add_finding(c, "missing", true, s->name, home, p->table, json_array(), p->where);
         dr_str_addf(c->text, "%s: there is no table ", p->where);
         draft_add_name(c->text, p->table);
         dr_str_addf(c->text, " in %s\n", s->name);
+    }
+}
+
+static void note_name(struct check *c, const struct site *s, const struct dr_subject_place *p)
+{
+    if (p->table != NULL && is_same_store(p->url, s->url)) {
+        (void)json_object_set(s->named, p->table, json_true());
     }
 }
 
@@ -309,7 +317,9 @@ static enum dr_code check_store(struct check *c, const char *name, const char *u
     if (is_repeat(c, url, database)) {
         return DR_OK;
     }
-    const struct dr_draft_source source = {url, database};
+    DR_AUTO(json) json_t *named = s.named = json_object();
+    for_each_place(c, &s, note_name);
+    const struct dr_draft_source source = {url, database, named};
     const enum dr_code rc = draft_read(&source, false, &s.outline, err);
     if (rc != DR_OK) {
         dr_wrap(err, "%s", name);
@@ -338,7 +348,7 @@ static enum dr_code check_place(struct check *c, const struct dr_subject_place *
         dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", p->where, p->review);
     }
     if (p->traits->has_outline && !p->traits->is_sql) {
-        return check_store(c, p->store, p->url, p->database, err);
+        return check_store(c, p->store, p->url, dr_or_empty(p->database), err);
     }
     if (!p->traits->is_sql) {
         return DR_OK;

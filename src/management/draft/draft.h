@@ -10,6 +10,7 @@
 struct dr_draft_source {
     const char *url;      /* or a store's name */
     const char *database; /* may be NULL */
+    const json_t *named;  /* see dr_outline_read */
 };
 
 struct dr_draft_judge {

@@ -72,7 +72,8 @@ bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
 enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
                         json_t **outline_out, struct dr_err *err)
 {
-    DR_TRY(dr_outline_read(source->url, source->database, is_measured, outline_out, err));
+    DR_TRY(dr_outline_read(source->url, source->database, source->named, is_measured, outline_out,
+                           err));
     const json_t *tables = json_object_get(*outline_out, "tables");
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i), *links = links_of(table);

@@ -79,6 +79,16 @@ static int spell_table(json_t *job, const char *wanted)
     return 0;
 }
 
+/* Edits are compared under the key that the kind's option has. */
+static int spell_filter(json_t *job, const struct dr_kind *kind)
+{
+    const struct dr_option *o = dr_kind_key_find(kind, "filter");
+    json_t *given = o != NULL && o->shown_as != NULL ? json_object_get(job, o->shown_as) : NULL;
+    return given == NULL || json_object_get(job, o->key) != NULL
+               ? 0
+               : json_object_set(job, o->key, given) || json_object_del(job, o->shown_as);
+}
+
 static enum dr_code take_database(json_t *job, const char *url, struct dr_err *err)
 {
     DR_AUTO(free) char *name = NULL;
@@ -113,7 +123,7 @@ static enum dr_code make_job(const json_t *keys, const char *url, json_t **out, 
         return DR_OK;
     }
     if (json_object_set_new(job, "kind", json_string(kind->name)) != 0 ||
-        spell_table(job, kind->policy.table_key) != 0) {
+        spell_table(job, kind->policy.table_key) != 0 || spell_filter(job, kind) != 0) {
         return dr_fail_text(err);
     }
     return kind->policy.has_database_in_url ? take_database(job, url, err) : DR_OK;

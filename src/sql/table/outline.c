@@ -413,8 +413,8 @@ static enum dr_code read_collections(const char *url, const char *database, json
     return ask_adapter(url, database, json_object_get(outline, "tables"), err);
 }
 
-enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured, json_t **out,
-                             struct dr_err *err)
+enum dr_code dr_outline_read(const char *url, const char *database, const json_t *named,
+                             bool is_measured, json_t **out, struct dr_err *err)
 {
     DR_AUTO(free) char *record = NULL;
     enum dr_code rc = dr_named_record(url, &record, err);
@@ -423,18 +423,24 @@ enum dr_code dr_outline_read(const char *url, const char *database, bool is_meas
     const struct dr_store_description *store = dr_store_describe(url);
     const enum dr_outline_form form = store != NULL ? store->outline : DR_OUTLINE_NONE;
     const char *engine = store != NULL ? store->name : "unknown";
-    *out = json_pack("{s:s, s:s, s:[]}", "engine", engine, "database", "", "tables");
+    *out = json_pack("{s:s, s:s, s:[]}", "engine", engine, "database",
+                     form == DR_OUTLINE_GROUPS ? engine : "", "tables");
     if (*out == NULL) {
         rc = dr_fail_text(err);
     } else if (rc == DR_OK && dr_sql_traits_of(url) != NULL) {
         rc = read_sql(url, database, is_measured, *out, err);
     } else if (rc == DR_OK && form == DR_OUTLINE_COLLECTIONS) {
         rc = read_collections(url, database, *out, err);
+    } else if (rc == DR_OK && form == DR_OUTLINE_GROUPS) {
+        DR_AUTO(free) char *names = dr_json_text(named);
+        rc = ask_adapter(url, names != NULL ? names : "{}", json_object_get(*out, "tables"), err);
     } else if (rc == DR_OK && form == DR_OUTLINE_PREFIXES && is_measured) {
         rc = ask_adapter(url, "", json_object_get(*out, "tables"), err);
     } else if (rc == DR_OK) {
-        rc = dr_fail(err, DR_INPUT, "expected the URL or the name of an SQL database%s",
-                     is_measured ? ", MongoDB or Redis" : " or MongoDB");
+        rc = dr_fail(
+            err, DR_INPUT,
+            "expected the URL or the name of an SQL database, MongoDB%s or a search cluster",
+            is_measured ? ", Redis" : "");
     }
     if (rc != DR_OK) {
         json_decref(*out);

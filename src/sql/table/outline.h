@@ -25,9 +25,10 @@ enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100, DR_OUTLINE_L
 
 /* Only reads, and blocks. `url` may be a store's name. Without `database`: all schemas of
  * PostgreSQL, and otherwise the URL's database. Unless `is_measured`, no SQL table is read, so
- * sizes are 0 and times are known only by their type. DR_INPUT for a store that has no tables. */
-DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured,
-                                     json_t **out, struct dr_err *err);
+ * sizes are 0 and times are known only by their type. DR_INPUT for a store that has no tables. The
+ * keys of `named`, which may be NULL, are the tables that the caller will look for. */
+DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, const json_t *named,
+                                     bool is_measured, json_t **out, struct dr_err *err);
 
 /* Tests [{"database", "child", "column", "table", "references": its column}] on the first
  * rows of each child. Adds how many different values were "sampled", and how many were "found" in

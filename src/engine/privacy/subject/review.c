@@ -349,16 +349,19 @@ enum dr_code dr_review_compare(const char *url, const json_t *scope, struct dr_r
                                struct dr_err *err)
 {
     char usual[NAME_BYTES] = "", buffer[NAME_BYTES];
-    DR_AUTO(json) json_t *tables = json_array(), *by_name = json_object();
+    DR_AUTO(json) json_t *tables = json_array(), *by_name = json_object(), *named = json_object();
     struct comparison c = {scope, usual, tables, by_name, out, false};
     const char *name;
     json_t *table, *ignored;
     size_t i;
     *out = (struct dr_review){json_object(), json_array(), json_array(), json_array()};
+    DR_JSON_EACH (place, json_object_get(scope, "places")) {
+        (void)json_object_set(named, dr_json_get_string(place, "table"), place);
+    }
     json_object_foreach(json_object_get(scope, "databases"), name, ignored)
     {
         DR_AUTO(json) json_t *outline = NULL;
-        DR_TRY(dr_outline_read(url, name, false, &outline, err));
+        DR_TRY(dr_outline_read(url, name, named, false, &outline, err));
         dr_copy_text(usual, sizeof usual, dr_json_get_string(outline, "database"));
         (void)json_array_extend(tables, json_object_get(outline, "tables"));
     }

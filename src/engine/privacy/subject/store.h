@@ -29,6 +29,7 @@ struct dr_store_subject {
     bool has_strict_types; /* a filter may be refused for a value of another type */
     bool has_path_keys;    /* "." and ".." in a key could lead to another item */
     bool only_estimates;   /* its plans do not count, so the keys are read and then erased */
+    bool has_local_keys;   /* key_field may repeat, so a tuple of keys also has dr_item.key */
     const char *shard_member; /* of a decoded item, if a key may recur in another shard */
 
     /* Appends an item's name as a job lists it. Required for names with `only_estimates`. */
