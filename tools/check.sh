@@ -79,7 +79,7 @@ run sentences tools/check_sentences.py
 configure
 run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \
     --enable=warning,portability --suppress=missingIncludeSystem \
-    --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS -DDROVER_STORE_SQLITE -DDROVER_STORE_REDIS -DDROVER_STORE_MONGODB -DDROVER_STORE_MARIADB -DDROVER_STORE_POSTGRES -DDROVER_STORE_MANTICORE -DDROVER_STORE_QDRANT -DDROVER_TOKENSERVER -DDROVER_RAFT -DDROVER_GRPC -DDROVER_HTTP -DDROVER_S3 -DDROVER_API \
+    --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS -DDROVER_STORE_SQLITE -DDROVER_STORE_REDIS -DDROVER_STORE_MONGODB -DDROVER_STORE_MARIADB -DDROVER_STORE_POSTGRES -DDROVER_STORE_MANTICORE -DDROVER_STORE_QDRANT -DDROVER_STORE_OPENSEARCH -DDROVER_TOKENSERVER -DDROVER_RAFT -DDROVER_GRPC -DDROVER_HTTP -DDROVER_S3 -DDROVER_API \
     -Isrc -j "$(nproc)"
 run clang-tidy on_files '^src/.*\.c$' tools/tidy.py build/check 14000
 [ "$fail" = 0 ] && echo "check: all clean"

@@ -70,8 +70,8 @@ function(note_left_out switch title)
     set(LEFT_OUT_TEXT "${LEFT_OUT_TEXT}left out: ${title}; ${advice}\n" PARENT_SCOPE)
 endfunction()
 
-# Requests to others: the token server's nodes, the peers of a catalog, a daemon's API, Qdrant, S3, webhooks.
-if(NOT DEFINED DROVER_HTTP AND (DROVER_TOKENSERVER OR DROVER_RAFT OR DROVER_STORE_QDRANT OR DROVER_S3))
+# Requests to others: the token server's nodes, the peers of a catalog, a daemon's API, stores, webhooks.
+if(NOT DEFINED DROVER_HTTP AND (DROVER_TOKENSERVER OR DROVER_RAFT OR DROVER_STORE_QDRANT OR DROVER_STORE_OPENSEARCH OR DROVER_S3))
     set(DROVER_HTTP ON)
 endif()
 set(RAFT_SOURCES "raft/(ask|contact|filter|loop|machine|node|quiet|rejoin|tls|transport|wire)|collections/(cluster|peer|points|shards)/")
@@ -84,6 +84,7 @@ part(DROVER_STORE_POSTGRES "PostgreSQL adapter" "sql/postgres/" libpq)
 part(DROVER_STORE_MANTICORE "Manticore adapter" "adapters/manticore/" libmariadb)
 part(DROVER_HTTP "HTTP client" "net/http/" libcurl)
 part(DROVER_STORE_QDRANT "Qdrant adapter" "adapters/qdrant/qdrant_store" NEEDS DROVER_HTTP)
+part(DROVER_STORE_OPENSEARCH "OpenSearch and Elasticsearch adapter" "adapters/opensearch/" NEEDS DROVER_HTTP)
 part(DROVER_S3 "S3 client" "net/s3/" libcrypto expat NEEDS DROVER_HTTP)
 part(DROVER_TOKENSERVER "token server purge" "tokenserver/" libcrypto NEEDS DROVER_HTTP)
 part(DROVER_API "HTTP API" "api/" libmicrohttpd)

@@ -22,6 +22,8 @@ void dr_adapters_register(void)
     ADD_STORE(dr_manticore_description);
     ADD_STORE(dr_qdrant_description);
     ADD_STORE(dr_s3_description);
+    ADD_STORE(dr_opensearch_description);
+    ADD_STORE(dr_elasticsearch_description);
     ADD_STORE(dr_sharded_description);
 #ifdef DROVER_STORE_SQLITE
     dr_sqldb_register(DR_SQL_SQLITE, dr_sqldb_sqlite);

@@ -237,8 +237,8 @@ libprotobuf-c:grpc
 libmicrohttpd:api grpc
 raft:raft grpc
 libuv:raft grpc
-libcurl:http qdrant s3 tokenserver raft grpc
-$optional:redis mongodb mariadb postgres manticore http qdrant s3 tokenserver api raft grpc
+libcurl:http qdrant opensearch s3 tokenserver raft grpc
+$optional:redis mongodb mariadb postgres manticore http qdrant opensearch s3 tokenserver api raft grpc
 LIST
     check "the demo needs no optional library" ends 0 run_make demo
     hide

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes and looks up many documents of one index at once. */
+#include "adapters/opensearch/opensearch_private.h"
+#include "base/backoff.h"
+
+#define BULK                                                                                       \
+    "POST "                                                                                        \
+    "/@/_bulk?filter_path=items.%2A.status%2Citems.%2A.error%2Citems.%2A.result&pipeline=_none"
+
+enum { TRIES_MAX = 7, BAD_REQUEST = 400, DENIED = 403, REJECTED = 429, UNAVAILABLE = 503 };
+
+bool search_read_hit(struct dr_json_span hit, struct search_document *out)
+{
+    struct dr_json_span name, value;
+    *out = (struct search_document){.seq_no = -1};
+    while (dr_json_scan_next(&hit, &name, &value)) {
+        if (dr_json_span_is(name, "_source")) { /* with the white space that it was written with */
+            const char *start = name.at + name.len + strlen("\":");
+            out->source = (struct dr_json_span){start, (size_t)(hit.at - start)};
+        }
+        out->id = dr_json_span_is(name, "_id") && value.at[0] == '"' ? value : out->id;
+        out->routing = dr_json_span_is(name, "_routing") ? value : out->routing;
+        out->seq_no = dr_json_span_is(name, "_seq_no") ? search_number(value) : out->seq_no;
+        out->term = dr_json_span_is(name, "_primary_term") ? search_number(value) : out->term;
+        out->version = dr_json_span_is(name, "_version") ? search_number(value) : out->version;
+    }
+    out->is_external = out->version - 1 > out->seq_no;
+    return dr_json_span_is(hit, "}") && out->id.at != NULL && out->seq_no >= 0 && out->term > 0;
+}
+
+struct search_group search_read_batch(struct search_store *s, const char *index,
+                                      const struct dr_batch *batch)
+{
+    struct search_document *d = dr_arena_alloc(s->arena, (batch->count + 1) * sizeof *d);
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct dr_json_span hit = {batch->item[i].value, batch->item[i].value_len};
+        if (!search_read_hit(hit, &d[i])) {
+            d[i] = (struct search_document){.status = SEARCH_SKIPPED};
+        }
+    }
+    return (struct search_group){s, index, d, d + batch->count};
+}
+
+static void add_address(const char *before, const struct search_document *d, struct dr_str *out)
+{
+    dr_str_addf(out, "%s{\"_id\":%.*s%s%.*s", before, (int)d->id.len, d->id.at,
+                d->routing.at != NULL ? ",\"routing\":" : "", (int)d->routing.len,
+                dr_or_empty(d->routing.at));
+}
+
+static bool is_creation(enum search_action action)
+{
+    return action == SEARCH_CREATE || action == SEARCH_CREATE_VERSION;
+}
+
+static void add_lines(const struct search_document *d, enum search_action action,
+                      struct dr_str *out)
+{
+    static const char *const verbs[] = {"{\"delete\":", "{\"create\":", "{\"index\":",
+                                        "{\"delete\":", "{\"index\":",  "{\"update\":"};
+    add_address(verbs[action], d, out);
+    if (action == SEARCH_CREATE_VERSION) {
+        dr_str_addf(out, ",\"version\":%" PRId64 ",\"version_type\":\"external\"", d->version);
+    } else if (action != SEARCH_CREATE) {
+        dr_str_addf(out, ",\"if_seq_no\":%" PRId64 ",\"if_primary_term\":%" PRId64, d->seq_no,
+                    action == SEARCH_DELETE ? d->term : INT64_MAX);
+    }
+    dr_str_add(out, action == SEARCH_TRY_UPDATE ? "}}\n{\"doc\":{}}\n" : "}}\n");
+    if (is_creation(action) || action == SEARCH_TRY_INDEX) {
+        dr_str_addn(out, d->source.at, d->source.len);
+        for (char *at = out->data + out->len - d->source.len; (at = strchr(at, '\n')) != NULL;) {
+            *at = ' '; /* only in a try */
+        }
+        dr_str_addc(out, '\n');
+    }
+}
+
+/* Sets *rc to the most lasting failure that is not about the document. */
+static void take_result(struct search_store *s, struct search_document *d, uint32_t status,
+                        struct dr_json_span result, enum dr_code *rc)
+{
+    const bool has_failed =
+        status / 100 != 2 && status != SEARCH_NOT_FOUND && status != SEARCH_CONFLICT;
+    const size_t kept = json_array_size(s->kept);
+    const json_t *error = has_failed ? search_parse(s, dr_json_scan_member(result, "error")) : NULL;
+    d->status = has_failed && status != BAD_REQUEST ? SEARCH_PENDING : status;
+    if (dr_json_span_is(dr_json_scan_member(result, "result"), "\"noop\"")) {
+        d->error = "a pipeline has dropped it";
+    } else if (status == BAD_REQUEST) { /* a position may come first, and the value after a name */
+        const char *reason = search_text(error, "reason");
+        reason += reason[0] == '[' ? strcspn(reason, " ") : 0;
+        const size_t bytes = strcspn(reason, "]'");
+        d->error = dr_arena_printf(s->arena, "%s:%s%.*s", search_text(error, "type"),
+                                   reason[0] == ' ' ? "" : " ", (int)bytes + (reason[bytes] == ']'),
+                                   reason);
+    } else if (has_failed && (*rc == DR_OK || (*rc == DR_BUSY && status != REJECTED))) {
+        *rc = search_fail(s, status, error, true);
+    }
+    search_forget(s, kept);
+}
+
+/* For a source with a line break, which would end it in a bulk request. */
+static enum dr_code write_alone(const struct search_group *g, struct search_document *d,
+                                enum search_action action)
+{
+    struct search_store *s = g->store;
+    DR_AUTO(str) struct dr_str route = {0};
+    uint32_t status = 0;
+    enum dr_code rc = DR_OK;
+    dr_str_add(&route, action == SEARCH_CREATE ? "PUT /@/_create/" : "PUT /@/_doc/");
+    dr_str_add_percent(&route, dr_or_empty(json_string_value(search_parse(s, d->id))));
+    dr_str_add(&route, d->routing.at != NULL ? "?pipeline=_none&routing=" : "?pipeline=_none");
+    dr_str_add_percent(&route, dr_or_empty(json_string_value(search_parse(s, d->routing))));
+    if (action == SEARCH_CREATE_VERSION) {
+        dr_str_addf(&route, "&version=%" PRId64 "&version_type=external", d->version);
+    }
+    DR_TRY(search_send(
+        s, (struct search_request){route.data, g->index, d->source, .status_out = &status}));
+    take_result(s, d, status, search_answer(s), &rc);
+    return rc;
+}
+
+static enum dr_code write_once(const struct search_group *g, enum search_action action)
+{
+    struct search_store *s = g->store;
+    DR_AUTO(str) struct dr_str lines = {0};
+    bool has_gone_alone = false;
+    EACH_DOCUMENT (d, g) {
+        if (d->status == SEARCH_PENDING && is_creation(action) &&
+            (memchr(d->source.at, '\n', d->source.len) != NULL ||
+             d->source.at[d->source.len - 1] == '\r')) {
+            DR_TRY(write_alone(g, d, action));
+            has_gone_alone = true;
+        } else if (d->status == SEARCH_PENDING) {
+            add_lines(d, action, &lines);
+        }
+    }
+    if (lines.len == 0) {
+        return has_gone_alone ? search_ask(s, "POST /@/_refresh", g->index, NULL, NULL) : DR_OK;
+    }
+    const char *route = is_creation(action) ? BULK "&refresh=true" : BULK;
+    DR_TRY(search_send(
+        s, (struct search_request){route, g->index, {lines.data, lines.len}, .is_write = true}));
+    struct dr_json_span items = dr_json_scan_member(search_answer(s), "items"), item, result;
+    enum dr_code rc = DR_OK;
+    EACH_DOCUMENT (d, g) {
+        if (d->status == SEARCH_PENDING) {
+            FAIL_IF(!dr_json_scan_next(&items, NULL, &item) ||
+                        !dr_json_scan_next(&item, NULL, &result),
+                    s, DR_UNKNOWN, "the answer to a bulk request lacks items");
+            take_result(s, d, (uint32_t)search_number(dr_json_scan_member(result, "status")),
+                        result, &rc);
+        }
+    }
+    return rc;
+}
+
+enum dr_code search_write(const struct search_group *g, enum search_action action)
+{
+    static const struct dr_backoff backoff = {.first_ms = 50, .max_ms = 2000};
+    enum dr_code rc = write_once(g, action);
+    for (uint32_t tries = 1; rc == DR_BUSY && tries < TRIES_MAX; tries++) {
+        dr_err_clear(g->store->err);
+        (void)dr_wait_ms(dr_backoff_ms(&backoff, tries, dr_random()), NULL, NULL);
+        rc = write_once(g, action);
+    }
+    return rc;
+}
+
+static enum dr_code take_document(struct search_store *s, struct search_document *d,
+                                  struct dr_json_span found)
+{
+    struct search_document today;
+    d->is_found = search_read_hit(found, &today);
+    d->has_same_version = d->is_found && today.seq_no == d->seq_no && today.term == d->term;
+    d->has_same_source = dr_json_span_equals(today.source, d->source);
+    if (d->is_found || dr_json_span_is(dr_json_scan_member(found, "found"), "false")) {
+        return DR_OK;
+    }
+    const json_t *error = search_parse(s, dr_json_scan_member(found, "error"));
+    const char *type = search_text(error, "type");
+    return dr_is_listed(type, "index_not_found_exception routing_missing_exception")
+               ? DR_OK
+               : search_fail(s, strcmp(type, "security_exception") == 0 ? DENIED : UNAVAILABLE,
+                             error, false);
+}
+
+enum dr_code search_look_up(const struct search_group *g, uint32_t status, bool with_source)
+{
+    struct search_store *s = g->store;
+    DR_AUTO(str) struct dr_str body = {0};
+    EACH_DOCUMENT (d, g) {
+        if (d->status == status) {
+            add_address(body.len == 0 ? "{\"docs\":[" : "},", d, &body);
+        }
+    }
+    if (body.len == 0) {
+        return DR_OK;
+    }
+    dr_str_add(&body, "}]}");
+    const char *route = with_source ? "POST /@/_mget" : "POST /@/_mget?_source=false";
+    DR_TRY(search_send(s, (struct search_request){route, g->index, .body = {body.data, body.len}}));
+    struct dr_json_span docs = dr_json_scan_member(search_answer(s), "docs"), found;
+    EACH_DOCUMENT (d, g) {
+        if (d->status == status) {
+            (void)dr_json_scan_next(&docs, NULL, &found);
+            DR_TRY(take_document(s, d, found));
+        }
+    }
+    return DR_OK;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes OpenSearch and Elasticsearch, which are two names for one adapter. Pure. */
+#include "store/description.h"
+
+#include <text/adapters/opensearch/description/parameters.txt.h>
+
+#include "adapters/opensearch/opensearch.h"
+#include "store/legal_hold.h"
+
+extern const struct dr_store_subject dr_opensearch_subject, dr_elasticsearch_subject;
+extern const struct dr_store_purge dr_opensearch_purge, dr_elasticsearch_purge;
+extern const struct rows_decoder rows_opensearch_decoder;
+
+static const struct dr_store_exemption exemptions[] = {
+    {"filters indexes", "the server evaluates a query in its own language"},
+    {"nodes chunks epochs", "the server routes every call, and a UUID pins the index"},
+    {"collections", "an index that its lifecycle policy has deleted counts as empty"},
+    {"commands drops", "an index is dropped as a partition is"},
+    {"memory-errors", "a reply that does not fit into memory counts as a lost reply"},
+    {0}};
+
+static const struct dr_store_holds holds = {"table filter", .has_stable_identity = true};
+
+static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, dr_wall_ms now)
+{
+    return json_pack("{s:{s:[o*], s:o}}", "bool", "filter", json_deep_copy(a),
+                     is_negated ? "must_not" : "must", json_deep_copy(b));
+}
+
+#ifdef DROVER_STORE_OPENSEARCH
+#define OPS dr_store_opensearch_ops
+#else
+#define OPS NULL
+#endif
+
+#define BOTH                                                                                       \
+    .part = "opensearch", .exemptions = exemptions, .nouns = {"index", "INDEX", "documents"},      \
+    .holds = &holds, .url_access = parameters_txt, .identity = {.lasting = "search-cluster:"},     \
+    .restore = {.prerequisite = "the mapping"}, .outline = DR_OUTLINE_GROUPS,                      \
+    .join_filters = join_filters, .decoder = &rows_opensearch_decoder, .ops = OPS
+
+const struct dr_store_description dr_opensearch_description = {
+    .name = "opensearch",
+    .title = "OpenSearch",
+    .url = {"opensearch opensearch+https", ":9200", .allows_user_alone = true},
+    .example_url = "opensearch://host.invalid",
+    .subject = &dr_opensearch_subject,
+    .purge = &dr_opensearch_purge,
+    BOTH,
+};
+
+const struct dr_store_description dr_elasticsearch_description = {
+    .name = "elasticsearch",
+    .title = "Elasticsearch",
+    .url = {"elasticsearch elasticsearch+https", ":9200", .allows_user_alone = true},
+    .example_url = "elasticsearch://host.invalid",
+    .subject = &dr_elasticsearch_subject,
+    .purge = &dr_elasticsearch_purge,
+    BOTH,
+};

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the jobs that find or delete a person's documents, and finds the indices that a name of
+ * the map has stood for. The search's thread. */
+#include "adapters/opensearch/opensearch.h"
+#include "base/set.h"
+#include "engine/encryption/encryption.h"
+#include "engine/operation/steer.h"
+#include "jobs/subject_erase/selection.h"
+#include "store/description.h"
+
+enum { TUPLES_MAX = 120 }; /* of up to eight clauses each, where a server allows 1,024 */
+
+static json_t *condition(const struct dr_subject_selection *sel, uint32_t term, size_t from,
+                         size_t upto)
+{
+    const struct dr_subject_term *t = &sel->lookup->term[term];
+    json_t *values = json_array();
+    for (size_t n = from; n < upto; n++) {
+        dr_json_push(&values, json_string(dr_subject_text(sel, n, term)));
+    }
+    return json_pack("{s:{s:s, s:o, s:b}}", DR_OPENSEARCH_EQUALS, "field",
+                     t->field != NULL ? t->field : "_id", "values", values, "ignores_case",
+                     t->ignores_case);
+}
+
+/* An id alone could be somebody else's, in another index or under another routing. */
+static json_t *name_document(const char *key)
+{
+    DR_AUTO(json) json_t *parts = json_loads(dr_or_empty(key), JSON_ALLOW_NUL, NULL);
+    json_t *routing = json_array_get(parts, 2);
+    return json_pack("{s:{s:[{s:{s:O}}, {s:{s:O}}], s:o}}", "bool", "filter", "term", "_id",
+                     json_array_get(parts, 0), "term", "_index", json_array_get(parts, 1),
+                     routing != NULL ? "must" : "must_not",
+                     routing != NULL ? json_pack("{s:{s:O}}", "term", "_routing", routing)
+                                     : json_pack("{s:{s:s}}", "exists", "field", "_routing"));
+}
+
+static json_t *select_job(const struct dr_subject_selection *sel)
+{
+    const uint32_t varying = sel->lookup != NULL ? dr_subject_count_varying(sel->lookup) : 0;
+    const size_t step = varying == 1 ? sel->upto - sel->from : 1;
+    json_t *any = json_array(), *constant = json_array();
+    for (size_t n = sel->from; n < sel->upto; n += step) {
+        json_t *all =
+            sel->lookup != NULL ? json_array() : name_document(dr_subject_text(sel, n, 1));
+        for (uint32_t i = 0; i < varying; i++) {
+            dr_json_push(&all, condition(sel, i, n, n + step));
+        }
+        dr_json_push(&any, json_pack("{s:{s:o}}", "bool", "filter", all));
+    }
+    for (uint32_t i = varying; sel->lookup != NULL && i < sel->lookup->term_count; i++) {
+        dr_json_push(&constant, condition(sel, i, 0, 1));
+    }
+    return json_pack("{s:s+, s:s, s:{s:{s:o, s:i, s:o}}}", "kind", dr_url_engine(sel->place->url),
+                     ".purge", "index", sel->place->table, "filter", "bool", "should", any,
+                     "minimum_should_match", 1, "filter", constant);
+}
+
+/* A bool without clauses selects everything. */
+static json_t *scan_job(const char *kind, const struct dr_subject_scan *scan)
+{
+    DR_AUTO(str) struct dr_str text = {0};
+    json_t *any = json_array();
+    for (const struct dr_subject_probe *probe = scan->probe;
+         probe != NULL && probe < scan->probe + scan->probe_count; probe++) {
+        json_t *values = probe->values != NULL ? json_object() : json_null();
+        DR_JSON_MEMBERS (folded, given, probe->values) {
+            dr_json_put(&values, dr_or_empty(json_string_value(given)),
+                        probe->is_id ? json_null()
+                                     : json_string(dr_subject_fragment(folded, &text)));
+        }
+        dr_json_push(&any, json_pack("{s:{s:s, s:o}}", DR_OPENSEARCH_CONTAINS, "field", probe->path,
+                                     "values", values));
+    }
+    return json_pack("{s:s, s:s, s:{s:{s:o}}}", "kind", kind, "index", scan->table, "filter",
+                     "bool", "should", any);
+}
+
+static json_t *scan_opensearch(const struct dr_subject_scan *scan)
+{
+    return scan_job("opensearch.purge", scan);
+}
+
+static json_t *scan_elasticsearch(const struct dr_subject_scan *scan)
+{
+    return scan_job("elasticsearch.purge", scan);
+}
+
+struct aliases {
+    struct dr_queue *queue;
+    const char *url, *expression;
+    struct dr_set *names;
+};
+
+/* Each purge has recorded the names of its indices, which may be gone by now. */
+static enum dr_code add_purged(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    const struct aliases *a = arg;
+    const struct dr_store_description *store = dr_store_describe(op->store_url);
+    DR_AUTO(free) char *text = NULL;
+    if (store == NULL || store->holds != dr_store_describe(a->url)->holds ||
+        dr_encryption_request(a->queue, op->id, &text, &(struct dr_err){0}) != DR_OK) {
+        return DR_OK; /* the job of a final erasure is gone, and so is its archive */
+    }
+    DR_AUTO(json) json_t *job = json_loads(text, JSON_ALLOW_NUL, NULL);
+    DR_JSON_MEMBERS (index, planned, json_object_get(json_object_get(job, "planned"), "indices")) {
+        DR_JSON_MEMBERS (name, ignored, json_object_get(planned, "names")) {
+            (void)dr_set_add_text(a->names,
+                                  dr_opensearch_names(a->expression, name) ? index : NULL);
+        }
+    }
+    return DR_OK;
+}
+
+/* A restore into another server must work without this one, so a failure is no error. */
+static enum dr_code find_aliases(struct dr_queue *q, const char *url, const char *name,
+                                 struct dr_set *names, struct dr_err *err)
+{
+    DR_AUTO(json)
+    json_t *job = json_pack("{s:s, s:{s:{}}}", "index", name, "filter", "match_none"),
+           *extra = NULL;
+    DR_AUTO(free) char *spec = dr_json_text(job);
+    DR_AUTO(survey) struct dr_survey *survey = NULL;
+    struct dr_store *store = NULL;
+    struct dr_err ignored = {0};
+    if (spec != NULL && dr_store_open(url, &store, &ignored) == DR_OK &&
+        dr_store_survey_spec(store, spec, &survey, &ignored) == DR_OK) {
+        extra = json_loads(survey->extra, JSON_ALLOW_NUL, NULL);
+    }
+    dr_store_close(store);
+    DR_JSON_MEMBERS (own, value, json_object_get(extra, "names")) {
+        (void)dr_set_add_text(names, own);
+    }
+    return dr_each_op(q, add_purged, &(struct aliases){q, url, name, names}, err);
+}
+
+/* A field without an exact form is searched by its words, and each document is compared again. */
+#define SUBJECT(scan)                                                                              \
+    {                                                                                              \
+        .finds_by = {[DR_SUBJECT_BY_FIELDS] = true, [DR_SUBJECT_BY_KEY] = true},                   \
+        .key_field = "_id", .fields_member = "_source", .select_job = select_job,                  \
+        .scan_job = (scan), .tuples_max = TUPLES_MAX, .can_ignore_case = true,                     \
+        .has_outline = true, .has_collations = true, .has_local_keys = true,                       \
+        .find_aliases = find_aliases                                                               \
+    }
+
+const struct dr_store_subject dr_opensearch_subject = SUBJECT(scan_opensearch);
+const struct dr_store_subject dr_elasticsearch_subject = SUBJECT(scan_elasticsearch);

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The store's table of functions, with health and identity. */
+#include "adapters/opensearch/opensearch_private.h"
+
+enum { HEALTH_VALID_MS = 2000, WAIT_MS = 1000 };
+
+static void close_store(void *impl)
+{
+    struct search_store *s = impl;
+    if (s != NULL) {
+        search_disconnect(s->client);
+        dr_free(s->spec);
+        json_decref(s->job);
+        dr_free(s);
+    }
+}
+
+static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
+{
+    struct search_store *s = dr_malloc(sizeof *s);
+    *s = (struct search_store){.engine = dr_url_engine(url), .err = err};
+    const enum dr_code rc = search_connect(s, url);
+    *impl_out = rc == DR_OK ? s : NULL;
+    close_store(rc == DR_OK ? NULL : s);
+    return rc;
+}
+
+static enum dr_code refuse_survey(void *impl, const char *database, const struct dr_filter *filter,
+                                  struct dr_survey *survey, struct dr_err *err)
+{
+    return dr_fail(err, DR_UNSUPPORTED, "use drover %s purge",
+                   ((struct search_store *)impl)->engine);
+}
+
+/* Each scan and each delete compares the index's UUID itself. */
+static enum dr_code read_epoch(void *impl, const char *name, uint64_t *out, struct dr_err *err)
+{
+    return DR_OK;
+}
+
+/* What the login may not read tells nothing, and neither does a missing index. */
+static enum dr_code unless_lasting(struct search_store *s, enum dr_code rc)
+{
+    return search_allow(s, dr_code_retry(rc) == DR_RETRY_NEVER ? rc : DR_OK, rc);
+}
+
+static void brake(struct dr_health *out, enum dr_brake cause, const char *name, const char *reason)
+{
+    *out = (struct dr_health){.brake = cause, .valid_ms = WAIT_MS, .wait_hint_ms = WAIT_MS};
+    (void)snprintf(out->reason, sizeof out->reason, "%.100s %s", name, reason);
+}
+
+/* Yellow is no reason to wait: a single node with a configured replica never turns green. A full
+ * disk does not hold up a drop, which is the remedy. */
+static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
+                                struct dr_err *err)
+{
+    static const char pools_route[] =
+        "GET /_cat/thread_pool/write?format=json&h=node_name%2Cqueue%2Cqueue_size";
+    DR_AUTO(call) struct search_store *s = search_begin(impl, err);
+    const char *index =
+        node + (dr_starts_with(node, DR_OPENSEARCH_WHOLE) ? strlen(DR_OPENSEARCH_WHOLE) : 0);
+    json_t *listed = NULL, *health = NULL, *pools = NULL;
+    *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
+    DR_TRY(unless_lasting(s, search_list(s, index, &listed)));
+    DR_TRY(listed == NULL ? DR_OK
+                          : unless_lasting(s, search_ask(s, "GET /_cluster/health/@?timeout=1s",
+                                                         index, NULL, &health)));
+    DR_TRY(unless_lasting(s, search_ask(s, pools_route, NULL, NULL, &pools)));
+    DR_JSON_EACH (pool, pools) {
+        const long room = strtol(search_text(pool, "queue_size"), NULL, 10);
+        if (room > 0 && strtol(search_text(pool, "queue"), NULL, 10) * 2 > room) {
+            brake(out, DR_BRAKE_WRITE_QUEUE, search_text(pool, "node_name"),
+                  "has a write queue that is more than half full");
+        }
+    }
+    const json_t *settings = search_at(json_object_get(listed, node), "settings");
+    if (search_is_on(settings, "index.blocks.read_only_allow_delete")) {
+        brake(out, DR_BRAKE_DISK_SPACE, index,
+              "is blocked until a full disk has room again; whole indices can still go, as with "
+              "--drop-indices");
+    }
+    if (dr_json_has_text(health, "status", "red")) {
+        brake(out, DR_BRAKE_REPLICA_DOWN, index, "is red: a primary shard is not assigned");
+    }
+    return DR_OK;
+}
+
+static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
+                             struct dr_err *err)
+{
+    DR_AUTO(call) struct search_store *s = search_begin(impl, err);
+    json_t *answer = NULL;
+    DR_TRY(unless_lasting(s, search_ask(s, "GET /", NULL, NULL, &answer)));
+    DR_TRY(answer != NULL ? DR_OK
+                          : unless_lasting(s, search_ask(s, "GET /_cluster/state/version", NULL,
+                                                         NULL, &answer)));
+    const char *uuid = dr_json_get_text_or(answer, "cluster_uuid", "_na_");
+    if (strcmp(uuid, "_na_") != 0) {
+        (void)snprintf(out->database, sizeof out->database, "search-cluster:%.100s", uuid);
+    }
+    return DR_OK;
+}
+
+const struct dr_store_ops *dr_store_opensearch_ops(void)
+{
+    static const struct dr_store_ops ops = {
+        .can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,
+        .open = open_store,
+        .close = close_store,
+        .survey = refuse_survey,
+        .survey_spec = search_store_survey_spec,
+        .epoch = read_epoch,
+        .health = read_health,
+        .identify = identify,
+        .count = search_store_count,
+        .scan = search_store_scan,
+        .erase = search_store_erase,
+        .probe = search_store_probe,
+        .restore = search_store_restore,
+        .check_undo = search_store_check_undo,
+        .outline = search_store_outline,
+        .partition = &search_drop_ops,
+        .legal = &search_legal_ops,
+    };
+    return &ops;
+}

@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks a query against one index's mapping, and rewrites it for that index. Sends nothing.
+ *
+ * A server accepts any field: an unknown one matches nothing, and under must_not everything. So
+ * only clauses whose fields can be read are allowed. Each must also judge a document by itself. One
+ * that looks at others, as has_child and knn do, would change its meaning while documents go. */
+#include "adapters/opensearch/opensearch_private.h"
+
+#define BY_FIELD                                                                                   \
+    "term terms range prefix wildcard regexp fuzzy match match_phrase match_phrase_prefix "        \
+    "match_bool_prefix geo_distance geo_bounding_box"
+#define OPTIONS "boost _name distance distance_type validation_method ignore_unmapped"
+#define WARN_IF(is_loose, c, ...)                                                                  \
+    (void)dr_warn((is_loose) ? (c)->how->warnings : NULL, DR_WARN_SELECTS_MORE, __VA_ARGS__)
+
+struct context {
+    struct search_store *store;
+    const struct search_index *index;
+    struct search_reading *how;
+    const char *nested; /* the path of the enclosing nested query, or "" */
+    bool is_negated;
+};
+
+static enum dr_code check_field(const struct context *c, const char *type, const char *path,
+                                const json_t **out)
+{
+    DR_TRY(search_use_field(c->index, path, c->how->fields, out));
+    const char *nested = search_text(*out, "nested_in");
+    const char *here = search_text(json_object_get(c->index->fields, c->nested), "nested_in");
+    const bool is_text = search_has_type(*out, SEARCH_TEXTS);
+    FAIL_IF(*out != NULL && strchr(path, '*') == NULL && strcmp(nested, here) != 0, c->store,
+            DR_INPUT, "%s belongs %s nested query with the path %s", path,
+            nested[0] != '\0' ? "inside a" : "outside the", nested[0] != '\0' ? nested : here);
+    FAIL_IF(is_text && dr_is_listed(type, "term terms range"), c->store, DR_INPUT,
+            "%1$s is a text field, so %2$s would compare single words; use a keyword field such as "
+            "%1$s.keyword, or match_phrase",
+            path, type);
+    WARN_IF(is_text && !dr_is_listed(type, "exists match_phrase"), c,
+            "%s is a text field, so %s also finds values that only share a word", path, type);
+    WARN_IF(c->is_negated && *out == NULL, c,
+            "some indices lack the field %s, so must_not spares none of their documents", path);
+    WARN_IF(c->is_negated && search_at(*out, "ignore_above") != NULL &&
+                !dr_is_listed(type, "term terms"),
+            c, "%s leaves out long values, so must_not does not spare their documents", path);
+    return DR_OK;
+}
+
+/* Replaces "now" by the time of the plan. */
+static void fix_clock(const struct context *c, const json_t *field, json_t *bounds)
+{
+    const char *usual =
+        dr_json_get_text_or(field, "format", "strict_date_optional_time||epoch_millis");
+    const char *format = dr_json_get_text_or(bounds, "format", usual);
+    json_t *fixed = search_json(c->store, "{}");
+    DR_JSON_MEMBERS (name, bound,
+                     search_has_type(field, "date date_nanos date_range") ? bounds : NULL) {
+        const char *text = dr_or_empty(json_string_value(bound));
+        if (c->how->now != NULL && dr_starts_with(text, "now")) {
+            (void)json_object_set_new(fixed, name, json_sprintf("%s||%s", c->how->now, text + 3));
+            (void)json_object_set_new(fixed, "format",
+                                      json_sprintf("strict_date_time||%s", format));
+        }
+    }
+    (void)json_object_update(bounds, fixed);
+}
+
+/* A clause whose members are fields, apart from its options. */
+static enum dr_code check_leaf(const struct context *c, const char *type, json_t *body)
+{
+    DR_JSON_MEMBERS (path, value, body) {
+        const json_t *field = NULL;
+        if (json_object_size(body) > 1 && dr_is_listed(path, OPTIONS)) {
+            continue;
+        }
+        DR_TRY(check_field(c, type, path, &field));
+        FAIL_IF(strcmp(type, "terms") == 0 && !json_is_array(value), c->store, DR_INPUT,
+                "terms needs a list of values for %s", path);
+        DR_JSON_EACH (one, json_is_array(value) ? value
+                                                : search_keep(c->store, json_pack("[O]", value))) {
+            FAIL_IF(!search_is_indexed(field, json_is_object(one) ? search_at(one, "value") : one),
+                    c->store, DR_INPUT,
+                    "%s cannot find a value that is longer than its ignore_above", path);
+        }
+        fix_clock(c, strcmp(type, "range") == 0 ? field : NULL, value);
+    }
+    return DR_OK;
+}
+
+/* In Lucene's syntax, a field stands before a colon that is not in a phrase, range or pattern. */
+static enum dr_code check_syntax(const struct context *c, const char *text)
+{
+    DR_AUTO(str) struct dr_str word = {0};
+    const char *ends = NULL; /* what ends the phrase, range or pattern */
+    bool follows_exists = false;
+    for (const char *at = text; at == text || at[-1] != '\0'; at++) {
+        if (*at == '\\' && at[1] != '\0') {
+            dr_str_addn(&word, ++at, ends == NULL);
+        } else if (ends != NULL) {
+            ends = strchr(ends, *at) != NULL ? NULL : ends;
+        } else if (strchr(" \t\n():\"/[{!^~", *at) == NULL) {
+            dr_str_addn(&word, at, word.len > 0 || strchr("+-", *at) == NULL);
+        } else if (*at != ' ' || at[strspn(at, " ")] != ':') {
+            const bool is_exists = strcmp(dr_str_text(&word), "_exists_") == 0;
+            if (word.len > 0 && !is_exists && (follows_exists || *at == ':')) {
+                DR_TRY(check_field(c, "query_string", word.data, &(const json_t *){NULL}));
+            }
+            follows_exists = is_exists || (follows_exists && word.len == 0);
+            ends = *at == '"' ? "\"" : *at == '/' ? "/" : *at == '[' || *at == '{' ? "]}" : NULL;
+            dr_str_clear(&word);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_text_search(const struct context *c, const char *type, const json_t *body)
+{
+    json_t *given = search_at(body, "fields");
+    const char *text = strcmp(type, "query_string") == 0 ? search_text(body, "query") : "";
+    DR_JSON_EACH (name, json_is_array(given)
+                            ? given
+                            : search_keep(c->store, json_pack("[O*, O*]", given,
+                                                              search_at(body, "default_field")))) {
+        const char *boosted = dr_or_empty(json_string_value(name));
+        DR_AUTO(free) char *path = dr_strndup(boosted, strcspn(boosted, "^"));
+        DR_TRY(check_field(c, type, path, &(const json_t *){NULL}));
+    }
+    WARN_IF(true, c, "%s may find any of its words, in several fields; look at a --sample", type);
+    WARN_IF(strstr(text, "now") != NULL, c, "in a query_string, now moves on while the job runs");
+    return check_syntax(c, text);
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): the parser limits the depth
+static enum dr_code visit(struct context c, json_t *clause)
+{
+    const char *type = dr_or_empty(json_object_iter_key(json_object_iter(clause)));
+    json_t *body = json_object_get(clause, type), *other = body;
+    const json_t *field = NULL;
+    FAIL_IF(json_object_size(clause) != 1 || !json_is_object(body), c.store, DR_INPUT,
+            "each clause of a query has one member, as in {\"term\": {\"tenant\": 42}}");
+    if (dr_is_listed(type, BY_FIELD)) {
+        return check_leaf(&c, type, body);
+    }
+    if (dr_is_listed(type, "multi_match query_string simple_query_string")) {
+        return check_text_search(&c, type, body);
+    }
+    if (dr_is_listed(type, "query " DR_OPENSEARCH_EQUALS " " DR_OPENSEARCH_CONTAINS)) {
+        /* "query" is the whole body of a request. */
+        DR_TRY(type[0] == 'q' ? visit(c, body) : search_expand(c.index, type, body, c.how, &other));
+        (void)search_keep(c.store, json_incref(other));
+        (void)json_object_clear(clause);
+        return json_object_update(clause, other) == 0 ? DR_OK : dr_fail_text(c.store->err);
+    }
+    if (strcmp(type, "exists") == 0) {
+        return check_field(&c, type, search_text(body, "field"), &field);
+    }
+    FAIL_IF(!dr_is_listed(type,
+                          "bool nested constant_score dis_max ids parent_id match_all match_none"),
+            c.store, DR_INPUT,
+            "a purge cannot use a %.64s query; use bool, term, terms, range, exists, ids, "
+            "match_phrase, nested or parent_id",
+            type);
+    if (strcmp(type, "nested") == 0) {
+        c.nested = search_text(body, "path");
+        DR_TRY(search_use_field(c.index, c.nested, c.how->fields, &field));
+        (void)json_object_set(body, "ignore_unmapped", json_boolean(field == NULL));
+    }
+    WARN_IF(search_at(body, "should") != NULL && search_at(body, "minimum_should_match") == NULL &&
+                (search_at(body, "must") != NULL || search_at(body, "filter") != NULL),
+            &c, "beside must or filter, should restricts nothing; add \"minimum_should_match\": 1");
+    DR_JSON_MEMBERS (name, inner, body) {
+        struct context own = c;
+        own.is_negated ^= dr_is_listed(name, "must_not mustNot");
+        const bool has_clauses =
+            dr_is_listed(name, "must filter should must_not mustNot query queries");
+        DR_TRY(has_clauses && !json_is_array(inner) ? visit(own, inner) : DR_OK);
+        DR_JSON_EACH (one, has_clauses ? inner : NULL) {
+            DR_TRY(visit(own, one));
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code search_compile(const struct search_index *x, const json_t *query,
+                            struct search_reading how, json_t **out)
+{
+    *out = search_json(x->store, query != NULL ? "%j" : "{'match_all': {}}", query);
+    return visit((struct context){x->store, x, &how, "", false}, *out);
+}
