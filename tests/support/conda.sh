@@ -20,10 +20,14 @@ seaweedfs seaweedfs=4.18
 minio minio-server=2025.01 minio-client
 postgres postgresql=18
 kubernetes kubernetes-server=1.34 kubernetes-helm=4 etcd=3.4
+opensearch opensearch=3.5
 actionlint actionlint=1.7'
+# Only for `make soak` and `make bench`, and installed only by name.
+named_only='opensearch-2 opensearch=2.19
+opensearch-py opensearch-py=2.5'
 
 look_up() { # NAME: sets $packages, $prefix and $given
-    packages=$(echo "$table" | sed -n "s/^$1 //p")
+    packages=$(printf '%s\n' "$table" "$named_only" | sed -n "s/^$1 //p")
     [ -n "$packages" ] || { echo "conda.sh: unknown server '$1'" >&2; exit 2; }
     prefix=$cache/$(echo "${packages%% *}" | tr '=' -)
     given=$(printenv "DROVER_TEST_$(echo "$1" | tr '[:lower:]-' '[:upper:]_')_BIN" || true)

@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What every store has: legal holds, policies, the erasure of a person, and the daemon."""
+import json
+
+from harness import REFUSED, INPUT, ask, ask_json, same, serving, until
+from search_site import BY_AGE, NEW, OLD, OPENSEARCH, case, make_documents
+
+ANN = "ann@example.com"
+
+
+def add_hold(site, name, index, query=None, **how):
+    return site.drover("legal-hold", "add", name, "--url", site.url, "--table", index, "--note", "dispute",
+                       *(("--filter", json.dumps(query)) if query else ()), **how)
+
+
+@case()
+def held_documents_stay_under_any_name(site):
+    alias, pattern = f"live.{site.name}", f"{site.name}-*"
+    old = {key: {**source, "at": OLD} for key, source in make_documents().items()}
+    site.create(old, f"{site.name}-1", aliases={alias: {}})
+    add_hold(site, "typo", alias, {"term": {"tenent": 1}}, code=INPUT)
+    add_hold(site, "one", alias, {"term": {"tenant": 1}})
+    add_hold(site, "two", pattern, {"ids": {"values": ["0"]}})
+    site.call("DELETE", f"/{site.name}-1/_alias/{alias}")
+    site.create(old, f"{site.name}-2")
+    same(site.plan(*BY_AGE, "--allow-all", index=pattern)["held"], 22)
+    site.purge(*BY_AGE, "--allow-all", "--drop-indices", index=pattern)
+    same((len(site.ids(f"{site.name}-1")), site.ids(f"{site.name}-2"), site.counts()["held"]), (21, {"0"}, 22))
+    for name in ("one", "two"):
+        site.drover("legal-hold", "release", name, "--note", "settled")
+    site.purge(*BY_AGE, "--drop-indices", index=pattern)
+    same(site.call("GET", f"/{pattern}"), {})
+
+
+@case()
+def a_policy_does_each_nights_work(site):
+    def write(query):
+        site.data.mkdir(exist_ok=True)
+        (site.data / "policies.yaml").write_text(
+            f"policies:\n  logs:\n    store: {site.url}\n    index: {site.name}-*\n    schedule: '@daily'\n"
+            f"    older_than: {{column: at, age: 90d}}\n    drop_indices: true\n{query}")
+    write("")
+    site.drover("policy", "check", site.data / "policies.yaml")
+    site.drover("policy", "run", "logs")
+    for night in (1, 2):
+        site.create({"a": {"at": OLD, "tenant": 1}}, f"{site.name}-{night}-old")
+        site.create({"a": {"at": OLD, "tenant": 1}, "b": {"at": NEW}}, f"{site.name}-{night}-new")
+        site.drover("policy", "run", "logs")
+        same(sorted(site.documents(f"{site.name}-*")), [(f"{site.name}-{n + 1}-new", "b", None) for n in range(night)])
+        write("    query: {term: {tenant: 1}}\n")
+
+
+def erase(site, places, *people):
+    site.data.mkdir(exist_ok=True)
+    (site.data / "subject-map.yaml").write_text(json.dumps(
+        {"identities": ["email"], "stores": {"search": site.url},
+         "places": {name: {"store": "search", **place} for name, place in places.items()}}))
+    site.drover("subject", "review")
+    site.drover("subject", "erase", *(f"email={email}" for email in people or [ANN]), "--yes", code=None)
+    return site.json("subject", "certificate", "last", code=None)
+
+
+@case()
+def a_person_is_erased_from_every_kind_of_field(site):
+    users, events, texts = (f"{site.name}-{name}" for name in ("users", "events", "texts"))
+    site.create({"1": {"email": ANN}, "2": {"email": "mary-" + ANN}}, users + "-v2", aliases={users: {}})
+    for day in ("2026.01.01", "2026.01.02"):
+        site.create({"a": {"by": [{"id": 1}]}, "b": {"by": [{"id": 2}]}}, f"{events}-{day}",
+                    mappings={"properties": {"by": {"type": "nested"}}})
+    # The same id stands for somebody else in another index, and under another routing.
+    only_text = {"properties": {"to": {"type": "text"}}}
+    site.create({"x": {"to": ANN}, ("y", "a"): {"to": ANN}, ("y", "c"): {"to": "bob"}, "z": {"to": "mary-" + ANN}},
+                texts + "-a", 5, mappings=only_text)
+    site.create({"x": {"to": "bob"}}, texts + "-b", mappings=only_text)
+    before = site.documents(f"{site.name}-*")
+    places = {"users": {"index": users, "find": {"email": "email"}},
+              "events": {"index": events + "-*", "find": {"by.id": "users._id"}},
+              "texts": {"index": texts + "-*", "find": {"to": "email"}}}
+    certificate = erase(site, places)
+    same(set(before) - set(site.documents(f"{site.name}-*")),
+         {(users + "-v2", "1", None), (f"{events}-2026.01.01", "a", None), (f"{events}-2026.01.02", "a", None),
+          (texts + "-a", "x", None), (texts + "-a", "y", "a")})
+    assert certificate["verified"], certificate
+    site.roll_back()
+    same(site.documents(f"{site.name}-*"), before)
+    site.create({"a": {"by": [{"id": 3}]}}, f"{events}-2026.01.03", mappings={"properties": {"by": {"type": "nested"}}})
+    site.drover("subject", "check")
+    assert ANN in site.drover("subject", "export", f"email={ANN}", "--json").stdout
+
+
+@case()
+def the_second_search_finds_what_the_map_forgot(site):
+    site.create({"1": {"email": ANN}})
+    site.create({"1": {"message": f"mail sent to {ANN.upper()}."}, "2": {"message": "other"}}, f"{site.name}-2026.01")
+    site.create({"1": {"raw": {"email": ANN}}}, f"{site.name}-raw", mappings={"dynamic": False})
+    certificate = erase(site, {"users": {"index": site.name, "find": {"email": "email"}}})
+    same((site.ids(), certificate["verified"]), (set(), False))
+    text = json.dumps(certificate)
+    assert f"{site.name}-2*" in text and "raw.email" in text, text
+
+
+@case(*OPENSEARCH)
+def an_older_archive_does_not_bring_the_person_back(site):
+    site.add_stream([{"a": {"@timestamp": OLD, "email": ANN}, "b": {"@timestamp": OLD, "email": "bob@example.com"}},
+                     {"c": {"@timestamp": NEW, "email": ANN}, "d": {"@timestamp": NEW, "email": "eve@example.com"}}])
+    site.purge("--older-than", "90d", "--field", "@timestamp", "--drop-indices")
+    assert erase(site, {"events": {"index": site.name, "find": {"email": "email"}}})["verified"]
+    site.roll_back(op="1", code=None)
+    same((site.ids(), site.counts("1")["left_out"]), ({"b", "d"}, 1))
+
+
+@case()
+def a_held_person_stays(site):
+    site.create({"1": {"email": ANN, "at": OLD}, "2": {"email": "bob@example.com", "at": OLD}})
+    site.data.mkdir()
+    (site.data / "subject-map.yaml").write_text(json.dumps({"identities": ["email"], "places": {
+        "users": {"store": site.url, "index": site.name, "find": {"email": "email"}}}}))
+    site.drover("legal-hold", "add", "case", f"email={ANN}", "--note", "dispute")
+    site.put({"3": {"email": ANN, "at": OLD}})
+    site.purge(*BY_AGE)
+    same(site.ids(), {"1", "3"})
+    site.drover("subject", "erase", f"email={ANN}", "--yes", code=(0, REFUSED))
+    same(site.ids(), {"1", "3"})
+
+
+@case("opensearch")
+def the_daemon_runs_the_job_and_keeps_its_own_keys(site):
+    site.create()
+    (site.folder / "tokens").write_text("operate:ann:operator-token-0123456789abcdef\n")
+    (site.folder / "tokens").chmod(0o600)
+    job = {"kind": "opensearch.purge", "store": site.url, "index": site.name, "query": {"term": {"tenant": 1}}}
+    with serving("--data", site.data, "--token-file", site.folder / "tokens") as daemon:
+        def post(**more):
+            return ask(daemon.port, "POST", "/operations", job | more,
+                       {"Authorization": "Bearer operator-token-0123456789abcdef"})[0]
+        same([post(store=site.url + option) for option in ("?auth=aws", "?key_file=/k")], [403, 403])
+        same(post(), 202)
+        until(lambda: len(site.ids()) == 40)
+    with serving("--data", site.data) as daemon:
+        assert "opensearch.purge" in json.dumps(ask_json(daemon.port, "/kinds"))
