@@ -53,7 +53,7 @@ enum dr_code search_connect(struct search_store *s, const char *url)
     uint32_t port = PORT;
     FAIL_IF(u.hosts.len == 0 || dr_url_address(u.hosts, &host, &port) != NULL || host.len == 0 ||
                 memchr(u.hosts.at, ',', u.hosts.len) != NULL || dr_url_has_stray_password(url),
-            s, DR_INPUT, "write the URL as %1$s://HOST:9200 or %1$s+https://HOST:9200", s->engine);
+            s, DR_INPUT, "write the URL as %s://HOST:9200, with +https for TLS", s->engine);
     const bool has_tls = u.scheme.len > strlen(s->engine);
     host.len += u.hosts.at[0] == '[' ? strlen("[]") : 0;
     dr_str_addf(&c->base, "http%s://%.*s", has_tls ? "s" : "", (int)host.len, u.hosts.at);

@@ -21,6 +21,7 @@ struct search_store {
     const char *engine;           /* also stands for the database in a collection's name */
     struct dr_legal_holds *holds; /* NULL until there are any */
     uint64_t hit_bytes;           /* the average in the last batch; 0: not known */
+    int64_t stride;               /* the sequence numbers per hit in that batch */
     uint64_t expected_scan;       /* a hash of where the last scan has ended */
     char *spec;                   /* the last one, and `job` is its value */
     json_t *job;
@@ -101,6 +102,7 @@ const char *search_block(const json_t *settings);
 const char *search_loss(const struct search_index *x);
 /* The query for what the expression shows of the index, or NULL if it does not lead there. */
 json_t *search_view(const struct search_index *x, const char *expression);
+int64_t search_page_size(const struct search_index *x, uint64_t wanted);
 DR_MUST enum dr_code search_refresh(const struct search_index *x);
 /* Fails unless every shard has answered. *hits_out lasts until the next request. */
 DR_MUST enum dr_code search_find(const struct search_index *x, json_t *request,

@@ -74,9 +74,9 @@ static enum dr_code search_stream(const struct search_index *x, const struct sea
     }
     DR_TRY(search_find(x,
                        search_json(g->store,
-                                   "{'size': 10000, '_source': true, 'seq_no_primary_term': true, "
+                                   "{'size': %d, '_source': true, 'seq_no_primary_term': true, "
                                    "'query': {'ids': {'values': %j}}}",
-                                   ids),
+                                   search_page_size(x, UINT32_MAX), ids),
                        &hits));
     while (dr_json_scan_next(&hits, NULL, &hit)) {
         const uint64_t n =
@@ -96,9 +96,10 @@ static enum dr_code find_present(const struct restore *r)
     const struct search_group *g = &r->group;
     DR_TRY(r->today.stream != NULL ? search_refresh(&r->today)
                                    : search_look_up(g, SEARCH_PENDING, true));
+    const int64_t most = search_page_size(&r->today, SEARCHED_IDS_MAX);
     for (struct search_group part = *g; r->today.stream != NULL && part.first < g->end;
          part.first = part.end) {
-        part.end = g->end - part.first > SEARCHED_IDS_MAX ? part.first + SEARCHED_IDS_MAX : g->end;
+        part.end = g->end - part.first > most ? part.first + most : g->end;
         DR_TRY(search_stream(&r->today, &part));
     }
     EACH_DOCUMENT (d, g) {

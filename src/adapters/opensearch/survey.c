@@ -3,6 +3,8 @@
  * into the survey's `extra`. One index is in memory at a time. */
 #include "adapters/opensearch/opensearch_private.h"
 
+enum { SAMPLED = 100 };
+
 struct survey {
     struct dr_survey *out;
     const char *expression;
@@ -30,12 +32,10 @@ static enum dr_code sample_versions(const struct search_selection *sel)
 {
     struct dr_json_span hits, hit;
     struct search_document d = {0};
-    DR_TRY(search_find(
-        &sel->index,
-        search_json(
-            sel->index.store,
-            "{'size': 100, '_source': false, 'version': true, 'seq_no_primary_term': true}"),
-        &hits));
+    const char *form =
+        "{'size': %d, '_source': false, 'version': true, 'seq_no_primary_term': true}";
+    json_t *request = search_json(sel->index.store, form, search_page_size(&sel->index, SAMPLED));
+    DR_TRY(search_find(&sel->index, request, &hits));
     while (!d.is_external && dr_json_scan_next(&hits, NULL, &hit)) {
         (void)search_read_hit(hit, &d);
     }

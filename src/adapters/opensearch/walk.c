@@ -95,23 +95,23 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* Reads one page of the cursor's shard, and moves to the next shard after the last page. */
+/* Reads one page of the cursor's shard, and moves to the next shard after the last page. Without an
+ * upper bound the server visits every later match, so only the first and the last page lack one. */
 static enum dr_code read_page(struct search_selection sel, const struct dr_budget *budget,
                               int64_t at[NUMBERS], struct dr_batch *batch)
 {
     struct search_store *s = sel.index.store;
     const uint64_t bytes = least(budget->bytes_max, BATCH_BYTES_MAX);
-    const char *window =
-        dr_json_get_text_or(sel.index.settings, "index.max_result_window", "10000");
-    const uint64_t size = least(least(budget->items_max, strtoull(window, NULL, 10)),
-                                s->hit_bytes == 0 ? FIRST_HITS : bytes / s->hit_bytes + 1);
+    const uint64_t fitting = s->hit_bytes == 0 ? FIRST_HITS : bytes / s->hit_bytes + 1;
+    const int64_t size = search_page_size(&sel.index, least(budget->items_max, fitting));
+    const int64_t first = at[NEXT], last = s->stride > 0 ? first + size * s->stride : INT64_MAX;
     const char *index = search_print(s->arena, search_json(s, "%s", sel.index.name));
-    json_t *request =
-        search_json(s,
-                    "{'size': %d, 'sort': ['_seq_no'], 'track_total_hits': false, 'version': true, "
-                    "'seq_no_primary_term': true, '_source': %b, "
-                    "'query': {'bool': {'filter': [%j, {'range': {'_seq_no': {'gte': %d}}}]}}}",
-                    (int64_t)size, budget->with_values, sel.query, at[NEXT]);
+    json_t *request = search_json(
+        s,
+        "{'size': %d, 'sort': ['_seq_no'], 'track_total_hits': false, 'version': true, "
+        "'seq_no_primary_term': true, '_source': %b, "
+        "'query': {'bool': {'filter': [%j, {'range': {'_seq_no': {'gte': %d, 'lte': %d}}}]}}}",
+        size, budget->with_values, sel.query, first, last);
     DR_AUTO(str) struct dr_str key = {0};
     struct dr_json_span hits, hit;
     struct search_document d;
@@ -137,8 +137,10 @@ static enum dr_code read_page(struct search_selection sel, const struct dr_budge
     }
     FAIL_IF(!is_empty && !dr_json_span_is(hits, "]"), s, DR_UNSUPPORTED,
             "%s: a _source is not plain JSON", index);
-    at[SHARD] += batch->count < size;
-    at[NEXT] = batch->count < size ? 0 : at[NEXT];
+    const bool is_last = (int64_t)batch->count < size && last == INT64_MAX;
+    s->stride = is_empty || is_last ? 0 : 2 * (at[NEXT] - first) / (int64_t)batch->count;
+    at[SHARD] += is_last;
+    at[NEXT] = is_last ? 0 : at[NEXT];
     return DR_OK;
 }
 
@@ -167,9 +169,9 @@ enum dr_code search_store_scan(void *impl, const struct dr_range *range,
     /* A search shows deleted documents until a refresh. A sample follows its plan's refresh. */
     const bool is_new = from->len == 0 || hash_position(range, from) != s->expected_scan;
     DR_TRY(is_new && at[SHARD] < upto && !budget->is_sample ? search_refresh(x) : DR_OK);
-    while (at[SHARD] < upto && batch->count == 0) {
+    for (const uint64_t hit_bytes = s->hit_bytes; at[SHARD] < upto && batch->count == 0;) {
+        s->hit_bytes = hit_bytes;
         DR_TRY(read_page(sel, budget, at, batch));
-        s->hit_bytes = 0;
     }
     batch->is_end = at[SHARD] >= upto;
     s->hit_bytes = batch->is_end ? 0 : batch->bytes / batch->count;

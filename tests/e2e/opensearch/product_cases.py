@@ -2,7 +2,7 @@
 """What every store has: legal holds, policies, the erasure of a person, and the daemon."""
 import json
 
-from harness import REFUSED, INPUT, ask, ask_json, same, serving, until
+from harness import INPUT, REFUSED, UNHEALTHY, ask, ask_json, same, serving, until
 from search_site import BY_AGE, NEW, OLD, OPENSEARCH, case, make_documents
 
 ANN = "ann@example.com"
@@ -50,14 +50,14 @@ def a_policy_does_each_nights_work(site):
         write("    query: {term: {tenant: 1}}\n")
 
 
-def erase(site, places, *people):
+def erase(site, places, code=0):
     site.data.mkdir(exist_ok=True)
     (site.data / "subject-map.yaml").write_text(json.dumps(
         {"identities": ["email"], "stores": {"search": site.url},
          "places": {name: {"store": "search", **place} for name, place in places.items()}}))
-    site.drover("subject", "review")
-    site.drover("subject", "erase", *(f"email={email}" for email in people or [ANN]), "--yes", code=None)
-    return site.json("subject", "certificate", "last", code=None)
+    site.drover("subject", "review", code=code)
+    site.drover("subject", "erase", f"email={ANN}", "--yes", code=code)
+    return json.loads(next(site.data.glob("certificates/op-*.json")).read_text())
 
 
 @case()
@@ -93,7 +93,7 @@ def the_second_search_finds_what_the_map_forgot(site):
     site.create({"1": {"email": ANN}})
     site.create({"1": {"message": f"mail sent to {ANN.upper()}."}, "2": {"message": "other"}}, f"{site.name}-2026.01")
     site.create({"1": {"raw": {"email": ANN}}}, f"{site.name}-raw", mappings={"dynamic": False})
-    certificate = erase(site, {"users": {"index": site.name, "find": {"email": "email"}}})
+    certificate = erase(site, {"users": {"index": site.name, "find": {"email": "email"}}}, (0, UNHEALTHY))
     same((site.ids(), certificate["verified"]), (set(), False))
     text = json.dumps(certificate)
     assert f"{site.name}-2*" in text and "raw.email" in text, text
@@ -129,7 +129,7 @@ def the_daemon_runs_the_job_and_keeps_its_own_keys(site):
     (site.folder / "tokens").write_text("operate:ann:operator-token-0123456789abcdef\n")
     (site.folder / "tokens").chmod(0o600)
     job = {"kind": "opensearch.purge", "store": site.url, "index": site.name, "query": {"term": {"tenant": 1}}}
-    with serving("--data", site.data, "--token-file", site.folder / "tokens") as daemon:
+    with serving("--data", site.data, "--tokens", site.folder / "tokens", variables=site.variables) as daemon:
         def post(**more):
             return ask(daemon.port, "POST", "/operations", job | more,
                        {"Authorization": "Bearer operator-token-0123456789abcdef"})[0]

@@ -87,7 +87,7 @@ class Site:
         self.folder.mkdir()
         self.data = self.folder / "data"
         self.url = server.url + "?password_env=SEARCH_PASSWORD" * ("@" in server.url)
-        self.variables = {"SEARCH_PASSWORD": PASSWORD}
+        self.variables = {"SEARCH_PASSWORD": PASSWORD, "AWS_EC2_METADATA_DISABLED": "true"}
         self.stack = contextlib.ExitStack()
 
     def close(self):
