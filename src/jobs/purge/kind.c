@@ -60,7 +60,7 @@ static const struct dr_form form = {
             "--collection, and --filter or --older-than with --field. On MongoDB, --filter also "
             "takes a query as in mongosh; one "
             "that needs more than comparisons runs as a mongodb.drop job. Other stores have drover "
-            "redis purge, qdrant purge and s3 purge.",
+            "redis purge, opensearch purge, qdrant purge and s3 purge.",
     .options = options,
     .finish = finish,
 };
