@@ -4,6 +4,7 @@ import re
 import shlex
 
 from host import Shell
+from opensearch_server import Client, why_missing
 from page import ROOT
 from qdrant_standin import Qdrant
 from sql_database import Database
@@ -62,6 +63,19 @@ def mongodb(host, name):
     port = re.search(r"ROUTER=.*:(\d+)", started)[1]
     host.publish(name, 27017, int(port))
     return lambda *words: host.run(f"python3 -S {SUPPORT}/mongo_tool.py 127.0.0.1:{port} {shlex.join(words)}").strip()
+
+
+def opensearch(host, name):
+    """Returns a client, or None if OpenSearch is not installed. It takes 15 seconds, so only its own guide uses it."""
+    if reason := why_missing():
+        host.missing["opensearch"] = reason
+        return None
+    server = Shell(f"exec python3 {SUPPORT}/opensearch_server.py")
+    address = re.compile(r"^\d+ opensearch://.*:(\d+)$", re.M)
+    server.run_until("OpenSearch", lambda: address.search(server.output()))
+    port = int(address.search(server.output())[1])
+    host.publish(name, 9200, port)
+    return Client(port)
 
 
 def qdrant(host, name):

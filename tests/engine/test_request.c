@@ -173,7 +173,8 @@ static void the_list_of_kinds_is_true(void **state)
                         "sql.purge-family sql.mask sql.update "
                         "mongodb.drop mongodb.purge mongodb.mask "
                         "qdrant.purge qdrant.reshard "
-                        "qdrant.promote s3.purge subject.erase sql.run archive.restore "
+                        "qdrant.promote s3.purge opensearch.purge elasticsearch.purge "
+                        "subject.erase sql.run archive.restore "
                         "table.create table.rebalance table.reshard table.distribute "
                         "table.undistribute table.drop table.exec "
                         "table.hold table.adopt table.node-down table.node-up table.node-failover");

@@ -45,6 +45,8 @@ WITHOUT_EXAMPLE = {**JOBS, "table.hold": {"table": "t", "hold_s": 0}, "table.ado
                    "sql.update": {"store": SHOP, "table": "t", "where": "id = 1", "set": ["n = 1"]},
                    "sql.run": {"store": SHOP, "sql": "DELETE FROM t WHERE id = 1"},
                    "subject.erase": {"people_count": 1},
+                   **{f"{name}.purge": {"store": f"{name}://a", "index": "i", "query": {"term": {"tenant": 1}}}
+                      for name in ("opensearch", "elasticsearch")},
                    "table.undistribute": {"table": "t"},
                    **{f"table.node-{verb}": {"node": "n"} for verb in ("down", "up", "failover")}}
 # The purge of a family shares its parser with sql.purge, and then refuses these.

@@ -294,7 +294,8 @@ def every_url_parameter(folder):
     redis = re.findall(r'\] = \{"(\w+)"', (ROOT / "src/adapters/redis/url.c").read_text())
     assert {name.replace("_", "") for name in redis} == set(MARKS["redis"])
     home, other = (f"127.0.0.1:{reserve_port()}" for _ in range(2))
-    engines = {"postgres": "postgres", "mysql": "mysql", "redis": "redis", "mongodb": "mongodb", "qdrant": "http"}
+    engines = {"postgres": "postgres", "mysql": "mysql", "redis": "redis", "mongodb": "mongodb", "qdrant": "http",
+               "opensearch": "opensearch", "elasticsearch": "elasticsearch"}
     stores = {name: {"url": f"{scheme}://a@{home}/0", "password_env": "SHOP"} for name, scheme in engines.items()}
     with daemon(folder, stores, dict.fromkeys(("SHOP", "FREE", "AWS_SECRET_ACCESS_KEY"), "invented")) as caller:
         def denies(url):  # a hold without a name ends before it connects
