@@ -27,7 +27,8 @@ bool dr_example_next(struct dr_example *example)
     for (unsigned i = example->source; i < FILES || stores[i - FILES] != NULL; i++) {
         const struct dr_store_purge *purge = i < FILES ? NULL : stores[i - FILES]->purge;
         const char *text = i < FILES ? files[i] : purge != NULL ? purge->examples : NULL;
-        if (text != NULL && read_pair(text, example)) {
+        const bool is_shared = i > FILES && purge == stores[i - FILES - 1]->purge;
+        if (text != NULL && !is_shared && read_pair(text, example)) {
             return true;
         }
         *example = (struct dr_example){.is_more = true, .source = i + 1};

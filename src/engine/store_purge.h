@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The topic `purge` of a store's description. jobs/purge/of_store.c makes the kind NAME.purge from
- * it, with its command, policies and schemas.
+ * it, with its command, policies and schemas. Neighbours in the list of stores may share one.
  *
  * A store that selects by struct dr_filter sets only the two summaries, the help and the examples,
  * and gets the options and plan of the general purge. A store with a language of its own also sets

@@ -66,6 +66,10 @@ enum dr_code dr_store_survey_of(struct dr_store *s, const char *database, const 
                                 struct dr_err *err)
 {
     *out = NULL;
+    if (s->ops->survey == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: only this store's own purge works here",
+                       s->shown_url);
+    }
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
     survey->arena = dr_arena_create(SURVEY_BLOCK_BYTES);
     survey->database = dr_arena_strdup(survey->arena, database);
@@ -101,7 +105,7 @@ enum dr_code dr_store_epoch(struct dr_store *s, const char *collection, uint64_t
                             struct dr_err *err)
 {
     *epoch_out = 0;
-    return s->ops->epoch(s->impl, collection, epoch_out, err);
+    return s->ops->epoch != NULL ? s->ops->epoch(s->impl, collection, epoch_out, err) : DR_OK;
 }
 
 enum dr_code dr_store_health(struct dr_store *s, const char *node, struct dr_health *out,

@@ -333,6 +333,7 @@ struct dr_store_ops {
     uint32_t can; /* DR_CAN_* */
     enum dr_code (*open)(const char *url, void **impl_out, struct dr_err *err);
     void (*close)(void *impl); /* accepts NULL */
+    /* A store with survey_spec may lack these two. */
     enum dr_code (*survey)(void *impl, const char *database, const struct dr_filter *filter,
                            struct dr_survey *survey, struct dr_err *err);
     enum dr_code (*epoch)(void *impl, const char *collection, uint64_t *epoch_out,

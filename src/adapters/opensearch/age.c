@@ -70,7 +70,7 @@ enum dr_code search_by_age(const struct search_index *x, const struct dr_age *ag
                     (age->type != DR_TIME_UNKNOWN && age->type < DR_TIME_SECONDS),
                 x->store, DR_INPUT,
                 "%s has the type %s; an age needs a date, or a number and its unit", age->column,
-                search_text(field, "type"));
+                dr_json_text_at(field, "type"));
         DR_TRY(choose_unit(x, age, search_has_type(field, "integer"), type_out));
         first_s = dr_age_first_s(age, *type_out);
     }

@@ -3,9 +3,7 @@
 #include "adapters/opensearch/opensearch_private.h"
 #include "base/backoff.h"
 
-#define BULK                                                                                       \
-    "POST "                                                                                        \
-    "/@/_bulk?filter_path=items.%2A.status%2Citems.%2A.error%2Citems.%2A.result&pipeline=_none"
+#define BULK "POST /@/_bulk?filter_path=items.%2A.status%2Citems.%2A.error%2Citems.%2A.result"
 
 enum { TRIES_MAX = 7, BAD_REQUEST = 400, DENIED = 403, REJECTED = 429, UNAVAILABLE = 503 };
 
@@ -20,9 +18,9 @@ bool search_read_hit(struct dr_json_span hit, struct search_document *out)
         }
         out->id = dr_json_span_is(name, "_id") && value.at[0] == '"' ? value : out->id;
         out->routing = dr_json_span_is(name, "_routing") ? value : out->routing;
-        out->seq_no = dr_json_span_is(name, "_seq_no") ? search_number(value) : out->seq_no;
-        out->term = dr_json_span_is(name, "_primary_term") ? search_number(value) : out->term;
-        out->version = dr_json_span_is(name, "_version") ? search_number(value) : out->version;
+        out->seq_no = dr_json_span_is(name, "_seq_no") ? dr_json_span_count(value) : out->seq_no;
+        out->term = dr_json_span_is(name, "_primary_term") ? dr_json_span_count(value) : out->term;
+        out->version = dr_json_span_is(name, "_version") ? dr_json_span_count(value) : out->version;
     }
     out->is_external = out->version - 1 > out->seq_no;
     return dr_json_span_is(hit, "}") && out->id.at != NULL && out->seq_no >= 0 && out->term > 0;
@@ -87,10 +85,10 @@ static void take_result(struct search_store *s, struct search_document *d, uint3
     if (dr_json_span_is(dr_json_scan_member(result, "result"), "\"noop\"")) {
         d->error = "a pipeline has dropped it";
     } else if (status == BAD_REQUEST) { /* a position may come first, and the value after a name */
-        const char *reason = search_text(error, "reason");
+        const char *reason = dr_json_text_at(error, "reason");
         reason += reason[0] == '[' ? strcspn(reason, " ") : 0;
         const size_t bytes = strcspn(reason, "]'");
-        d->error = dr_arena_printf(s->arena, "%s:%s%.*s", search_text(error, "type"),
+        d->error = dr_arena_printf(s->arena, "%s:%s%.*s", dr_json_text_at(error, "type"),
                                    reason[0] == ' ' ? "" : " ", (int)bytes + (reason[bytes] == ']'),
                                    reason);
     } else if (has_failed && (*rc == DR_OK || (*rc == DR_BUSY && status != REJECTED))) {
@@ -116,7 +114,7 @@ static enum dr_code write_alone(const struct search_group *g, struct search_docu
     }
     DR_TRY(search_send(
         s, (struct search_request){route.data, g->index, d->source, .status_out = &status}));
-    take_result(s, d, status, search_answer(s), &rc);
+    take_result(s, d, status, s->answer, &rc);
     return rc;
 }
 
@@ -138,17 +136,18 @@ static enum dr_code write_once(const struct search_group *g, enum search_action 
     if (lines.len == 0) {
         return has_gone_alone ? search_ask(s, "POST /@/_refresh", g->index, NULL, NULL) : DR_OK;
     }
-    const char *route = is_creation(action) ? BULK "&refresh=true" : BULK;
+    const char *route =
+        is_creation(action) ? BULK "&pipeline=_none&refresh=true" : BULK "&pipeline=_none";
     DR_TRY(search_send(
         s, (struct search_request){route, g->index, {lines.data, lines.len}, .is_write = true}));
-    struct dr_json_span items = dr_json_scan_member(search_answer(s), "items"), item, result;
+    struct dr_json_span items = dr_json_scan_member(s->answer, "items"), item, result;
     enum dr_code rc = DR_OK;
     EACH_DOCUMENT (d, g) {
         if (d->status == SEARCH_PENDING) {
             FAIL_IF(!dr_json_scan_next(&items, NULL, &item) ||
                         !dr_json_scan_next(&item, NULL, &result),
                     s, DR_UNKNOWN, "the answer to a bulk request lacks items");
-            take_result(s, d, (uint32_t)search_number(dr_json_scan_member(result, "status")),
+            take_result(s, d, (uint32_t)dr_json_span_count(dr_json_scan_member(result, "status")),
                         result, &rc);
         }
     }
@@ -178,7 +177,7 @@ static enum dr_code take_document(struct search_store *s, struct search_document
         return DR_OK;
     }
     const json_t *error = search_parse(s, dr_json_scan_member(found, "error"));
-    const char *type = search_text(error, "type");
+    const char *type = dr_json_text_at(error, "type");
     return dr_is_listed(type, "index_not_found_exception routing_missing_exception")
                ? DR_OK
                : search_fail(s, strcmp(type, "security_exception") == 0 ? DENIED : UNAVAILABLE,
@@ -200,7 +199,7 @@ enum dr_code search_look_up(const struct search_group *g, uint32_t status, bool 
     dr_str_add(&body, "}]}");
     const char *route = with_source ? "POST /@/_mget" : "POST /@/_mget?_source=false";
     DR_TRY(search_send(s, (struct search_request){route, g->index, .body = {body.data, body.len}}));
-    struct dr_json_span docs = dr_json_scan_member(search_answer(s), "docs"), found;
+    struct dr_json_span docs = dr_json_scan_member(s->answer, "docs"), found;
     EACH_DOCUMENT (d, g) {
         if (d->status == status) {
             (void)dr_json_scan_next(&docs, NULL, &found);

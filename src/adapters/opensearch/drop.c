@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Drops a whole index as the engine drops a partition (store/partition.h). To detach it is to block
- * its writes. The range's `partition` has its "definition", and the "block" that it had at the
- * plan. */
+ * its writes. The range's `partition` has its "definition", and its "block" at the plan. */
 #include <float.h>
 #include <math.h>
 
@@ -42,7 +41,7 @@ enum dr_code search_plan_drop(const struct search_index *x, struct dr_arena *are
     DR_TRY(search_held(x, &held));
     DR_TRY(x->stream != NULL ? search_ask(s, "GET /_data_stream/@", x->stream, NULL, &stream)
                              : DR_OK);
-    const json_t *backing = search_at(stream, "data_streams/0/indices");
+    const json_t *backing = dr_json_at(stream, "data_streams/0/indices");
     bool is_written = dr_json_has_text(json_array_get(backing, json_array_size(backing) - 1),
                                        "index_name", x->name);
     DR_JSON_MEMBERS (name, alias, x->aliases) {
@@ -53,12 +52,12 @@ enum dr_code search_plan_drop(const struct search_index *x, struct dr_arena *are
                       : search_is_on(x->settings, "index.blocks.read_only") ? "it is read-only"
                                                                             : NULL;
     /* As a text, since it may be nested more deeply than a step may. */
-    const char *definition = search_print(
+    const char *definition = dr_json_print(
         s->arena, search_json(s, "{'settings': %j, 'mappings': %j, 'aliases': %j}",
                               pick_settings(s, x->settings, copied), x->mappings, x->aliases));
     const json_t *whole = search_json(s, "{'definition': %s, 'block': %s, 'is_backing': %b}",
                                       definition, search_block(x->settings), x->stream != NULL);
-    c->create_text = c->drop_refusal == NULL ? search_print(arena, whole) : NULL;
+    c->create_text = c->drop_refusal == NULL ? dr_json_print(arena, whole) : NULL;
     return DR_OK;
 }
 
@@ -68,7 +67,7 @@ static enum dr_code open_index(void *impl, const struct dr_range *range, const c
     struct dr_partition *p = *out = dr_calloc(1, sizeof *p);
     *p = (struct dr_partition){impl, range, search_index_of(range),
                                .planned = json_loads(range->partition, 0, NULL)};
-    p->definition = json_loads(search_text(p->planned, "definition"), JSON_ALLOW_NUL, NULL);
+    p->definition = json_loads(dr_json_text_at(p->planned, "definition"), JSON_ALLOW_NUL, NULL);
     return p->definition != NULL ? DR_OK
                                  : dr_fail(err, DR_CORRUPT, "the step lacks the definition");
 }
@@ -92,9 +91,9 @@ static enum dr_code find(struct dr_partition *p, enum dr_partition_state *out, s
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
     json_t *listed = NULL;
     DR_TRY(search_allow(s, DR_NOT_FOUND, search_list(s, p->name, &listed)));
-    const json_t *settings = search_at(json_object_get(listed, p->name), "settings");
-    p->is_planned = json_equal(search_at(settings, "index.uuid"),
-                               search_at(search_read_job(s, p->range->spec, p->name), "uuid"));
+    const json_t *settings = dr_json_at(json_object_get(listed, p->name), "settings");
+    p->is_planned = json_equal(dr_json_at(settings, "index.uuid"),
+                               dr_json_at(search_read_job(s, p->range->spec, p->name), "uuid"));
     p->is_blocked = search_block(settings) != NULL ||
                     search_is_on(settings, "index.blocks.read_only_allow_delete");
     *out = listed == NULL                                     ? DR_PARTITION_GONE
@@ -110,8 +109,8 @@ static enum dr_code inspect(struct dr_partition *p, uint64_t *rows_out, struct d
     uint64_t others = 0;
     DR_TRY(search_allow(s, DR_CONFLICT, search_select(s, p->range, &sel)));
     FAIL_IF(sel.query == NULL ||
-                !json_equal(sel.index.mappings, search_at(p->definition, "mappings")) ||
-                !json_equal(sel.index.aliases, search_at(p->definition, "aliases")),
+                !json_equal(sel.index.mappings, dr_json_at(p->definition, "mappings")) ||
+                !json_equal(sel.index.aliases, dr_json_at(p->definition, "aliases")),
             s, DR_REFUSED, "the index has changed since the plan");
     DR_TRY(search_refresh(&sel.index));
     DR_TRY(
@@ -141,7 +140,7 @@ static enum dr_code compare(struct dr_partition *p, const struct dr_cursor *curs
     DR_TRY(search_refresh(&x));
     DR_TRY(search_measure(&x, NULL, "sum", "_seq_no", &count, &sum));
     *is_same_out =
-        count == rows && fabs(sum - (double)search_cursor_sum(cursor)) <= sum * DBL_EPSILON;
+        count == rows && fabs(sum - (double)search_cursor_part(cursor, SUM)) <= sum * DBL_EPSILON;
     return DR_OK;
 }
 
@@ -210,7 +209,7 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
 {
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
     const char *block = dr_json_get_text(p->planned, "block");
-    const json_t *mappings = search_at(p->definition, "mappings");
+    const json_t *mappings = dr_json_at(p->definition, "mappings");
     struct search_index x;
     if (dr_json_get_flag(p->planned, "is_backing")) {
         return DR_OK; /* its documents return to their data stream */
@@ -218,7 +217,7 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
     enum dr_code rc = search_ask(s, "PUT /@", p->name, p->definition, NULL);
     if (rc == DR_INPUT) { /* the server does not accept a setting or an alias any more */
         (void)dr_fail(difference, rc, "it lacks its aliases and lesser settings: %s", err->msg);
-        const json_t *settings = pick_settings(s, search_at(p->definition, "settings"), essential);
+        const json_t *settings = pick_settings(s, dr_json_at(p->definition, "settings"), essential);
         rc = search_ask(s, "PUT /@", p->name,
                         search_json(s, "{'settings': %j, 'mappings': %j}", settings, mappings),
                         NULL);

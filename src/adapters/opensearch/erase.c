@@ -13,7 +13,7 @@ static enum dr_code check_group(const struct search_group *g, const struct dr_ra
         FAIL_IF(d->id.at == NULL, g->store, DR_CORRUPT, "an item of %s is damaged", g->index);
     }
     DR_TRY(search_allow(g->store, DR_NOT_FOUND, search_list(g->store, g->index, &listed)));
-    const char *uuid = search_text(json_object_get(listed, g->index), "settings/index.uuid");
+    const char *uuid = dr_json_text_at(json_object_get(listed, g->index), "settings/index.uuid");
     return listed == NULL ? DR_OK : search_check_uuid(g->store, range, uuid);
 }
 
@@ -110,7 +110,7 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
                                  "\"allow_misfits\": true to delete them anyway",
                                  index, why.msg);
     }
-    if (rc == DR_DENIED && !json_is_true(search_at(s->job, "planned/is_dry_run"))) {
+    if (rc == DR_DENIED && !json_is_true(dr_json_at(s->job, "planned/is_dry_run"))) {
         return dr_fail(err, rc, "%s: %s", index, why.msg);
     }
     const bool is_expected =

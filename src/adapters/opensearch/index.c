@@ -5,27 +5,26 @@
 #include "adapters/opensearch/opensearch_private.h"
 
 enum { INDICES_MAX = 5000 };
-/* Since 9.2, Elasticsearch leaves vectors out of new indices' sources. OpenSearch has the bit 27.
- */
+/* Since 9.2, Elasticsearch leaves vectors out of new indices' sources. OpenSearch sets bit 27. */
 enum { VERSION_WITHOUT_VECTORS = 9035000, FIRST_OPENSEARCH_VERSION = 1 << 27 };
 
 enum dr_code search_describe(struct search_store *s, const char *name, struct search_index *out)
 {
     json_t *answer = NULL;
-    *out = (struct search_index){s, .name = "", .shard = -1};
+    *out = (struct search_index){s, .name = "", .fields = search_json(s, "{}"), .shard = -1};
     DR_TRY(search_ask(s, "GET /@?flat_settings=true", name, NULL, &answer));
     DR_JSON_MEMBERS (own, definition, answer) {
         out->name = strcmp(own, out->name) > 0 ? own : out->name;
     }
     const json_t *last = json_object_get(answer, out->name);
     out->has_siblings = json_object_size(answer) > 1;
-    out->settings = search_at(last, "settings");
-    out->mappings = search_at(last, "mappings");
-    out->aliases = search_at(last, "aliases");
+    out->settings = dr_json_at(last, "settings");
+    out->mappings = dr_json_at(last, "mappings");
+    out->aliases = dr_json_at(last, "aliases");
     out->stream = dr_json_get_text(last, "data_stream");
-    out->uuid = search_text(out->settings, "index.uuid");
-    out->shards = strtol(search_text(out->settings, "index.number_of_shards"), NULL, 10);
-    search_list_fields(out);
+    out->uuid = dr_json_text_at(out->settings, "index.uuid");
+    out->shards = strtol(dr_json_text_at(out->settings, "index.number_of_shards"), NULL, 10);
+    search_add_field(out->fields, "", out->mappings, NULL, false);
     FAIL_IF(out->uuid[0] == '\0' || out->shards <= 0, s,
             last == NULL ? DR_NOT_FOUND : DR_UNSUPPORTED,
             "the server does not describe an index %s", name);
@@ -34,12 +33,9 @@ enum dr_code search_describe(struct search_store *s, const char *name, struct se
 
 enum dr_code search_list(struct search_store *s, const char *expression, json_t **out)
 {
-    DR_TRY(search_ask(
-        s,
-        "GET "
-        "/@/_settings/"
-        "index.uuid%2Cindex.blocks.%2A?expand_wildcards=open%2Cclosed&flat_settings=true",
-        expression, NULL, out));
+    const char *route = "GET /@/_settings/index.uuid%2Cindex.blocks.%2A"
+                        "?expand_wildcards=open%2Cclosed&flat_settings=true";
+    DR_TRY(search_ask(s, route, expression, NULL, out));
     FAIL_IF(json_object_size(*out) > INDICES_MAX, s, DR_REFUSED,
             "%s has more than %d indices; name a part of them", expression, INDICES_MAX);
     DR_AUTO(free) char *sorted = dr_json_text(*out);
@@ -62,7 +58,7 @@ const char *search_block(const json_t *settings)
 static bool leaves_out_vectors(const struct search_index *x)
 {
     const char *given = dr_json_get_text(x->settings, "index.mapping.exclude_source_vectors");
-    const long version = strtol(search_text(x->settings, "index.version.created"), NULL, 10);
+    const long version = strtol(dr_json_text_at(x->settings, "index.version.created"), NULL, 10);
     const bool is_usual = version >= VERSION_WITHOUT_VECTORS && version < FIRST_OPENSEARCH_VERSION;
     bool has_vectors = false;
     DR_JSON_MEMBERS (path, field, x->fields) {
@@ -73,19 +69,19 @@ static bool leaves_out_vectors(const struct search_index *x)
 
 const char *search_loss(const struct search_index *x)
 {
-    const json_t *source = search_at(x->mappings, "_source");
-    const char *mode =
-        dr_json_get_text_or(x->settings, "index.mapping.source.mode", search_text(source, "mode"));
-    if (json_is_false(search_at(source, "enabled")) || strcasecmp(mode, "disabled") == 0) {
+    const json_t *source = dr_json_at(x->mappings, "_source");
+    const char *mode = dr_json_get_text_or(x->settings, "index.mapping.source.mode",
+                                           dr_json_text_at(source, "mode"));
+    if (json_is_false(dr_json_at(source, "enabled")) || strcasecmp(mode, "disabled") == 0) {
         return DR_OPENSEARCH_NO_SOURCE;
     }
-    if (search_at(source, "includes/0") != NULL || search_at(source, "excludes/0") != NULL) {
+    if (dr_json_at(source, "includes/0") != NULL || dr_json_at(source, "excludes/0") != NULL) {
         return "its mapping leaves fields out of _source";
     }
     if (strcasecmp(mode, "synthetic") == 0 ||
         search_is_on(x->settings, "index.derived_source.enabled") ||
         (mode[0] == '\0' &&
-         dr_is_listed(search_text(x->settings, "index.mode"), "time_series logsdb"))) {
+         dr_is_listed(dr_json_text_at(x->settings, "index.mode"), "time_series logsdb"))) {
         return "its _source is derived from the fields, and not stored";
     }
     if (leaves_out_vectors(x) || search_is_on(x->settings, "index.knn.derived_source.enabled")) {
@@ -102,13 +98,13 @@ json_t *search_view(const struct search_index *x, const char *expression)
     bool is_whole =
         dr_opensearch_names(expression, x->name) || dr_opensearch_names(expression, x->stream);
     DR_JSON_MEMBERS (name, alias, x->aliases) {
-        const char *routing = search_text(alias, "search_routing");
+        const char *routing = dr_json_text_at(alias, "search_routing");
         json_t *all = search_json(s, "[]"), *routings = search_json(s, "[]");
         for (struct dr_url_part rest = {routing, strlen(routing)}; rest.len > 0;) {
             const struct dr_url_part one = dr_url_next(&rest, ',');
             (void)json_array_append_new(routings, json_stringn(one.at, one.len));
         }
-        (void)json_array_append(all, search_at(alias, "filter"));
+        (void)json_array_append(all, dr_json_at(alias, "filter"));
         (void)json_array_append(all, routing[0] == '\0'
                                          ? NULL
                                          : search_json(s, "{'terms': {'_routing': %j}}", routings));
@@ -133,10 +129,10 @@ enum dr_code search_refresh(const struct search_index *x)
 {
     json_t *answer = NULL;
     DR_TRY(search_ask(x->store, "POST /@/_refresh", x->name, NULL, &answer));
-    const json_t *failure = search_at(answer, "_shards/failures/0");
+    const json_t *failure = dr_json_at(answer, "_shards/failures/0");
     const uint32_t status = dr_json_has_text(failure, "status", "FORBIDDEN") ? 403 : 503;
     return failure == NULL ? DR_OK
-                           : search_fail(x->store, status, search_at(failure, "reason"), false);
+                           : search_fail(x->store, status, dr_json_at(failure, "reason"), false);
 }
 
 enum dr_code search_find(const struct search_index *x, json_t *request,
@@ -150,7 +146,7 @@ enum dr_code search_find(const struct search_index *x, json_t *request,
         dr_str_addf(&route, "&preference=_shards%%3A%" PRId64 "%s", x->shard,
                     is_late ? "%7C_primary_first" : "");
     }
-    if (search_at(x->settings, "index.search.default_pipeline") != NULL) {
+    if (dr_json_at(x->settings, "index.search.default_pipeline") != NULL) {
         dr_str_add(&route, "&search_pipeline=_none");
     }
     if (dr_json_get_flag(request, "_source") && leaves_out_vectors(x)) {
@@ -158,12 +154,11 @@ enum dr_code search_find(const struct search_index *x, json_t *request,
     }
     DR_TRY(request == NULL ? dr_fail_text(s->err)
                            : search_ask(s, route.data, x->name, request, NULL));
-    const struct dr_json_span answer = {s->answer.data, s->answer.len};
-    const json_t *shards = search_parse(s, dr_json_scan_member(answer, "_shards"));
-    FAIL_IF(!json_equal(search_at(shards, "total"), search_at(shards, "successful")) ||
-                !dr_json_span_is(dr_json_scan_member(answer, "timed_out"), "false"),
+    const json_t *shards = search_parse(s, dr_json_scan_member(s->answer, "_shards"));
+    FAIL_IF(!json_equal(dr_json_at(shards, "total"), dr_json_at(shards, "successful")) ||
+                !dr_json_span_is(dr_json_scan_member(s->answer, "timed_out"), "false"),
             s, DR_UNREACHABLE, "a shard of %s did not answer", x->name);
-    *hits_out = dr_json_scan_member(dr_json_scan_member(answer, "hits"), "hits");
+    *hits_out = dr_json_scan_member(dr_json_scan_member(s->answer, "hits"), "hits");
     FAIL_IF(hits_out->at == NULL, s, DR_UNSUPPORTED, "%s: a _source is not plain JSON", x->name);
     return DR_OK;
 }
@@ -179,16 +174,11 @@ enum dr_code search_measure(const struct search_index *x, const json_t *query, c
                               search_json(s, "{'a': {%s: {'field': %s}}}", how, field));
     }
     DR_TRY(search_find(x, request, &(struct dr_json_span){0}));
-    const json_t *answer = search_parse(s, search_answer(s));
-    const json_t *total = search_at(answer, "hits/total/value");
+    const json_t *answer = search_parse(s, s->answer);
+    const json_t *total = dr_json_at(answer, "hits/total/value");
     FAIL_IF(!json_is_integer(total), s, DR_UNSUPPORTED,
             "the server must have version 7.10 or later");
     *count_out = (uint64_t)json_integer_value(total);
-    *out = json_number_value(search_at(answer, "aggregations/a/value"));
+    *out = json_number_value(dr_json_at(answer, "aggregations/a/value"));
     return DR_OK;
-}
-
-enum dr_code search_count(const struct search_index *x, const json_t *query, uint64_t *out)
-{
-    return search_measure(x, query, NULL, NULL, out, &(double){0});
 }

@@ -56,7 +56,7 @@ static enum dr_code count_in(struct search_store *s, const struct dr_legal_hold 
         DR_TRY(search_refresh(&x));
         DR_TRY(search_count(&x, query, &count));
     }
-    if (count > 0 && search_at(x.settings, "index.lifecycle.name") != NULL) {
+    if (count > 0 && dr_json_at(x.settings, "index.lifecycle.name") != NULL) {
         (void)json_array_append_new(out->warnings,
                                     json_sprintf("a lifecycle policy may delete %s", name));
     }

@@ -5,7 +5,7 @@
 
 bool search_has_type(const json_t *field, const char *types)
 {
-    return dr_is_listed(search_text(field, "type"), types);
+    return dr_is_listed(dr_json_text_at(field, "type"), types);
 }
 
 bool search_is_indexed(const json_t *field, const json_t *value)
@@ -14,39 +14,34 @@ bool search_is_indexed(const json_t *field, const json_t *value)
     for (const char *at = dr_or_empty(json_string_value(value)); *at != '\0'; at++) {
         units += (unsigned char)*at >= 0xF0 ? 2 : (*at & 0xC0) != 0x80;
     }
-    return search_at(field, "ignore_above") == NULL ||
+    return dr_json_at(field, "ignore_above") == NULL ||
            units <= dr_json_get_integer(field, "ignore_above");
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): the parser limits the depth
-static void add_field(json_t *fields, const char *path, json_t *mapping, const json_t *parent,
+void search_add_field(json_t *fields, const char *path, json_t *mapping, const json_t *parent,
                       bool is_derived)
 {
     static const char *const members[] = {"properties", "fields", "runtime", "derived"};
-    const bool hides = json_is_false(search_at(mapping, "enabled")) ||
-                       dr_starts_with(search_text(mapping, "dynamic"), "false") ||
-                       (search_at(mapping, "dynamic") == NULL && dr_json_get_flag(parent, "hides"));
+    const bool hides =
+        json_is_false(dr_json_at(mapping, "enabled")) ||
+        dr_starts_with(dr_json_text_at(mapping, "dynamic"), "false") ||
+        (dr_json_at(mapping, "dynamic") == NULL && dr_json_get_flag(parent, "hides"));
     const bool is_nested = search_has_type(mapping, "nested") &&
                            !dr_json_get_flag(mapping, "include_in_parent") &&
                            !dr_json_get_flag(mapping, "include_in_root");
     json_t *field =
         json_pack("{s:s, s:b, s:b, s:s}", "type", dr_json_get_text_or(mapping, "type", "object"),
                   "hides", hides, "is_derived", is_derived, "nested_in",
-                  is_nested ? path : search_text(parent, "nested_in"));
+                  is_nested ? path : dr_json_text_at(parent, "nested_in"));
     (void)json_object_update_missing(field, mapping);
     for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
-        DR_JSON_MEMBERS (name, inner, search_at(mapping, members[i])) {
+        DR_JSON_MEMBERS (name, inner, dr_json_at(mapping, members[i])) {
             DR_AUTO(free) char *own = dr_asprintf("%s%s%s", path, path[0] != '\0' ? "." : "", name);
-            add_field(fields, own, inner, field, i > 0 || search_has_type(inner, "alias"));
+            search_add_field(fields, own, inner, field, i > 0 || search_has_type(inner, "alias"));
         }
     }
     (void)json_object_set_new(fields, path, field);
-}
-
-void search_list_fields(struct search_index *x)
-{
-    x->fields = search_json(x->store, "{}");
-    add_field(x->fields, "", x->mappings, NULL, false);
 }
 
 /* A pattern, and a field of the server's own, have the mapping of the root. */
@@ -61,11 +56,11 @@ const json_t *search_field(const struct search_index *x, const char *path, bool 
         parent = len == 0 || path[len] == '.' ? json_object_getn(x->fields, path, len) : NULL;
     }
     if (search_has_type(field, "alias")) {
-        field = json_object_get(x->fields, search_text(field, "path"));
+        field = json_object_get(x->fields, dr_json_text_at(field, "path"));
     }
     field = search_has_type(parent, "flattened flat_object") ? parent : field;
     *is_hidden_out = field == NULL ? dr_json_get_flag(parent, "hides")
-                                   : !is_general && json_is_false(search_at(field, "enabled"));
+                                   : !is_general && json_is_false(dr_json_at(field, "enabled"));
     return *is_hidden_out ? NULL : field;
 }
 

@@ -4,6 +4,7 @@
 
 #include <fnmatch.h>
 
+#include "base/json_form.h"
 #include "base/url.h"
 #include "store/store.h"
 
@@ -11,8 +12,7 @@
 /* Before the index in the node of a step that drops it. No index has a colon in its name. */
 #define DR_OPENSEARCH_WHOLE "whole:"
 /* Clauses of an erasure, which person.c turns into what each index's mapping can answer:
- * {"field", "values": [TEXT], "ignores_case"}, and {"field", "values": {TEXT: FRAGMENT} or null}.
- */
+ * {"field", "values": [TEXT], "ignores_case"}, and {"field", "values": {TEXT: PART} or null}. */
 #define DR_OPENSEARCH_EQUALS "drover_equals"
 #define DR_OPENSEARCH_CONTAINS "drover_contains"
 

@@ -10,14 +10,14 @@
 #include <stdlib.h>
 
 #include "adapters/opensearch/opensearch.h"
-#include "base/json_scan.h"
 #include "data/age.h"
 #include "data/warning.h"
+#include "net/service/service.h"
 #include "store/legal_hold.h"
 #include "store/partition.h"
 
 struct search_store {
-    struct search_client *client;
+    struct dr_service *service;
     const char *engine;           /* also stands for the database in a collection's name */
     struct dr_legal_holds *holds; /* NULL until there are any */
     uint64_t hit_bytes;           /* the average in the last batch; 0: not known */
@@ -29,37 +29,24 @@ struct search_store {
     struct dr_err *err; /* this and the rest belong to the call */
     struct dr_arena *arena;
     json_t *kept;
-    struct dr_str answer; /* of the last request */
+    struct dr_json_span answer; /* of the last request; owned */
 };
-
-static inline struct dr_json_span search_answer(const struct search_store *s)
-{
-    return (struct dr_json_span){s->answer.data, s->answer.len};
-}
 
 #define FAIL(s, ...) dr_fail((s)->err, __VA_ARGS__)
 #define FAIL_IF(is_wrong, s, ...) DR_TRY((is_wrong) ? FAIL(s, __VA_ARGS__) : DR_OK)
 
 /* ---- call.c ---- */
-
 struct search_store *search_begin(void *impl, struct dr_err *err); /* for DR_AUTO(call) */
 void dr_auto_call(struct search_store **s);
 json_t *search_keep(struct search_store *s, json_t *value); /* takes its reference */
 /* Releases what was kept since the call had `count` values, so that a loop stays small. */
 void search_forget(struct search_store *s, size_t count);
-/* Builds JSON from a form with single quotes, in which %s stands for a text, %j for a json_t, %d
- * for an int64_t and %b for a bool. NULL becomes null. */
-json_t *search_json(struct search_store *s, const char *form, ...);
-json_t *search_parse(struct search_store *s, struct dr_json_span text); /* NULL if malformed */
-const char *search_print(struct dr_arena *arena, const json_t *value);
-json_t *search_at(const json_t *value, const char *path);       /* such as "hits/total/value" */
-const char *search_text(const json_t *value, const char *path); /* "" if it is absent */
-int64_t search_number(struct dr_json_span text);                /* -1 if it is absent */
+#define search_json(s, ...) search_keep(s, dr_json_form(__VA_ARGS__))
+#define search_parse(s, text) search_keep(s, dr_json_of_span(text))
 /* Returns `rc`, or DR_OK without an error if it is `expected`. */
 DR_MUST enum dr_code search_allow(struct search_store *s, enum dr_code expected, enum dr_code rc);
 
 /* ---- client.c ---- */
-
 struct search_request {
     /* "POST /@/_refresh", with the index in the place of the @. It is encoded, and its parameters
      * are sorted for Amazon's signature. */
@@ -68,8 +55,6 @@ struct search_request {
     bool is_write;        /* never sent twice; a lost answer is DR_UNKNOWN */
     uint32_t *status_out; /* if set, any answer of the server is DR_OK */
 };
-DR_MUST enum dr_code search_connect(struct search_store *s, const char *url);
-void search_disconnect(struct search_client *c);
 DR_MUST enum dr_code search_send(struct search_store *s, struct search_request r);
 /* `body` and `out` may be NULL. */
 DR_MUST enum dr_code search_ask(struct search_store *s, const char *route, const char *index,
@@ -79,7 +64,6 @@ enum dr_code search_fail(struct search_store *s, uint32_t status, const json_t *
                          bool is_write);
 
 /* ---- index.c ---- */
-
 struct search_index {
     struct search_store *store;
     const char *name, *uuid, *stream; /* `stream` is NULL unless it backs a data stream */
@@ -107,14 +91,13 @@ DR_MUST enum dr_code search_refresh(const struct search_index *x);
 /* Fails unless every shard has answered. *hits_out lasts until the next request. */
 DR_MUST enum dr_code search_find(const struct search_index *x, json_t *request,
                                  struct dr_json_span *hits_out);
-/* `query` NULL: all. The second also aggregates a field by "min" or "sum". */
-DR_MUST enum dr_code search_count(const struct search_index *x, const json_t *query, uint64_t *out);
+/* Counts (`query` NULL: all), and aggregates the field, unless it is NULL, by "min" or "sum". */
+#define search_count(x, query, out) search_measure(x, query, NULL, NULL, out, &(double){0})
 DR_MUST enum dr_code search_measure(const struct search_index *x, const json_t *query,
                                     const char *how, const char *field, uint64_t *count_out,
                                     double *out);
 
 /* ---- mapping.c, query.c, person.c, age.c, legal.c ---- */
-
 #define SEARCH_NUMBERS "long integer short byte unsigned_long double float half_float scaled_float"
 #define SEARCH_TEXTS "text match_only_text search_as_you_type annotated_text"
 #define SEARCH_KEYWORDS "keyword wildcard constant_keyword"
@@ -125,7 +108,8 @@ struct search_reading {
     struct dr_warnings *warnings; /* or NULL */
     size_t clauses;               /* that search_expand has added */
 };
-void search_list_fields(struct search_index *x);
+void search_add_field(json_t *fields, const char *path, json_t *mapping, const json_t *parent,
+                      bool is_derived);
 bool search_has_type(const json_t *field, const char *types);
 bool search_is_indexed(const json_t *field, const json_t *value); /* despite ignore_above */
 /* NULL if it is not mapped; *is_hidden_out then says whether documents may have it anyway. */
@@ -147,7 +131,6 @@ DR_MUST enum dr_code search_by_age(const struct search_index *x, const struct dr
 DR_MUST enum dr_code search_held(const struct search_index *x, json_t **out);
 
 /* ---- walk.c ---- */
-
 struct search_selection {
     struct search_index index;
     json_t *planned; /* the index's entry in the job; see README.md */
@@ -163,16 +146,12 @@ DR_MUST enum dr_code search_select(struct search_store *s, const struct dr_range
 /* DR_CONFLICT unless `uuid` is that of the plan. */
 DR_MUST enum dr_code search_check_uuid(struct search_store *s, const struct dr_range *range,
                                        const char *uuid);
-/* Of the sequence numbers that have been read up to there. */
-uint64_t search_cursor_sum(const struct dr_cursor *cursor);
-
-static inline const char *search_index_of(const struct dr_range *range)
-{
-    return strchr(range->collection, '.') + 1;
-}
+/* A cursor has the shard, the next sequence number, and the sum of those that were read. */
+enum search_cursor { SHARD, NEXT, SUM, NUMBERS };
+int64_t search_cursor_part(const struct dr_cursor *cursor, enum search_cursor i);
+#define search_index_of(range) (strchr((range)->collection, '.') + 1)
 
 /* ---- bulk.c ---- */
-
 enum { SEARCH_PENDING, SEARCH_SKIPPED, SEARCH_NOT_FOUND = 404, SEARCH_CONFLICT = 409 };
 
 /* A hit, or a document of a lookup. Texts are JSON, and point into what was read. */
@@ -211,7 +190,6 @@ DR_MUST enum dr_code search_look_up(const struct search_group *g, uint32_t statu
                                     bool with_source);
 
 /* ---- the store's functions ---- */
-
 #define STORE_OP(name) __typeof__(*((struct dr_store_ops *)NULL)->name) search_store_##name
 STORE_OP(survey_spec);
 STORE_OP(outline);

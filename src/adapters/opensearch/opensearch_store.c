@@ -2,13 +2,13 @@
 /* The store's table of functions, with health and identity. */
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { HEALTH_VALID_MS = 2000, WAIT_MS = 1000 };
+enum { PORT = 9200, HEALTH_VALID_MS = 2000, WAIT_MS = 1000 };
 
 static void close_store(void *impl)
 {
     struct search_store *s = impl;
     if (s != NULL) {
-        search_disconnect(s->client);
+        dr_service_close(s->service);
         dr_free(s->spec);
         json_decref(s->job);
         dr_free(s);
@@ -18,24 +18,11 @@ static void close_store(void *impl)
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     struct search_store *s = dr_malloc(sizeof *s);
-    *s = (struct search_store){.engine = dr_url_engine(url), .err = err};
-    const enum dr_code rc = search_connect(s, url);
+    *s = (struct search_store){.engine = dr_url_engine(url)};
+    const enum dr_code rc = dr_service_open(url, PORT, "es", &s->service, err);
     *impl_out = rc == DR_OK ? s : NULL;
     close_store(rc == DR_OK ? NULL : s);
     return rc;
-}
-
-static enum dr_code refuse_survey(void *impl, const char *database, const struct dr_filter *filter,
-                                  struct dr_survey *survey, struct dr_err *err)
-{
-    return dr_fail(err, DR_UNSUPPORTED, "use drover %s purge",
-                   ((struct search_store *)impl)->engine);
-}
-
-/* Each scan and each delete compares the index's UUID itself. */
-static enum dr_code read_epoch(void *impl, const char *name, uint64_t *out, struct dr_err *err)
-{
-    return DR_OK;
 }
 
 /* What the login may not read tells nothing, and neither does a missing index. */
@@ -68,13 +55,13 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
                                                          index, NULL, &health)));
     DR_TRY(unless_lasting(s, search_ask(s, pools_route, NULL, NULL, &pools)));
     DR_JSON_EACH (pool, pools) {
-        const long room = strtol(search_text(pool, "queue_size"), NULL, 10);
-        if (room > 0 && strtol(search_text(pool, "queue"), NULL, 10) * 2 > room) {
-            brake(out, DR_BRAKE_WRITE_QUEUE, search_text(pool, "node_name"),
+        const long room = strtol(dr_json_text_at(pool, "queue_size"), NULL, 10);
+        if (room > 0 && strtol(dr_json_text_at(pool, "queue"), NULL, 10) * 2 > room) {
+            brake(out, DR_BRAKE_WRITE_QUEUE, dr_json_text_at(pool, "node_name"),
                   "has a write queue that is more than half full");
         }
     }
-    const json_t *settings = search_at(json_object_get(listed, node), "settings");
+    const json_t *settings = dr_json_at(json_object_get(listed, node), "settings");
     if (search_is_on(settings, "index.blocks.read_only_allow_delete")) {
         brake(out, DR_BRAKE_DISK_SPACE, index,
               "is blocked until a full disk has room again; whole indices can still go, as with "
@@ -104,24 +91,20 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
 
 const struct dr_store_ops *dr_store_opensearch_ops(void)
 {
-    static const struct dr_store_ops ops = {
-        .can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,
-        .open = open_store,
-        .close = close_store,
-        .survey = refuse_survey,
-        .survey_spec = search_store_survey_spec,
-        .epoch = read_epoch,
-        .health = read_health,
-        .identify = identify,
-        .count = search_store_count,
-        .scan = search_store_scan,
-        .erase = search_store_erase,
-        .probe = search_store_probe,
-        .restore = search_store_restore,
-        .check_undo = search_store_check_undo,
-        .outline = search_store_outline,
-        .partition = &search_drop_ops,
-        .legal = &search_legal_ops,
-    };
+    static const struct dr_store_ops ops = {.can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,
+                                            .open = open_store,
+                                            .close = close_store,
+                                            .survey_spec = search_store_survey_spec,
+                                            .health = read_health,
+                                            .identify = identify,
+                                            .count = search_store_count,
+                                            .scan = search_store_scan,
+                                            .erase = search_store_erase,
+                                            .probe = search_store_probe,
+                                            .restore = search_store_restore,
+                                            .check_undo = search_store_check_undo,
+                                            .outline = search_store_outline,
+                                            .partition = &search_drop_ops,
+                                            .legal = &search_legal_ops};
     return &ops;
 }

@@ -49,7 +49,7 @@ static void add_to_group(const struct search_index *x, json_t *groups, const cha
                             "{%s: {'database': %s, 'name': %s, 'rows': 0, 'bytes': 0, 'key': "
                             "['_id'], 'columns': {}, 'parents': []}}",
                             name, s->engine, name));
-    json_t *group = json_object_get(groups, name), *columns = search_at(group, "columns");
+    json_t *group = json_object_get(groups, name), *columns = dr_json_at(group, "columns");
     add_column(columns, "_id", NULL, "id");
     DR_JSON_MEMBERS (path, field, x->fields) {
         has_unmapped |=
@@ -62,10 +62,10 @@ static void add_to_group(const struct search_index *x, json_t *groups, const cha
     const int64_t size = has_unmapped ? DR_OUTLINE_SAMPLE_ROWS : 0;
     if (search_find(x, search_json(s, "{'size': %d, 'track_total_hits': true}", size),
                     &(struct dr_json_span){0}) == DR_OK) {
-        const json_t *answer = search_parse(s, search_answer(s));
-        dr_json_increase(group, "rows", json_integer_value(search_at(answer, "hits/total/value")));
-        DR_JSON_EACH (hit, search_at(answer, "hits/hits")) {
-            add_unmapped(columns, "", search_at(hit, "_source"));
+        const json_t *answer = search_parse(s, s->answer);
+        dr_json_increase(group, "rows", json_integer_value(dr_json_at(answer, "hits/total/value")));
+        DR_JSON_EACH (hit, dr_json_at(answer, "hits/hits")) {
+            add_unmapped(columns, "", dr_json_at(hit, "_source"));
         }
     }
 }
@@ -94,7 +94,7 @@ static enum dr_code add_index(struct search_store *s, const char *index, const j
         const json_t *view = search_view(&x, expression);
         if (view != NULL) {
             add_to_group(&x, groups, expression);
-            is_done |= search_at(view, "match_all") != NULL;
+            is_done |= dr_json_at(view, "match_all") != NULL;
         }
     }
     if (!is_done) {
@@ -120,7 +120,7 @@ enum dr_code search_store_outline(void *impl, const char *names, json_t *tables,
     }
     DR_JSON_MEMBERS (name, group, groups) {
         json_t *columns = json_array();
-        DR_JSON_MEMBERS (path, column, search_at(group, "columns")) {
+        DR_JSON_MEMBERS (path, column, dr_json_at(group, "columns")) {
             (void)json_array_append(columns, column);
         }
         DR_TRY(dr_json_set(group, "columns", columns, err));

@@ -13,14 +13,14 @@ static json_t *equals(struct search_store *s, const char *path, const json_t *fi
 {
     const char *exact = path;
     const json_t *keyword = search_has_type(field, SEARCH_TEXTS) ? NULL : field;
-    DR_JSON_MEMBERS (name, inner, search_at(field, "fields")) {
+    DR_JSON_MEMBERS (name, inner, dr_json_at(field, "fields")) {
         if (keyword == NULL && search_has_type(inner, "keyword")) {
             keyword = inner;
             exact = dr_arena_printf(s->arena, "%s.%s", path, name);
         }
     }
     json_t *any = search_json(s, "[]"), *terms = search_json(s, "[]");
-    DR_JSON_EACH (value, search_at(body, "values")) {
+    DR_JSON_EACH (value, dr_json_at(body, "values")) {
         const char *text = dr_or_empty(json_string_value(value));
         const char *form =
             search_has_type(field, SEARCH_NUMBERS " date ip boolean") ? lenient : NULL;
@@ -59,7 +59,7 @@ enum dr_code search_expand(const struct search_index *x, const char *type, const
                            struct search_reading *how, json_t **out)
 {
     struct search_store *s = x->store;
-    const char *path = search_text(body, "field");
+    const char *path = dr_json_text_at(body, "field");
     const bool is_exact = strcmp(type, DR_OPENSEARCH_EQUALS) == 0;
     bool is_hidden = false;
     const json_t *field = search_field(x, path, &is_hidden);
@@ -68,15 +68,15 @@ enum dr_code search_expand(const struct search_index *x, const char *type, const
             DR_INPUT, "%s is not in the documents; name the field that it is made from", path);
     json_t *any = field == NULL ? search_json(s, "[{'match_none': {}}]")
                   : is_exact    ? equals(s, path, field, body)
-                                : contains(s, path, field, search_at(body, "values"));
+                                : contains(s, path, field, dr_json_at(body, "values"));
     how->clauses += json_array_size(any);
-    const char *nested = search_text(field, "nested_in");
+    const char *nested = dr_json_text_at(field, "nested_in");
     *out = search_json(s, "{'bool': {'should': %j}}", any);
     *out = nested[0] == '\0'
                ? *out
                : search_json(s, "{'nested': {'path': %s, 'query': %j}}", nested, *out);
     if (!is_exact &&
-        (is_hidden || json_is_false(search_at(field, "index")) || how->clauses > CLAUSES_MAX)) {
+        (is_hidden || json_is_false(dr_json_at(field, "index")) || how->clauses > CLAUSES_MAX)) {
         *out = search_json(s, "{'match_all': {}}"); /* the index cannot tell */
     }
     return DR_OK;

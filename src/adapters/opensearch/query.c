@@ -25,8 +25,8 @@ static enum dr_code check_field(const struct context *c, const char *type, const
                                 const json_t **out)
 {
     DR_TRY(search_use_field(c->index, path, c->how->fields, out));
-    const char *nested = search_text(*out, "nested_in");
-    const char *here = search_text(json_object_get(c->index->fields, c->nested), "nested_in");
+    const char *nested = dr_json_text_at(*out, "nested_in");
+    const char *here = dr_json_text_at(json_object_get(c->index->fields, c->nested), "nested_in");
     const bool is_text = search_has_type(*out, SEARCH_TEXTS);
     FAIL_IF(*out != NULL && strchr(path, '*') == NULL && strcmp(nested, here) != 0, c->store,
             DR_INPUT, "%s belongs %s nested query with the path %s", path,
@@ -38,7 +38,7 @@ static enum dr_code check_field(const struct context *c, const char *type, const
             "%s is a text field, so %s also finds values that only share a word", path, type);
     WARN_IF(c->is_negated && *out == NULL, c,
             "some indices lack the field %s, so must_not spares none of their documents", path);
-    WARN_IF(c->is_negated && search_at(*out, "ignore_above") != NULL &&
+    WARN_IF(c->is_negated && dr_json_at(*out, "ignore_above") != NULL &&
                 !dr_is_listed(type, "term terms"),
             c, "%s leaves out long values, so must_not does not spare their documents", path);
     return DR_OK;
@@ -76,7 +76,7 @@ static enum dr_code check_leaf(const struct context *c, const char *type, json_t
                 "terms needs a list of values for %s", path);
         DR_JSON_EACH (one, json_is_array(value) ? value
                                                 : search_keep(c->store, json_pack("[O]", value))) {
-            FAIL_IF(!search_is_indexed(field, json_is_object(one) ? search_at(one, "value") : one),
+            FAIL_IF(!search_is_indexed(field, json_is_object(one) ? dr_json_at(one, "value") : one),
                     c->store, DR_INPUT,
                     "%s cannot find a value that is longer than its ignore_above", path);
         }
@@ -113,12 +113,12 @@ static enum dr_code check_syntax(const struct context *c, const char *text)
 
 static enum dr_code check_text_search(const struct context *c, const char *type, const json_t *body)
 {
-    json_t *given = search_at(body, "fields");
-    const char *text = strcmp(type, "query_string") == 0 ? search_text(body, "query") : "";
+    json_t *given = dr_json_at(body, "fields");
+    const char *text = strcmp(type, "query_string") == 0 ? dr_json_text_at(body, "query") : "";
     DR_JSON_EACH (name, json_is_array(given)
                             ? given
                             : search_keep(c->store, json_pack("[O*, O*]", given,
-                                                              search_at(body, "default_field")))) {
+                                                              dr_json_at(body, "default_field")))) {
         const char *boosted = dr_or_empty(json_string_value(name));
         DR_AUTO(free) char *path = dr_strndup(boosted, strcspn(boosted, "^"));
         DR_TRY(check_field(c, type, path, &(const json_t *){NULL}));
@@ -150,7 +150,7 @@ static enum dr_code visit(struct context c, json_t *clause)
         return json_object_update(clause, other) == 0 ? DR_OK : dr_fail_text(c.store->err);
     }
     if (strcmp(type, "exists") == 0) {
-        return check_field(&c, type, search_text(body, "field"), &field);
+        return check_field(&c, type, dr_json_text_at(body, "field"), &field);
     }
     FAIL_IF(!dr_is_listed(type,
                           "bool nested constant_score dis_max ids parent_id match_all match_none"),
@@ -159,12 +159,13 @@ static enum dr_code visit(struct context c, json_t *clause)
             "match_phrase, nested or parent_id",
             type);
     if (strcmp(type, "nested") == 0) {
-        c.nested = search_text(body, "path");
+        c.nested = dr_json_text_at(body, "path");
         DR_TRY(search_use_field(c.index, c.nested, c.how->fields, &field));
         (void)json_object_set(body, "ignore_unmapped", json_boolean(field == NULL));
     }
-    WARN_IF(search_at(body, "should") != NULL && search_at(body, "minimum_should_match") == NULL &&
-                (search_at(body, "must") != NULL || search_at(body, "filter") != NULL),
+    WARN_IF(dr_json_at(body, "should") != NULL &&
+                dr_json_at(body, "minimum_should_match") == NULL &&
+                (dr_json_at(body, "must") != NULL || dr_json_at(body, "filter") != NULL),
             &c, "beside must or filter, should restricts nothing; add \"minimum_should_match\": 1");
     DR_JSON_MEMBERS (name, inner, body) {
         struct context own = c;

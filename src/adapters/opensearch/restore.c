@@ -21,9 +21,8 @@ static enum dr_code warn(const struct restore *r, const char *table, bool is_due
                          const char *text)
 {
     struct search_store *s = r->group.store;
-    return is_due
-               ? dr_restore_warn(r->how, table, NULL, dr_arena_printf(s->arena, form, text), s->err)
-               : DR_OK;
+    text = is_due ? dr_arena_printf(s->arena, form, text) : NULL;
+    return is_due ? dr_restore_warn(r->how, table, NULL, text, s->err) : DR_OK;
 }
 
 /* The name must lead to one index, or to a data stream. */
@@ -33,7 +32,7 @@ static enum dr_code find_target(struct search_store *s, struct restore *r, const
     struct search_index *x = &r->today;
     const char *renamed =
         dr_fit_table_name(&(struct dr_fit_location){r->how->fit, s->engine, name, NULL});
-    const char *named = search_text(r->archived, "named_as"),
+    const char *named = dr_json_text_at(r->archived, "named_as"),
                *loss = dr_json_get_text(r->archived, "loss");
     const bool is_home = renamed == NULL && dr_json_has_text(r->archived, "table", name);
     name = is_home           ? dr_json_get_text_or(r->archived, "data_stream", name)
@@ -162,7 +161,7 @@ enum dr_code search_store_restore(void *impl, const struct dr_range *range,
     struct restore r = {.how = range->restore != NULL ? range->restore : &plain,
                         .group = search_read_batch(s, NULL, batch)};
     r.archived =
-        search_at(search_keep(s, json_loads(dr_or_empty(batch->schema), 0, NULL)), "tables/0");
+        dr_json_at(search_keep(s, json_loads(dr_or_empty(batch->schema), 0, NULL)), "tables/0");
     DR_TRY(find_target(s, &r, range->collection, search_index_of(range)));
     if (r.how->mode == DR_RESTORE_COMPARE) {
         return DR_OK;

@@ -17,13 +17,13 @@ struct survey {
 /* The earlier of both clocks, so that a wrong one cannot make young documents look old. */
 static dr_wall_ms read_clock(struct search_store *s, const char *index)
 {
-    const dr_wall_ms here = json_integer_value(search_at(s->job, "planned/now_ms"));
+    const dr_wall_ms here = json_integer_value(dr_json_at(s->job, "planned/now_ms"));
     json_t *answer = NULL;
     if (index == NULL ||
         search_ask(s, "GET /_cat/count/@?format=json", index, NULL, &answer) != DR_OK) {
         dr_err_clear(s->err);
     }
-    const dr_wall_ms there = strtoll(search_text(answer, "0/epoch"), NULL, 10) * DR_SECOND_MS;
+    const dr_wall_ms there = strtoll(dr_json_text_at(answer, "0/epoch"), NULL, 10) * DR_SECOND_MS;
     return there > 0 && there + DR_SECOND_MS < here ? there + DR_SECOND_MS : here;
 }
 
@@ -89,10 +89,11 @@ static enum dr_code count_index(struct survey *v, struct search_selection *sel,
                                                        v->age->oldest_overdue, (int64_t)type));
     }
     /* An empty index is as old as its creation. */
-    const dr_wall_ms created = strtoll(search_text(x->settings, "index.creation_date"), NULL, 10);
+    const dr_wall_ms created =
+        strtoll(dr_json_text_at(x->settings, "index.creation_date"), NULL, 10);
     if (v->age != NULL && dr_json_get_flag(s->job, "drop_indices") &&
         c->rows_matched == c->rows_total &&
-        (c->rows_total > 0 || (search_at(s->job, "filter") == NULL && created < v->age->cutoff))) {
+        (c->rows_total > 0 || (dr_json_at(s->job, "filter") == NULL && created < v->age->cutoff))) {
         DR_TRY(search_plan_drop(x, v->out->arena, c));
     }
     DR_TRY(c->rows_matched > 0 ? sample_versions(sel) : DR_OK);
@@ -145,7 +146,7 @@ static enum dr_code add_index(struct search_store *s, struct survey *v, const ch
                 "%s is a join; the children of a deleted parent stay unless they are selected",
                 path);
     }
-    (void)json_object_update(search_at(v->extra, "names"), names);
+    (void)json_object_update(dr_json_at(v->extra, "names"), names);
     (void)json_object_update_missing(v->known, x->fields);
     (void)json_object_set(sel.planned, "drops", json_boolean(c.create_text != NULL));
     dr_json_increase(v->extra, "total", (json_int_t)c.rows_total);
@@ -155,7 +156,7 @@ static enum dr_code add_index(struct search_store *s, struct survey *v, const ch
     if (c.chunk_count + c.rows_held > 0 || *count == 0) {
         *count -= *count == 1 && first->chunk_count + first->rows_held == 0;
         first[(*count)++] = c;
-        (void)json_object_set(search_at(v->extra, "planned/indices"), name, sel.planned);
+        (void)json_object_set(dr_json_at(v->extra, "planned/indices"), name, sel.planned);
     }
     return DR_OK;
 }
@@ -201,6 +202,6 @@ enum dr_code search_store_survey_spec(void *impl, const char *spec, struct dr_su
     dr_warn(count == 0 ? v.how.warnings : NULL, DR_WARN_NOT_FOUND, "no index matches %s",
             v.expression);
     DR_TRY(dr_json_set(v.extra, "warnings", dr_warnings_to_json(v.how.warnings), err));
-    survey->extra = search_print(survey->arena, v.extra);
+    survey->extra = dr_json_print(survey->arena, v.extra);
     return DR_OK;
 }

@@ -7,8 +7,7 @@
 
 enum { FIRST_HITS = 50 /* until their size is known */, SHRINK_FACTOR = 8, USUAL_HIT_BYTES = 500 };
 enum { BATCH_BYTES_MAX = 4 * 1024 * 1024 }; /* Amazon's small nodes take requests of 10 MB */
-enum { SHARD, NEXT, SUM, NUMBERS };         /* of a cursor; NEXT is a sequence number */
-enum { NUMBER_BYTES = 8 };
+enum { PART_BYTES = 8 };
 
 json_t *search_read_job(struct search_store *s, const char *spec, const char *index)
 {
@@ -18,7 +17,7 @@ json_t *search_read_job(struct search_store *s, const char *spec, const char *in
         s->spec = dr_strdup(dr_or_empty(spec));
         s->job = json_loads(s->spec, JSON_ALLOW_NUL, NULL);
     }
-    return json_object_get(search_at(s->job, "planned/indices"), index);
+    return json_object_get(dr_json_at(s->job, "planned/indices"), index);
 }
 
 enum dr_code search_build_query(struct search_selection *sel, struct search_reading how,
@@ -26,11 +25,11 @@ enum dr_code search_build_query(struct search_selection *sel, struct search_read
 {
     struct search_store *s = sel->index.store;
     json_t *own = NULL, *held = NULL;
-    DR_TRY(search_compile(&sel->index, search_at(s->job, "filter"), how, &own));
+    DR_TRY(search_compile(&sel->index, dr_json_at(s->job, "filter"), how, &own));
     DR_TRY(search_held(&sel->index, &held));
     (void)json_array_append(held, search_json(s, "{'match_none': {}}")); /* or all would be held */
     sel->query = search_json(s, "{'bool': {'filter': [%j, %j, %j], %s: {'bool': {'should': %j}}}}",
-                             own, search_at(sel->planned, "view"), search_at(sel->planned, "age"),
+                             own, dr_json_at(sel->planned, "view"), dr_json_at(sel->planned, "age"),
                              is_held ? "must" : "must_not", held);
     return sel->query != NULL ? DR_OK : dr_fail_text(s->err);
 }
@@ -59,14 +58,14 @@ enum dr_code search_select(struct search_store *s, const struct dr_range *range,
             s, rc == DR_CONFLICT && dr_json_get_flag(out->planned, "drops") ? rc : DR_NOT_FOUND,
             rc);
     }
-    const char *expression = search_text(s->job, "index");
+    const char *expression = dr_json_text_at(s->job, "index");
     FAIL_IF(
-        !json_equal(search_view(&out->index, expression), search_at(out->planned, "view")), s,
+        !json_equal(search_view(&out->index, expression), dr_json_at(out->planned, "view")), s,
         DR_CONFLICT,
         "%s no longer shows %s as it did for the plan; stop this operation, and run the job again",
         expression, out->index.name);
     out->index.shard = range->from.parts > 0 ? range->from.part[0].i : -1;
-    const struct search_reading how = {.now = search_text(s->job, "planned/now")};
+    const struct search_reading how = {.now = dr_json_text_at(s->job, "planned/now")};
     return search_build_query(out, how, s->holds != NULL && s->holds->is_inverted);
 }
 
@@ -80,14 +79,10 @@ enum dr_code search_store_count(void *impl, const struct dr_range *range, uint64
     return sel.query != NULL ? search_count(&sel.index, sel.query, out) : DR_OK;
 }
 
-static int64_t read_number(const struct dr_cursor *cursor, size_t i)
+int64_t search_cursor_part(const struct dr_cursor *cursor, enum search_cursor i)
 {
-    return cursor->len == 0 ? 0 : (int64_t)dr_get_le(cursor->data + i * NUMBER_BYTES, NUMBER_BYTES);
-}
-
-uint64_t search_cursor_sum(const struct dr_cursor *cursor)
-{
-    return (uint64_t)read_number(cursor, SUM);
+    return cursor->len == 0 ? 0
+                            : (int64_t)dr_get_le(cursor->data + (size_t)i * PART_BYTES, PART_BYTES);
 }
 
 static uint64_t least(uint64_t a, uint64_t b)
@@ -105,7 +100,7 @@ static enum dr_code read_page(struct search_selection sel, const struct dr_budge
     const uint64_t fitting = s->hit_bytes == 0 ? FIRST_HITS : bytes / s->hit_bytes + 1;
     const int64_t size = search_page_size(&sel.index, least(budget->items_max, fitting));
     const int64_t first = at[NEXT], last = s->stride > 0 ? first + size * s->stride : INT64_MAX;
-    const char *index = search_print(s->arena, search_json(s, "%s", sel.index.name));
+    const char *index = dr_json_print(s->arena, search_json(s, "%s", sel.index.name));
     json_t *request = search_json(
         s,
         "{'size': %d, 'sort': ['_seq_no'], 'track_total_hits': false, 'version': true, "
@@ -156,11 +151,11 @@ enum dr_code search_store_scan(void *impl, const struct dr_range *range,
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     struct search_selection sel;
     const struct search_index *x = &sel.index;
-    FAIL_IF(from->len != 0 && from->len != NUMBERS * NUMBER_BYTES, s, DR_CORRUPT,
-            "a damaged cursor");
+    FAIL_IF(from->len != 0 && from->len != NUMBERS * PART_BYTES, s, DR_CORRUPT, "a damaged cursor");
     DR_TRY(search_select(s, range, &sel));
-    int64_t at[NUMBERS] = {from->len == 0 && x->shard > 0 ? x->shard : read_number(from, SHARD),
-                           read_number(from, NEXT), read_number(from, SUM)};
+    int64_t at[NUMBERS] = {from->len == 0 && x->shard > 0 ? x->shard
+                                                          : search_cursor_part(from, SHARD),
+                           search_cursor_part(from, NEXT), search_cursor_part(from, SUM)};
     const int64_t upto = sel.query == NULL ? 0 : x->shard >= 0 ? x->shard + 1 : x->shards;
     const char *loss =
         sel.query != NULL && budget->with_values && !budget->is_sample ? search_loss(x) : NULL;
@@ -175,19 +170,19 @@ enum dr_code search_store_scan(void *impl, const struct dr_range *range,
     }
     batch->is_end = at[SHARD] >= upto;
     s->hit_bytes = batch->is_end ? 0 : batch->bytes / batch->count;
-    for (size_t i = 0; i < NUMBERS; i++, batch->after.len += NUMBER_BYTES) {
-        dr_put_le(batch->after.data + batch->after.len, (uint64_t)at[i], NUMBER_BYTES);
+    for (size_t i = 0; i < NUMBERS; i++, batch->after.len += PART_BYTES) {
+        dr_put_le(batch->after.data + batch->after.len, (uint64_t)at[i], PART_BYTES);
     }
     s->expected_scan = hash_position(range, &batch->after);
-    batch->schema = search_print(
+    batch->schema = dr_json_print(
         batch->arena,
         search_json(
             s,
             "{'engine': %s, 'encoding': '" DR_OPENSEARCH_ENCODING
             "', 'tables': [{'schema': %s, 'table': %s, 'key': ['_id'], 'columns': [], 'named_as': "
             "%s, 'data_stream': %s, 'loss': %s, 'is_remade': %b, 'external_versions': %b}]}",
-            s->engine, s->engine, search_index_of(range), search_text(s->job, "index"), x->stream,
-            loss, range->partition != NULL && x->stream == NULL,
+            s->engine, s->engine, search_index_of(range), dr_json_text_at(s->job, "index"),
+            x->stream, loss, range->partition != NULL && x->stream == NULL,
             dr_json_get_flag(sel.planned, "external_versions")));
     return DR_OK;
 }

@@ -6,6 +6,7 @@
 
 #include "base/json_build.h"
 #include "base/words.h"
+#include "engine/key.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
 
@@ -17,10 +18,13 @@ enum dr_code dr_age_read(struct dr_jr *jr, struct dr_request *r, unsigned abilit
 
 enum dr_code dr_age_need_filter(struct dr_draft *d, struct dr_err *err)
 {
+    const struct dr_option *o =
+        dr_kind_key_find(dr_kinds_find(dr_json_get_text(d->job, "kind")), "filter");
     return json_object_get(d->job, "filter") != NULL ||
                    json_object_get(d->job, "older_than") != NULL
                ? DR_OK
-               : dr_fail(err, DR_USAGE, "this command needs --filter or --older-than");
+               : dr_fail(err, DR_USAGE, "this command needs --%s or --older-than",
+                         o != NULL && o->shown_as != NULL ? o->shown_as : "filter");
 }
 
 const char *const dr_age_keys[] = {"older_than", "keep_newest", "field", "field_type", NULL};

@@ -113,6 +113,7 @@ void dr_purge_register_store(const struct dr_store_description *store)
     if (k->kind.parse != NULL) {
         k->kind.has_own_database = k->kind.needs_spec = true;
         k->kind.plan = plan;
+        k->kind.schema = count > 1 && k[-1].store->purge == store->purge ? NULL : k->kind.schema;
     } else {
         (void)snprintf(k->schema, sizeof k->schema, "%s.purge: *purge\n", store->name);
         k->kind = dr_purge_kind;

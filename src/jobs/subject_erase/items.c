@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "archive/rows/cell.h"
+#include "base/url.h"
 #include "data/warning.h"
 #include "jobs/subject_erase/search_private.h"
 #include "store/description.h"
@@ -257,6 +258,9 @@ enum dr_code subject_items_scan(const struct dr_store_subject *traits, const cha
                                 void *arg, struct dr_err *err)
 {
     json_t *job = traits->scan_job(scan);
+    if (json_object_get(job, "kind") == NULL) {
+        dr_json_put(&job, "kind", json_sprintf("%s.purge", dr_url_engine(url)));
+    }
     dr_json_put(&job, "store", json_string(url));
     dr_json_put(&job, "allow_scan", json_true());
     dr_json_put(&job, "whole_collection", json_true());

@@ -30,11 +30,6 @@ def documents(host, index):
     return {hit["_id"]: hit["_source"] for hit in host.search.call("GET", f"/{index}/_search")["hits"]["hits"]}
 
 
-def marks_of(text):
-    """No command of the page uses the map."""
-    return {"check": "erase_ann"} if "places:" in text else {}
-
-
 def erase_ann(host, text):
     same(documents(host, "users"), USERS)
     host.write("map.yaml", text)

@@ -2,7 +2,6 @@
 /* The decoder for documents, which are hits as the server sent them. One thread per state. */
 #include "archive/rows/decoder.h"
 #include "adapters/opensearch/opensearch.h"
-#include "base/json_scan.h"
 
 static const struct rows_fixed_column columns[] = {{"_id", "text", DR_LOGICAL_TEXT},
                                                    {"_source", "json", DR_LOGICAL_JSON},
@@ -12,7 +11,7 @@ enum { COLUMNS = sizeof columns / sizeof columns[0] };
 static enum dr_code describe(const json_t *schema, const json_t *context, struct dr_arena *a,
                              struct dr_archived_table *out, struct dr_err *err)
 {
-    const json_t *entry = json_array_get(json_object_get(schema, "tables"), 0);
+    const json_t *entry = dr_json_at(schema, "tables/0");
     const char *engine = dr_json_get_text(entry, "schema"),
                *name = dr_json_get_text(entry, "table");
     if (engine == NULL || name == NULL) {
@@ -32,10 +31,7 @@ static bool add_key(const struct dr_archive_item *item, struct dr_str *out)
         id.at[0] != '"') {
         return false;
     }
-    DR_AUTO(json)
-    json_t *decoded = memchr(id.at, '\\', id.len) == NULL
-                          ? NULL
-                          : json_loadb(id.at, id.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *decoded = memchr(id.at, '\\', id.len) ? dr_json_of_span(id) : NULL;
     dr_str_addn(out, decoded != NULL ? json_string_value(decoded) : id.at + 1,
                 decoded != NULL ? json_string_length(decoded) : id.len - 2);
     return true;
@@ -66,5 +62,5 @@ const struct rows_decoder rows_opensearch_decoder = {DR_OPENSEARCH_ENCODING,
                                                      parse_key,
                                                      create,
                                                      rows_json_destroy,
-                                                     rows_json_start,
+                                                     .start = rows_json_start,
                                                      .next = rows_json_next};

@@ -7,8 +7,8 @@
 #include "adapters/opensearch/opensearch.h"
 #include "store/legal_hold.h"
 
-extern const struct dr_store_subject dr_opensearch_subject, dr_elasticsearch_subject;
-extern const struct dr_store_purge dr_opensearch_purge, dr_elasticsearch_purge;
+extern const struct dr_store_subject dr_opensearch_subject;
+extern const struct dr_store_purge dr_opensearch_purge;
 extern const struct rows_decoder rows_opensearch_decoder;
 
 static const struct dr_store_exemption exemptions[] = {
@@ -33,28 +33,18 @@ static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, d
 #define OPS NULL
 #endif
 
-#define BOTH                                                                                       \
-    .part = "opensearch", .exemptions = exemptions, .nouns = {"index", "INDEX", "documents"},      \
-    .holds = &holds, .url_access = parameters_txt, .identity = {.lasting = "search-cluster:"},     \
-    .restore = {.prerequisite = "the mapping"}, .outline = DR_OUTLINE_GROUPS,                      \
-    .join_filters = join_filters, .decoder = &rows_opensearch_decoder, .ops = OPS
+#define SEARCH(word, its_title)                                                                    \
+    {                                                                                              \
+        .name = #word, .title = (its_title), .part = "opensearch",                                 \
+        .url = {#word " " #word "+https", ":9200", .allows_user_alone = true},                     \
+        .example_url = #word "://host.invalid", .exemptions = exemptions,                          \
+        .nouns = {"index", "INDEX", "documents"}, .holds = &holds, .url_access = parameters_txt,   \
+        .identity = {.lasting = "search-cluster:"}, .restore = {.prerequisite = "the mapping"},    \
+        .outline = DR_OUTLINE_GROUPS, .join_filters = join_filters,                                \
+        .subject = &dr_opensearch_subject, .purge = &dr_opensearch_purge,                          \
+        .decoder = &rows_opensearch_decoder, .ops = OPS                                            \
+    }
 
-const struct dr_store_description dr_opensearch_description = {
-    .name = "opensearch",
-    .title = "OpenSearch",
-    .url = {"opensearch opensearch+https", ":9200", .allows_user_alone = true},
-    .example_url = "opensearch://host.invalid",
-    .subject = &dr_opensearch_subject,
-    .purge = &dr_opensearch_purge,
-    BOTH,
-};
-
-const struct dr_store_description dr_elasticsearch_description = {
-    .name = "elasticsearch",
-    .title = "Elasticsearch",
-    .url = {"elasticsearch elasticsearch+https", ":9200", .allows_user_alone = true},
-    .example_url = "elasticsearch://host.invalid",
-    .subject = &dr_elasticsearch_subject,
-    .purge = &dr_elasticsearch_purge,
-    BOTH,
-};
+const struct dr_store_description dr_opensearch_description = SEARCH(opensearch, "OpenSearch");
+const struct dr_store_description dr_elasticsearch_description =
+    SEARCH(elasticsearch, "Elasticsearch");

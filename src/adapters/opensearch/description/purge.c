@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Purges the documents that a query or an age selects, with a step for each shard that has some,
- * and one for each index that is dropped. The job stores what the survey has settled. Only reads.
- */
+ * and one for each index that is dropped. The job stores what the survey found. Only reads. */
 #include <text/adapters/opensearch/description/purge.yaml.h>
 
 #include "adapters/opensearch/opensearch.h"
@@ -18,13 +17,13 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     const json_t *query = NULL;
     bool drops = false;
     dr_request_read_name(jr, "index", r->arena, &r->target);
-    (void)dr_jr_object(jr, "planned", false,
-                       &(const json_t *){NULL}); /* every survey replaces it */
+    (void)dr_jr_object(jr, "planned", false, &(const json_t *){NULL}); /* surveys replace it */
     (void)dr_jr_bool(jr, "drop_indices", false, &drops);
     (void)dr_jr_bool(jr, "allow_misfits", false, &r->allow_misfits);
     jr->rc = jr->rc != DR_OK ? jr->rc : dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
-    const char *key = dr_jr_spelling(jr, "filter", "query");
-    (void)dr_jr_object(jr, key, r->age == NULL, &query);
+    const bool has_filter = dr_jr_object(jr, "filter", false, &query);
+    const bool has_both =
+        dr_jr_object(jr, "query", !has_filter && r->age == NULL, &query) && has_filter;
     DR_TRY(jr->rc);
     r->database = dr_or_empty(dr_url_engine(r->store_url));
     if (strchr("_-,", r->target[0]) != NULL || strpbrk(r->target, " <>:\\/\"?#|") != NULL ||
@@ -34,10 +33,10 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
                        "separated by commas",
                        jr->path);
     }
-    if (query != NULL && json_object_size(query) != 1) {
+    if (has_both || (query != NULL && json_object_size(query) != 1)) {
         return dr_fail(err, DR_INPUT,
-                       "%s.%s: expected one clause, such as {\"term\": {\"tenant\": 42}}", jr->path,
-                       key);
+                       "%s.query: expected one clause, as in {\"term\": {\"tenant\": 42}}",
+                       jr->path);
     }
     if (drops && r->age == NULL) {
         return dr_fail(err, DR_INPUT, "%s.drop_indices: needs \"older_than\"", jr->path);
@@ -51,8 +50,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
-    DR_TRY(dr_json_set(r->json, "planned", json_pack("{s:I}", "now_ms", (json_int_t)r->planned_at),
-                       err));
+    DR_TRY(dr_json_set(r->json, "planned", dr_json_form("{'now_ms': %d}", r->planned_at), err));
     DR_AUTO(free) char *spec = dr_request_json_text(r);
     return spec == NULL ? dr_fail_text(err) : dr_store_survey_spec(store, spec, out, err);
 }
@@ -161,8 +159,7 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
 {
     const struct dr_collection *c = part->surveyed;
     const char *index = dr_plan_short_name(p, c);
-    const json_t *planned =
-        json_object_get(json_object_get(json_object_get(p->extra, "planned"), "indices"), index);
+    const json_t *planned = json_object_get(dr_json_at(p->extra, "planned/indices"), index);
     const char *block = c->create_text == NULL ? dr_json_get_text(planned, "block") : NULL;
     struct dr_range *range = dr_plan_alloc(p, sizeof *range);
     *range = (struct dr_range){index, c->name, DR_BY_SCAN, .is_spec_of_request = true};
@@ -188,13 +185,6 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
                              : "");
 }
 
-static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
-{
-    return dr_age_need_filter(d, err) == DR_OK
-               ? DR_OK
-               : dr_fail(err, DR_USAGE, "this command needs --query or --older-than");
-}
-
 static const struct dr_option options[] = {
     {"url", "URL", "any node of the cluster; the scheme ends in +https for TLS", DR_OPT_TEXT,
      .key = "store", .is_required = true, .is_url = true},
@@ -215,30 +205,26 @@ static const struct dr_option options[] = {
 
 static const struct dr_option keys[] = {{.key = "query", .traits = DR_KEY_SELECTS}, {0}};
 
-#define PURGE(name, title, yaml, example)                                                          \
-    {                                                                                              \
-        .kind = {.schema = (yaml),                                                                 \
-                 .summary = "Delete documents in " title " by query or age",                       \
-                 .policy.table_key = "index",                                                      \
-                 .keys = keys,                                                                     \
-                 .parse = parse,                                                                   \
-                 .survey = survey,                                                                 \
-                 .resolve = resolve},                                                              \
-        .form = {.summary = "delete documents in " title " by query or age",                       \
-                 .help =                                                                           \
-                     "Builds an " name                                                             \
-                     ".purge job and runs it. Needs --query, or --older-than with --field. "       \
-                     "Every field is checked against the mapping (docs/guides/opensearch.md).",    \
-                 .options = options,                                                               \
-                 .finish = finish},                                                                \
-        .examples = "Count without deleting:\ndrover " name " purge --url " name                   \
-                    "://search:9200 " example " --dry-run\n",                                      \
-        .expected_url = "a URL such as " name "://host:9200 or " name "+https://host:9200",        \
-        .rehearsal = "the server accepts a sample, and its deletion; nothing was written",         \
-        .guards_whole_collection = true, .plan_part = plan_part, .narrow = narrow                  \
-    }
-
-const struct dr_store_purge dr_opensearch_purge = PURGE(
-    "opensearch", "OpenSearch", purge_yaml, "--index 'logs-*' --older-than 90d --field @timestamp");
-const struct dr_store_purge dr_elasticsearch_purge = PURGE(
-    "elasticsearch", "Elasticsearch", NULL, "--index users --query '{\"term\": {\"tenant\": 42}}'");
+const struct dr_store_purge dr_opensearch_purge = {
+    {.schema = purge_yaml,
+     .summary = "Delete an index's documents by query or age",
+     .policy.table_key = "index",
+     .keys = keys,
+     .parse = parse,
+     .survey = survey,
+     .resolve = resolve},
+    {.summary = "delete an index's documents by query or age",
+     .help = "Builds a purge job and runs it. Needs --query, or --older-than with --field. Every "
+             "field is checked against the mapping (docs/guides/opensearch.md).",
+     .options = options,
+     .finish = dr_age_need_filter},
+    .examples =
+        "Count old logs:\ndrover opensearch purge --url opensearch://search:9200 --index 'logs-*' "
+        "--older-than 90d --field @timestamp --dry-run\n"
+        "Count a tenant's documents:\ndrover elasticsearch purge --url elasticsearch://search:9200 "
+        "--index users --query '{\"term\": {\"tenant\": 42}}' --dry-run\n",
+    .expected_url = "a URL whose scheme is the first word of the kind, with +https for TLS",
+    .rehearsal = "the server accepts a sample, and its deletion; nothing was written",
+    .guards_whole_collection = true,
+    .plan_part = plan_part,
+    .narrow = narrow};

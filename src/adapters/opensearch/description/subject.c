@@ -57,7 +57,7 @@ static json_t *select_job(const struct dr_subject_selection *sel)
 }
 
 /* A bool without clauses selects everything. */
-static json_t *scan_job(const char *kind, const struct dr_subject_scan *scan)
+static json_t *scan_job(const struct dr_subject_scan *scan)
 {
     DR_AUTO(str) struct dr_str text = {0};
     json_t *any = json_array();
@@ -72,18 +72,7 @@ static json_t *scan_job(const char *kind, const struct dr_subject_scan *scan)
         dr_json_push(&any, json_pack("{s:{s:s, s:o}}", DR_OPENSEARCH_CONTAINS, "field", probe->path,
                                      "values", values));
     }
-    return json_pack("{s:s, s:s, s:{s:{s:o}}}", "kind", kind, "index", scan->table, "filter",
-                     "bool", "should", any);
-}
-
-static json_t *scan_opensearch(const struct dr_subject_scan *scan)
-{
-    return scan_job("opensearch.purge", scan);
-}
-
-static json_t *scan_elasticsearch(const struct dr_subject_scan *scan)
-{
-    return scan_job("elasticsearch.purge", scan);
+    return json_pack("{s:s, s:{s:{s:o}}}", "index", scan->table, "filter", "bool", "should", any);
 }
 
 struct aliases {
@@ -103,7 +92,7 @@ static enum dr_code add_purged(void *arg, const struct dr_op *op, struct dr_err 
         return DR_OK; /* the job of a final erasure is gone, and so is its archive */
     }
     DR_AUTO(json) json_t *job = json_loads(text, JSON_ALLOW_NUL, NULL);
-    DR_JSON_MEMBERS (index, planned, json_object_get(json_object_get(job, "planned"), "indices")) {
+    DR_JSON_MEMBERS (index, planned, dr_json_at(job, "planned/indices")) {
         DR_JSON_MEMBERS (name, ignored, json_object_get(planned, "names")) {
             (void)dr_set_add_text(a->names,
                                   dr_opensearch_names(a->expression, name) ? index : NULL);
@@ -116,9 +105,8 @@ static enum dr_code add_purged(void *arg, const struct dr_op *op, struct dr_err 
 static enum dr_code find_aliases(struct dr_queue *q, const char *url, const char *name,
                                  struct dr_set *names, struct dr_err *err)
 {
-    DR_AUTO(json)
-    json_t *job = json_pack("{s:s, s:{s:{}}}", "index", name, "filter", "match_none"),
-           *extra = NULL;
+    DR_AUTO(json) json_t *job = dr_json_form("{'index': %s, 'filter': {'match_none': {}}}", name);
+    DR_AUTO(json) json_t *extra = NULL;
     DR_AUTO(free) char *spec = dr_json_text(job);
     DR_AUTO(survey) struct dr_survey *survey = NULL;
     struct dr_store *store = NULL;
@@ -135,14 +123,15 @@ static enum dr_code find_aliases(struct dr_queue *q, const char *url, const char
 }
 
 /* A field without an exact form is searched by its words, and each document is compared again. */
-#define SUBJECT(scan)                                                                              \
-    {                                                                                              \
-        .finds_by = {[DR_SUBJECT_BY_FIELDS] = true, [DR_SUBJECT_BY_KEY] = true},                   \
-        .key_field = "_id", .fields_member = "_source", .select_job = select_job,                  \
-        .scan_job = (scan), .tuples_max = TUPLES_MAX, .can_ignore_case = true,                     \
-        .has_outline = true, .has_collations = true, .has_local_keys = true,                       \
-        .find_aliases = find_aliases                                                               \
-    }
-
-const struct dr_store_subject dr_opensearch_subject = SUBJECT(scan_opensearch);
-const struct dr_store_subject dr_elasticsearch_subject = SUBJECT(scan_elasticsearch);
+const struct dr_store_subject dr_opensearch_subject = {
+    .finds_by = {[DR_SUBJECT_BY_FIELDS] = true, [DR_SUBJECT_BY_KEY] = true},
+    .key_field = "_id",
+    .fields_member = "_source",
+    .select_job = select_job,
+    .scan_job = scan_job,
+    .tuples_max = TUPLES_MAX,
+    .can_ignore_case = true,
+    .has_outline = true,
+    .has_collations = true,
+    .has_local_keys = true,
+    .find_aliases = find_aliases};

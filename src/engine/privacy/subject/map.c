@@ -298,8 +298,9 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
         (void)dr_jr_string(&jr, "store", true, &store);
     }
     (void)dr_jr_string(&jr, "database", false, &p->database);
-    if (!dr_jr_string(&jr, "table", false, &p->table)) {
-        (void)dr_jr_string(&jr, dr_jr_spelling(&jr, "collection", "index"), false, &p->table);
+    if (!dr_jr_string(&jr, "table", false, &p->table) &&
+        !dr_jr_string(&jr, "collection", false, &p->table)) {
+        (void)dr_jr_string(&jr, "index", false, &p->table);
     }
     for (size_t i = 0; i < sizeof lookups / sizeof lookups[0]; i++) {
         has_lookup = dr_jr_any(&jr, lookups[i], false, &ignored) || has_lookup;

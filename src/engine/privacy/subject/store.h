@@ -15,7 +15,8 @@ struct dr_store_subject {
     bool finds_by[DR_SUBJECT_BY_PREFIX + 1];
     const char *key_field;     /* of a decoded item. NULL: it has only a name, and no collection */
     const char *fields_member; /* the JSON column with an item's fields; NULL: the item itself */
-    /* Both are pure. The caller adds "store", the mask and the consents. NULL for invalid text. */
+    /* Both are pure. The caller adds "store", the mask and the consents, and "kind" to a scan that
+     * has none. NULL for invalid text. */
     json_t *(*select_job)(const struct dr_subject_selection *selection);
     json_t *(*scan_job)(const struct dr_subject_scan *scan);
 
