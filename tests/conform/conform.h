@@ -110,6 +110,7 @@ struct conform_fixture {
     uint32_t order_count;   /* fewer than ORDERS_COUNT for a slow server; 0: all */
     void (*complete_range)(struct dr_range *range); /* optional: adds what a plan would */
     bool always_reads_values;                       /* also for a scan that asks only for keys */
+    bool reads_versions;  /* such a scan gives each key's version as its value */
     bool has_write_times; /* any write changes an item, and takes it out of SELECT_DEAD */
     bool skips_folders;   /* a listing that starts at the name of a folder misses its contents */
 };
@@ -126,6 +127,7 @@ extern const struct conform_fixture conform_sharded_copies;
 extern const struct conform_fixture conform_redis_strings;
 extern const struct conform_fixture conform_redis_hashes;
 extern const struct conform_fixture conform_qdrant;
+extern const struct conform_fixture conform_opensearch;
 extern const struct conform_fixture conform_s3;
 extern const struct conform_fixture conform_manticore;
 

@@ -209,7 +209,8 @@ uint64_t conform_walk_from(struct conform *c, const struct dr_range *range,
             assert_true(id > 0 && id <= seen_count);
             seen[id - 1]++;
             assert_true(budget->with_values ? item->value != NULL
-                                            : item->value == NULL || c->f->always_reads_values);
+                                            : item->value == NULL || c->f->always_reads_values ||
+                                                  c->f->reads_versions);
             assert_true(i == 0 || bytes < budget->bytes_max);
             bytes += item->key_len + item->value_len;
         }

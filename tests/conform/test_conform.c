@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core=!mongodb+qdrant+s3+manticore slow mysql */
+/* labels: core=!mongodb+qdrant+opensearch+s3+manticore slow mysql */
 /* Runs the one list of promises on every store adapter this build has.
  * Usage: test_conform [[!]PART[+PART...]], for the fixtures whose names contain one of the parts,
  * or with ! the others.
@@ -147,6 +147,9 @@ static const struct conform_fixture *const fixtures[] = {
 #ifdef DROVER_STORE_QDRANT
     &conform_qdrant,
 #endif
+#ifdef DROVER_STORE_OPENSEARCH
+    &conform_opensearch,
+#endif
 #ifdef DROVER_S3
     &conform_s3,
 #endif
@@ -156,14 +159,15 @@ static const struct conform_fixture *const fixtures[] = {
     NULL,
 };
 
-/* The SQL servers' fixtures are left out unless both clients are built. */
+/* The SQL servers' fixtures are left out unless both clients are built. One fixture is enough
+ * for an adapter with several names. */
 static void every_adapter_has_a_fixture(void **state)
 {
     for (const struct dr_store_description *const *d = dr_store_descriptions(); *d != NULL; d++) {
         bool is_covered =
             (*d)->ops == NULL || (*d)->is_internal || dr_is_listed((*d)->name, "mysql postgres");
         for (size_t i = 0; fixtures[i] != NULL; i++) {
-            is_covered |= strcmp(fixtures[i]->store, (*d)->name) == 0;
+            is_covered |= dr_store_describe_name(fixtures[i]->store)->ops == (*d)->ops;
         }
         if (!is_covered) {
             fail_msg("%s has no fixture", (*d)->name);
