@@ -75,6 +75,7 @@ soak:
 ifneq ($(SLICE),list)
 	@tools/deps.sh build test-all demo check package
 	@for source in conda debian13 promtool; do tests/support/$$source.sh install || exit; done
+	@tests/support/opensearch_server.py install
 endif
 	@tests/run.sh soak $(if $(SLICE),--slice $(SLICE))
 	$(if $(SLICE),,@$(MAKE) coverage)

@@ -23,6 +23,7 @@ SHARDS = "crash/crash_table|e2e/(tables|collections)/"
 SLICES = {
     "asan-sql": (f"asan ({SQL})", "the scripts for SQL purges, under ASan and UBSan"),
     "asan-stores": (f"asan ({STORES})", "those for MongoDB, Redis, Qdrant and S3"),
+    "asan-search": ("asan e2e/opensearch/", "those for OpenSearch"),
     "asan-shards": (f"asan ({SHARDS})", "those for sharded tables and collections"),
     "asan-rest": ("asan (crash|e2e)/", "all other scripts"),
     "tsan": ("tsan ", "everything that starts threads, under TSan"),
@@ -46,6 +47,7 @@ SLICES = {
     "sql": ("long e2e/sql/", "long forms: the other SQL purges"),
     "archives": ("long e2e/(archive|s3)/", "long forms: archives and buckets"),
     "stores": ("long " + suites("mongodb|redis|qdrant"), "long forms: MongoDB, Redis and Qdrant"),
+    "search": ("long e2e/opensearch/", "long forms: OpenSearch 3 and 2, Elasticsearch, and nodes that die"),
     "nights": ("long e2e/(policies|legal_holds)/", "long forms: policies and legal holds"),
     "distribute": ("long " + suites("table_distribute"), "long form: sharding a table in use"),
     "reshard": ("long " + suites("table_(reshard|purge)"), "long forms: resharding, and purges of sharded tables"),

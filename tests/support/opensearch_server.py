@@ -54,8 +54,9 @@ def why_missing(flavour="opensearch"):
 def install():
     subprocess.run([SUPPORT / "conda.sh", "install", "opensearch", "opensearch-2"], check=True)
     home = elasticsearch_home()
-    if home.exists() or not shutil.which("mvn"):
+    if home.exists() or why_missing() or not shutil.which("mvn"):  # it runs on OpenSearch's Java
         return
+    home.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=home.parent) as folder:
         subprocess.run(["mvn", "--quiet", "--batch-mode", "dependency:copy", f"-DoutputDirectory={folder}",
                         f"-Dartifact=org.elasticsearch.distribution.integ-test-zip:elasticsearch:{ELASTICSEARCH}:zip"],
