@@ -151,6 +151,7 @@ static void read_note(struct dr_jr *jr, struct dr_request *r)
 static void read_tuning(struct dr_jr *jr, struct dr_request *r)
 {
     dr_tuning_default(&r->tuning);
+    r->tuning.per_node = r->kind->per_node > 0 ? r->kind->per_node : r->tuning.per_node;
     (void)dr_zone_load("local", &r->tuning.zone);
     const json_t *tuning = NULL;
     if (dr_jr_object(jr, "tuning", false, &tuning)) {

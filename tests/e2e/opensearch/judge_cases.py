@@ -103,7 +103,7 @@ def play(site, seed):
     same(contents(index), expected, f"SEED={seed} {query}")
     if site.roll_back(fault=f"restore.{draw.choice(['before', 'after'])}@2=kill", code=(0, KILLED)).returncode:
         site.roll_back()
-    same(contents(index), before, f"SEED={seed}, after the rollback")
+    same(contents(index), before, f"SEED={seed}, restored documents")
     site.call("DELETE", f"/{index},{twin}")
 
 

@@ -60,7 +60,7 @@ def bad_input_deletes_nothing(site):
             ("has_child", {"has_child": {"type": "a", "query": TENANT}}),
             ("script", {"script": {"script": "true"}}),
             ("terms", {"terms": {"tenant": {"index": "a", "id": "1", "path": "b"}}}),
-            ("400", {"term": {"tenant": "not a number"}}),
+            ("400", {"term": {"tenant": "abc"}}),
             ("term", {}), ("term", {"term": 1}), ("term", {**TENANT, "size": 1})]:
         assert named in site.purge(query=query, code=INPUT).stderr, query
     assert "text" in site.purge("--older-than", "1d", "--field", "email", code=INPUT).stderr

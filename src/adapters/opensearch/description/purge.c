@@ -210,6 +210,7 @@ const struct dr_store_purge dr_opensearch_purge = {
      .summary = "Delete an index's documents by query or age",
      .policy.table_key = "index",
      .keys = keys,
+     .per_node = 2,
      .parse = parse,
      .survey = survey,
      .resolve = resolve},
