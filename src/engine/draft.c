@@ -115,7 +115,11 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
         return dr_fail(err, DR_INPUT, "%s: the value is not valid UTF-8; convert it", name);
     }
     if (o->type == DR_OPT_JSON) {
-        DR_TRY(dr_json_parse(name, text, strlen(text), &value, err));
+        const enum dr_code rc = dr_json_parse(name, text, strlen(text), &value, err);
+        if (rc != DR_OK && strpbrk(text, "{[") == NULL) {
+            return dr_fail(err, rc, "%s: expected JSON; the command's help has an example", name);
+        }
+        DR_TRY(rc);
     } else {
         value = value_of(o, text);
     }

@@ -4,6 +4,7 @@
 #include "base/backoff.h"
 
 #define BULK "POST /@/_bulk?filter_path=items.%2A.status%2Citems.%2A.error%2Citems.%2A.result"
+#define is_creation(action) ((action) == SEARCH_CREATE || (action) == SEARCH_CREATE_VERSION)
 
 enum { TRIES_MAX = 7, BAD_REQUEST = 400, DENIED = 403, REJECTED = 429, UNAVAILABLE = 503 };
 
@@ -44,11 +45,6 @@ static void add_address(const char *before, const struct search_document *d, str
     dr_str_addf(out, "%s{\"_id\":%.*s%s%.*s", before, (int)d->id.len, d->id.at,
                 d->routing.at != NULL ? ",\"routing\":" : "", (int)d->routing.len,
                 dr_or_empty(d->routing.at));
-}
-
-static bool is_creation(enum search_action action)
-{
-    return action == SEARCH_CREATE || action == SEARCH_CREATE_VERSION;
 }
 
 static void add_lines(const struct search_document *d, enum search_action action,

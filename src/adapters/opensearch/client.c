@@ -21,7 +21,7 @@ enum dr_code search_fail(struct search_store *s, uint32_t status, const json_t *
         {400, .code = DR_INPUT},
         {401, DR_DENIED, NULL, "; check the login: USER@HOST?password_env=NAME, or auth=api_key"},
         {403, DR_DENIED, NULL, "; docs/guides/opensearch.md lists the privileges"},
-        {404, .code = DR_NOT_FOUND},
+        {404, DR_NOT_FOUND, .type = "index_not_found_exception"},
         {413, DR_INPUT, NULL, "; lower --batch-bytes"},
         {429, .code = DR_BUSY},
         {0}};
@@ -62,7 +62,7 @@ enum dr_code search_send(struct search_store *s, struct search_request r)
     const enum dr_code rc = dr_service_run(s->service, request, &a, s->err);
     s->answer = (struct dr_json_span){a.body, a.body_bytes};
     DR_TRY(rc);
-    const bool is_json = a.body != NULL && strchr("{[", a.body[0]) != NULL;
+    const bool is_json = a.body != NULL && strspn(a.body, "{[") > 0;
     if (r.status_out != NULL && is_json) {
         *r.status_out = a.status;
     } else if (a.status / 100 != 2) { /* a proxy's answer has another form */
@@ -79,8 +79,8 @@ enum dr_code search_ask(struct search_store *s, const char *route, const char *i
 {
     DR_AUTO(free) char *text = dr_json_text_in_order(body);
     const struct dr_json_span span = {text, strlen(dr_or_empty(text))};
-    DR_TRY(search_send(s, (struct search_request){route, index, span,
-                                                  .is_write = dr_starts_with(route, "DELETE")}));
+    const bool is_write = dr_starts_with(route, "DELETE") || strcmp(route, "PUT /@") == 0;
+    DR_TRY(search_send(s, (struct search_request){route, index, span, .is_write = is_write}));
     FAIL_IF(out != NULL && (*out = search_parse(s, s->answer)) == NULL, s, DR_UNSUPPORTED,
             "the server's answer is not valid JSON");
     return DR_OK;

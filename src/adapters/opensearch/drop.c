@@ -20,8 +20,8 @@ struct dr_partition {
     const struct dr_range *range;
     const char *name;
     json_t *planned, *definition;
-    bool is_detached;            /* by this step */
-    bool is_planned, is_blocked; /* as last found: it has the plan's UUID; it takes no writes */
+    bool is_detached;                         /* by this step */
+    bool is_planned, is_blocked, is_liftable; /* as last found; the first by its UUID */
 };
 
 static json_t *pick_settings(struct search_store *s, const json_t *settings, const char *names)
@@ -37,7 +37,7 @@ enum dr_code search_plan_drop(const struct search_index *x, struct dr_arena *are
                               struct dr_collection *c)
 {
     struct search_store *s = x->store;
-    json_t *held = NULL, *stream = NULL;
+    json_t *held = NULL, *stream = NULL, *members = NULL, *stats = NULL;
     DR_TRY(search_held(x, &held));
     DR_TRY(x->stream != NULL ? search_ask(s, "GET /_data_stream/@", x->stream, NULL, &stream)
                              : DR_OK);
@@ -45,10 +45,15 @@ enum dr_code search_plan_drop(const struct search_index *x, struct dr_arena *are
     bool is_written = dr_json_has_text(json_array_get(backing, json_array_size(backing) - 1),
                                        "index_name", x->name);
     DR_JSON_MEMBERS (name, alias, x->aliases) {
-        is_written |= dr_json_get_flag(alias, "is_write_index");
+        const json_t *flag = json_object_get(alias, "is_write_index");
+        DR_TRY(flag == NULL ? search_list(s, name, &members) : DR_OK);
+        is_written |= flag != NULL ? json_is_true(flag) : json_object_size(members) == 1;
     }
+    DR_TRY(c->rows_total == 0 ? search_ask(s, "GET /@/_stats/docs", x->name, NULL, &stats) : DR_OK);
     c->drop_refusal = is_written                  ? "it is a write index"
                       : json_array_size(held) > 0 ? "a legal hold concerns it"
+                      : json_integer_value(dr_json_at(stats, "_all/primaries/docs/count")) > 0
+                          ? "its documents are hidden from this login"
                       : search_is_on(x->settings, "index.blocks.read_only") ? "it is read-only"
                                                                             : NULL;
     /* As a text, since it may be nested more deeply than a step may. */
@@ -96,6 +101,8 @@ static enum dr_code find(struct dr_partition *p, enum dr_partition_state *out, s
                                dr_json_at(search_read_job(s, p->range->spec, p->name), "uuid"));
     p->is_blocked = search_block(settings) != NULL ||
                     search_is_on(settings, "index.blocks.read_only_allow_delete");
+    p->is_liftable = dr_is_same_text(search_block(settings), "index.blocks.write") &&
+                     dr_json_get_text(p->planned, "block") == NULL;
     *out = listed == NULL                                     ? DR_PARTITION_GONE
            : p->is_detached && p->is_planned && p->is_blocked ? DR_PARTITION_DETACHED
                                                               : DR_PARTITION_ATTACHED;
@@ -182,12 +189,9 @@ static enum dr_code drop(struct dr_partition *p, struct dr_err *err)
     const bool was_detached = p->is_detached && p->is_blocked;
     DR_TRY(find(p, &state, err));
     if (state != DR_PARTITION_DETACHED) {
-        const bool lifts =
-            p->is_planned && p->is_blocked && dr_json_get_text(p->planned, "block") == NULL;
-        return was_detached && p->is_planned
-                   ? dr_fail(err, DR_STALE, "%s takes writes again", p->name)
-               : lifts ? set_block(p, false, err)
-                       : DR_OK;
+        const bool is_reopened = was_detached && p->is_planned;
+        DR_TRY(is_reopened ? dr_fail(err, DR_STALE, "%s takes writes again", p->name) : DR_OK);
+        return p->is_planned && p->is_liftable ? set_block(p, false, err) : DR_OK;
     }
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
     return search_ask(s, "DELETE /@", p->name, NULL, NULL);

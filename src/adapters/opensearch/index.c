@@ -43,11 +43,6 @@ enum dr_code search_list(struct search_store *s, const char *expression, json_t 
     return DR_OK;
 }
 
-bool search_is_on(const json_t *settings, const char *name)
-{
-    return dr_json_has_text(settings, name, "true");
-}
-
 const char *search_block(const json_t *settings)
 {
     return search_is_on(settings, "index.blocks.read_only") ? "index.blocks.read_only"
@@ -141,10 +136,11 @@ enum dr_code search_find(const struct search_index *x, json_t *request,
     struct search_store *s = x->store;
     DR_AUTO(str) struct dr_str route = {0};
     dr_str_add(&route, "POST /@/_search?allow_partial_search_results=false");
-    if (x->shard >= 0) { /* with segment replication, a refresh does not wait for the replicas */
-        const bool is_late = dr_json_has_text(x->settings, "index.replication.type", "SEGMENT");
-        dr_str_addf(&route, "&preference=_shards%%3A%" PRId64 "%s", x->shard,
-                    is_late ? "%7C_primary_first" : "");
+    if (x->shard >= 0) {
+        dr_str_addf(&route, "&preference=_shards%%3A%" PRId64, x->shard);
+    }
+    if (dr_json_has_text(x->settings, "index.replication.type", "SEGMENT")) { /* replicas lag */
+        dr_str_add(&route, x->shard >= 0 ? "%7C_primary_first" : "&preference=_primary_first");
     }
     if (dr_json_at(x->settings, "index.search.default_pipeline") != NULL) {
         dr_str_add(&route, "&search_pipeline=_none");

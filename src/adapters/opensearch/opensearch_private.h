@@ -6,6 +6,7 @@
 #pragma once
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -79,7 +80,7 @@ DR_MUST enum dr_code search_describe(struct search_store *s, const char *name,
                                      struct search_index *out);
 /* *out is {INDEX: {"settings": {...}}} with only the UUID and the blocks, sorted by name. */
 DR_MUST enum dr_code search_list(struct search_store *s, const char *expression, json_t **out);
-bool search_is_on(const json_t *settings, const char *name);
+#define search_is_on(settings, name) dr_json_has_text(settings, name, "true")
 /* The setting that forbids writing, unless it lifts by itself; or NULL. */
 const char *search_block(const json_t *settings);
 /* Why a document would not come back as it was written, or NULL. */

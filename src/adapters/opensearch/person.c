@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the clauses of an erasure (opensearch.h) into what one index's mapping can answer. They may
- * find too much, since the erasure compares each document again. Sends nothing. */
+ * find too much. The erasure then sees that, and names the documents instead. Sends nothing. */
 #include "adapters/opensearch/opensearch_private.h"
 
 enum { CLAUSES_MAX = 500 }; /* servers allow 1,024 */

@@ -4,7 +4,6 @@
  * A backing index takes no new documents, so those go to their data stream. The stream checks ids
  * only in its newest index, and is therefore searched first. */
 #include "adapters/opensearch/opensearch_private.h"
-#include "base/set.h"
 
 enum { SEARCHED_IDS_MAX = 1000 };
 
@@ -61,29 +60,20 @@ static enum dr_code find_target(struct search_store *s, struct restore *r, const
 
 static enum dr_code search_stream(const struct search_index *x, const struct search_group *g)
 {
-    DR_AUTO(set) struct dr_set numbers = {0};
     json_t *ids = search_json(g->store, "[]");
     struct search_document today;
     struct dr_json_span hits, hit;
     EACH_DOCUMENT (d, g) {
-        if (d->status == SEARCH_PENDING) {
-            (void)json_array_append(ids, search_parse(g->store, d->id));
-            *dr_set_put(&numbers, d->id.at, d->id.len) = (uint64_t)(d - g->first) + 1;
-        }
+        (void)json_array_append(ids, search_parse(g->store, d->id));
     }
-    DR_TRY(search_find(x,
-                       search_json(g->store,
-                                   "{'size': %d, '_source': true, 'seq_no_primary_term': true, "
-                                   "'query': {'ids': {'values': %j}}}",
-                                   search_page_size(x, UINT32_MAX), ids),
-                       &hits));
+    const char *form = "{'size': %d, '_source': true, 'query': {'ids': {'values': %j}}}";
+    DR_TRY(search_find(x, search_json(g->store, form, search_page_size(x, INT_MAX), ids), &hits));
     while (dr_json_scan_next(&hits, NULL, &hit)) {
-        const uint64_t n =
-            search_read_hit(hit, &today) ? dr_set_get(&numbers, today.id.at, today.id.len) : 0;
-        if (n > 0) {
-            g->first[n - 1].is_found = true;
-            g->first[n - 1].has_same_source |=
-                dr_json_span_equals(today.source, g->first[n - 1].source);
+        (void)search_read_hit(hit, &today);
+        EACH_DOCUMENT (d, g) {
+            const bool is_it = d->status == SEARCH_PENDING && dr_json_span_equals(today.id, d->id);
+            d->is_found |= is_it;
+            d->has_same_source |= is_it && dr_json_span_equals(today.source, d->source);
         }
     }
     return DR_OK;

@@ -101,12 +101,11 @@ static enum dr_code read_page(struct search_selection sel, const struct dr_budge
     const int64_t size = search_page_size(&sel.index, least(budget->items_max, fitting));
     const int64_t first = at[NEXT], last = s->stride > 0 ? first + size * s->stride : INT64_MAX;
     const char *index = dr_json_print(s->arena, search_json(s, "%s", sel.index.name));
-    json_t *request = search_json(
-        s,
-        "{'size': %d, 'sort': ['_seq_no'], 'track_total_hits': false, 'version': true, "
-        "'seq_no_primary_term': true, '_source': %b, "
-        "'query': {'bool': {'filter': [%j, {'range': {'_seq_no': {'gte': %d, 'lte': %d}}}]}}}",
-        size, budget->with_values, sel.query, first, last);
+    const char *form =
+        "{'size': %d, 'sort': {'_seq_no': {'unmapped_type': 'long'}}, '_source': %b,"
+        "'track_total_hits': false, 'version': true, 'seq_no_primary_term': true, 'query':"
+        "{'bool': {'filter': [%j, {'range': {'_seq_no': {'gte': %d, 'lte': %d}}}]}}}";
+    json_t *request = search_json(s, form, size, budget->with_values, sel.query, first, last);
     DR_AUTO(str) struct dr_str key = {0};
     struct dr_json_span hits, hit;
     struct search_document d;

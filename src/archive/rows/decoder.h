@@ -67,6 +67,7 @@ struct rows_json_layout {
     const char *noun;       /* "point" */
     const char *body;       /* the member in which a filter's fields are looked up */
     const char *own_fields; /* except these, which are separated by spaces */
+    bool has_dotted_names;  /* the field a.b also finds a member "a.b" */
 };
 DR_MUST enum dr_code rows_json_create(const struct rows_json_layout *layout, const json_t *filter,
                                       void **state_out, struct dr_err *err);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What decoders share: their shape, and items that are JSON. One thread per state.
  *
- * A filter's field is a dotted path, and a member's name may have dots too. A list matches if one
- * of its elements does. */
+ * A filter's field is a dotted path. A list matches if one of its elements does. */
 #include "archive/rows/decoder.h"
 #include "base/json_scan.h"
 #include "base/words.h"
@@ -67,7 +66,7 @@ enum dr_code rows_json_create(const struct rows_json_layout *layout, const json_
 
 struct search {
     struct dr_filter one; /* a single term; "ne" is asked as "eq" */
-    bool has_value, has_hit;
+    bool has_dotted_names, has_value, has_hit;
 };
 
 static const struct dr_value *give_value(void *arg, const char *field)
@@ -113,7 +112,8 @@ static void search_path(struct search *s, struct dr_json_span value, const char 
         if (name.at == NULL) {
             search_path(s, inner, path, depth + 1);
         } else if (strncmp(path, name.at, name.len) == 0 && name.len <= strlen(path) &&
-                   strchr(".", path[name.len]) != NULL) {
+                   strchr(".", path[name.len]) != NULL &&
+                   (s->has_dotted_names || memchr(path, '.', name.len) == NULL)) {
             search_path(s, inner, path + name.len + (path[name.len] == '.'), depth + 1);
         }
     }
@@ -125,7 +125,7 @@ static bool matches(const struct rows_json_layout *layout, const struct dr_term 
     const bool is_own =
         dr_is_listed(t->field, layout->own_fields) ||
         (dr_starts_with(t->field, layout->body) && t->field[strlen(layout->body)] == '.');
-    struct search s = {.one = {.term_count = 1, .term = {*t}}};
+    struct search s = {.one = {.term_count = 1, .term = {*t}}, layout->has_dotted_names};
     s.one.term[0].op = t->op == DR_F_NE ? DR_F_EQ : t->op;
     search_path(&s, is_own ? object : dr_json_scan_member(object, layout->body), t->field, 0);
     if (t->op == DR_F_IS_NULL || t->op == DR_F_NOT_NULL) {

@@ -46,11 +46,13 @@ static void take_name(const struct reading *r, const struct dr_item *item)
 static bool is_exact(const struct reading *r, const json_t *fields)
 {
     const struct dr_subject_place *p = r->site->place;
+    const json_t *key = json_object_get(fields, p->traits->key_field);
     bool is_equal = false;
     for (uint32_t i = 0; i < p->lookup_count; i++) {
-        is_equal = (p->lookup[i].by == DR_SUBJECT_BY_FIELDS &&
-                    subject_values_match(r->search, r->site, i, fields, NULL)) ||
-                   is_equal;
+        is_equal |= p->lookup[i].by == DR_SUBJECT_BY_FIELDS
+                        ? subject_values_match(r->search, r->site, i, fields, NULL)
+                        : p->traits->has_collations && json_is_string(key) &&
+                              subject_values_people(r->search, r->site, &p->lookup[i], key) != NULL;
     }
     return is_equal || !p->traits->has_collations;
 }
@@ -302,7 +304,7 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     const bool is_direct = subject_site_starts_at_identity(site);
     const bool needs_all = s->wants_items || site->wanted.count > 0 ||
                            (!has_names(site) && is_direct) ||
-                           (traits->has_collations && has_texts(site));
+                           (traits->has_collations && (traits->has_local_keys || has_texts(site)));
     const bool is_judged = !has_names(site) && site->sharing != DR_SUBJECT_SHARED_ERASE;
     struct reading r = {s, site, &withheld_ids,
                         needs_all || is_judged || site->action == DR_SUBJECT_MASK, needs_all};

@@ -89,6 +89,18 @@ def a_person_is_erased_from_every_kind_of_field(site):
 
 
 @case()
+def a_person_is_erased_by_ids_and_numbers(site):
+    site.create({"7": {"email": ANN}})
+    site.create({"user:7": {"n": 1}, "user:77": {"n": 2}}, f"{site.name}-keys")
+    site.create({"a": {"by": "7"}, "b": {"by": "7-b"}}, f"{site.name}-words",
+                mappings={"properties": {"by": {"type": "text"}}})
+    erase(site, {"users": {"index": site.name, "find": {"email": "email"}},
+                 "keys": {"index": f"{site.name}-keys", "keys": ["user:{users._id}"]},
+                 "words": {"index": f"{site.name}-words", "find": {"by": "users._id"}, "shared": "erase"}})
+    same(site.ids(f"{site.name}*"), {"user:77", "b"})
+
+
+@case()
 def the_second_search_finds_what_the_map_forgot(site):
     site.create({"1": {"email": ANN}})
     site.create({"1": {"message": f"mail sent to {ANN.upper()}."}, "2": {"message": "other"}}, f"{site.name}-2026.01")

@@ -132,3 +132,18 @@ def a_shard_that_does_not_answer_is_an_error(site):
     front.before = lose_a_shard
     site.purge(query={"term": {"tenant": 2}}, code=STORE)
     same(len(site.ids()), 60)
+
+
+@case("opensearch")
+def a_proxys_404_is_no_missing_index(site):
+    site.create()
+    site.add_front()
+
+    def go_away(_):
+        site.front.before = lambda _: (404, b"default backend - 404")
+    site.once(lambda request: request.is_delete(), go_away)
+    site.purge("--batch-max", "5", "--batch-min", "5", query={"term": {"tenant": 1}}, code=BLOCKED)
+    site.front.before = lambda _: None
+    site.drover("quarantine", "retry", "1")
+    site.drover("run", "1")
+    same((len(site.ids()), site.counts()["done"]), (40, 20))

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What comes back, and what is refused because it could not."""
 import json
+import time
 
 from harness import BLOCKED, KILLED, REFUSED, same
 from search_site import BY_AGE, NEW, OLD, OPENSEARCH, case, make_documents
@@ -175,6 +176,15 @@ def old_indices_are_dropped_and_made_again(site):
     assert "--rename-table" not in site.roll_back().stderr
     same(site.documents(pattern), before)
     same(definition(site, old), described)
+
+
+@case()
+def an_index_that_an_alias_writes_to_is_only_emptied(site):
+    site.create({"1": {"at": OLD}}, f"{site.name}-1", aliases={f"only.{site.name}": {}})
+    site.call("PUT", f"/{site.name}-empty")
+    time.sleep(1.1)  # an age has whole seconds
+    site.purge("--older-than", "0", "--field", "at", "--drop-indices", "--allow-all", index=f"{site.name}-*")
+    same((list(site.call("GET", f"/{site.name}-*")), site.ids(f"only.{site.name}")), ([f"{site.name}-1"], set()))
 
 
 @case()

@@ -45,8 +45,8 @@ static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct d
 static enum dr_code create(const json_t *filter, struct rows_keys *hints, void **state_out,
                            struct dr_err *err)
 {
-    static const struct rows_json_layout layout = {columns, COLUMNS, "document", "_source",
-                                                   "_id _routing"};
+    static const struct rows_json_layout layout = {columns,   COLUMNS,        "document",
+                                                   "_source", "_id _routing", true};
     const char *first = dr_or_empty(json_object_iter_key(json_object_iter((json_t *)filter)));
     const enum dr_code rc = rows_json_create(&layout, filter, state_out, err);
     return rc == DR_INPUT && dr_is_listed(first, "query bool term terms range match")

@@ -120,21 +120,12 @@ static enum dr_code tell_undo(struct dr_plan *p, const char *index, const json_t
                                  "\"allow_misfits\": true to accept that",
                                  index, loss);
     }
-    if (loss != NULL) {
-        dr_warn(p->warnings, DR_WARN_INCOMPLETE_UNDO,
-                "documents of %s will not come back exactly, because %s", p->target, loss);
-    }
-    if (stream != NULL) {
-        dr_warn(p->warnings, DR_WARN_REMARK,
-                "a rollback writes to the newest index of %s, where the documents' retention "
-                "starts again",
-                stream);
-    }
-    if (dr_json_get_flag(planned, "external_versions")) {
-        dr_warn(p->warnings, DR_WARN_REMARK,
-                "the documents have external versions; a rollback keeps them, and may wait for "
-                "index.gc_deletes");
-    }
+    dr_warn(loss != NULL ? p->warnings : NULL, DR_WARN_INCOMPLETE_UNDO,
+            "documents of %s will not come back exactly, because %s", p->target, loss);
+    dr_warn(stream != NULL ? p->warnings : NULL, DR_WARN_REMARK,
+            "a rollback writes to the newest index of %s, where retention starts again", stream);
+    dr_warn(dr_json_get_flag(planned, "external_versions") ? p->warnings : NULL, DR_WARN_REMARK,
+            "a rollback keeps the external versions, and may wait for index.gc_deletes");
     return DR_OK;
 }
 
@@ -172,17 +163,13 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
         dr_warn(p->warnings, DR_WARN_REMARK, "%s is not dropped, because %s", index,
                 c->drop_refusal);
     }
-    if (c->rows_matched == 0 || p->request->irreversible) {
-        return DR_OK;
+    if (c->rows_matched > 0 && block != NULL) {
+        const bool can_drop = c->rows_matched == c->rows_total && c->drop_refusal == NULL;
+        return dr_fail(err, DR_REFUSED, "%s has %s, so nothing can be deleted; lift that%s", index,
+                       block, can_drop ? ", or set \"drop_indices\": true" : "");
     }
-    part->first_range = range;
-    return block == NULL
-               ? tell_undo(p, index, planned, err)
-               : dr_fail(err, DR_REFUSED,
-                         "%s has %s, so its documents cannot be deleted; lift that%s", index, block,
-                         c->rows_matched == c->rows_total && c->drop_refusal == NULL
-                             ? ", or set \"drop_indices\": true"
-                             : "");
+    part->first_range = c->rows_matched == 0 || p->request->irreversible ? NULL : range;
+    return part->first_range == NULL ? DR_OK : tell_undo(p, index, planned, err);
 }
 
 static const struct dr_option options[] = {
@@ -224,7 +211,7 @@ const struct dr_store_purge dr_opensearch_purge = {
         "--older-than 90d --field @timestamp --dry-run\n"
         "Count a tenant's documents:\ndrover elasticsearch purge --url elasticsearch://search:9200 "
         "--index users --query '{\"term\": {\"tenant\": 42}}' --dry-run\n",
-    .expected_url = "a URL whose scheme is the first word of the kind, with +https for TLS",
+    .expected_url = "the command's name as the scheme, as in opensearch[+https]://HOST:9200",
     .rehearsal = "the server accepts a sample, and its deletion; nothing was written",
     .guards_whole_collection = true,
     .plan_part = plan_part,

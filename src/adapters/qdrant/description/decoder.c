@@ -65,7 +65,7 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
                            struct dr_err *err)
 {
     static const struct rows_json_layout layout = {columns, COLUMNS, "point", "payload",
-                                                   "id shard_key"};
+                                                   .own_fields = "id shard_key"};
     *state_out = NULL;
     if (json_object_get(filter, "must") != NULL || json_object_get(filter, "should") != NULL ||
         json_object_get(filter, "must_not") != NULL) {
