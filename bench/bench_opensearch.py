@@ -69,7 +69,7 @@ def compare(node: Any, folder: str, count: int, rounds: int) -> str:
     ours = [[*drover, "opensearch", "purge", "--url", node.url, "--index", "logs", "--query", json.dumps(QUERY)],
             [*drover, "rollback", "last"]]
     runs = [there_and_back(node, count, rivals) + there_and_back(node, count, ours) for _ in range(rounds)]
-    by_query, helper, _, purge, rollback, peak = map(statistics.median, zip(*runs))
+    by_query, helper, _, purge, rollback, peak = (statistics.median(column) for column in zip(*runs))
     return (f"{count:10} {count / 2 / purge:9.0f} {by_query / purge:20.2f} {count / 2 / rollback:12.0f}"
             f" {helper / rollback:14.2f} {peak:5.0f}")
 

@@ -57,7 +57,7 @@ struct dr_kind {
     bool needs_spec;      /* the store surveys by the job's JSON, not by database and filter */
     bool is_update;       /* it computes new values, and archives only some columns */
     bool keeps_order;     /* the order of keys in the job's JSON has a meaning */
-    uint32_t per_node;    /* the default of tuning.per_node; 0: the general one */
+    unsigned per_node;    /* the default of tuning.per_node; 0: the general one */
     size_t details_bytes; /* size of r->details, which `parse` receives zeroed */
 
     struct dr_kind_policy policy;

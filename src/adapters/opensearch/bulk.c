@@ -136,7 +136,7 @@ static enum dr_code write_once(const struct search_group *g, enum search_action 
         is_creation(action) ? BULK "&pipeline=_none&refresh=true" : BULK "&pipeline=_none";
     DR_TRY(search_send(
         s, (struct search_request){route, g->index, {lines.data, lines.len}, .is_write = true}));
-    struct dr_json_span items = dr_json_scan_member(s->answer, "items"), item, result;
+    struct dr_json_span items = dr_json_scan_member(s->answer, "items"), item, result = {0};
     enum dr_code rc = DR_OK;
     EACH_DOCUMENT (d, g) {
         if (d->status == SEARCH_PENDING) {

@@ -169,7 +169,7 @@ struct search_group {
     const char *index;
     struct search_document *first, *end;
 };
-#define EACH_DOCUMENT(d, g) for (struct search_document *d = (g)->first; (d) < (g)->end; (d)++)
+#define EACH_DOCUMENT(d, g) for (struct search_document * (d) = (g)->first; (d) < (g)->end; (d)++)
 
 enum search_action {
     SEARCH_DELETE,         /* if it is unchanged */
