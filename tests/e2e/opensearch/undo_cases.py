@@ -151,7 +151,7 @@ def make_days(site):
     for name in names:
         old = {key: {**source, "at": OLD} for key, source in make_documents().items()}
         site.create(None if name == names[2] else old, name, 3,
-                    {"analysis.analyzer.own.tokenizer": "whitespace", "refresh_interval": "30s"},
+                    {"analysis.analyzer.own.tokenizer": "standard", "refresh_interval": "30s"},
                     aliases={f"all.{site.name}": {}},
                     mappings={"properties": {"email": {"type": "text", "analyzer": "own"}}})
     site.call("PUT", f"/{names[1]}/_block/write")
