@@ -23,7 +23,7 @@ kubernetes kubernetes-server=1.34 kubernetes-helm=4 etcd=3.4
 opensearch opensearch=3.5
 actionlint actionlint=1.7'
 # Only for `make soak` and `make bench`, and installed only by name.
-named_only='opensearch-2 opensearch=2.19
+named_only='opensearch-2 opensearch=2.19 openjdk=21
 opensearch-py opensearch-py=2.5'
 
 look_up() { # NAME: sets $packages, $prefix and $given
