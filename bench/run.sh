@@ -77,7 +77,7 @@ python3 bench/bench_qdrant_reshard.py build/bench/drover "$dir" "${BENCH_QDRANT_
 echo "== promoting a Qdrant collection in place"
 python3 bench/bench_qdrant_promote.py build/bench/drover "$dir" "${BENCH_QDRANT_POINTS:-100000}" 5
 echo "== OpenSearch"
-python3 bench/bench_opensearch.py build/bench/drover "$dir" "${BENCH_SEARCH_DOCUMENTS:-200000}" "${BENCH_SEARCH_ROUNDS:-3}"
+python3 bench/bench_opensearch.py build/bench/drover "$dir" "${BENCH_SEARCH_DOCUMENTS:-100000}" "${BENCH_SEARCH_ROUNDS:-3}"
 echo "== watching a large drop on the page"
 cmake --build build/bench --target drover-sample >/dev/null
 bench/bench_page.sh build/bench

@@ -75,6 +75,10 @@ static enum dr_code rehearse(struct search_store *s, const char *index,
                              const struct dr_batch *batch, bool is_dropped)
 {
     enum dr_code result = DR_OK;
+    if (is_dropped) { /* an unknown setting tests the privilege, and changes nothing too */
+        result = search_ask(s, "PUT /@/_settings", index, search_json(s, "{'drover': 0}"), NULL);
+        DR_TRY(result == DR_DENIED ? result : DR_OK);
+    }
     for (enum search_action a = SEARCH_TRY_DELETE + is_dropped; a <= SEARCH_TRY_UPDATE; a++) {
         const struct search_group g = search_read_batch(s, index, batch);
         result = write_all(&g, a);

@@ -116,8 +116,7 @@ json_t *search_view(const struct search_index *x, const char *expression)
 int64_t search_page_size(const struct search_index *x, uint64_t wanted)
 {
     const char *text = dr_json_get_text_or(x->settings, "index.max_result_window", "10000");
-    const uint64_t window = strtoull(text, NULL, 10);
-    return (int64_t)(wanted < window ? wanted : window);
+    return (int64_t)MIN(wanted, strtoull(text, NULL, 10));
 }
 
 enum dr_code search_refresh(const struct search_index *x)

@@ -78,9 +78,12 @@ static const char *name_group(const struct search_index *x)
         first = dr_is_digit(x->name[i]) ? i : first;
         digits += dr_is_digit(x->name[i]);
     }
+    const char *alias = json_object_iter_key(json_object_iter(x->aliases)); /* outlives a rebuild */
+    const bool is_whole =
+        json_object_size(x->aliases) == 1 && dr_json_at(search_view(x, alias), "match_all") != NULL;
     return x->stream != NULL ? x->stream
            : digits < COUNTER_DIGITS_MIN
-               ? x->name
+               ? (is_whole ? alias : x->name)
                : dr_arena_printf(x->store->arena, "%.*s*", (int)first + 1, x->name);
 }
 

@@ -32,10 +32,10 @@ static enum dr_code check_field(const struct context *c, const char *type, const
             DR_INPUT, "%s belongs %s nested query with the path %s", path,
             nested[0] != '\0' ? "inside a" : "outside the", nested[0] != '\0' ? nested : here);
     FAIL_IF(is_text && dr_is_listed(type, "term terms range"), c->store, DR_INPUT,
-            "%s is a text field, so %s would compare single words; use %s.keyword or match_phrase",
-            path, type, path);
-    WARN_IF(is_text && !dr_is_listed(type, "exists match_phrase"), c,
-            "%s is a text field, so %s also finds values that only share a word", path, type);
+            "%s is a text field, so %s would compare single words; use a keyword field", path,
+            type);
+    WARN_IF(is_text && strcmp(type, "exists") != 0, c,
+            "%s is a text field, so %s also finds values that only share words", path, type);
     WARN_IF(c->is_negated && *out == NULL, c,
             "some indices lack the field %s, so must_not spares none of their documents", path);
     WARN_IF(c->is_negated && dr_json_at(*out, "ignore_above") != NULL &&

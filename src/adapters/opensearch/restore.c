@@ -40,9 +40,15 @@ static enum dr_code find_target(struct search_store *s, struct restore *r, const
     const enum dr_code rc = search_describe(s, name, x);
     DR_TRY(search_allow(s, DR_NOT_FOUND, rc));
     r->is_missing = rc != DR_OK || (x->stream == NULL && x->has_siblings);
+    const bool is_remade = is_home && dr_json_get_flag(r->archived, "is_remade");
+    const bool is_alias = strpbrk(named, "*,") == NULL && strcmp(named, name) != 0;
+    DR_TRY(warn(r, table,
+                is_home && is_alias && !is_remade &&
+                    (r->is_missing || (x->stream == NULL && search_view(x, named) == NULL)),
+                "the alias does not lead to this index; --rename-table INDEX=%s follows it",
+                named));
     if (r->is_missing) {
         const struct dr_difference missing = {DR_TABLE_MISSING, table, .is_settled = false};
-        const bool is_remade = is_home && dr_json_get_flag(r->archived, "is_remade");
         return is_remade && r->how->mode == DR_RESTORE_COMPARE
                    ? DR_OK
                    : dr_restore_differ(r->how, &missing, s->err);
@@ -52,8 +58,6 @@ static enum dr_code find_target(struct search_store *s, struct restore *r, const
     DR_TRY(warn(r, table, x->stream != NULL,
                 "the documents go to the newest index of %s, where their retention starts again",
                 x->stream));
-    DR_TRY(warn(r, table, is_home && x->stream == NULL && search_view(x, named) == NULL,
-                "%s no longer leads to this index; --rename-table writes to another", named));
     r->group.index = x->name = x->stream != NULL ? x->stream : x->name;
     return DR_OK;
 }

@@ -85,20 +85,15 @@ int64_t search_cursor_part(const struct dr_cursor *cursor, enum search_cursor i)
                             : (int64_t)dr_get_le(cursor->data + (size_t)i * PART_BYTES, PART_BYTES);
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Reads one page of the cursor's shard, and moves to the next shard after the last page. Without an
  * upper bound the server visits every later match, so only the first and the last page lack one. */
 static enum dr_code read_page(struct search_selection sel, const struct dr_budget *budget,
                               int64_t at[NUMBERS], struct dr_batch *batch)
 {
     struct search_store *s = sel.index.store;
-    const uint64_t bytes = least(budget->bytes_max, BATCH_BYTES_MAX);
+    const uint64_t bytes = MIN(budget->bytes_max, BATCH_BYTES_MAX);
     const uint64_t fitting = s->hit_bytes == 0 ? FIRST_HITS : bytes / s->hit_bytes + 1;
-    const int64_t size = search_page_size(&sel.index, least(budget->items_max, fitting));
+    const int64_t size = search_page_size(&sel.index, MIN(budget->items_max, fitting));
     const int64_t first = at[NEXT], last = s->stride > 0 ? first + size * s->stride : INT64_MAX;
     const char *index = dr_json_print(s->arena, search_json(s, "%s", sel.index.name));
     const char *form =
@@ -111,7 +106,7 @@ static enum dr_code read_page(struct search_selection sel, const struct dr_budge
     struct search_document d;
     sel.index.shard = at[SHARD];
     /* If this fails, the page may have been too large. */
-    s->hit_bytes = least((s->hit_bytes + USUAL_HIT_BYTES) * SHRINK_FACTOR, BATCH_BYTES_MAX);
+    s->hit_bytes = MIN((s->hit_bytes + USUAL_HIT_BYTES) * SHRINK_FACTOR, BATCH_BYTES_MAX);
     DR_TRY(search_find(&sel.index, request, &hits));
     const bool is_empty = dr_json_span_is(hits, "[]");
     while (dr_json_scan_next(&hits, NULL, &hit)) {

@@ -10,7 +10,7 @@ from base64 import b64encode
 from harness import INPUT, REFUSED, STORE, same
 from opensearch_server import PASSWORD
 from qdrant_server import make_certificate
-from search_site import BY_AGE, case
+from search_site import BY_AGE, OLD, case
 
 TENANT = {"term": {"tenant": 1}}
 DENIAL = 401, {"error": {"type": "security_exception", "reason": "unable to authenticate"}}
@@ -89,16 +89,19 @@ def every_request_is_signed_for_amazon(site):
 @case("elasticsearch")
 def roles_are_tried_before_anything_goes(site):
     before = site.create()
+    site.create({"1": {"at": OLD}}, f"{site.name}-old")
     rights = ["read", "write", "view_index_metadata", "maintenance"]
     roles = {"enough": {"privileges": rights}, "reader": {"privileges": ["read", "view_index_metadata"]},
              "deleter": {"privileges": ["delete" if right == "write" else right for right in rights]},
              "blinkered": {"privileges": rights, "field_security": {"grant": ["tenant"]}}}
-    site.server.add_users({name: {"indices": [{"names": [site.name], **role}]} for name, role in roles.items()})
+    site.server.add_users({name: {"indices": [{"names": [f"{site.name}*"], **role}]} for name, role in roles.items()})
     url = {name: site.url.replace("admin@", f"{name}@") for name in roles}
     assert "missing_privilege" in site.warnings(query=TENANT, url=url["reader"])
     site.purge(query=TENANT, url=url["reader"], code=STORE)
     site.purge(query=TENANT, url=url["deleter"], code=STORE)
     site.purge(query=TENANT, url=url["blinkered"], code=REFUSED)
     site.purge(query=TENANT, url=site.url.replace("admin@", "nobody@"), code=STORE)
-    same(site.documents(), before)
+    site.purge("--older-than", "0", "--field", "at", "--drop-indices", "--allow-all", index=f"{site.name}-old",
+               url=url["enough"], code=STORE)
+    same((site.documents(), site.ids(f"{site.name}-old")), (before, {"1"}))
     purge_and_undo(site, url["enough"])

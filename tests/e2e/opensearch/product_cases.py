@@ -121,6 +121,22 @@ def an_older_archive_does_not_bring_the_person_back(site):
     same((site.ids(), site.counts("1")["left_out"]), ({"b", "d"}, 1))
 
 
+@case("opensearch")
+def an_export_leaves_out_a_person_in_a_list(site):
+    site.create({"a": {"at": OLD, "tags": [{"value": ANN}, {"value": "GET"}]}, "c": {"at": NEW},
+                 "b": {"at": OLD, "tags": [{"value": "x"}]}}, mappings={"properties": {"tags": {"type": "nested"}}})
+    site.purge(*BY_AGE)
+    erase(site, {"spans": {"index": site.name, "find": {"tags.value": "email"}, "shared": "erase"}})
+    same([json.loads(line)["_id"] for line in site.drover("archive", "export", "1").stdout.splitlines()], ["b"])
+
+
+@case("opensearch")
+def a_draft_names_the_alias(site):
+    site.create({"1": {"email": ANN}}, f"{site.name}_xq", aliases={site.name: {}})
+    draft = site.drover("subject", "map", "--url", site.url).stdout
+    assert site.name in draft and f"{site.name}_xq" not in draft, draft
+
+
 @case()
 def a_held_person_stays(site):
     site.create({"1": {"email": ANN, "at": OLD}, "2": {"email": "bob@example.com", "at": OLD}})

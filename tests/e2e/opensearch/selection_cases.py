@@ -52,7 +52,7 @@ def bad_input_deletes_nothing(site):
             ("tenent", {"query_string": {"query": 'tenant:[1 TO 2] AND NOT tenent : "a:b"'}}),
             ("tenent", {"query_string": {"query": "tenant:1 -_exists_:tenent"}}),
             ("tenent", {"multi_match": {"query": "1", "fields": ["tenant", "tenent^2"]}}),
-            ("email.keyword", {"term": {"email": "user1@example.com"}}),
+            ("keyword field", {"term": {"email": "user1@example.com"}}),
             ("lines", {"bool": {"must_not": {"term": {"lines.sku": "a"}}}}),
             ("lines", {"nested": {"path": "lines", "query": TENANT}}),
             ("notes.who", {"term": {"notes.who": "b"}}),

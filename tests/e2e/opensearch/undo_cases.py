@@ -167,8 +167,11 @@ def definition(site, index):
 @case()
 def old_indices_are_dropped_and_made_again(site):
     old, blocked, mixed, pattern = make_days(site)
-    before, described = site.documents(pattern), definition(site, old)
+    described = definition(site, old)
     assert "index.blocks.write" in site.purge(*BY_AGE, index=pattern, code=REFUSED).stderr
+    site.create({"young": {"at": NEW}}, f"{site.name}-new")
+    before = site.documents(pattern)
+    same(site.plan(*BY_AGE, "--drop-indices", index=pattern)["total"], 181)
     site.purge(*BY_AGE, "--drop-indices", index=pattern)
     same((site.exists(old), site.exists(blocked), len(site.ids(mixed))), (False, False, 15))
     same(site.counts()["done"], 165)

@@ -47,13 +47,7 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
 {
     static const struct rows_json_layout layout = {columns,   COLUMNS,        "document",
                                                    "_source", "_id _routing", true};
-    const char *first = dr_or_empty(json_object_iter_key(json_object_iter((json_t *)filter)));
-    const enum dr_code rc = rows_json_create(&layout, filter, state_out, err);
-    return rc == DR_INPUT && dr_is_listed(first, "query bool term terms range match")
-               ? dr_fail(
-                     err, rc,
-                     "filter: archived documents are filtered by fields, as in {\"tenant\": 42}")
-               : rc;
+    return rows_json_create(&layout, filter, state_out, err);
 }
 
 const struct rows_decoder rows_opensearch_decoder = {DR_OPENSEARCH_ENCODING,

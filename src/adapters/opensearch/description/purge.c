@@ -96,7 +96,9 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
          c < p->survey->collection + p->survey->collection_count; c++) {
         all.rows_matched += c->rows_matched;
         all.rows_held += c->rows_held;
+        p->total -= c->chunk_count > 0 ? c->rows_total : 0; /* its part adds that */
     }
+    p->total += all.rows_total;
     if (query != NULL) {
         dr_plan_add_scope(p, "where", "%s", dr_plan_json_text(p, json_incref(query)));
     }
