@@ -134,8 +134,8 @@ static enum dr_code write_once(const struct search_group *g, enum search_action 
     }
     const char *route =
         is_creation(action) ? BULK "&pipeline=_none&refresh=true" : BULK "&pipeline=_none";
-    DR_TRY(search_send(
-        s, (struct search_request){route, g->index, {lines.data, lines.len}, .is_write = true}));
+    const struct dr_json_span body = {lines.data, lines.len};
+    DR_TRY(search_send(s, (struct search_request){route, g->index, body, .is_write = true}));
     struct dr_json_span items = dr_json_scan_member(s->answer, "items"), item, result = {0};
     enum dr_code rc = DR_OK;
     EACH_DOCUMENT (d, g) {

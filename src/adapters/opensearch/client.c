@@ -37,9 +37,9 @@ enum dr_code search_fail(struct search_store *s, uint32_t status, const json_t *
     const enum dr_code open = status < 500 ? DR_UNSUPPORTED
                               : is_write   ? DR_UNKNOWN
                                            : DR_UNREACHABLE;
-    return dr_password_note_login(FAIL(
-        s, c->status != 0 ? c->code : open, "the server answered %" PRIu32 " %s: %.500s%s", status,
-        type, c->code == DR_INPUT ? dr_redact(reason) : reason, dr_or_empty(c->advice)));
+    return dr_password_note_login(dr_fail(
+        s->err, c->status != 0 ? c->code : open, "the server answered %" PRIu32 " %s: %.500s%s",
+        status, type, c->code == DR_INPUT ? dr_redact(reason) : reason, dr_or_empty(c->advice)));
 }
 
 enum dr_code search_send(struct search_store *s, struct search_request r)

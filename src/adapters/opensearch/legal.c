@@ -27,10 +27,9 @@ static enum dr_code select_held(const struct dr_legal_hold *hold, const struct s
 
 enum dr_code search_held(const struct search_index *x, json_t **out)
 {
-    const struct dr_legal_holds *holds = x->store->holds;
+    const struct dr_legal_hold *first = x->store->holds != NULL ? x->store->holds->first : NULL;
     *out = search_json(x->store, "[]");
-    for (const struct dr_legal_hold *h = holds != NULL ? holds->first : NULL; h != NULL;
-         h = h->next) {
+    for (const struct dr_legal_hold *h = first; h != NULL; h = h->next) {
         json_t *query = NULL;
         if (select_held(h, x, NULL, &query) != DR_OK) {
             dr_wrap(x->store->err, "legal hold %s cannot be kept", h->name);

@@ -34,8 +34,7 @@ struct search_store {
     struct dr_json_span answer; /* of the last request; owned */
 };
 
-#define FAIL(s, ...) dr_fail((s)->err, __VA_ARGS__)
-#define FAIL_IF(is_wrong, s, ...) DR_TRY((is_wrong) ? FAIL(s, __VA_ARGS__) : DR_OK)
+#define FAIL_IF(is_wrong, s, ...) DR_TRY((is_wrong) ? dr_fail((s)->err, __VA_ARGS__) : DR_OK)
 
 /* ---- call.c ---- */
 struct search_store *search_begin(void *impl, struct dr_err *err); /* for DR_AUTO(call) */

@@ -45,8 +45,7 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     static const char pools_route[] =
         "GET /_cat/thread_pool/write?format=json&h=node_name%2Cqueue%2Cqueue_size";
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
-    const char *index =
-        node + (dr_starts_with(node, DR_OPENSEARCH_WHOLE) ? strlen(DR_OPENSEARCH_WHOLE) : 0);
+    const char *index = strchr(node, ':') != NULL ? strchr(node, ':') + 1 : node;
     json_t *listed = NULL, *health = NULL, *pools = NULL;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
     DR_TRY(unless_lasting(s, search_list(s, index, &listed)));

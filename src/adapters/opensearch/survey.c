@@ -197,8 +197,8 @@ enum dr_code search_store_survey_spec(void *impl, const char *spec, struct dr_su
         }
         search_forget(s, kept);
     }
-    DR_TRY(dr_json_get_count(v.extra, "total") > 0 ? search_check_used(s, v.how.fields, v.known)
-                                                   : DR_OK);
+    const bool has_documents = dr_json_get_count(v.extra, "total") > 0;
+    DR_TRY(has_documents ? search_check_used(s, v.how.fields, v.known) : DR_OK);
     dr_warn(count == 0 ? v.how.warnings : NULL, DR_WARN_NOT_FOUND, "no index matches %s",
             v.expression);
     DR_TRY(dr_json_set(v.extra, "warnings", dr_warnings_to_json(v.how.warnings), err));

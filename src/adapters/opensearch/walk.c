@@ -49,21 +49,18 @@ enum dr_code search_check_uuid(struct search_store *s, const struct dr_range *ra
 enum dr_code search_select(struct search_store *s, const struct dr_range *range,
                            struct search_selection *out)
 {
-    *out = (struct search_selection){.planned =
-                                         search_read_job(s, range->spec, search_index_of(range))};
-    enum dr_code rc = search_describe(s, search_index_of(range), &out->index);
+    const char *index = search_index_of(range);
+    *out = (struct search_selection){.planned = search_read_job(s, range->spec, index)};
+    enum dr_code rc = search_describe(s, index, &out->index);
     rc = rc != DR_OK ? rc : search_check_uuid(s, range, out->index.uuid);
     if (rc != DR_OK) {
-        return search_allow(
-            s, rc == DR_CONFLICT && dr_json_get_flag(out->planned, "drops") ? rc : DR_NOT_FOUND,
-            rc);
+        const bool was_dropped = rc == DR_CONFLICT && dr_json_get_flag(out->planned, "drops");
+        return search_allow(s, was_dropped ? rc : DR_NOT_FOUND, rc);
     }
     const char *expression = dr_json_text_at(s->job, "index");
-    FAIL_IF(
-        !json_equal(search_view(&out->index, expression), dr_json_at(out->planned, "view")), s,
-        DR_CONFLICT,
-        "%s no longer shows %s as it did for the plan; stop this operation, and run the job again",
-        expression, out->index.name);
+    FAIL_IF(!json_equal(search_view(&out->index, expression), dr_json_at(out->planned, "view")), s,
+            DR_CONFLICT, "%s no longer shows %s as planned; stop this operation, and run it anew",
+            expression, index);
     out->index.shard = range->from.parts > 0 ? range->from.part[0].i : -1;
     const struct search_reading how = {.now = dr_json_text_at(s->job, "planned/now")};
     return search_build_query(out, how, s->holds != NULL && s->holds->is_inverted);

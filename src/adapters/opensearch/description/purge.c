@@ -180,7 +180,8 @@ static const struct dr_option options[] = {
     {"index", "NAME", "indices, aliases, data streams or patterns, separated by commas",
      DR_OPT_TEXT, .key = "index", .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
     {"filter", "JSON", "the documents to delete, in the query language", DR_OPT_JSON,
-     .key = "filter", .shown = 2, .traits = DR_KEY_SELECTS, .shown_as = "query"},
+     .key = "filter", .shown = 2, .traits = DR_KEY_SELECTS, .shown_as = "query",
+     .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
     {"drop-indices", NULL, "archive and drop the indices that the age covers whole", DR_OPT_FLAG,
      .key = "drop_indices", .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_OFF},
@@ -193,6 +194,12 @@ static const struct dr_option options[] = {
 };
 
 static const struct dr_option keys[] = {{.key = "query", .traits = DR_KEY_SELECTS}, {0}};
+
+#define EXAMPLES(name)                                                                             \
+    "Count old logs:\ndrover " name " purge --url " name                                           \
+    "://search:9200 --index 'logs-*' --older-than 90d --field @timestamp --dry-run\nCount a "      \
+    "tenant's documents:\ndrover " name " purge --url " name                                       \
+    "://search:9200 --index users --query '{\"term\": {\"tenant\": 42}}' --dry-run\n"
 
 const struct dr_store_purge dr_opensearch_purge = {
     {.schema = purge_yaml,
@@ -208,11 +215,7 @@ const struct dr_store_purge dr_opensearch_purge = {
              "field is checked against the mapping (docs/guides/opensearch.md).",
      .options = options,
      .finish = dr_age_need_filter},
-    .examples =
-        "Count old logs:\ndrover opensearch purge --url opensearch://search:9200 --index 'logs-*' "
-        "--older-than 90d --field @timestamp --dry-run\n"
-        "Count a tenant's documents:\ndrover elasticsearch purge --url elasticsearch://search:9200 "
-        "--index users --query '{\"term\": {\"tenant\": 42}}' --dry-run\n",
+    .examples = EXAMPLES("opensearch") EXAMPLES("elasticsearch"),
     .expected_url = "the command's name as the scheme, as in opensearch[+https]://HOST:9200",
     .rehearsal = "the server accepts a sample, and its deletion; nothing was written",
     .guards_whole_collection = true,
