@@ -36,7 +36,7 @@ tuning: &tuning
     batch_items_max: {<<: *count, description: items in the largest batch (default 10000)}
     batch_bytes_max: {<<: *size, description: bytes in the largest batch (default 8388608)}
     sleep_ratio: {<<: *number, description: sleep this multiple of a batch's duration after it (default 0)}
-    per_node: {<<: *count, description: concurrent steps on one node (default 1; 2 for an index)}
+    per_node: {<<: *count, description: concurrent steps on one node; an index gets 2 (default 1)}
     lanes: {<<: *count, description: concurrent steps on all nodes; 0 is no limit (default 0)}
     priority: {<<: *whole, minimum: -100, maximum: 100, description: a higher priority goes first (default 0)}
     max_items: {<<: *count, description: pause at this count; 0 is no limit (default 0)}
