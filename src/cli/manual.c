@@ -116,8 +116,10 @@ static void add_roff_examples(const char *group, struct dr_str *out)
 {
     struct dr_example example = {0};
     dr_str_add(out, ".SH EXAMPLES\n");
-    while (dr_example_next(&example) && !example.is_more) {
+    bool has_basic = false; /* otherwise the group has its examples from its store */
+    while (dr_example_next(&example) && !(example.is_more && has_basic)) {
         if (group == NULL || dr_example_is_of(&example, group)) {
+            has_basic |= !example.is_more;
             dr_str_add(out, ".TP\n");
             add_roff(example.sentence, out);
             dr_str_add(out, "\n\\fBdrover ");
