@@ -188,6 +188,11 @@ const char *dr_page_refusal(const struct dr_call *c);
 DR_MUST enum dr_code dr_api_job_of_form(const char *kind_name, const char *name,
                                         const json_t *options, json_t **out, struct dr_err *err);
 
+/* Adds the COLUMN=VALUE words of a body's "match" to `filter`. `selection` is the object that must
+ * then have neither "filter" nor "keys". */
+DR_MUST enum dr_code dr_api_read_match(const json_t *match, const json_t *selection, json_t *filter,
+                                       struct dr_err *err);
+
 /* jobs.c: DR_DENIED unless the caller has the roles for submitting the operation's job. */
 DR_MUST enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op,
                                         struct dr_err *err);

@@ -43,10 +43,17 @@ enum dr_code dr_api_selection_read(struct dr_jr *r, struct dr_api_selection *out
 {
     const json_t *filter = NULL;
     const json_t *keys = NULL;
+    const json_t *match = NULL;
+    DR_AUTO(json) json_t *matched = json_object();
     (void)dr_jr_string(r, "table", false, &out->look.table);
     (void)dr_jr_object(r, "filter", false, &filter);
     (void)dr_jr_array(r, "keys", false, DR_ROWS_KEYS_MAX, &keys);
+    (void)dr_jr_any(r, "match", false, &match);
     DR_TRY(dr_jr_finish(r));
+    if (match != NULL) {
+        DR_TRY(dr_api_read_match(match, r->object, matched, err));
+        filter = matched;
+    }
     if (filter != NULL) {
         out->filter = dr_json_text_in_order(filter);
         out->look.filter = out->filter;

@@ -5,13 +5,13 @@
 #include "api/api_private.h"
 #include "engine/archive_view/view.h"
 
-/* A request's "table", "filter" and "keys". Zeroed it is empty. */
+/* A request's "table", "filter", "match" and "keys". Zeroed it is empty. */
 struct dr_api_selection {
     struct dr_archive_view look;
     char *filter;
     char **key;
 };
-/* Reads those three and finishes `r`, so the caller reads the body's other keys first. Release *out
+/* Reads those four and finishes `r`, so the caller reads the body's other keys first. Release *out
  * in any case. */
 DR_MUST enum dr_code dr_api_selection_read(struct dr_jr *r, struct dr_api_selection *out,
                                            struct dr_err *err);

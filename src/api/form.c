@@ -54,6 +54,26 @@ static enum dr_code read_options(const struct dr_form *form, const json_t *optio
     return dr_jr_finish(&r);
 }
 
+enum dr_code dr_api_read_match(const json_t *match, const json_t *selection, json_t *filter,
+                               struct dr_err *err)
+{
+    if (json_array_size(match) == 0) {
+        return dr_fail(err, DR_INPUT, "body.match: must be a list of COLUMN=VALUE, and not empty");
+    }
+    if (json_object_get(selection, "filter") != NULL ||
+        json_object_get(selection, "keys") != NULL) {
+        return dr_fail(err, DR_INPUT, "body.match: cannot be combined with keys or a JSON filter");
+    }
+    for (size_t i = 0; i < json_array_size(match); i++) {
+        const char *word = json_string_value(json_array_get(match, i));
+        if (word == NULL) {
+            return dr_fail(err, DR_INPUT, "body.match[%zu]: must be a string", i);
+        }
+        DR_TRY(dr_draft_add_match(filter, word, "a JSON filter", err));
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_api_job_of_form(const char *kind_name, const char *name, const json_t *options,
                                 json_t **out, struct dr_err *err)
 {

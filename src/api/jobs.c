@@ -244,6 +244,7 @@ enum dr_code dr_api_submit(struct dr_call *c, struct dr_err *err)
 struct plan_options {
     bool is_kept, wants_cells;
     uint64_t sample_rows;
+    const json_t *match; /* or NULL */
 };
 
 /* *job_out is the caller's, also on failure. */
@@ -259,6 +260,7 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out,
     (void)dr_jr_bool(&r, "keep", false, &options_out->is_kept);
     (void)dr_jr_u64(&r, "sample", false, 1, DR_SAMPLE_ROWS_MAX, &options_out->sample_rows);
     (void)dr_jr_bool(&r, "cells", false, &options_out->wants_cells);
+    (void)dr_jr_any(&r, "match", false, &options_out->match);
     if (dr_jr_object(&r, "job", false, &job)) {
         *job_out = json_incref((json_t *)job);
         return dr_jr_finish(&r);
@@ -268,6 +270,18 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out,
     (void)dr_jr_object(&r, "options", true, &options);
     DR_TRY(dr_jr_finish(&r));
     return dr_api_job_of_form(kind, name, options, job_out, err);
+}
+
+static enum dr_code add_match(json_t *job, const json_t *match, struct dr_err *err)
+{
+    const struct dr_kind *kind = dr_kinds_find(dr_json_get_string(job, "kind"));
+    const char *words = kind != NULL && kind->form != NULL ? kind->form->name_word : NULL;
+    if (words == NULL || strstr(words, "COLUMN=VALUE") == NULL) {
+        return dr_fail(err, DR_INPUT, "body.match: this kind of job does not take COLUMN=VALUE");
+    }
+    DR_AUTO(json) json_t *filter = json_object();
+    DR_TRY(dr_api_read_match(match, job, filter, err));
+    return dr_json_set(job, "filter", json_incref(filter), err);
 }
 
 static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
@@ -305,6 +319,7 @@ static enum dr_code answer_plan(struct dr_call *c, struct dr_prepared *p, struct
     const struct dr_job_put put = {.desired_state = DR_DESIRED_UNAPPROVED, .by = c->who};
     struct plan_options options = {0};
     DR_TRY(read_plan_body(c, &p->job, &options, err));
+    DR_TRY(options.match != NULL ? add_match(p->job, options.match, err) : DR_OK);
     if (options.sample_rows > 0 && options.is_kept) {
         return dr_fail(err, DR_INPUT, "body.sample: cannot be used with \"keep\"");
     }

@@ -19,6 +19,7 @@
 #include <text/api/page/index.html.h>
 #include <text/api/page/job.js.h>
 #include <text/api/page/list.js.h>
+#include <text/api/page/match.js.h>
 #include <text/api/page/names.js.h>
 #include <text/api/page/operation.js.h>
 #include <text/api/page/outcome.js.h>
@@ -55,6 +56,7 @@ static const struct {
     {"/page/health.js", SCRIPT, health_js},
     {"/page/job.js", SCRIPT, job_js},
     {"/page/list.js", SCRIPT, list_js},
+    {"/page/match.js", SCRIPT, match_js},
     {"/page/names.js", SCRIPT, names_js},
     {"/page/operation.js", SCRIPT, operation_js},
     {"/page/outcome.js", SCRIPT, outcome_js},

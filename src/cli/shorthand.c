@@ -7,6 +7,7 @@
 
 #include "cli/look_cmd.h"
 #include "cli/remote_private.h"
+#include "engine/draft.h"
 
 enum { PATH_BYTES = 64 };
 
@@ -22,36 +23,14 @@ static bool is_path(const struct dr_cli *c, const char *word)
 
 /* --- COLUMN=VALUE ----------------------------------------------------------------------------- */
 
-/* Only the archive knows whether 40 or true is a text; see archive/rows/match.c. */
-static json_t *value_json(const char *text)
-{
-    DR_AUTO(json) json_t *other = json_loads(text, JSON_DECODE_ANY, NULL);
-    return json_is_number(other) || json_is_boolean(other) ? json_pack("{s:s}", "as_typed", text)
-                                                           : json_string(text);
-}
-
 static enum dr_code add_condition(json_t *filter, const char *word, struct dr_err *err)
 {
-    const size_t length = strcspn(word, "=");
-    if (length == 0 || word[length] == '\0' || strchr("<>! ", word[length - 1]) != NULL) {
-        return dr_fail(err, DR_USAGE,
-                       "\"%.60s\" is not COLUMN=VALUE; for other comparisons use --filter, as in "
-                       "{\"id\": {\"lt\": 100}}",
-                       word);
-    }
-    if (json_object_getn(filter, word, length) != NULL) {
-        return dr_fail(err, DR_USAGE,
-                       "%.*s is given twice; for several values use --filter, as in "
-                       "{\"id\": {\"in\": [1, 2]}}",
-                       (int)length, word);
-    }
-    if (strcasecmp(word + length, "=null") == 0) {
+    DR_TRY(dr_draft_add_match(filter, word, "--filter", err));
+    if (strcasecmp(strchr(word, '='), "=null") == 0) {
         dr_cli_warn("%s means that text; for a missing value use --filter, as in {\"id\": null}",
                     word);
     }
-    return json_object_setn_new(filter, word, length, value_json(word + length + 1)) == 0
-               ? DR_OK
-               : dr_fail(err, DR_INPUT, "COLUMN=VALUE is not valid UTF-8; convert it");
+    return DR_OK;
 }
 
 static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct dr_err *err)

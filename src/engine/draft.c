@@ -164,6 +164,37 @@ enum dr_code dr_draft_load_list(const char *path, char **text_out, struct dr_err
     return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
 }
 
+/* ---- COLUMN=VALUE ---- */
+
+/* Only the archive knows whether 40 or true is a text; see archive/rows/match.c. */
+static json_t *match_value(const char *text)
+{
+    DR_AUTO(json) json_t *other = json_loads(text, JSON_DECODE_ANY, NULL);
+    return json_is_number(other) || json_is_boolean(other) ? json_pack("{s:s}", "as_typed", text)
+                                                           : json_string(text);
+}
+
+enum dr_code dr_draft_add_match(json_t *filter, const char *word, const char *alternative,
+                                struct dr_err *err)
+{
+    const size_t length = strcspn(word, "=");
+    if (length == 0 || word[length] == '\0' || strchr("<>! ", word[length - 1]) != NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "\"%.60s\" is not COLUMN=VALUE; for other comparisons use %s, as in "
+                       "{\"id\": {\"lt\": 100}}",
+                       word, alternative);
+    }
+    if (json_object_getn(filter, word, length) != NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "%.*s is given twice; for several values use %s, as in "
+                       "{\"id\": {\"in\": [1, 2]}}",
+                       (int)length, word, alternative);
+    }
+    return json_object_setn_new(filter, word, length, match_value(word + length + 1)) == 0
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "COLUMN=VALUE is not valid UTF-8; convert it");
+}
+
 /* ---- DR_OPTIONS_FIT ---- */
 
 static const struct fit_option {

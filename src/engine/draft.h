@@ -20,6 +20,10 @@ DR_MUST enum dr_code dr_draft_set_keys(const struct dr_option *options, const js
                                        json_t *job, struct dr_err *err);
 /* Reads the file of --keys-from as base/text.h does; "-" is standard input. Blocks. */
 DR_MUST enum dr_code dr_draft_load_list(const char *path, char **text_out, struct dr_err *err);
+/* Adds the word COLUMN=VALUE to a filter for archived rows. `alternative` is what a message calls
+ * the way to give a whole filter. */
+DR_MUST enum dr_code dr_draft_add_match(json_t *filter, const char *word, const char *alternative,
+                                        struct dr_err *err);
 /* Fills the object `fit` (see dr_fit_check) from the given DR_OPTIONS_FIT. */
 DR_MUST enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err);
 

@@ -198,11 +198,14 @@ def test_rows_come_in_pages_and_by_key_or_filter(folder):
         for body, ids in (({"keys": [2, "5", 77]}, [2, 5]), ({"keys": [USERS[2][0]]}, [USERS[2][0]]),
                           ({"keys": [-1]}, []),
                           ({"filter": {"note": None}}, [1]),
+                          ({"match": [f"mail={SECRET}"]}, [1]), ({"match": ["id=2", "note==1+1"]}, [2]),
                           ({"table": "users", "filter": {"id": {"lt": 4}}, "keys": [3, 4]}, [3])):
             check.same([row["key"] for row in client.json(ROWS, body)["rows"]], [str(n) for n in ids], str(body))
         for body, name in (({"table": "nope"}, "nope"), ({"filter": {"nope": 1}}, "nope"),
                            ({"filter": {"id": "abc"}}, "abc"),
                            ({"keys": []}, "keys"), ({"keys": [None]}, "keys"), ({"key": 1}, "key"),
+                           ({"match": []}, "match"), ({"match": [1]}, "match"), ({"match": ["id<3"]}, "id<3"),
+                           ({"match": ["id=1", "id=2"]}, "twice"), ({"match": ["id=1"], "keys": [1]}, "match"),
                            ({"filter": "x"}, "filter")):
             for path in (ROWS, EXPORT):
                 status, answer = client.ask(path, body)
@@ -219,6 +222,12 @@ def test_rows_come_in_pages_and_by_key_or_filter(folder):
         check.same([(row["operation"], row["row"]["mail"]) for row in found], [(2, "again"), (1, SECRET)], "found")
         check.same([line[0] for line in audit(folder)[before:]], [0, 2, 1],
                    "the audit has the search, and each operation")
+        found = client.json("/archives/find", {"match": [f"mail={SECRET}"]})["found"]
+        check.same([row["operation"] for row in found], [1], "found by COLUMN=VALUE")
+        restore = {"kind": "archive.restore", "operation": 1}
+        check.same(client.json("/plans", {"job": restore, "match": ["id=3"]})["estimated"], 1, "a restore takes it too")
+        job = {"kind": "purge", "store": f"sqlite:{folder.path}/app.db", "collection": "users"}
+        check.same(client.ask("/plans", {"job": job, "match": ["id=3"]})[0], 400, "a purge does not")
 
 
 def test_an_export_is_that_of_the_command_line(folder):
