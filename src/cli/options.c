@@ -75,7 +75,8 @@ static enum dr_code fail_unknown(const char *text, struct dr_args *a, struct dr_
     return dr_fail(err, DR_USAGE, "unknown option");
 }
 
-static const char *const letters[][2] = {{"-h", "help"}, {"-y", "yes"}, {"-n", "dry-run"}};
+static const char *const letters[][2] = {
+    {"-h", "help"}, {"-y", "yes"}, {"-n", "dry-run"}, {"-q", "quiet"}};
 
 /* One of those letters, or -v, -vv and so on. NULL for anything else. */
 static const struct dr_option *find_letter(const struct dr_option *global,

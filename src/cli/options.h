@@ -2,7 +2,8 @@
 /* The command line as words and options. Pure: no file, no environment, no allocation; everything
  * handed out borrows argv and the tables. Options may appear anywhere, before and after the
  * command: `--name VALUE`, `--name=VALUE`, flags without a value; `--` ends them, `-` alone is a
- * word (standard input), `-h`, `-y` and `-n` are --help, --yes and --dry-run, `-v` and `-vv` are
+ * word (standard input), `-h`, `-y`, `-n` and `-q` are --help, --yes, --dry-run and --quiet, `-v`
+ * and `-vv` are
  * --verbose where a command has that. */
 #pragma once
 

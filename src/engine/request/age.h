@@ -14,12 +14,12 @@
 #define DR_OPTIONS_OLDER_THAN \
     {"older-than", "AGE", "only what is older than this: 30d, 6mo, 7y, or 0 for the past", \
      DR_OPT_TEXT, .key = "older_than.age", .shown = 3, .traits = DR_KEY_SELECTS}, \
-    {"field", "NAME", "the column or field with the time", DR_OPT_TEXT, \
-     .key = "older_than.column"}, \
+    {"field", "NAME", "the column or field with the time; also --field", DR_OPT_TEXT, \
+     .key = "older_than.column", .shown_as = "column"}, \
     {"field-type", "TYPE", "date, text, seconds, milliseconds, ... (default: by its values)", \
-     DR_OPT_TEXT, .key = "older_than.type"}, \
-    {"field-timezone", "ZONE", "the time zone of a --field that has none", DR_OPT_TEXT, \
-     .key = "older_than.timezone"}
+     DR_OPT_TEXT, .key = "older_than.type", .shown_as = "column-type"}, \
+    {"field-timezone", "ZONE", "the time zone of a --column that has none", DR_OPT_TEXT, \
+     .key = "older_than.timezone", .shown_as = "column-timezone"}
 
 #define DR_OPTIONS_AGE_BY_GROUP \
     {"age-per", "NAME", "the tenant's column or field, for --age-for", DR_OPT_TEXT, \
@@ -28,7 +28,7 @@
      DR_OPT_TEXT, .key = "older_than.ages", .is_many = true}, \
     {"keep-newest", "N", "keep the newest N, and select the others", DR_OPT_U64, \
      .key = "keep_newest.count", .shown = 3, .traits = DR_KEY_SELECTS}, \
-    {"newest-by", "NAME", "the column or field that says what is newer (default: --field)", \
+    {"newest-by", "NAME", "the column or field that says what is newer (default: --column)", \
      DR_OPT_TEXT, .key = "keep_newest.by"}, \
     {"newest-per", "NAME", "keep that many for each value of this; may be repeated", \
      DR_OPT_TEXT, .key = "keep_newest.per", .is_many = true}

@@ -57,7 +57,7 @@ static const struct dr_form form = {
     .command = "purge",
     .summary = "delete rows that a filter selects",
     .help = "Builds a purge job from its options and runs it. Needs --url, --database, "
-            "--collection, and --filter or --older-than with --field. On MongoDB, --filter also "
+            "--collection, and --filter or --older-than with --column. On MongoDB, --filter also "
             "takes a query as in mongosh; one "
             "that needs more than comparisons runs as a mongodb.drop job. Other stores have drover "
             "redis purge, opensearch purge, qdrant purge and s3 purge.",

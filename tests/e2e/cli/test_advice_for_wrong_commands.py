@@ -129,7 +129,7 @@ GUESSES = {
     "get jobs": "status", "find x": "archive find", "archive rm 1": "archive expire", "rollbak 1": "rollback",
     "purge --table t": "sql purge", "purge --url x --where y": "sql purge", "sql purge --tabel t": "--table",
     "sql purge --batch-size 5": "--batch-max", "sql purge --limit 5": "--max-items", "sql purge -url x": "--url",
-    "sql purge --cascade": "--with-children", "sql purge --column c": "--field", "sql purge -U app": "--url",
+    "sql purge --cascade": "--with-children", "sql purge --time-column c": "--column", "sql purge -U app": "--url",
     "redis purge --pattern x": "--match", "s3 purge --pattern x": "--prefix", "mongodb purge --where x": "--filter",
     "archive find --where x": "COLUMN=VALUE", "status -o json": "--json", "submit j -n": "plan",
     "redis purge --allow-all": "--all-keys", "sql purge -ny": "-n and -y", "redis purge --ttl 1d": "--no-ttl",
@@ -180,6 +180,7 @@ RENAMED = [
     ("mongodb purge", "--tenant-field", "--tenant"), ("tenant drop", "--collection", "--table"),
     ("qdrant reshard", "--shard-number", "--shards"), ("collection create", "--replication-factor", "--rf"),
     ("pause", "--reason", "--note"), ("stop", "--now", "--rollback"), ("rollback", "--to", "--to-step"),
+    ("sql purge", "--field-type", "--column-type"), ("mongodb purge", "--field-timezone", "--column-timezone"),
     ("cleanup", "--state", "--history"), ("cleanup", "--groups", "--failed"), ("submit", "--key", "--idempotency-key")]
 
 
@@ -199,6 +200,25 @@ def one_name_is_shown_and_the_old_one_works(s):
              ("--whole-table --key id --dest sqlite:old.db --dest-table t",
               "--allow-all --order-by id --dest sqlite:old.db --into t")]
     same(*plans)
+
+
+def column_is_another_name_for_field(s):
+    s.sql("UPDATE events SET loose = iif(id <= 40, '2020-01-01 00:00:00', '2999-01-01 00:00:00')")
+    for name, undo in ("--field", "1"), ("--column", "2"):
+        s.run("sql purge --url sqlite:app.db --table events --allow-scan --older-than 1y -y", name, "loose",
+              f"{name}-type", "text", f"{name}-timezone", "Asia/Tokyo")
+        same(s.rows(), 260)
+        s.run("rollback -y", undo)
+    s.run("sql purge --field a --column b", code=USAGE)
+    for command in s.json("help all")["commands"]:
+        names = {name for option in command["options"] for name in option["names"]}
+        assert "field" not in names or {"column", "column-type", "column-timezone"} <= names, command["name"]
+
+
+def q_is_quiet(s):
+    same(s.run(PURGE, "id <= 10", "-y", "-q").stderr, "")
+    assert s.run(PURGE, "id <= 20", "-y").stderr
+    same(s.rows(), 280)
 
 
 # --- short forms and questions ---
@@ -779,6 +799,7 @@ CASES = {function.__name__: function for function in (
 for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back, the_progress_line_ends_with_the_last_state,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
              colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,
-             a_purge_ends_with_its_count_and_its_undo, a_question_counts_the_other_tables_apart):
+             a_purge_ends_with_its_count_and_its_undo, a_question_counts_the_other_tables_apart,
+             column_is_another_name_for_field, q_is_quiet):
     CASES |= here_and_at_a_daemon(both)
 sys.exit(run_each(CASES, open_site))

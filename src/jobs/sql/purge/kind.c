@@ -129,7 +129,7 @@ const struct dr_form dr_sql_purge_form = {
     .summary = "delete rows of an SQL table by an expression",
     .help =
         "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL and "
-        "SQLite. Needs --table, a selection (--where, --older-than with --field, --keep-newest or "
+        "SQLite. Needs --table, a selection (--where, --older-than with --column, --keep-newest or "
         "--keys-from; docs/guides/sql.md), and --url unless drover has sharded the "
         "table. Rows are deleted in batches "
         "along a key, each "
