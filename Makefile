@@ -6,7 +6,7 @@ CMAKE_FLAGS ?=
 prefix ?= $(PREFIX)
 MAKEFLAGS += --no-print-directory
 
-.PHONY: all deps demo quick test test-all coverage check format bench fuzz soak clean installed install package portable
+.PHONY: all deps demo quick test test-all coverage check format reference bench fuzz soak clean installed install package portable
 
 # Ninja starts the compiler with less overhead than make. A folder keeps the generator that it was made with.
 all: deps
@@ -61,6 +61,11 @@ check:
 
 format:
 	@clang-format -i $$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
+
+# Writes the generated pages of docs/reference. `make check` fails when they are out of date.
+reference:
+	@tools/deps.sh build test
+	@program=$$(python3 -B tests/builds.py) && tools/reference.py "$$program"
 
 bench:
 	@tools/deps.sh build test-all bench

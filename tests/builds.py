@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The variants of drover that the tests build, and the environment in which builds and tests run."""
+"""The variants of drover that the tests build, and the environment in which builds and tests run.
+
+As a program, it brings the tests' build of drover up to date and prints its path."""
 import compileall
 import os
 import shlex
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -63,7 +66,9 @@ def build(name, variant, targets):
     folder = VARIANTS[variant][0]
     commands = (["cmake", "-S", ".", "-B", folder, "-DDROVER_TESTS=ON", *cmake_flags(variant)],
                 ["cmake", "--build", folder, "-j", str(CORES), "--target", "drover", "drover-sample", *targets])
-    return Task(f"build {name}", ["nice", "sh", "-c", " && ".join(map(shlex.join, commands))], is_test=False)
+    Path("build").mkdir(exist_ok=True)
+    lock = ["flock", f"{folder}.lock"]  # `make check` may build there at the same time
+    return Task(f"build {name}", [*lock, "nice", "sh", "-c", " && ".join(map(shlex.join, commands))], is_test=False)
 
 
 def fetch_npm_clients():
@@ -75,3 +80,17 @@ def fetch_npm_clients():
                  "cp ../../${lock%/*}/package*.json . && "
                  "timeout 300 npm ci --ignore-scripts --no-audit --no-fund --prefer-offline || exit; done"],
                 is_test=False)
+
+
+def main():
+    """Uses the optimised build if the tests have begun one, so that nothing is compiled twice."""
+    variant = "plain" if Path(VARIANTS["plain"][0]).exists() else "unoptimised"
+    set_environment("build")
+    made = subprocess.run(build("drover", variant, []).command, capture_output=True, text=True, check=False)
+    if made.returncode != 0:
+        sys.exit(made.stdout + made.stderr)
+    print(f"{VARIANTS[variant][0]}/drover")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# `make check`: formatter, layers, style, scripts, workflows, cppcheck, clang-tidy. Names each and stops at none,
-# so that one run shows everything. clang-tidy's search for paths is nearly all of its time: it looks at a
-# sixteenth of the states it would look at by itself.
+# `make check`: formatter, layers, style, scripts, workflows, cppcheck, clang-tidy, and the generated reference.
+# Names each and stops at none, so that one run shows everything. clang-tidy's search for paths is nearly all of
+# its time: it looks at a sixteenth of the states it would look at by itself.
 #
 # `check.sh --deep K/N` runs only clang-tidy, with all its states, on the K-th of N parts of the files (`make soak`).
 # `check.sh --changed [COMMIT]` formats and lints only the files that differ from COMMIT: by default, from where the
@@ -54,6 +54,10 @@ lint_workflows() {
     fi
     on_files '^\.github/workflows/.*\.ya?ml$' "$program"
 }
+# Last, because it needs the program, which a `make test` beside it has built by then.
+check_reference() {
+    program=$(python3 -B tests/builds.py) && tools/reference.py --check "$program"
+}
 configure() {
     cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_TESTS=ON -DDROVER_FAULTS=ON \
         -DDROVER_BENCH=ON -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON >/dev/null || exit 1
@@ -82,5 +86,6 @@ run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=
     --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS -DDROVER_STORE_SQLITE -DDROVER_STORE_REDIS -DDROVER_STORE_MONGODB -DDROVER_STORE_MARIADB -DDROVER_STORE_POSTGRES -DDROVER_STORE_MANTICORE -DDROVER_STORE_QDRANT -DDROVER_STORE_OPENSEARCH -DDROVER_TOKENSERVER -DDROVER_RAFT -DDROVER_GRPC -DDROVER_HTTP -DDROVER_S3 -DDROVER_API \
     -Isrc -j "$(nproc)"
 run clang-tidy on_files '^src/.*\.c$' tools/tidy.py build/check 14000
+[ "${1:-}" = --changed ] || run reference check_reference
 [ "$fail" = 0 ] && echo "check: all clean"
 exit "$fail"

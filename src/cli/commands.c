@@ -625,8 +625,9 @@ static const struct dr_command other_commands[] = {
      "Lists the audit log of one operation or of all, oldest first.", no_options,
      .action = dr_cli_audit, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"help", "[COMMAND|all]", 0, 3, "explain a command",
-     "Without COMMAND, lists the main commands by task.", no_options, .action = dr_cli_help,
-     .reach.why_local = describes},
+     "Without COMMAND, lists the main commands by task. drover help all --json describes every "
+     "command and option.",
+     no_options, .action = dr_cli_help, .reach.why_local = describes},
     {"manual", "[GROUP]", 0, 1, "print the manual page",
      "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual,
      .reach.why_local = describes},

@@ -6,7 +6,9 @@
 #include <string.h>
 #include <text/cli/overview.txt.h>
 
+#include "base/json_build.h"
 #include "cli/examples.h"
+#include "engine/draft.h"
 
 enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8 };
 
@@ -153,4 +155,48 @@ void dr_help_command(const struct dr_command *command, struct dr_str *out)
     dr_str_addf(out, "  -y is --yes.%s%s\n",
                 dr_option_find(command->options, "dry-run") != NULL ? " -n is --dry-run." : "",
                 strstr(command->args, "OP") != NULL ? " OP is an operation's number or last." : "");
+}
+
+/* "names" has the shown name first. */
+static json_t *options_json(const struct dr_option *options)
+{
+    json_t *list = json_array();
+    for (const struct dr_option *o = options; o->name != NULL; o++) {
+        if (!dr_option_is_listed(o)) {
+            continue;
+        }
+        json_t *names = json_pack("[s, s*]", dr_option_shown(o), o->shown_as ? o->name : NULL);
+        for (const struct dr_option *alias = o + 1; alias->type == DR_OPT_ALIAS; alias++) {
+            dr_json_push(&names, json_string(alias->name));
+        }
+        for (const char *const *other = dr_option_url_names; *other != NULL; other++) {
+            if (dr_option_find(options, *other) == o && strcmp(*other, o->name) != 0) {
+                dr_json_push(&names, json_string(*other));
+            }
+        }
+        dr_json_push(&list, json_pack("{s:o, s:s?, s:s, s:s?, s:b}", "names", names, "placeholder",
+                                      o->value, "help", o->help, "key", o->key, "required",
+                                      o->is_required));
+    }
+    return list;
+}
+
+json_t *dr_help_all_json(void)
+{
+    uint32_t count;
+    const struct dr_command *table = dr_command_table(&count);
+    json_t *list = json_array();
+    for (const struct dr_command *c = table; c < table + count; c++) {
+        json_t *examples = json_array();
+        for (struct dr_example example = {0}; dr_example_next(&example);) {
+            if (dr_example_is_of(&example, c->name)) {
+                dr_json_push(&examples, json_pack("[s, s]", example.sentence, example.command));
+            }
+        }
+        dr_json_push(&list, json_pack("{s:s, s:s, s:s, s:s, s:s?, s:o, s:o}", "name", c->name,
+                                      "arguments", c->args, "summary", c->summary, "help", c->help,
+                                      "kind", c->kind != NULL ? c->kind->name : NULL, "examples",
+                                      examples, "options", options_json(c->options)));
+    }
+    return json_pack("{s:o, s:o}", "commands", list, "options", options_json(dr_global_options()));
 }

@@ -8,11 +8,14 @@
 #include "base/str.h"
 #include "cli/commands.h"
 
-#define DR_HELP_SHORTCUTS "-y is --yes, -n is --dry-run, and OP is an operation's number or last."
+#define DR_HELP_SHORTCUTS                                                                          \
+    "-y is --yes, -n --dry-run and -q --quiet. OP is an operation's number or last."
 
 /* One screen: the main commands, by task. */
 void dr_help_overview(struct dr_str *out);
 void dr_help_all(struct dr_str *out);
+/* The same with every detail, for tools/reference.py. The caller owns it. */
+json_t *dr_help_all_json(void);
 /* The commands that begin with this word; false when none has a second one. */
 bool dr_help_group(const char *first, struct dr_str *out);
 void dr_help_command(const struct dr_command *command, struct dr_str *out);

@@ -52,6 +52,9 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
     } else if (c->word_count == 0) {
         dr_help_overview(&out);
     } else if (c->word_count == 1 && strcmp(c->word[0], "all") == 0) {
+        if (dr_args_has(c->args, "json")) {
+            return dr_cli_put_json(dr_help_all_json(), err);
+        }
         dr_help_all(&out);
     } else if (c->word_count > 1 || !dr_help_group(c->word[0], &out)) {
         return dr_command_unknown(c->word, c->word_count, err);

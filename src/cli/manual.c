@@ -37,6 +37,8 @@ static const struct {
 } environment[] = {
     {"DROVER_DATA", "the data folder when --data is not given"},
     {"DROVER_CONFIG", "the configuration file when --config is not given"},
+    {"DROVER_POLICIES", "the policy file when --policies is not given"},
+    {"DROVER_STATE", "the database of shared state when --state is not given"},
     {"DROVER_KEY_FILE", "the secret keys of encrypted archives when --key-file is not given"},
     {"DROVER_MASK_KEY_FILE", "a file with the secret of the mask hash, instead of drover's own"},
     {"DROVER_ARCHIVE", "the bucket for archives when --archive is not given"},
@@ -45,6 +47,12 @@ static const struct {
     {"DROVER_CA_FILE", "the certificate authorities to trust for an https:// daemon"},
     {"DROVER_RAFT_SECRET", "the peers' secret when --raft-secret-file is not given"},
     {"DROVER_SECRET", "the token server's master secret when --secret-file is not given"},
+    {"DROVER_COMPARE_SECONDS",
+     "the pause between comparisons of a collection's replicas (default 5)"},
+    {"DROVER_PORTABLE", "set by the launcher of the portable build"},
+    {"NO_COLOR", "turns colour off"},
+    {"TZ", "the machine's time zone"},
+    {"TZDIR", "the folder of the time zone files"},
 };
 
 static const struct {

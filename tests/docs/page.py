@@ -29,11 +29,14 @@ class Page:
     def __init__(self, path):
         self.path = path
         self.text = path.read_text(encoding="utf-8")
+        self.is_generated = "\n*Generated from the program by `make reference`" in self.text
         self.prose = FENCE.sub("", self.text)
         parts = re.split(r"^#+ (.*)", self.prose, flags=re.M)
         self.sections = dict(zip(parts[1::2], parts[2::2]))
 
     def blocks(self):
+        if self.is_generated:  # its examples are those of the help
+            return
         if self.path == PATHS["manual"]:
             for number, line in enumerate(self.text.splitlines(), 1):
                 if line.startswith("drover "):

@@ -6,7 +6,8 @@ import subprocess
 from page import PATHS, ROOT, Page, code_in
 
 README_WORDS_MAX = 600
-MANUAL_WORDS_MAX = 40_000
+MANUAL_WORDS_MAX = 38_000
+GENERATED = [path for path in ROOT.glob("docs/**/*.md") if Page(path).is_generated]
 
 
 def broken_links(page):
@@ -41,9 +42,10 @@ def unknown_words(page, commands):
 
 
 def excess_words(page):
-    """README has a limit of its own. The index answers for README and all pages together."""
+    """README has a limit of its own. The index answers for README and all written pages together."""
+    written = [path for path in ROOT.glob("docs/**/*.md") if path not in GENERATED]
     limits = {PATHS["README"]: ([page.path], README_WORDS_MAX),
-              PATHS["index"]: ([PATHS["README"], *ROOT.glob("docs/**/*.md")], MANUAL_WORDS_MAX)}
+              PATHS["index"]: ([PATHS["README"], *written], MANUAL_WORDS_MAX)}
     paths, limit = limits.get(page.path, ([], 0))
     words = sum(len(path.read_text(encoding="utf-8").split()) for path in paths)
     if words > limit:
@@ -53,7 +55,8 @@ def excess_words(page):
 def problems(page, commands):
     yield from excess_words(page)
     yield from broken_links(page)
-    yield from unknown_words(page, commands)
+    if not page.is_generated:  # it also has the older names of options
+        yield from unknown_words(page, commands)
     for line in re.findall(r"\n\n(?: {4}|\t).*|\n *(?:```|~~~).*", page.prose):
         yield f"a code block needs a fence at the start of its line: {line.strip()}"
     if page.path.is_relative_to(ROOT / "docs") and page.path != PATHS["index"]:
