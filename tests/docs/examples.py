@@ -10,10 +10,11 @@ import re
 import signal
 import sys
 
+import whole
 from host import LISTEN, Host, Shell
 from page import PATHS, ROOT, Page
 
-MARKS = {"exit", "daemon", "holds", "job", "config", "file", "output", "check", "before", "skip"}
+MARKS = {"exit", "daemon", "holds", "job", "config", "file", "output", "whole", "check", "before", "skip"}
 
 
 def pattern_of(text):
@@ -75,6 +76,8 @@ def run_block(host, fixture, block):
         getattr(fixture, marks["check"])(host, block.text)
     elif "output" in marks:
         check_output(block, host.output)
+    elif "whole" in marks:
+        whole.check(host.page, block, host.output)
     elif "file" in marks:
         assert any(marks["file"] in b.text for b in host.page.blocks() if b.line > block.line), "no example uses it"
         host.write(marks["file"], block.text)
