@@ -64,6 +64,17 @@ const char *dr_named_name_of(const char *url, char name_out[DR_NAMED_NAME_BYTES]
     return name_out;
 }
 
+char *dr_named_show(const char *url, char *buf, size_t buf_bytes)
+{
+    char name[DR_NAMED_NAME_BYTES];
+    (void)dr_secret_hide_url(url, buf, buf_bytes);
+    if (dr_named_name_of(url, name) != NULL) {
+        DR_AUTO(free) char *address = dr_strndup(buf, dr_named_url_bytes(buf));
+        (void)snprintf(buf, buf_bytes, "%s (%s)", name, address);
+    }
+    return buf;
+}
+
 size_t dr_named_url_bytes(const char *url)
 {
     const char *at = find_marker(url);

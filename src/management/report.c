@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/named.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/archive_registry/inventory.h"
 #include "engine/legal/legal_hold.h"
@@ -202,7 +203,7 @@ static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str
     char counts[DR_SHOW_COUNTS_BYTES];
     dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\nstore:     %s\n",
                 (long long)op->id, op->group, op->kind, op->target,
-                dr_url_redact(op->store_url, url, sizeof url));
+                dr_named_show(op->store_url, url, sizeof url));
     dr_selection_print(q, op, out);
     dr_str_addf(out, "status:    %s%s%s\n", dr_show_status(q, op),
                 op->request_reason[0] == '\0' ? "" : ": ", op->request_reason);

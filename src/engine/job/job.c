@@ -314,7 +314,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     const char *colon = strchr(p->request->store_url, ':');
     const bool has_address = colon == NULL || colon[1] != '\0';
     if (rc != DR_OK && rc != DR_INPUT && kind->locate == NULL && has_address) {
-        dr_wrap(err, "%s", dr_url_redact(p->request->store_url, shown, sizeof shown));
+        dr_wrap(err, "%s", dr_named_show(p->request->store_url, shown, sizeof shown));
     }
     DR_TRY(rc);
     if (p->session.store != NULL) {

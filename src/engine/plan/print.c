@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/named.h"
 #include "engine/plan/columns.h"
-#include "obs/log.h"
 #include "store/description.h"
 #include "store/mask.h"
 
@@ -41,7 +41,7 @@ static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *ou
     dr_print_cell(out, p->target, 0, false);
     bool has_store = r->store_url != NULL && r->kind->fixed_store == NULL;
     plan_print_line(out, has_store ? " on " : "",
-                    has_store ? dr_url_redact(r->store_url, url, sizeof url) : "");
+                    has_store ? dr_named_show(r->store_url, url, sizeof url) : "");
     dr_plan_print_scope(p->scope, NULL, out);
     if (r->note != NULL) {
         plan_print_line(out, "note: ", r->note);

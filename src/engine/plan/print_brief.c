@@ -7,8 +7,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/named.h"
 #include "engine/plan/columns.h"
-#include "obs/log.h"
 #include "store/description.h"
 
 /* The range of bench/README.md, from a purge with children on a slow server to a plain one. */
@@ -64,7 +64,7 @@ static void add_what(const struct dr_plan *p, struct dr_str *out)
         dr_str_addf(out, "%s ", nouns->collection);
     }
     dr_print_cell(out, p->part_count == 1 ? p->part[0]->collection : p->target, 0, false);
-    plan_print_line(out, " on ", dr_url_redact(r->store_url, text, sizeof text));
+    plan_print_line(out, " on ", dr_named_show(r->store_url, text, sizeof text));
 }
 
 static uint64_t ms_at(uint64_t items, uint64_t items_s)
