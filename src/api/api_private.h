@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/str.h"
+#include "engine/history/history.h"
 #include "engine/kind.h"
 #include "engine/option.h"
 #include "engine/queue/queue.h"
@@ -325,3 +326,16 @@ DR_API_HANDLER(dr_api_alerts);
 DR_API_HANDLER(dr_api_rollbacks);
 DR_API_HANDLER(dr_api_op_rollbacks);
 #undef DR_API_HANDLER
+
+/* --- history.c --- */
+struct dr_api_filter { /* zeroed it is empty */
+    struct dr_op_filter filter;
+    json_t *texts; /* that the filter borrows */
+};
+/* Reads the filter of operations from the query. An empty value is left out. Release *out in any
+ * case. */
+DR_MUST enum dr_code dr_api_filter_read(const struct dr_call *c, struct dr_api_filter *out,
+                                        struct dr_err *err);
+void dr_api_filter_fini(struct dr_api_filter *f);
+#define dr_auto_api_filter dr_api_filter_fini
+enum dr_code dr_api_history(struct dr_call *c, struct dr_err *err);

@@ -230,12 +230,19 @@ static enum dr_code answer(struct dr_call *c, const struct dr_archive_view *look
     return DR_OK;
 }
 
+static const char *get_member(const void *body, const char *name)
+{
+    return dr_json_get_text(body, name);
+}
+
 enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr r;
     DR_AUTO(api_selection) struct dr_api_selection s = {0};
     struct dr_export_options options = {.format = "jsonl"};
     struct download asked = {0};
+    struct dr_op_filter period;
+    const char *text = NULL;
     if (c->is_http_1_0) {
         return dr_fail(err, DR_INPUT,
                        "an export needs HTTP/1.1, because with 1.0 a file that was cut off looks "
@@ -246,6 +253,11 @@ enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
     (void)dr_jr_bool(&r, "exact", false, &options.is_exact);
     (void)dr_jr_bool(&r, "allow_damage", false, &asked.allows_damage);
     (void)dr_jr_bool(&r, "framed", false, &asked.is_framed);
+    (void)dr_jr_string(&r, "since", false, &text);
+    (void)dr_jr_string(&r, "until", false, &text);
     DR_TRY(dr_api_selection_read(&r, &s, err));
+    DR_TRY(dr_history_read_filter(get_member, c->json, "body.", dr_wall_now(), &period, err));
+    s.look.from = period.from;
+    s.look.upto = period.upto;
     return answer(c, &s.look, &options, &asked, err);
 }

@@ -6,32 +6,11 @@
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "engine/archive_registry/certificate.h"
-#include "engine/encryption/encryption.h"
 #include "engine/expiry/erasures.h"
-#include "engine/operation/selection.h"
 #include "engine/privacy/subject/subject.h"
 #include "management/access/access.h"
 
 enum { LISTED = 200, LISTED_MAX = 1000 };
-
-/* The note is in the certificate, and until then in the encrypted job. The job of a final erasure
- * is not opened, although its key may still be cached. Null if neither can be read. */
-static json_t *note_json(struct dr_queue *q, const struct dr_erasure *e)
-{
-    const int64_t op_id = e->op_id;
-    struct dr_err ignored = {0};
-    DR_AUTO(json) json_t *source = NULL;
-    DR_AUTO(free) char *job = NULL;
-    if (dr_certificate_read(q, op_id, &source, &ignored) == DR_OK && source == NULL &&
-        e->state != DR_ERASURE_FINAL &&
-        dr_queue_texts(q, op_id, &job, NULL, NULL, &ignored) == DR_OK && job != NULL &&
-        dr_encryption_complete(q, op_id, &job, NULL, &ignored) == DR_OK) {
-        source = json_loads(job, 0, NULL);
-    }
-    DR_AUTO(json) json_t *shown = dr_selection_of_job(NULL, source); /* hides passwords */
-    return dr_json_share(shown, "note");
-}
 
 static enum dr_code read_erasure(struct dr_call *c, int64_t op_id, json_t **out, struct dr_err *err)
 {
@@ -39,7 +18,7 @@ static enum dr_code read_erasure(struct dr_call *c, int64_t op_id, json_t **out,
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_erasure(c->api->serve->queue, op_id, &erasure, err));
     *out = dr_erasure_json(c->api->serve->queue, &erasure);
-    dr_json_put(out, "note", note_json(c->api->serve->queue, &erasure));
+    dr_json_put(out, "note", dr_history_erasure_note(c->api->serve->queue, &erasure));
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 

@@ -8,20 +8,27 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/policies.h"
 #include "engine/queue/watch.h"
 
-enum { STREAMS_MAX = 48, INTERVAL_MS = 1000, BLOCK_BYTES = 16 * 1024, SEARCH_BYTES = 1024 };
-enum { RECOUNT_EVENTS = 10, WAITS_FOR_MAX = 5 };
+enum { STREAMS_MAX = 48, INTERVAL_MS = 1000, BLOCK_BYTES = 16 * 1024, SELECTION_BYTES_MAX = 2048 };
+enum { RECOUNT_EVENTS = 10, WAITS_FOR_MAX = 5, SEARCH_REST_RATIO = 20 };
 
 struct stream {
     struct dr_api *api;
     const struct dr_call *call;
     int64_t op_id; /* 0: the list */
     int64_t offset;
-    char search[SEARCH_BYTES];
+    int64_t is_folded;
+    struct dr_api_filter asked;
+    struct dr_op_ids found; /* by the filter */
+    int64_t passed;         /* matches before those */
+    dr_mono_ms next_search;
+    json_t *titles,
+        *old_titles;    /* {"ID STATUS": {"note", "selection"}} of this event and the last */
     char *event;        /* the last one */
     const char *unsent; /* the rest of `event` or of a heartbeat */
     uint64_t events;
@@ -74,14 +81,13 @@ static json_t *policy_json(struct dr_queue *q, const struct dr_op *op)
     return dr_show_text_json(has_run ? runs.at[0].policy : NULL);
 }
 
-/* A search lists the operations that are under way first. */
 static json_t *read_working(struct dr_queue *q)
 {
     struct dr_op op;
     struct dr_op_ids ids;
     struct dr_err ignored = {0};
     json_t *list = json_array();
-    const uint32_t count = dr_queue_search(q, "", 0, &ids, &ignored) == DR_OK ? ids.count : 0;
+    const uint32_t count = dr_queue_latest(q, true, 0, &ids, &ignored) == DR_OK ? ids.count : 0;
     for (uint32_t i = 0;
          i < count && dr_queue_op(q, ids.id[i], &op, &ignored) == DR_OK && op.ended_at == 0; i++) {
         if (op.count[DR_S_LEASED] > 0 && !op.has_children) {
@@ -139,6 +145,44 @@ static json_t *live_json(struct stream *s, const struct dr_op *op)
     return j;
 }
 
+/* A list of many keys would be sent again with every event. */
+static json_t *short_selection(struct dr_queue *q, const struct dr_op *op)
+{
+    DR_AUTO(json) json_t *shown = dr_selection_json(q, op);
+    const size_t bytes = json_dumpb(shown, NULL, 0, JSON_COMPACT);
+    return bytes <= SELECTION_BYTES_MAX ? dr_json_share(shown, "selection") : json_null();
+}
+
+struct parts {
+    struct stream *stream;
+    json_t *list;
+};
+
+static enum dr_code add_part(void *arg, const struct dr_op *part, struct dr_err *err)
+{
+    struct parts *p = arg;
+    return dr_json_add(p->list, live_json(p->stream, part), err);
+}
+
+/* Reading an erasure's note may ask a bucket for its key, so that is done once for each status. */
+static enum dr_code fold(struct stream *s, const struct dr_op *op, json_t **j, struct dr_err *err)
+{
+    struct dr_queue *q = s->api->serve->queue;
+    DR_AUTO(json) json_t *parts = json_array();
+    DR_AUTO(free) char *key = dr_asprintf("%lld %d", (long long)op->id, (int)op->status);
+    json_t *known = json_object_get(s->old_titles, key);
+    (void)json_object_set_new(s->titles, key,
+                              known != NULL
+                                  ? json_incref(known)
+                                  : json_pack("{s:o, s:o}", "note", dr_history_note(q, op),
+                                              "selection", short_selection(q, op)));
+    (void)json_object_update(*j, json_object_get(s->titles, key));
+    DR_TRY(op->has_children ? dr_each_child(q, op->id, add_part, &(struct parts){s, parts}, err)
+                            : DR_OK);
+    dr_json_put(j, "parts", json_incref(parts));
+    return DR_OK;
+}
+
 static enum dr_code add_ops(struct stream *s, const struct dr_op_ids *ids, json_t **list,
                             struct dr_err *err)
 {
@@ -147,7 +191,9 @@ static enum dr_code add_ops(struct stream *s, const struct dr_op_ids *ids, json_
         const enum dr_code rc = dr_queue_op(s->api->serve->queue, ids->id[i], &op, err);
         if (rc != DR_NOT_FOUND) { /* else cleaned up meanwhile */
             DR_TRY(rc);
-            dr_json_push(list, live_json(s, &op));
+            DR_AUTO(json) json_t *one = live_json(s, &op);
+            DR_TRY(s->is_folded != 0 ? fold(s, &op, &one, err) : DR_OK);
+            dr_json_push(list, json_incref(one));
         }
     }
     return DR_OK;
@@ -155,8 +201,10 @@ static enum dr_code add_ops(struct stream *s, const struct dr_op_ids *ids, json_
 
 static enum dr_code take_if_needing_attention(void *arg, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_op_ids *ids = arg;
-    if (ids->count < DR_WATCH_OPS && needs_person(op)) {
+    struct stream *s = arg;
+    struct dr_op_ids *ids = &s->needing_attention;
+    if (ids->count < DR_WATCH_OPS && needs_person(op) &&
+        (s->is_folded == 0 || op->parent_id == 0)) {
         ids->id[ids->count++] = op->id;
     }
     return DR_OK;
@@ -168,20 +216,72 @@ static enum dr_code add_needing_attention(struct stream *s, json_t **list, struc
 {
     if (s->events++ % RECOUNT_EVENTS == 0) {
         s->needing_attention.count = 0;
-        DR_TRY(dr_each_unsettled_op(s->api->serve->queue, take_if_needing_attention,
-                                    &s->needing_attention, err));
+        DR_TRY(dr_each_unsettled_op(s->api->serve->queue, take_if_needing_attention, s, err));
     }
     return add_ops(s, &s->needing_attention, list, err);
 }
 
+static void take_match(struct stream *s, const struct dr_op *op)
+{
+    if ((s->is_folded == 0 || op->parent_id == 0) && s->found.count < DR_WATCH_OPS &&
+        s->passed++ >= s->offset) {
+        s->found.id[s->found.count++] = op->id;
+    }
+}
+
+static enum dr_code take_if_open(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct stream *s = arg;
+    bool is_match = false;
+    if (op->ended_at == 0) {
+        DR_TRY(dr_history_matches(s->api->serve->queue, &s->asked.filter, op, &is_match, err));
+    }
+    if (is_match) {
+        take_match(s, op);
+    }
+    return DR_OK;
+}
+
+static enum dr_code take_if_ended(struct dr_history_walk *w, const struct dr_op *op,
+                                  struct dr_err *err)
+{
+    struct stream *s = w->arg;
+    if (op->ended_at != 0) {
+        take_match(s, op);
+    }
+    w->is_over = s->found.count == DR_WATCH_OPS;
+    return DR_OK;
+}
+
+/* A filter may have to read every operation, so it gets only a small share of the time. */
+static enum dr_code search(struct stream *s, struct dr_err *err)
+{
+    const dr_mono_ms begun = dr_mono_now();
+    struct dr_history_walk w = {.filter = &s->asked.filter, .each = take_if_ended, .arg = s};
+    if (begun < s->next_search) {
+        return DR_OK;
+    }
+    s->found.count = 0;
+    s->passed = 0;
+    DR_TRY(dr_each_unsettled_op(s->api->serve->queue, take_if_open, s, err));
+    DR_TRY(dr_history_each(s->api->serve->queue, &w, err));
+    s->next_search = begun + (dr_mono_now() - begun) * SEARCH_REST_RATIO;
+    return DR_OK;
+}
+
 static enum dr_code read_list(struct stream *s, json_t **out, struct dr_err *err)
 {
-    struct dr_op_ids ids;
+    const bool is_filtered = dr_history_is_filtered(&s->asked.filter);
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(json) json_t *needing_attention = json_array();
-    DR_TRY(dr_queue_search(s->api->serve->queue, s->search, s->offset, &ids, err));
-    DR_TRY(add_ops(s, &ids, &list, err));
-    if (s->search[0] == '\0' && s->offset == 0 && ids.count == DR_WATCH_OPS) {
+    json_decref(s->old_titles);
+    s->old_titles = s->titles;
+    s->titles = json_object();
+    DR_TRY(is_filtered ? search(s, err)
+                       : dr_queue_latest(s->api->serve->queue, s->is_folded == 0, s->offset,
+                                         &s->found, err));
+    DR_TRY(add_ops(s, &s->found, &list, err));
+    if (!is_filtered && s->offset == 0 && s->found.count == DR_WATCH_OPS) {
         DR_TRY(add_needing_attention(s, &needing_attention, err));
     }
     *out = json_pack("{s:O, s:O, s:i}", "operations", list, "attention", needing_attention, "limit",
@@ -245,16 +345,15 @@ static void destroy_stream(void *arg)
     (void)atomic_fetch_sub(&s->api->streams, 1);
     dr_free(s->event);
     json_decref(s->working);
+    json_decref(s->titles);
+    json_decref(s->old_titles);
+    dr_api_filter_fini(&s->asked);
 }
 
 static enum dr_code read_query(const struct dr_call *c, struct stream *s, struct dr_err *err)
 {
-    const char *search = dr_call_query(c, "search");
-    if (search != NULL && strlen(search) >= sizeof s->search) {
-        return dr_fail(err, DR_INPUT, "query.search: is longer than %d bytes", SEARCH_BYTES - 1);
-    }
-    dr_copy_text(s->search, sizeof s->search, search != NULL ? search : "");
-    (void)MHD_http_unescape(s->search);
+    DR_TRY(dr_api_filter_read(c, &s->asked, err));
+    DR_TRY(dr_call_query_i64(c, "folded", 0, 1, &s->is_folded, err));
     DR_TRY(dr_call_query_i64(c, "operation", 1, INT64_MAX, &s->op_id, err));
     return dr_call_query_i64(c, "offset", 0, INT32_MAX, &s->offset, err);
 }

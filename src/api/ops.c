@@ -30,23 +30,31 @@ static enum dr_code answer_page(struct dr_call *c, const char *key, json_t *list
     return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
+struct listing {
+    struct dr_queue *queue;
+    json_t *list;
+    int64_t limit;
+};
+
+static enum dr_code list_op(struct dr_history_walk *w, const struct dr_op *op, struct dr_err *err)
+{
+    const struct listing *l = w->arg;
+    w->is_over = (int64_t)json_array_size(l->list) + 1 == l->limit;
+    return dr_json_add(l->list, dr_show_op_json(l->queue, op), err);
+}
+
 enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
 {
-    int64_t before = 0;
-    int64_t limit = OPS_DEFAULT;
-    uint32_t count = 0;
-    DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &before, err));
-    DR_TRY(dr_call_query_i64(c, "limit", 1, OPS_MAX, &limit, err));
-    DR_AUTO(free) struct dr_op *page = dr_calloc((size_t)limit, sizeof *page);
     DR_AUTO(json) json_t *list = json_array();
+    DR_AUTO(api_filter) struct dr_api_filter f = {0};
+    struct listing l = {queue_of(c), list, OPS_DEFAULT};
+    struct dr_history_walk w = {.filter = &f.filter, .each = list_op, .arg = &l};
+    DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &w.before, err));
+    DR_TRY(dr_call_query_i64(c, "limit", 1, OPS_MAX, &l.limit, err));
+    DR_TRY(dr_api_filter_read(c, &f, err));
     c->error_source = DR_AT_DATA;
-    DR_TRY(dr_queue_ops(queue_of(c), before, page, (uint32_t)limit, &count, err));
-    for (uint32_t i = 0; i < count; i++) {
-        DR_TRY(dr_json_add(list, dr_show_op_json(queue_of(c), &page[i]), err));
-    }
-    bool may_be_more = count == (uint32_t)limit;
-    return answer_page(c, "operations", json_incref(list), may_be_more ? page[count - 1].id : 0,
-                       err);
+    DR_TRY(dr_history_each(queue_of(c), &w, err));
+    return answer_page(c, "operations", json_incref(list), w.is_over ? w.before : 0, err);
 }
 
 enum dr_code dr_api_get(struct dr_call *c, struct dr_err *err)

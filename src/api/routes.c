@@ -10,7 +10,10 @@
 static const char *const no_query[] = {NULL};
 static const char *const page_query[] = {"before", "limit", NULL};
 static const char *const step_query[] = {"after", "limit", "status", NULL};
-static const char *const event_query[] = {"operation", "search", "offset", NULL};
+#define FILTER_QUERY "since", "until", "store", "table", "status", "search"
+static const char *const list_query[] = {"before", "limit", FILTER_QUERY, NULL};
+static const char *const history_query[] = {FILTER_QUERY, NULL};
+static const char *const event_query[] = {"operation", "offset", "folded", FILTER_QUERY, NULL};
 static const char *const all_query[] = {"all", NULL};
 static const char *const keep_query[] = {"keep", NULL};
 static const char *const format_query[] = {"format", NULL};
@@ -33,7 +36,8 @@ static const struct dr_route routes[] = {
     OURS("GET", "/kinds", "listKinds", DR_ROLE_READ, no_query, BODY_NONE, dr_api_kinds),
     OURS("GET", "/stores", "listStores", DR_ROLE_READ, no_query, BODY_NONE, dr_api_stores),
     JOB("/operations", "submitOperation", dr_api_submit),
-    OURS("GET", "/operations", "listOperations", DR_ROLE_READ, page_query, BODY_NONE, dr_api_list),
+    OURS("GET", "/operations", "listOperations", DR_ROLE_READ, list_query, BODY_NONE, dr_api_list),
+    OURS("GET", "/history", "getHistory", DR_ROLE_READ, history_query, BODY_NONE, dr_api_history),
     OURS("GET", "/operations/{id}", "getOperation", DR_ROLE_READ, no_query, BODY_NONE, dr_api_get),
     OURS("GET", "/operations/{id}/steps", "listSteps", DR_ROLE_READ, step_query, BODY_NONE,
          dr_api_steps),

@@ -5,8 +5,11 @@
 
 #include "archive/remote/remote.h"
 #include "base/clock.h"
+#include "base/instant.h"
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
+#include "cli/history.h"
 #include "cli/look_cmd.h"
 #include "engine/archive_registry/inventory.h"
 #include "engine/archive_view/census.h"
@@ -32,7 +35,8 @@ struct segments {
     struct dr_set *uids;            /* those of the queue */
     const struct dr_census *census; /* or NULL */
     const json_t *unreachable;      /* the census's, or NULL */
-    json_t *checked;                /* DR_DOCUMENT_ARCHIVE_CHECK, or NULL */
+    struct dr_op_filter filter;
+    json_t *checked; /* DR_DOCUMENT_ARCHIVE_CHECK, or NULL */
 };
 
 static void note_damage(struct segments *s, const struct dr_err *why)
@@ -114,28 +118,32 @@ static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct 
     return is_lost ? DR_OK : check_segments(s, &v, op->archive_until != 0, err);
 }
 
-/* `until` is a text or NULL. */
-static json_t *archive_json(const struct dr_archive_location *location, const char *target,
-                            const char *status, const char *until, const struct segments *s)
+static json_t *archive_json(const struct dr_archive_location *location, const struct dr_op *op,
+                            const char *status, const struct segments *s)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
-    return json_pack(
-        "{s:I, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s?, s:b, s:o, s:b, s:b, s:b}", "operation",
-        (json_int_t)location->op_id, "target", target, "status", status, "segments",
-        (json_int_t)s->files, "bytes", (json_int_t)s->bytes, "frames", (json_int_t)s->frames,
-        "items", (json_int_t)s->items, "damaged", (json_int_t)s->damaged, "until", until, "expired",
-        0, "path", dr_show_text_json(dr_archive_folder_path(location, path, sizeof path)), "known",
+    char url[DR_ARCHIVE_URL_BYTES];
+    json_t *j = json_pack(
+        "{s:I, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:b, s:o, s:b, s:b, s:b}", "operation",
+        (json_int_t)location->op_id, "target", dr_show_text_json(op->target), "status", status,
+        "segments", (json_int_t)s->files, "bytes", (json_int_t)s->bytes, "frames",
+        (json_int_t)s->frames, "items", (json_int_t)s->items, "damaged", (json_int_t)s->damaged,
+        "until", dr_json_time(op->archive_until), "expired", 0, "path",
+        dr_show_text_json(dr_archive_folder_path(location, path, sizeof path)), "known",
         !s->is_unknown, "encrypted", s->is_encrypted, "locked", s->locked.code != DR_OK);
+    dr_json_put(&j, "store", dr_show_text_json(dr_url_redact(op->store_url, url, sizeof url)));
+    dr_json_put(&j, "started_at", dr_json_time(op->started_at));
+    dr_json_put(&j, "ended_at", dr_json_time(op->ended_at));
+    dr_json_put(&j, "deleted", json_integer((json_int_t)op->items_done));
+    return j;
 }
 
 static json_t *op_json(const struct dr_op *op, const struct segments *s)
 {
-    char when[WHEN_BYTES];
     const struct dr_archive_location location = dr_registry_location(s->c->queue, op);
     return archive_json(
-        &location, op->target,
-        s->c->is_json ? dr_op_status_name(op->status) : dr_show_status(s->c->queue, op),
-        op->archive_until == 0 ? NULL : dr_wall_text(op->archive_until, when, sizeof when), s);
+        &location, op,
+        s->c->is_json ? dr_op_status_name(op->status) : dr_show_status(s->c->queue, op), s);
 }
 
 static const char *remark(const struct segments *s)
@@ -150,11 +158,12 @@ static const char *remark(const struct segments *s)
 }
 
 /* Takes the reference to `archive`. */
-static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms until,
+static enum dr_code add_line(struct segments *all, json_t *archive, const struct dr_op *op,
                              const struct segments *s, struct dr_err *err)
 {
     char bytes[COUNT_BYTES];
     char items[COUNT_BYTES];
+    char started[WHEN_BYTES];
     char when[WHEN_BYTES];
     struct dr_str line = {0};
     all->files += s->files;
@@ -163,11 +172,12 @@ static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms u
     }
     dr_str_addf(&line, "%5lld  ", dr_json_get_integer(archive, "operation"));
     dr_cli_add_visible(json_object_get(archive, "target"), &line);
-    dr_str_addf(&line, "%*s %-20s %10s %11s  %s%s",
+    dr_str_addf(&line, "%*s %-20s %10s %11s  %-20s  %s%s",
                 line.len < TARGET_UPTO ? (int)(TARGET_UPTO - line.len) : 0, "",
                 dr_json_get_text(archive, "status"), dr_human_bytes(s->bytes, bytes, sizeof bytes),
-                dr_human_count(s->items, items, sizeof items),
-                dr_show_when(until, when, sizeof when), remark(s));
+                dr_human_count(op->items_done, items, sizeof items),
+                dr_show_when(op->started_at, started, sizeof started),
+                dr_show_when(op->archive_until, when, sizeof when), remark(s));
     if (s->is_unknown) {
         dr_str_add(&line, "\n       not imported: ");
         dr_cli_add_visible(json_object_get(archive, "path"), &line);
@@ -201,10 +211,12 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
 {
     struct segments *all = arg;
     struct segments s = {.c = all->c};
+    bool is_match = false;
     if (op->uid[0] != '\0') {
         (void)dr_set_add_text(all->uids, op->uid);
     }
-    if (op->is_irreversible || op->is_archive_expired ||
+    DR_TRY(dr_history_matches(all->c->queue, &all->filter, op, &is_match, err));
+    if (!is_match || op->is_irreversible || op->is_archive_expired ||
         json_object_get(all->unreachable, op->origin.archive_url) != NULL) {
         return DR_OK;
     }
@@ -215,7 +227,7 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
     } else if (all->census == NULL || op->archive_until != 0 || op->ended_at == 0) {
         DR_TRY(check_op(&s, op, err));
     }
-    return s.files == 0 ? DR_OK : add_line(all, op_json(op, &s), op->archive_until, &s, err);
+    return s.files == 0 ? DR_OK : add_line(all, op_json(op, &s), op, &s, err);
 }
 
 static enum dr_code list_ops(struct segments *all, struct dr_err *err)
@@ -239,6 +251,20 @@ static enum dr_code list_ops(struct segments *all, struct dr_err *err)
     return DR_OK;
 }
 
+static struct dr_op op_of_manifest(const json_t *facts)
+{
+    struct dr_op op = {.status = DR_O_DONE,
+                       .ended_at = dr_json_get_integer(facts, "ended_ms"),
+                       .archive_until = dr_json_get_integer(facts, "expires_ms"),
+                       .items_done = dr_json_get_count(facts, "items_done")};
+    dr_copy_text(op.target, sizeof op.target, dr_json_get_string(facts, "target"));
+    dr_copy_text(op.store_url, sizeof op.store_url, dr_json_get_string(facts, "store"));
+    (void)dr_parse_instant(
+        dr_json_get_text_or(facts, "started_at", dr_json_get_string(facts, "created_at")),
+        &op.started_at);
+    return op;
+}
+
 /* An archive in the bucket that the queue, if there is one, does not know. */
 static enum dr_code list_unknown_archive(struct segments *all,
                                          const struct dr_archive_location *location,
@@ -248,15 +274,14 @@ static enum dr_code list_unknown_archive(struct segments *all,
         .c = all->c, .is_unknown = true, .is_encrypted = dr_uid_is_encrypted(location->op_uid)};
     DR_AUTO(inventory) struct dr_inventory v = {0};
     DR_TRY(dr_inventory_take_bare(location, &v, err));
-    DR_TRY(check_segments(&s, &v, true, err));
+    const struct dr_op op = op_of_manifest(v.manifest.facts);
+    bool is_match = false;
+    DR_TRY(dr_history_matches(NULL, &all->filter, &op, &is_match, err));
+    DR_TRY(is_match ? check_segments(&s, &v, true, err) : DR_OK);
     if (s.files > 0) {
         const char *status = dr_json_get_string(v.manifest.facts, "status");
         const bool is_word = status[strspn(status, "abcdefghijklmnopqrstuvwxyz ")] == '\0';
-        DR_TRY(add_line(all,
-                        archive_json(location, dr_json_get_string(v.manifest.facts, "target"),
-                                     is_word ? status : "",
-                                     dr_json_get_text(v.manifest.facts, "expires_at"), &s),
-                        dr_json_get_integer(v.manifest.facts, "expires_ms"), &s, err));
+        DR_TRY(add_line(all, archive_json(location, &op, is_word ? status : "", &s), &op, &s, err));
     }
     return DR_OK;
 }
@@ -289,6 +314,7 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     struct dr_op op = {.id = 0};
     struct segments all = {.c = c};
     const bool has_bucket = c->word_count == 0 && c->context.archive_url != NULL;
+    DR_TRY(dr_cli_read_filter_or_op(c, &all.filter, err));
     enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
     if (rc != DR_OK && !(rc == DR_NOT_FOUND && has_bucket)) {
         return rc;
@@ -297,8 +323,8 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     if (c->is_json) {
         all.list = json_array();
     } else {
-        (void)printf("%5s  %-24s %-20s %10s %11s  %s\n", "OP", "TARGET", "STATUS", "SIZE",
-                     "RECORDS", "KEPT UNTIL");
+        (void)printf("%5s  %-24s %-20s %10s %11s  %-20s  %s\n", "OP", "TARGET", "STATUS", "SIZE",
+                     "ITEMS", "STARTED", "KEPT UNTIL");
     }
     DR_AUTO(json) json_t *list = all.list;
     DR_AUTO(set) struct dr_set uids = {0};
@@ -307,7 +333,9 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     if (has_bucket) {
         DR_TRY(list_bucket(&all, err));
     }
-    if (all.files == 0) {
+    if (all.files == 0 && dr_history_is_filtered(&all.filter)) {
+        dr_cli_say_no_match(c, &all.filter);
+    } else if (all.files == 0) {
         dr_cli_say(c, "no archives");
     }
     return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;

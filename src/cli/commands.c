@@ -6,6 +6,7 @@
 #include "cli/cli_private.h"
 #include "cli/draft_cmd.h"
 #include "cli/erasure_cmd.h"
+#include "cli/history.h"
 #include "cli/import_cmd.h"
 #include "cli/key_cmd.h"
 #include "cli/legal_cmd.h"
@@ -188,6 +189,14 @@ static const struct dr_option retry_options[] = {
      .type = DR_OPT_TEXT},
     {0},
 };
+static const struct dr_option history_options[] = {DR_OPTIONS_HISTORY, {0}};
+static const struct dr_option status_options[] = {
+    DR_OPTIONS_HISTORY,
+    {"status", "S", "only with this status, such as open, blocked, done or rolled-back",
+     .type = DR_OPT_TEXT},
+    {"search", "TEXT", "only with this in the note, target, kind or policy", .type = DR_OPT_TEXT},
+    {0},
+};
 static const struct dr_option steps_options[] = {
     {"status", "S", "only steps with this status, such as failed", .type = DR_OPT_TEXT},
     {"limit", "N", "at most N steps (default 100, 0 for all)", .type = DR_OPT_U64},
@@ -282,6 +291,7 @@ static const struct dr_option export_options[] = {
     {"exact", NULL, "CSV for a database: do not protect text from spreadsheets",
      .type = DR_OPT_FLAG},
     DR_OPTIONS_LOOK,
+    DR_OPTIONS_PERIOD,
     {0},
 };
 static const struct dr_option expire_options[] = {
@@ -367,8 +377,9 @@ static const struct dr_command other_commands[] = {
      "reads ids from standard input, one per line.",
      no_options, .action = dr_cli_table_route, .reach.way = DR_WAY_ROUTE},
     {"status", "[OP]", 0, 1, "list operations, or show one",
-     "Without OP, lists all operations, newest first.", no_options, .action = dr_cli_status,
-     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     "Without OP, lists all operations, newest first. With options, it lists those that were at "
+     "work in that period, store or table, and adds up by table what they deleted or changed.",
+     status_options, .action = dr_cli_status, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"watch", "[OP]", 0, 1, "follow the progress of operations",
      "Shows progress until OP ends or needs attention, and exits with its result. Without OP, "
      "shows a table of all operations until none is active.",
@@ -485,9 +496,9 @@ static const struct dr_command other_commands[] = {
      cleanup_options, .action = dr_cli_cleanup, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"archive list", "[OP]", 0, 1, "list the archives",
-     "Shows each archive's size and expiry date. RECORDS includes the keys and notes that an "
-     "operation keeps for itself; drover archive show OP counts the rows.",
-     no_options, .action = dr_cli_archive_list,
+     "Shows how many items each operation has deleted or changed, when it started, and its "
+     "archive's size and expiry date.",
+     history_options, .action = dr_cli_archive_list,
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive show", "OP|PATH [COLUMN=VALUE...]", 1, 1, "show the tables and rows of an archive",
      "Lists the tables with their columns and counts, and prints the first rows. PATH is an "
@@ -497,13 +508,16 @@ static const struct dr_command other_commands[] = {
      .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive find", "[PATH] [COLUMN=VALUE...]", 0, 1, "find the operations that deleted a row",
      "Searches every archive of the data folder, or under PATH, and shows each match with its "
-     "operation and the time of its deletion, newest first. A row must match every COLUMN=VALUE.",
+     "operation and the time of its deletion, newest first. It also says whether a rollback or a "
+     "restore has put the row back. A row must match every COLUMN=VALUE.",
      find_options, .action = dr_cli_archive_find,
      .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
-    {"archive export", "OP|PATH [COLUMN=VALUE...]", 1, 1, "export the rows of an archive",
-     "Writes the deleted rows in a format that other programs read (docs/guides/archives.md). It "
-     "never "
-     "replaces a file. If the archive is damaged, it exports the rest and exits with 7.",
+    {"archive export", "[OP...|PATH] [COLUMN=VALUE...]", 0, DR_ARGS_WORDS_MAX,
+     "export archived rows",
+     "Writes the deleted rows in a format that other programs read (docs/guides/archives.md). Name "
+     "one or more operations, or let --since, --until, --store or --table choose them; that leaves "
+     "out erasures. It never "
+     "replaces a file. If an archive is damaged, it exports the rest and exits with 7.",
      export_options, .action = dr_cli_archive_export,
      .reach = {DR_WAY_STEPS, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive verify", "OP", 1, 1, "check every checksum of an archive",
@@ -622,8 +636,9 @@ static const struct dr_command other_commands[] = {
      stores_options, .action = dr_cli_stores,
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"audit", "[OP]", 0, 1, "show who did what, and when",
-     "Lists the audit log of one operation or of all, oldest first.", no_options,
-     .action = dr_cli_audit, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     "Lists the audit log of one operation or of all, oldest first. Each line ends with its "
+     "operation's target and today's counts.",
+     history_options, .action = dr_cli_audit, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"help", "[COMMAND|all]", 0, 3, "explain a command",
      "Without COMMAND, lists the main commands by task. drover help all --json describes every "
      "command and option.",

@@ -153,7 +153,8 @@ enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out, struct 
     if (n >= c->word_count || !dr_parse_i64(c->word[n], out) || *out <= 0) {
         return dr_fail(err, DR_USAGE, "\"%.60s\" is not the number of %s; drover %s lists them%s",
                        n < c->word_count ? c->word[n] : "", n == 0 ? "an operation" : "a step",
-                       n == 0 ? "status" : "steps OP", n == 0 ? ", and last names the newest" : "");
+                       n == 0 ? "status" : "steps OP",
+                       n == 0 ? ", and last stands for the latest" : "");
     }
     return DR_OK;
 }

@@ -54,13 +54,15 @@ static bool take(void *arg, const char *data, size_t bytes)
 }
 
 /* Release *out in any case. */
-static enum dr_code make_body(const struct dr_download *d, json_t **out, struct dr_err *err)
+static enum dr_code make_body(const struct dr_cli *c, const struct dr_download *d, json_t **out,
+                              struct dr_err *err)
 {
     const struct dr_archive_view *look = d->look;
     json_t *filter = NULL;
-    *out =
-        json_pack("{s:s, s:b, s:b, s:b, s:s*}", "format", d->options->format, "exact",
-                  (int)d->options->is_exact, "allow_damage", 1, "framed", 1, "table", look->table);
+    *out = json_pack("{s:s, s:b, s:b, s:b, s:s*, s:s*, s:s*}", "format", d->options->format,
+                     "exact", (int)d->options->is_exact, "allow_damage", 1, "framed", 1, "table",
+                     look->table, "since", dr_args_text(c->args, "since", NULL), "until",
+                     dr_args_text(c->args, "until", NULL));
     if (look->filter != NULL) {
         DR_TRY(dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err));
         dr_json_put(out, "filter", filter);
@@ -80,13 +82,13 @@ enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *downloa
                              json_t **summary_out, struct dr_err *err)
 {
     char path[PATH_BYTES];
-    int64_t op_id = 0;
+    int64_t op_id = download->op_id;
     DR_AUTO(json) json_t *body = NULL;
     DR_AUTO(json) json_t *answer = NULL;
     struct reader r = {.download = download};
     *summary_out = NULL;
-    DR_TRY(dr_cli_id(c, 0, &op_id, err));
-    DR_TRY(make_body(download, &body, err));
+    DR_TRY(op_id != 0 ? DR_OK : dr_cli_id(c, 0, &op_id, err));
+    DR_TRY(make_body(c, download, &body, err));
     (void)snprintf(path, sizeof path, "/operations/%lld/archive/export", (long long)op_id);
     const struct dr_cli_request request = {.method = "POST",
                                            .path = path,

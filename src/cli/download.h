@@ -6,6 +6,7 @@
 #include "cli/look_cmd.h"
 
 struct dr_download {
+    int64_t op_id; /* 0: that of the first word */
     const struct dr_archive_view *look;
     const struct dr_export_options *options;
     enum dr_code (*write)(void *arg, const char *data, size_t bytes, struct dr_err *err);

@@ -303,6 +303,31 @@ enum dr_code dr_cli_archive_show(struct dr_cli *c, int *exit_out, struct dr_err 
 
 /* --- archive find ----------------------------------------------------------------------------- */
 
+static void add_return(const json_t *returned, struct dr_str *out)
+{
+    static const char *const sentences[][2] = {{"back", "put back by"},
+                                               {"failed", "not put back by"},
+                                               {"copied", "not put back, but copied elsewhere by"},
+                                               {"unknown", "perhaps put back by"}};
+    if (returned == NULL) { /* an archive without its queue */
+        return;
+    }
+    dr_str_add(out, json_is_null(returned) ? "not put back" : "");
+    for (size_t i = 0; i < sizeof sentences / sizeof sentences[0]; i++) {
+        if (strcmp(dr_json_get_string(returned, "state"), sentences[i][0]) == 0) {
+            dr_str_addf(out, "%s the %s operation %lld", sentences[i][1],
+                        strcmp(dr_json_get_string(returned, "by"), "restore") == 0 ? "restore in"
+                                                                                   : "rollback of",
+                        dr_json_get_integer(returned, "operation"));
+        }
+    }
+    dr_str_add(out, dr_json_get_text(returned, "at") != NULL ? " at " : "");
+    dr_cli_add_visible(json_object_get(returned, "at"), out);
+    dr_str_add(out, dr_json_get_text(returned, "reason") != NULL ? ", because " : "");
+    dr_cli_add_visible(json_object_get(returned, "reason"), out);
+    dr_str_addc(out, '\n');
+}
+
 static void add_hit(const json_t *hit, struct dr_str *out)
 {
     const json_t *deleted_at = json_object_get(hit, "deleted_at");
@@ -323,6 +348,7 @@ static void add_hit(const json_t *hit, struct dr_str *out)
     dr_str_add(out, "by ");
     add_about(hit, out);
     dr_str_addc(out, '\n');
+    add_return(json_object_get(hit, "returned"), out);
     dr_cli_print_row(hit, out);
 }
 

@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/cli_private.h"
+#include "cli/history.h"
+#include "engine/plan/columns.h"
 #include "engine/queue/neighbours.h"
 
 enum { STEPS_DEFAULT = 100, WHEN_BYTES = 40, LIST_BYTES = 256, HOLDER_BYTES = 256 };
@@ -13,7 +14,9 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
     struct dr_str out = {0};
+    struct dr_op_filter filter;
     char holder[HOLDER_BYTES];
+    DR_TRY(dr_cli_read_filter_or_op(c, &filter, err));
     if (c->word_count == 0) {
         DR_TRY(dr_cli_queue(c, true, err));
         return dr_cli_print_ops(c, NULL, err);
@@ -112,43 +115,92 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
     return l.list != NULL ? dr_cli_put_json(l.list, err) : DR_OK;
 }
 
-static json_t *audit_json(const struct dr_audit *a)
+struct audit_list {
+    struct dr_cli *c;
+    struct dr_op_filter filter;
+    json_t *list;    /* NULL: printed at once */
+    int64_t op_id;   /* of the last line */
+    struct dr_op op; /* its id is 0 if that line has none, or it has been cleaned up */
+    bool is_in_place;
+    uint64_t count;
+};
+
+static json_t *audit_json(const struct dr_audit *a, const struct dr_op *op)
 {
     char when[WHEN_BYTES];
-    return json_pack("{s:I, s:I, s:s, s:o, s:o}", "id", (json_int_t)a->id, "operation",
-                     (json_int_t)a->op_id, "at", dr_wall_text(a->at, when, sizeof when), "by",
-                     dr_show_text_json(a->by), "what", dr_show_text_json(a->what));
+    char url[DR_ARCHIVE_URL_BYTES];
+    const bool is_known = op->id != 0;
+    return json_pack(
+        "{s:I, s:I, s:s, s:o, s:o, s:s?, s:o, s:o, s:o}", "id", (json_int_t)a->id, "operation",
+        (json_int_t)a->op_id, "at", dr_wall_text(a->at, when, sizeof when), "by",
+        dr_show_text_json(a->by), "what", dr_show_text_json(a->what), "kind",
+        is_known ? op->kind : NULL, "target", dr_show_text_json(is_known ? op->target : NULL),
+        "store", dr_show_text_json(is_known ? dr_url_redact(op->store_url, url, sizeof url) : NULL),
+        "items", is_known ? json_integer((json_int_t)op->items_done) : json_null());
 }
 
-static enum dr_code list_audits(struct dr_cli *c, int64_t op_id, struct dr_audit *page,
-                                json_t *list, struct dr_err *err)
+static void print_audit(const struct dr_audit *a, const struct dr_op *op)
 {
-    uint32_t count = 0;
-    int64_t after = 0;
     char when[WHEN_BYTES];
-    do {
-        DR_TRY(dr_queue_audits(c->queue, op_id, after, page, DR_PAGE, &count, err));
-        for (uint32_t i = 0; i < count; i++) {
-            const struct dr_audit *a = &page[i];
-            after = a->id;
-            if (list == NULL) {
-                (void)printf("%s  op %-5lld %-24s %s\n", dr_show_when(a->at, when, sizeof when),
-                             (long long)a->op_id, a->by, a->what);
-            } else {
-                DR_TRY(dr_json_add(list, audit_json(a), err));
-            }
+    char items[DR_SHOW_ITEMS_BYTES];
+    char counts[DR_SHOW_COUNTS_BYTES];
+    DR_AUTO(str) struct dr_str line = {0};
+    dr_str_addf(&line, "%s  op %-5lld %-24s %s", dr_show_when(a->at, when, sizeof when),
+                (long long)a->op_id, a->by, a->what);
+    if (op->id != 0) {
+        dr_str_add(&line, "  [");
+        dr_print_cell(&line, op->target, 0, false);
+        if (dr_show_has_count(op)) {
+            dr_str_addf(&line, ": %s %s%s", dr_show_items(op, op->items_done, items),
+                        dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
         }
-    } while (count == DR_PAGE);
-    return DR_OK;
+        dr_str_addc(&line, ']');
+    }
+    (void)puts(dr_str_text(&line));
+}
+
+/* The period is that of the line, and the store and table are those of its operation. */
+static enum dr_code list_audit(struct audit_list *l, const struct dr_audit *a, struct dr_err *err)
+{
+    const struct dr_op_filter place = {.store = l->filter.store, .table = l->filter.table};
+    if (!dr_history_has_time(&l->filter, a->at)) {
+        return DR_OK;
+    }
+    if (a->op_id != l->op_id) {
+        l->op_id = a->op_id;
+        l->is_in_place = !dr_history_is_filtered(&place);
+        if (dr_queue_op(l->c->queue, a->op_id, &l->op, NULL) != DR_OK) {
+            l->op.id = 0;
+        } else {
+            DR_TRY(dr_history_matches(l->c->queue, &place, &l->op, &l->is_in_place, err));
+        }
+    }
+    l->count += l->is_in_place;
+    if (l->is_in_place && l->list == NULL) {
+        print_audit(a, &l->op);
+    }
+    return l->is_in_place && l->list != NULL ? dr_json_add(l->list, audit_json(a, &l->op), err)
+                                             : DR_OK;
 }
 
 enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_op op = {.id = 0};
-    DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
-    DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
     DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
-    DR_TRY(list_audits(c, op.id, page, list, err));
+    DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
+    struct audit_list l = {.c = c, .list = list, .op_id = -1};
+    uint32_t count = DR_PAGE;
+    DR_TRY(dr_cli_read_filter(c, &l.filter, err));
+    DR_TRY(c->word_count > 0 ? dr_cli_op(c, &l.op, err) : dr_cli_queue(c, true, err));
+    for (int64_t op_id = l.op.id, after = 0; count == DR_PAGE;) {
+        DR_TRY(dr_queue_audits(c->queue, op_id, after, page, DR_PAGE, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
+            after = page[i].id;
+            DR_TRY(list_audit(&l, &page[i], err));
+        }
+    }
+    if (l.count == 0 && dr_history_is_filtered(&l.filter)) {
+        dr_cli_say_no_match(c, &l.filter);
+    }
     return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 

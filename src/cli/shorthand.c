@@ -9,8 +9,6 @@
 #include "cli/remote_private.h"
 #include "engine/draft.h"
 
-enum { PATH_BYTES = 64 };
-
 static const char last_word[] = "last";
 
 /* A file or folder of that name comes first, as it did before these forms were known. */
@@ -41,11 +39,15 @@ static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct 
     const size_t at = given != NULL ? (size_t)(given - a->given) : a->given_count;
     const bool is_json = given != NULL && (given->text[strspn(given->text, " \t\r\n")] == '{' ||
                                            strchr(given->text, '=') == NULL);
-    const bool keeps_first =
+    uint32_t kept =
         c->word_count > 0 &&
         (c->command->words_min > 0 || strpbrk(c->word[0], "=<>") == NULL || is_path(c, c->word[0]));
+    while (kept > 0 && kept < c->word_count && strstr(c->command->args, "OP...") != NULL &&
+           strpbrk(c->word[kept], "=<>") == NULL) {
+        kept++;
+    }
     DR_TRY(given == NULL || is_json ? DR_OK : add_condition(filter, given->text, err));
-    for (uint32_t i = keeps_first; i < c->word_count; i++) {
+    for (uint32_t i = kept; i < c->word_count; i++) {
         DR_TRY(add_condition(filter, c->word[i], err));
     }
     if (json_object_size(filter) == 0) {
@@ -55,7 +57,7 @@ static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct 
         return dr_fail(err, DR_USAGE,
                        "COLUMN=VALUE cannot be combined with --key or --filter JSON");
     }
-    c->word_count = keeps_first;
+    c->word_count = kept;
     c->filter_text = dr_json_text(filter);
     a->given[at] = (struct dr_given){.option = o, .text = c->filter_text};
     a->given_count += given == NULL;
@@ -86,52 +88,6 @@ enum dr_code dr_cli_read_shorthand(struct dr_cli *c, struct dr_args *a, struct d
         if (dr_option_takes_last(g->option, g->text)) {
             g->text = c->last_text;
             c->last_text[0] = '0';
-        }
-    }
-    return DR_OK;
-}
-
-/* The newest operation below `before` (0: of all), or NULL. */
-static enum dr_code read_newest(struct dr_cli *c, int64_t before, json_t **out, struct dr_err *err)
-{
-    if (c->server != NULL) {
-        char path[PATH_BYTES];
-        DR_AUTO(json) json_t *page = NULL;
-        const struct dr_cli_request request = {
-            .method = "GET", .path = path, .is_repeatable = true};
-        (void)snprintf(path, sizeof path, "/operations?limit=1&before=%lld",
-                       (long long)(before != 0 ? before : INT64_MAX));
-        DR_TRY(dr_cli_request(c, &request, &page, err));
-        *out = json_incref(json_array_get(json_object_get(page, "operations"), 0));
-        return DR_OK;
-    }
-    struct dr_op op;
-    uint32_t count = 0;
-    DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(dr_queue_ops(c->queue, before, &op, 1, &count, err));
-    *out = count > 0 ? dr_show_op_brief_json(c->queue, &op) : NULL;
-    return DR_OK;
-}
-
-/* The parts of an operation, such as those of an erasure, do not count. */
-enum dr_code dr_cli_find_last(struct dr_cli *c, struct dr_err *err)
-{
-    for (int64_t id = 0; c->last_text[0] == '0';) {
-        DR_AUTO(json) json_t *op = NULL;
-        DR_AUTO(str) struct dr_str target = {0};
-        DR_TRY(read_newest(c, id, &op, err));
-        id = dr_json_get_integer(op, "id");
-        if (id == 0) {
-            return dr_fail(err, DR_NOT_FOUND, "there is no last operation: nothing was run yet");
-        }
-        if (dr_json_get_integer(op, "parent") == 0) {
-            (void)snprintf(c->last_text, sizeof c->last_text, "%lld", (long long)id);
-            dr_cli_add_visible(json_object_get(op, "target"), &target);
-            (void)fprintf(stderr, "last is operation %s: %s of %s, %s\n", c->last_text,
-                          dr_json_get_string(op, "kind"), dr_str_text(&target),
-                          dr_json_get_flag(op, "interrupted") ? DR_SHOW_INTERRUPTED
-                                                              : dr_json_get_string(op, "status"));
-            c->error_source = DR_AT_NOTHING;
         }
     }
     return DR_OK;

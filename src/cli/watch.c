@@ -7,8 +7,11 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/json_build.h"
+#include "cli/history.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
+#include "engine/queue/history.h"
 
 enum { LOOK_MS = 1000, PLAIN_TABLE_MS = 5000 };
 
@@ -41,8 +44,8 @@ struct table {
     struct dr_queue *queue;
     struct dr_str text;
     bool is_json;
-    json_t *page;
-    dr_wall_ms now;
+    json_t *page, *restores;
+    uint64_t count;
     bool is_moving; /* some operation is active */
 };
 
@@ -56,42 +59,58 @@ static int add_indented(const char *text, size_t bytes, void *out)
 }
 
 /* JSON becomes text at once, since a tree of all operations would be many times as large. */
-static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_err *err)
+static enum dr_code add_to_table(struct dr_history_walk *w, const struct dr_op *op,
+                                 struct dr_err *err)
 {
-    struct table *t = arg;
+    struct table *t = w->arg;
     t->is_moving = t->is_moving || !dr_op_status_is_resting(op->status);
+    t->count++;
     if (!t->is_json) {
-        dr_show_op_line(t->queue, op, t->now, &t->text);
+        dr_show_op_line(t->queue, op, &t->text);
         return DR_OK;
     }
     DR_AUTO(json) json_t *one = dr_show_listed_op_json(t->queue, op, &t->page);
+    if (t->restores != NULL) {
+        DR_AUTO(json) json_t *tables = NULL;
+        DR_TRY(dr_history_tables(t->queue, op, t->restores, &tables, err));
+        dr_json_put(&one, "tables", json_incref(tables));
+    }
     dr_str_add(&t->text, t->text.len == 0 ? "[\n  " : ",\n  ");
     const int bad = json_dump_callback(one, add_indented, &t->text, JSON_INDENT(2));
     return bad != 0 ? dr_fail_text(err) : DR_OK;
 }
 
+static void dr_auto_table(struct table *t)
+{
+    json_decref(t->page);
+    json_decref(t->restores);
+    dr_str_fini(&t->text);
+}
+
 enum dr_code dr_cli_print_ops(struct dr_cli *c, bool *moving_out, struct dr_err *err)
 {
-    struct table t = {.queue = c->queue,
-                      .is_json = c->is_json,
-                      .now = dr_command_is(c->command, "watch") ? 0 : dr_wall_now()};
+    struct dr_op_filter filter;
+    DR_AUTO(table) struct table t = {.queue = c->queue, .is_json = c->is_json};
+    struct dr_history_walk walk = {.filter = &filter, .each = add_to_table, .arg = &t};
+    DR_TRY(dr_cli_read_filter(c, &filter, err));
+    const bool is_filtered = dr_history_is_filtered(&filter);
     if (!t.is_json) {
-        dr_show_op_head(t.now, &t.text);
+        dr_show_op_head(&t.text);
+    } else if (is_filtered) {
+        DR_TRY(dr_queue_restores(c->queue, &t.restores, err));
     }
-    enum dr_code rc = dr_each_op(c->queue, add_to_table, &t, err);
-    json_decref(t.page);
+    DR_TRY(dr_history_each(c->queue, &walk, err));
     if (moving_out != NULL) {
         *moving_out = t.is_moving;
-    }
-    if (rc != DR_OK) {
-        dr_str_fini(&t.text);
-        return rc;
     }
     if (t.is_json) {
         dr_str_add(&t.text, t.text.len == 0 ? "[]\n" : "\n]\n");
     }
-    dr_cli_put_text(&t.text);
-    return DR_OK;
+    dr_cli_write(dr_str_text(&t.text), stdout);
+    if (is_filtered && t.count == 0) {
+        dr_cli_say_no_match(c, &filter);
+    }
+    return is_filtered && !t.is_json ? dr_cli_print_totals(c, &filter, err) : DR_OK;
 }
 
 /* Takes what the command would print, here or at the daemon. */

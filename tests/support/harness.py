@@ -73,6 +73,11 @@ def same(found, expected, what="values differ"):
         raise Failed(f"{what}: found {found!r:.900}\nexpected {expected!r:.900}")
 
 
+def returns(answer):
+    """What `archive find --json` says of each key: "back", "failed", and so on, or None."""
+    return {hit["key"]: hit["returned"] and hit["returned"]["state"] for hit in answer["found"]}
+
+
 def add_outcomes(**numbers):
     with outcomes_lock:
         outcomes.update(numbers)

@@ -26,6 +26,7 @@ struct dr_export {
     uint32_t table_count, at; /* it has ended when they are equal */
     void *state;              /* of table[at] */
     uint64_t count;
+    dr_wall_ms from, upto;
     struct dr_str piece, file_name;
     bool is_piece_given;
 };
@@ -193,7 +194,7 @@ static enum dr_code end_table(struct dr_export *x, struct dr_err *err)
     x->state = NULL;
     DR_TRY(rc);
     if (++x->at < x->table_count) { /* a filter or a key would have chosen one table */
-        return begin_table(x, (struct dr_rows_query){0}, err);
+        return begin_table(x, (struct dr_rows_query){.from = x->from, .upto = x->upto}, err);
     }
     dr_str_add(&x->piece, x->format->tail == NULL ? "" : x->format->tail);
     return DR_OK;
@@ -223,7 +224,11 @@ enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *qu
         return dr_export_check_format(options->format, NULL, err);
     }
     struct dr_export *x = dr_malloc(sizeof *x);
-    *x = (struct dr_export){.rows = rows, .format = format, .options = *options};
+    *x = (struct dr_export){.rows = rows,
+                            .format = format,
+                            .options = *options,
+                            .from = query->from,
+                            .upto = query->upto};
     x->options.format = format->name;
     enum dr_code rc = start(x, query, err);
     if (rc != DR_OK) {

@@ -15,6 +15,7 @@ struct rows_walk {
     size_t typed_count;
     const struct rows_table *table; /* NULL: all */
     struct dr_archived_position after;
+    dr_wall_ms from, upto;
     bool has_hints;
     bool is_counting; /* only the frames that sure_count lacks, and one row for each item */
     bool may_finish;  /* a filter alone, from the start, that has matched nothing so far */
@@ -143,6 +144,8 @@ enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_query *query
     w->value = dr_calloc(r->tables.columns_max + 1, sizeof *w->value);
     w->parts = (struct dr_parts){.get = get_part, .arg = r};
     w->after = query->after;
+    w->from = query->from;
+    w->upto = query->upto;
     w->may_finish = query->filter != NULL && query->key_count == 0 && w->after.step_id == 0;
     while (w->segment < r->segment_count && r->segment[w->segment].known.id < w->after.step_id) {
         w->segment++;
@@ -196,7 +199,9 @@ static enum dr_code enter_frame(struct dr_rows *r, struct rows_segment *s, uint6
     if (is_wanted) {
         DR_TRY(rows_cursor_load(r, &r->cursor, n, false, err));
     }
-    w->has_frame = is_wanted && c->count > 0;
+    const bool is_in_period = c->archived_at == 0 || (c->archived_at >= w->from &&
+                                                      (w->upto == 0 || c->archived_at < w->upto));
+    w->has_frame = is_wanted && c->count > 0 && is_in_period;
     if (w->has_frame) {
         w->item = s->known.id == w->after.step_id && n == w->after.frame ? w->after.item : 0;
         w->run = 0;

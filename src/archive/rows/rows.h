@@ -125,6 +125,7 @@ struct dr_rows_query {
     const char *const *key;
     size_t key_count;
     struct dr_archived_position after; /* goes on after this row */
+    dr_wall_ms from, upto;             /* of archived_at, where that is known; 0: no bound */
 };
 /* Starts again with a copy of the query; a new reader selects everything. DR_INPUT names the column
  * or value that is wrong, in one line. */

@@ -6,13 +6,15 @@
 
 #include "base/json_build.h"
 #include "engine/archive_registry/inventory.h"
+#include "engine/archive_view/returns.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/history.h"
 
 struct search {
     struct dr_queue *queue;
     const struct dr_archive_view *look;
-    json_t *filter;
+    json_t *filter, *restores;
     json_t *found, *gaps;
     uint64_t limit, searched, without_archive, bytes;
     bool has_more;
@@ -23,6 +25,7 @@ struct search {
 struct visit {
     struct dr_rows *rows;
     json_t *about;
+    json_t *hits; /* for dr_returns_add, or NULL */
     bool is_searched;
     struct dr_err misfit;
 };
@@ -36,6 +39,7 @@ static void add_gap(struct search *s, const json_t *about, const char *code, con
 
 static void add_hit(struct search *s, const struct visit *v, const struct dr_archived_row *row)
 {
+    char key[DR_RETURNS_KEY_BYTES];
     json_t *hit = json_copy(v->about);
     if (json_object_update_new(hit, dr_archive_view_row_json(row, s->look->wants_cells)) != 0) {
         json_decref(hit);
@@ -45,6 +49,7 @@ static void add_hit(struct search *s, const struct visit *v, const struct dr_arc
         DR_AUTO(json) json_t *table = dr_archive_view_table_json(row->table, 0);
         dr_json_put(&hit, "columns", json_incref(json_object_get(table, "columns")));
     }
+    (void)json_object_set(v->hits, dr_returns_key(row, key), hit);
     dr_json_push(&s->found, hit);
     s->bytes += dr_archive_view_row_bytes(row, s->look->wants_cells);
 }
@@ -162,10 +167,13 @@ static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *
     if (s->has_more || op->has_children) { /* its parts have the archives */
         return DR_OK;
     }
-    struct visit v = {.about = dr_archive_view_about(s->queue, op)};
+    DR_AUTO(json) json_t *hits = json_object();
+    struct visit v = {.about = dr_archive_view_about(s->queue, op), .hits = hits};
     const enum dr_code rc = dr_archive_view_open(s->queue, op, &v.rows, err);
     const struct dr_archive_location location = dr_registry_location(s->queue, op);
-    return search_archive(s, &v, &location.repository, rc, err);
+    DR_TRY(search_archive(s, &v, &location.repository, rc, err));
+    return json_object_size(hits) > 0 ? dr_returns_add(s->queue, op, s->restores, hits, err)
+                                      : DR_OK;
 }
 
 static enum dr_code begin_search(const struct dr_archive_view *look, struct search *s,
@@ -216,6 +224,7 @@ static enum dr_code check_searched(const struct search *s, struct dr_err *err)
 static void dr_auto_search(struct search *s)
 {
     json_decref(s->filter);
+    json_decref(s->restores);
     json_decref(s->found);
     json_decref(s->gaps);
 }
@@ -243,6 +252,7 @@ enum dr_code dr_archive_view_find(struct dr_queue *q, const struct dr_archive_vi
     *out = NULL;
     DR_TRY(begin_search(look, &s, err));
     s.queue = q;
+    DR_TRY(dr_queue_restores(q, &s.restores, err));
     DR_TRY(dr_each_op(q, search_op, &s, err));
     return end_search(&s, out, err);
 }

@@ -96,7 +96,8 @@ enum dr_code dr_archive_view_query(const struct dr_rows *rows, const struct dr_a
                                    struct dr_rows_query *out, struct dr_err *err)
 {
     json_t *filter = NULL;
-    *out = (struct dr_rows_query){.key = look->key, .key_count = look->key_count};
+    *out = (struct dr_rows_query){
+        .key = look->key, .key_count = look->key_count, .from = look->from, .upto = look->upto};
     if (look->table != NULL) {
         DR_TRY(dr_rows_find_table(rows, look->table, &out->table, err));
     }

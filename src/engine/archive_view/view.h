@@ -28,6 +28,7 @@ struct dr_archive_view {
     const char *const *key;
     size_t key_count;
     const char *after;           /* "next" of an earlier answer */
+    dr_wall_ms from, upto;       /* of the deletion */
     uint64_t limit;              /* of rows; 0 or too many: DR_LOOK_ROWS_MAX */
     bool wants_cells;            /* rows have "cells" instead of "row" */
     bool wants_text;             /* in a page, "row" is a string of JSON, which keeps every digit */
@@ -67,6 +68,7 @@ json_t *dr_archive_view_gaps(const struct dr_rows *rows);
  *   {"found": [ROW with the members of dr_archive_view_about, and with cells also "columns"],
  * "more": BOOL, "searched": ARCHIVES, "without_archive": OPERATIONS, "gaps": [{"operation", "code",
  *    "message"}]}
+ * With a queue, each ROW also has "returned" (returns.h).
  * An archive whose table has other columns gives the gap "not_searched". The newest operation comes
  * first. DR_NOT_FOUND if no archive has the table. */
 DR_MUST enum dr_code dr_archive_view_find(struct dr_queue *q, const struct dr_archive_view *look,

@@ -311,6 +311,7 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "items", items_json(q, op, details));
     dr_json_put(&j, "progress_percentage", percent_json(op));
     dr_json_put(&j, "steps", steps_json(op));
+    dr_json_put(&j, "source", op->source_op != 0 ? json_integer(op->source_op) : json_null());
     dr_json_put(&j, "parent", op->parent_id != 0 ? json_integer(op->parent_id) : json_null());
     const bool has_failed =
         op->has_children && dr_child_ids(q, op->id, children, &ignored) != DR_OK;
@@ -439,7 +440,7 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     char url[URL_BYTES];
     dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\nstore:     %s\n",
                 (long long)op->id, op->group, op->kind, op->target,
-                dr_url_redact(op->store_url, url, sizeof url));
+                dr_named_show(op->store_url, url, sizeof url));
     dr_selection_print(q, op, out);
     dr_str_addf(out, "status:    %s", dr_show_status(q, op));
     if (op->waiting[0] != '\0') {
@@ -480,13 +481,13 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     add_undo(q, op, out);
 }
 
-void dr_show_op_head(dr_wall_ms now, struct dr_str *out)
+void dr_show_op_head(struct dr_str *out)
 {
-    dr_str_addf(out, "%5s  %-20s %-17s %-24s %6s %11s%s\n", "OP", "STATUS", "KIND", "TARGET",
-                "DONE", "ITEMS", now != 0 ? "  AGE" : "");
+    dr_str_addf(out, "%5s  %-20s %-17s %-24s %6s %11s  %s\n", "OP", "STATUS", "KIND", "TARGET",
+                "DONE", "ITEMS", "STARTED");
 }
 
-void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now, struct dr_str *out)
+void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
     char percent[COUNT_BYTES];
     char text[COUNT_BYTES];
@@ -494,12 +495,7 @@ void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now,
     dr_str_addf(out, "%5lld  %-20s %-17s %-24s %6s %11s", (long long)op->id, dr_show_status(q, op),
                 op->kind, op->target, percent,
                 dr_show_has_count(op) ? dr_human_count(op->items_done, text, sizeof text) : "-");
-    if (now != 0) {
-        dr_str_addf(out, "  %s",
-                    dr_human_ms(now > op->created_at ? (uint64_t)(now - op->created_at) : 0, text,
-                                sizeof text));
-    }
-    dr_str_addc(out, '\n');
+    dr_str_addf(out, "  %s\n", dr_show_when(op->started_at, text, sizeof text));
 }
 
 json_t *dr_show_step_json(const struct dr_step *s)

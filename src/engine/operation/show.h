@@ -21,10 +21,8 @@ json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op);
 void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 /* A line for its parent, and one for each child. */
 void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
-/* With `now` 0 there is no age, so a line changes only when its operation does. */
-void dr_show_op_head(dr_wall_ms now, struct dr_str *out);
-void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now,
-                     struct dr_str *out);
+void dr_show_op_head(struct dr_str *out);
+void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 
 #define DR_SHOW_INTERRUPTED "interrupted"
 /* Whether it is unfinished and no process works on it, as after a kill or Ctrl-C. */

@@ -12,9 +12,8 @@ struct dr_op_ids {
     int64_t id[DR_WATCH_OPS];
 };
 
-/* Operations whose id, kind or target contains `text`: those under way, then those not yet begun,
- * then the ended ones, latest first. */
-DR_MUST enum dr_code dr_queue_search(struct dr_queue *q, const char *text, int64_t offset,
+/* The operations under way, then those not yet begun, then the ended ones, latest first. */
+DR_MUST enum dr_code dr_queue_latest(struct dr_queue *q, bool with_parts, int64_t offset,
                                      struct dr_op_ids *out, struct dr_err *err);
 /* By id from above `after`: operations that ended at `since` or later, are held or paused, or have
  * quarantined steps. */

@@ -106,6 +106,9 @@ def dropped_again(shop):
     shop.run(delete="c", deletes=[{"q": {"_id": 9}, "limit": 1}])
     same(shop.answer(0)["items"]["conflicts"], 5)
     same(shop.ids(), list(range(5, 20)))
+    found = shop.drover.json("archive", "find", "--key", "4", "--key", "5")["found"]
+    same([(hit["operation"], hit["returned"] and hit["returned"]["state"]) for hit in found],
+         [(2, None), (1, "failed"), (1, "back")])
     shop.erase("--drop-when-empty", "--again")
     same(shop.answer(0)["items"]["conflicts"], 20)
     same(shop.names(), [])

@@ -3,7 +3,7 @@
 import json
 import time
 
-from harness import BLOCKED, KILLED, REFUSED, same
+from harness import BLOCKED, KILLED, REFUSED, returns, same
 from search_site import BY_AGE, NEW, OLD, OPENSEARCH, case, make_documents
 
 TENANT = {"term": {"tenant": 1}}
@@ -40,6 +40,8 @@ def a_rollback_never_overwrites(site):
     site.roll_back(code=None)
     same((site.counts()["undone"], site.counts()["conflicts"]), (19, 1))
     same(site.documents()[site.name, "1", None], b'{"tenant": "7"}')
+    states = returns(site.json("archive", "find", "tenant=7"))
+    same((states["1"], sorted(states.values())), ("failed", ["back"] * 19 + ["failed"]))
 
 
 @case()

@@ -15,7 +15,7 @@ from qdrant_cases import KEY, NO_ACCESS, PLAIN, Site, case, main, make_points, r
 from qdrant_limits import OVERFLOW, Limits
 from qdrant_standin import LOSE_REPLY
 from secrecy import MARK, Vault
-from harness import BLOCKED, DROVER, INPUT, KILLED, NOT_FOUND, REFUSED, ask, run_command, serving, wait_for
+from harness import BLOCKED, DROVER, INPUT, KILLED, NOT_FOUND, REFUSED, ask, returns, run_command, serving, wait_for
 
 ACME = {"must": [{"key": "tenant", "match": {"value": "acme"}}]}
 
@@ -206,6 +206,8 @@ def a_rollback_overwrites_nothing(s):
     s.roll_back()
     assert s.points() == {**before, (None, 0): early, (None, 87): late}
     assert s.not_restored() == {(0, "key_taken"), (87, "key_taken")}
+    states = returns(s.json("archive", "find", "tenant=acme"))
+    assert (states.pop("0"), states.pop("87"), set(states.values())) == ("failed", "failed", {"back"})
 
 
 @case

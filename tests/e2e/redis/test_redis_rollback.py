@@ -17,7 +17,7 @@ from peak import run_within
 from redis_cases import REDIS, VALKEY, case, main
 from redis_site import pairs, wait_until
 from tcp_proxy import TcpProxy
-from harness import BLOCKED, KILLED
+from harness import BLOCKED, KILLED, returns
 
 TYPES = {"types": ["string", "list", "set", "hash", "zset", "stream"]}
 FAR_MS = 4000000000123
@@ -68,6 +68,8 @@ def a_repeat_leaves_the_keys_of_a_later_purge_alone(site):
     site.run("redis", "purge", "--url", other.url, "--match", key("?"), "--yes")
     server("DEL", key(3))
     assert site.rollback() == (10, 10, 0) and causes(site) == {"later_operation"} and server("DBSIZE") == 10
+    found = site.run("archive", "find", "--key", key(3), "--key", key(13))
+    assert returns(found) == {key(3): "back", key(13): "failed"}
     assert site.rollback("--undo-later") == (20, 0, 0)
 
 

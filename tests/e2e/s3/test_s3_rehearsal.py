@@ -18,8 +18,8 @@ from urllib.parse import parse_qsl, unquote
 from xml.etree import ElementTree
 
 import paths  # noqa: F401
-from harness import (BLOCKED, KILLED, REFUSED, STORE, SUPPORT, ask, run_command, run_drover, run_each, same,
-                     scratch_folder, serving, skip_suite_if)
+from harness import (BLOCKED, KILLED, REFUSED, STORE, SUPPORT, ask, returns, run_command, run_drover, run_each,
+                     same, scratch_folder, serving, skip_suite_if)
 from s3_client import exchange, minio_server, send
 
 MINIO = run_command([SUPPORT / "conda.sh", "bin", "minio"], code=None)
@@ -156,6 +156,8 @@ def an_ignored_condition_is_reported_and_overwrites_nothing(s):
     s.send("PUT", "a/1", b"newer")
     same(json.loads(s.drover("rollback", "1", "--yes").stdout)["items"]["conflicts"], 1)
     same(s.send("GET", "a/1")[1], b"newer")
+    same(returns(json.loads(s.drover("archive", "find", "--key", "a/1", "--key", "a/2").stdout)),
+         {"a/1": "failed", "a/2": "back"})
 
 
 @case

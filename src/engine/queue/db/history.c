@@ -33,6 +33,73 @@ enum dr_code dr_queue_details(struct dr_queue *q, int64_t op_id, uint32_t max, j
     return dr_q_each(&q->r, take_details, out, err, sql, "ii", op_id, (int64_t)max);
 }
 
+struct by_table {
+    const char *otherwise;
+    json_t *tables;
+};
+
+static void take_table(struct queue_statement *st, void *arg)
+{
+    const struct by_table *t = arg;
+    const char *name = dr_q_text(st, 0)[0] != '\0' ? dr_q_text(st, 0) : t->otherwise;
+    (void)json_object_set_new(t->tables, name,
+                              json_pack("{s:I, s:I}", "items", (json_int_t)dr_q_number(st, 1),
+                                        "put_back", (json_int_t)dr_q_number(st, 2)));
+}
+
+enum dr_code dr_queue_erased_by_table(struct dr_queue *q, int64_t op_id, const char *otherwise,
+                                      json_t *tables, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT CASE WHEN json_valid(query) THEN json_extract(query, '$.range.collection') END,"
+        " sum(done), sum(undone) FROM steps WHERE " QUEUE_STEPS_OF_1
+        " AND kind={kind_erase} AND done>0 GROUP BY 1";
+    return dr_q_each(&q->r, take_table, &(struct by_table){otherwise, tables}, err, sql, "i",
+                     op_id);
+}
+
+json_t *dr_queue_restores_of(const json_t *restores, int64_t op_id)
+{
+    char id[24];
+    (void)snprintf(id, sizeof id, "%lld", (long long)op_id);
+    return json_object_get(restores, id);
+}
+
+static void take_restore(struct queue_statement *st, void *restores)
+{
+    char id[24];
+    (void)snprintf(id, sizeof id, "%lld", (long long)dr_q_number(st, 0));
+    if (json_object_get(restores, id) == NULL) {
+        (void)json_object_set_new(restores, id, json_array());
+    }
+    (void)json_array_append_new(json_object_get(restores, id), json_integer(dr_q_number(st, 1)));
+}
+
+enum dr_code dr_queue_restores(struct dr_queue *q, json_t **out, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT source_op, id FROM operations WHERE source_op>0 AND started_at>0 ORDER BY id";
+    *out = json_object();
+    return dr_q_each(&q->r, take_restore, *out, err, sql, "");
+}
+
+static void take_sizes(struct queue_statement *st, void *out)
+{
+    *(json_t **)out =
+        json_pack("{s:I, s:I, s:o}", "count", (json_int_t)dr_q_number(st, 0), "bytes",
+                  (json_int_t)dr_q_number(st, 1), "first_expiry", dr_json_time(dr_q_number(st, 2)));
+}
+
+enum dr_code dr_queue_archive_sizes(struct dr_queue *q, json_t **out, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT count(DISTINCT o.id), sum(s.archive_bytes), min(nullif(o.archive_until, 0))"
+        " FROM operations o JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps"
+        " WHERE o.archive_days>0 AND o.archive_expired=0 AND s.archive_bytes>0";
+    *out = NULL;
+    return dr_q_each(&q->r, take_sizes, (void *)out, err, sql, "");
+}
+
 struct walk {
     const struct dr_kept_visitor *visitor;
     int64_t after, rows;

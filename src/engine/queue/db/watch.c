@@ -11,17 +11,18 @@ static void take_id(struct queue_statement *st, void *out)
     ids->id[ids->count++] = dr_q_number(st, 0);
 }
 
-enum dr_code dr_queue_search(struct dr_queue *q, const char *text, int64_t offset,
+enum dr_code dr_queue_latest(struct dr_queue *q, bool with_parts, int64_t offset,
                              struct dr_op_ids *out, struct dr_err *err)
 {
     static const char sql[] =
         "SELECT id FROM operations"
-        " WHERE ?1='' OR instr(lower('#' || id || ' ' || kind || ' ' || target), lower(?1))>0"
+        " WHERE ?1=1 OR parent_id=0"
         " ORDER BY CASE WHEN ended_at<>0 THEN 2 WHEN started_at=0 THEN 1 ELSE 0 END, ended_at "
         "DESC, id DESC"
         " LIMIT ?2 OFFSET ?3";
     out->count = 0;
-    return dr_q_each(&q->r, take_id, out, err, sql, "sii", text, (int64_t)DR_WATCH_OPS, offset);
+    return dr_q_each(&q->r, take_id, out, err, sql, "iii", (int64_t)with_parts,
+                     (int64_t)DR_WATCH_OPS, offset);
 }
 
 enum dr_code dr_queue_resting(struct dr_queue *q, dr_wall_ms since, int64_t after,

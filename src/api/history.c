@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /history, and the filter that the lists of operations take. Runs in the connection's thread.
+ */
+#include <string.h>
+
+#include "api/api_private.h"
+#include "base/words.h"
+#include "engine/queue/history.h"
+
+enum { TEXT_BYTES_MAX = 1023 };
+
+static const char *get_text(const void *texts, const char *name)
+{
+    return dr_json_get_text(texts, name);
+}
+
+enum dr_code dr_api_filter_read(const struct dr_call *c, struct dr_api_filter *out,
+                                struct dr_err *err)
+{
+    static const char *const names[] = {"since", "until", "store", "table", "status", "search"};
+    out->texts = json_object();
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        DR_AUTO(free) char *text = dr_strdup(dr_or_empty(dr_call_query(c, names[i])));
+        if (strlen(text) > TEXT_BYTES_MAX) {
+            return dr_fail(err, DR_INPUT, "query.%s: is longer than %d bytes", names[i],
+                           TEXT_BYTES_MAX);
+        }
+        (void)MHD_http_unescape(text);
+        if (text[0] != '\0') {
+            (void)json_object_set_new(out->texts, names[i], json_string_nocheck(text));
+        }
+    }
+    return dr_history_read_filter(get_text, out->texts, "query.", dr_wall_now(), &out->filter, err);
+}
+
+void dr_api_filter_fini(struct dr_api_filter *f)
+{
+    json_decref(f->texts);
+}
+
+enum dr_code dr_api_history(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_queue *q = c->api->serve->queue;
+    DR_AUTO(api_filter) struct dr_api_filter f = {0};
+    DR_AUTO(json) json_t *tables = NULL;
+    DR_AUTO(json) json_t *archives = NULL;
+    DR_TRY(dr_api_filter_read(c, &f, err));
+    c->error_source = DR_AT_DATA;
+    DR_TRY(dr_history_totals(q, &f.filter, &tables, err));
+    DR_TRY(dr_queue_archive_sizes(q, &archives, err));
+    c->reply = json_pack("{s:o, s:o, s:O, s:O}", "from", dr_json_time(f.filter.from), "upto",
+                         dr_json_time(f.filter.upto), "tables", tables, "archives", archives);
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+}
