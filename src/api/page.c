@@ -13,6 +13,7 @@
 #include <text/api/page/dom.js.h>
 #include <text/api/page/download.js.h>
 #include <text/api/page/erasures.js.h>
+#include <text/api/page/find.js.h>
 #include <text/api/page/format.js.h>
 #include <text/api/page/health.js.h>
 #include <text/api/page/icon.svg.h>
@@ -23,6 +24,7 @@
 #include <text/api/page/names.js.h>
 #include <text/api/page/operation.js.h>
 #include <text/api/page/outcome.js.h>
+#include <text/api/page/overview.js.h>
 #include <text/api/page/plan.js.h>
 #include <text/api/page/policies.js.h>
 #include <text/api/page/policy.js.h>
@@ -51,6 +53,7 @@ static const struct {
     {"/page/charts.js", SCRIPT, charts_js},
     {"/page/dom.js", SCRIPT, dom_js},
     {"/page/download.js", SCRIPT, download_js},
+    {"/page/find.js", SCRIPT, find_js},
     {"/page/format.js", SCRIPT, format_js},
     {"/page/daemons.js", SCRIPT, daemons_js},
     {"/page/health.js", SCRIPT, health_js},
@@ -60,6 +63,7 @@ static const struct {
     {"/page/names.js", SCRIPT, names_js},
     {"/page/operation.js", SCRIPT, operation_js},
     {"/page/outcome.js", SCRIPT, outcome_js},
+    {"/page/overview.js", SCRIPT, overview_js},
     {"/page/plan.js", SCRIPT, plan_js},
     {"/page/erasures.js", SCRIPT, erasures_js},
     {"/page/policies.js", SCRIPT, policies_js},

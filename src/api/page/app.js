@@ -6,16 +6,20 @@ import {collectionsView, tablesView} from './catalog.js';
 import {daemonsView} from './daemons.js';
 import {button, errorNote, field, form, h, render} from './dom.js';
 import {erasuresView} from './erasures.js';
+import {findView} from './find.js';
 import {title, who} from './format.js';
 import {healthView} from './health.js';
 import {jobView} from './job.js';
 import {listView} from './list.js';
 import {operationView} from './operation.js';
+import {overviewView} from './overview.js';
 import {policiesView} from './policies.js';
 import {policyView} from './policy.js';
 
 // A view takes {name, tab, query, signal} and gives its content. The signal aborts when the view is left.
 const VIEWS = new Map([
+  ['overview', overviewView],
+  ['archives', findView],
   ['policies', place => (place.name ? policyView : policiesView)(place)],
   ['erasures', erasuresView],
   ['operations', place => (place.name ? (place.tab === 'archive' ? archiveView : operationView) : listView)(place)],
@@ -25,16 +29,11 @@ const VIEWS = new Map([
   ['health', healthView],
   ['new', jobView],
 ]);
-const MENU = ['policies', 'erasures', 'operations', 'health', 'daemons', 'tables', 'collections'];
+const MENU = ['overview', 'operations', 'archives', 'policies', 'erasures', 'health', 'daemons', 'tables', 'collections'];
 const unused = new Set(['tables', 'collections']);
 
 const main = document.querySelector('main');
 let visit;
-
-async function firstView() {
-  const {file, policies} = await get('policies').catch(() => ({}));
-  return policies?.length > 0 || file?.error ? 'policies' : 'operations';
-}
 
 function showMenu(view) {
   const isShown = item => item === view || (item === 'daemons' ? session.shared : !unused.has(item));
@@ -53,8 +52,7 @@ async function navigate() {
   const {signal} = visit;
   const [path, query] = location.hash.split('?');
   const [, asked, name = '', tab] = path.split('/');
-  const view = VIEWS.has(asked) ? asked : query ? 'operations' : await firstView();
-  if (signal.aborted) return;
+  const view = VIEWS.has(asked) ? asked : query ? 'operations' : 'overview';
 
   document.querySelectorAll('dialog').forEach(dialog => dialog.close());
   document.title = `${title(view)} · drover`;

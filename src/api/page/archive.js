@@ -6,7 +6,7 @@ import {VERBATIM, button, card, field, form, h, render} from './dom.js';
 import {askForDownload} from './download.js';
 import {badge, count, counted, when} from './format.js';
 import {jobForm} from './job.js';
-import {erasureNotes, nameOf} from './names.js';
+import {erasureNotes, nameOf, operationLink} from './names.js';
 import {operationHeading} from './operation.js';
 import {isRestore} from './outcome.js';
 import {gapNotes, rowGrid} from './rows.js';
@@ -50,17 +50,25 @@ function restoreCard(id, selection) {
   });
 }
 
-function foundView({found, more, searched, gaps}) {
+const RETURNS = {back: ['done', 'Put back'], failed: ['failed', 'Not put back'], copied: ['plain', 'Copied elsewhere'], unknown: ['unknown', 'Perhaps put back']};
+
+function returnOf({returned}) {
+  if (!returned) return badge('plain', 'Not put back');
+  const {state, by, operation, reason} = returned;
+  return [badge(...RETURNS[state]), h('small', `${by} `, operationLink(operation), reason && `: ${reason}`)];
+}
+
+export function foundView({found, more, searched, gaps}) {
   const link = row => h('a', {href: `#/operations/${row.operation}/archive?${new URLSearchParams({table: row.table})}`,
     onclick() {
       handedOver = row;
       if (this.hash === location.hash) dispatchEvent(new Event('hashchange'));
     }}, `#${row.operation}`);
-  const lead = row => [link(row), row.status && badge(row.status), when(row.deleted_at ?? row.ended_at)];
+  const lead = row => [[link(row), h('small', h('bdi', row.table))], returnOf(row), when(row.deleted_at ?? row.ended_at)];
   // A table's columns may differ from one operation to the next.
   const groups = Map.groupBy(found, row => JSON.stringify([row.table, row.columns]));
-  const grid = rows => rowGrid({table: rows[0].table, key: [], columns: rows[0].columns.map(name => ({name}))},
-    rows, ['Operation', 'State', 'Archived'], lead);
+  const grid = rows => rowGrid({table: rows[0].table, key: [], columns: rows[0].columns},
+    rows, ['Operation', 'Since then', 'Archived'], lead);
   return [gapNotes(gaps), [...groups.values()].map(grid),
     h(found.length > 0 ? 'p.muted' : 'p.empty', {role: 'status'},
       `${more ? 'The first ' : ''}${count(found.length)} found. Archives searched: ${count(searched)}.`)];
@@ -156,7 +164,7 @@ function tablesCard(id, tables, chosen) {
 
 const notice = (state, ...text) => h('p.card.empty', {'data-state': state}, text);
 
-const roleNotice = () => (session.name === 'api:loopback'
+export const roleNotice = () => (session.name === 'api:loopback'
   ? notice('no-role', 'This daemon has no tokens, so it does not show rows. Start it with ', h('code', '--allow-rows'), '.')
   : notice('no-role', 'Reading rows needs a token with the role ', h('code', `${session.role}+rows`), '.'));
 

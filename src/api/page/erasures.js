@@ -15,7 +15,7 @@ function due({state, due_at: at, done_at: done, overdue}) {
   return h('div', when(at), done > at && h('small.warn', 'answered late'));
 }
 
-const needsPerson = ({state, status, overdue, tasks}) => overdue || tasks?.length > 0 || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
+export const needsPerson = ({state, status, overdue, tasks}) => overdue || tasks?.length > 0 || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
 
 async function showTask({operation, place, task, error}) {
   const identifiers = await post(`erasures/${operation}/tasks`, {}).then(({tasks}) => facts(

@@ -34,7 +34,7 @@ export function erasureNotes(redraw) {
   };
 }
 
-const isErasure = ({kind}) => kind === 'subject.erase';
+export const isErasure = ({kind}) => kind === 'subject.erase';
 
 /** `notes` is from erasureNotes. */
 export const nameOf = (op, notes) => (isErasure(op) && notes(op.id, op.status)) || op.target;

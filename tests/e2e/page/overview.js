@@ -17,7 +17,7 @@ write('data/drover.json', {stores: {shop: `sqlite:${top}/shop.db`}, tend: {enabl
 write('data/subject-map.json', {identities: ['email'], places: {users: {store: 'shop', table: 'users', find: {email: 'email'}}}});
 write('data/policies.yaml', {policies: {'old-sessions':
   {store: 'shop', table: 'sessions', older_than: {column: 'at', age: '90d'}, schedule: '15 3 29 2 *', timezone: 'Europe/Berlin'}}});
-fs.writeFileSync(`${top}/tokens`, ['read', 'admin'].map(role => `${role}:kim-${role}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
+fs.writeFileSync(`${top}/tokens`, ['read', 'admin'].map(role => `${role === 'admin' ? 'admin+rows' : role}:kim-${role}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
 const daemon = await startDaemon(0, '--tokens', `${top}/tokens`);
 const drover = (...words) => run(`${build}/drover`, '--data', `${top}/data`, ...words);
 const {page, problems, see, enter, checkLayout, travel} = await openTab(await startBrowser(), {timezoneId: 'Asia/Tokyo'});
@@ -131,9 +131,65 @@ await travel({
     }
   },
 
+  async 'the overview says what needs a person, what runs, what went and what comes next'() {
+    await page.goto(daemon.url);
+    await see('Overview', 'h1');
+    await Promise.all([page.locator(rowOf(ops.queued)).waitFor(), see(/\d+(\.\d)? k?B/, '.figures'), see('Health', 'nav')]);
+    assert.deepEqual([await idsUnder('attention'), await idsUnder('open')], [[ops.second, ops.blocked], [ops.slow, ops.queued]]);
+    await see('03:15 Europe/Berlin', '[data-key=next]');
+    const gone = 1000 - Number(sql('shop.db', 'SELECT count(*) FROM sessions'));
+    await see(`${gone} rows deleted`, '[data-key=gone] tr:has-text("main.sessions")');
+    await see(/^10$/, '[data-key=gone] tr:has-text("main.orders")');
+    await until(async () => /^\d+$/.test(await page.locator('.figures strong').first().innerText()));
+    await checkLayout('overview');
+    await page.getByRole('link', {name: 'main.users'}).click();
+    await see('2 rows deleted', '[data-key=totals]');
+    await page.locator(rowOf(ops.erasure)).waitFor();
+    assert.equal(await page.locator('.operation').count(), 2);
+  },
+
+  async 'the list is filtered by keyboard, finds notes, and folds the parts of an erasure'() {
+    async function shows(...ids) {
+      await until(async () => String(await page.locator('.operation').evaluateAll(rows => rows.map(row => row.dataset.key))) === String(ids));
+    }
+    await visit('operations');
+    await page.getByLabel('Search').focus();
+    await page.keyboard.type('ticket 4711\n');
+    await shows(ops.erasure);
+    assert.equal(await page.evaluate(() => document.activeElement.name), 'search');
+    await page.locator(`${rowOf(ops.erasure)} summary`).press('Enter');
+    await see('1 row deleted', `${rowOf(ops.erasure)} .folded`);
+    await checkLayout('filtered');
+    await page.getByRole('link', {name: 'Clear'}).press('Enter');
+    await see('where id <= 40', rowOf(ops.blocked));
+    await page.getByLabel('Status').selectOption('blocked');
+    await page.getByLabel('Store').fill('shop');
+    await enter('Since', 'yesterday');
+    await shows(ops.second, ops.blocked);
+    await enter('Table', 'carts');
+    await shows(ops.second);
+    await enter('Until', 'soon');
+    await see(/^Until must be an age/, '[role=alert]');
+  },
+
+  async 'one box searches all archives, and says which rows are back'() {
+    await visit('archives');
+    await until(() => page.evaluate(() => document.activeElement.name === 'match'));
+    await page.keyboard.type('id=35\n');
+    await see('Put back', `tr:has(a[href*="/${ops.blocked}/archive"])`);
+    await enter('Search all archives', 'id=7 user_id=7');
+    await see(/rollback #\d+: ./, `tr:has(a[href*="/${ops.second}/archive"]):has-text("Not put back")`);
+    await see('user_id', '.rows th');
+    assert.doesNotMatch(page.url(), /user_id/);
+    await checkLayout('find');
+    await enter('Search all archives', 'id');
+    await see('is not COLUMN=VALUE', '[role=alert]');
+    assert.equal(await page.locator('.rows').count(), 0);
+  },
+
   async 'no view shows internals, or a time without its zone'() {
     drover('legal-hold', 'add', 'case-17', '--url', 'shop', '--table', 'visits', '--where', 'id = 50', '--reason', 'Litigation');
-    const views = {policies: 'case-17', 'policies/old-sessions': 'Cutoff', erasures: NOTE, operations: NOTE, health: 'What to do',
+    const views = {overview: 'main.orders', policies: 'case-17', 'policies/old-sessions': 'Cutoff', erasures: NOTE, operations: NOTE, health: 'What to do',
       ...Object.fromEntries([1, ...Object.values(ops)].map(id => [`operations/${id}`, 'Last request']))};
     for (const [place, mark] of Object.entries(views)) {
       await visit(place);
@@ -169,7 +225,7 @@ await travel({
 
   // A daemon on a data folder takes up such an operation at once, so the event is changed on its way.
   async 'an interrupted operation is called that, and needs a person'() {
-    const reader = (await daemon.ask(`/events?search=%23${ops.queued}`)).body.pipeThrough(new TextDecoderStream()).getReader();
+    const reader = (await daemon.ask(`/events?folded=1&search=%23${ops.queued}`)).body.pipeThrough(new TextDecoderStream()).getReader();
     let event = '';
     while (!event.includes('\n\n')) event += (await reader.read()).value;
     await reader.cancel();
@@ -195,11 +251,11 @@ await travel({
     assert.equal(await page.getByLabel('Allow all').getAttribute('name'), 'whole-table');
   },
 
-  async 'the menu has no unused views, and is one line on a phone'() {
+  async 'the menu has no unused views, and at most two lines on a phone'() {
     await page.setViewportSize(SCREENS.phone);
     const menu = page.locator('header nav a');
-    assert.deepEqual(await menu.allInnerTexts(), ['Policies', 'Erasures', 'Operations', 'Health']);
-    assert.equal(new Set(await menu.evaluateAll(links => links.map(link => link.offsetTop))).size, 1);
+    assert.deepEqual(await menu.allInnerTexts(), ['Overview', 'Operations', 'Archives', 'Policies', 'Erasures', 'Health']);
+    assert.ok(new Set(await menu.evaluateAll(links => links.map(link => link.offsetTop))).size <= 2);
     assert.deepEqual(problems, []);
   },
 });

@@ -58,10 +58,11 @@ const submit = (people, key, role = 'operate') => fetch(`${daemon.url}/erasures`
 });
 
 await travel({
-  async 'the page opens on the policies, and an old link on the operations'() {
+  async 'the page opens on the overview, and an old link on the operations'() {
     await until(() => find(ODD));
     await page.goto(daemon.url);
     await enter('Token', tokenOf('admin'));
+    await see('Overview', 'h1');
     await see('90 days after "at"');
     await visit('?search=x');
     await see('Operations', 'h1');
