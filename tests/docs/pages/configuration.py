@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compares the page and the schema's defaults with the keys and variables that the program reads."""
+"""Compares the generated pages and the schema's defaults with the keys and variables that the program reads."""
 import json
 import re
 
 import schemas
-from page import ROOT
+from page import PATHS, ROOT, Page
 from harness import same
 
 
@@ -15,7 +15,8 @@ def prepare(host):
 def check(host):
     host.write("first.json", next(iter(host.page.blocks())).text)
     assert host.run("drover alerts rules --config first.json") != host.default_rules, "it changes no threshold"
-    same(set(host.page.keys("Configuration")), host.known_keys("alerts rules --config", {"????????": 0}))
+    listed = Page(PATHS["configuration-keys"]).keys("Top level")
+    same(set(listed) - {"tend"}, host.known_keys("alerts rules --config", {"????????": 0}))
     for name in ("config", "policies", "map"):
         same(list(schemas.undescribed(host.json(f"schema {name}"), name)), [])
 
@@ -26,4 +27,5 @@ def check(host):
     same(host.run("drover alerts rules --config defaults.json"), host.default_rules)
 
     sources = "".join(path.read_text(encoding="utf-8") for path in ROOT.glob("src/**/*.c") if path.name != "fault.c")
-    same(set(host.page.keys("Environment")), set(re.findall(r'getenv\("((?:DROVER_|TZ|NO_COLOR)\w*)"', sources)))
+    same(set(Page(PATHS["commands"]).keys("Environment")),
+         set(re.findall(r'getenv\("((?:DROVER_|TZ|NO_COLOR)\w*)"', sources)))

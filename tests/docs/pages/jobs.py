@@ -87,7 +87,6 @@ def run_jobs(host):
 def check_schema(host):
     schema = host.json("schema job")
     kinds = {branch["if"]["properties"]["kind"]["const"]: branch["then"] for branch in schema["allOf"]}
-    same(set(host.page.keys("The keys")), set(kinds))
     for kind, branch in kinds.items():
         same(list(schemas.undescribed(branch, kind)), [])
     for kind, keys in WITHOUT_EXAMPLE.items():

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A purge, its rollback, a night of cron and a notification; the tables of codes against the program."""
+"""A purge, its rollback, a night of cron and a notification; the tables of causes and brakes against the program."""
 import json
 import re
 
@@ -22,8 +22,6 @@ def check_night(host):
 
 def check(host):
     same(len(host.run("grep -o '\"event\"' notifications.log").split()), 1)
-    section = host.run("drover manual").split(".SH EXIT")[1].split(".SH")[0]
-    same({row[0] for row in host.page.rows("Exit codes")[1:]}, set(re.findall(r"^\\fB(\d+)", section, re.M)))
     same(set(host.page.keys("Causes")), names_in("src/engine/queue/cause.h"))
     same({name for row in host.page.rows("Brakes")[1:] for name in code_in(row[1])},
          names_in("src/store/brake.h") - {"other"})

@@ -13,7 +13,7 @@ import tempfile
 import paths
 import jsonschema
 import yaml
-from page import PATHS, Page
+from page import PATHS, ROOT, Page
 from pages.jobs import REFUSED, WITHOUT_EXAMPLE
 from harness import INPUT, attempt, choose, finish, run_drover
 
@@ -132,7 +132,7 @@ def typical_mistakes_fail_both_and_drover_names_line_and_key():
 
 
 def the_schema_and_each_kind_know_the_same_keys():
-    added = set(Page(PATHS["jobs"]).keys("Keys that drover adds"))
+    added = set(Page(ROOT / "src/engine/schema/README.md").keys("Keys that drover adds"))
     jobs = {kind: {"kind": kind, **keys} for kind, keys in WITHOUT_EXAMPLE.items()}
     jobs |= {values["kind"]: values for place, schema, values in examples() if place.startswith("jobs:")}
     assert set(jobs) == set(SCHEMAS["job"]["properties"]["kind"]["enum"])
