@@ -20,7 +20,7 @@ enum { FORM_WORDS_MAX = 32 };
 
 /* clang-format off */
 #define OPT_UNDO_SPEED \
-    {"rate", "N", "restore at most N items per second (default: no limit)", DR_OPT_U64, \
+    {"rate", "N", "put back at most N items per second (default: no limit)", DR_OPT_U64, \
      .key = "tuning.rate"}, \
     {"throttled", NULL, "keep the operation's rate, sleep ratio and quiet hours while rolling back", \
      DR_OPT_FLAG, .key = "tuning.throttle_rollback"}
@@ -215,7 +215,8 @@ static const struct dr_option cleanup_options[] = {
     {"state", NULL, "audit and history of removed operations, older than 30d", .type = DR_OPT_FLAG,
      .shown_as = "history"},
     {"archives", NULL, "expired archives", .type = DR_OPT_FLAG},
-    {"all", NULL, "all five", .type = DR_OPT_FLAG},
+    {"all", NULL, "leftovers, failed and ended operations, history and archives",
+     .type = DR_OPT_FLAG},
     {"same-database", "OP", "the database at this operation's address replaces its own",
      .type = DR_OPT_U64},
     {0},
@@ -308,8 +309,8 @@ static const char has_hash_key[] = "its file has a secret key, which does not tr
 
 static const struct dr_command start_commands[] = {
     {"plan", "JOB", 1, 1, "show what a job would do",
-     "Reads the database, chooses a strategy for every collection and prints steps, estimates and "
-     "the undo. Changes nothing unless --save is given. JOB is a JSON file, or - for standard "
+     "Reads the database, and prints how many items would go and whether they could come back. "
+     "Changes nothing unless --save is given. JOB is a JSON or YAML file, or - for standard "
      "input.",
      plan_options, .action = dr_cli_plan, .owns_briefly = true,
      .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
@@ -319,16 +320,18 @@ static const struct dr_command start_commands[] = {
      "current batch and saves the position. While the operation is paused, the command waits. If a "
      "daemon owns the data folder, the daemon does the work and this command follows it.",
      run_options, .action = dr_cli_run, .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
-    {"submit", "JOB", 1, 1, "queue a job and return",
-     "A daemon or drover work runs queued operations by priority and age. drover run OP runs only "
+    {"submit", "JOB", 1, 1, "store a job as an operation, for a daemon to run",
+     "A daemon or drover work runs submitted operations by priority and age. drover run OP runs "
+     "only "
      "this one.",
      submit_options, .action = dr_cli_submit,
      .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
-    {"work", "", 0, 0, "run all queued operations",
+    {"work", "", 0, 0, "run all submitted operations",
      "Works until nothing is left to do or, with --forever, until it is interrupted.", work_options,
      .action = dr_cli_work, .reach.why_local = "it does the work in this process"},
     {"serve", "", 0, 0, "run as a daemon with an HTTP API and a web page",
-     "Runs all queued operations and serves the HTTP API (docs/reference/http-api.md). SIGTERM or "
+     "Runs submitted operations and policies, and serves the HTTP API "
+     "(docs/reference/http-api.md). SIGTERM or "
      "Ctrl-C ends it after the current batch. SIGHUP reloads the configuration and the tokens. "
      "Each line of the tokens file is ROLE:TOKEN or "
      "ROLE:NAME:TOKEN, with the role read, operate or admin. Only a role with +rows, such as "
@@ -388,8 +391,8 @@ static const struct dr_command other_commands[] = {
      "Describes the running steps, limits, pauses, retries and quarantined steps, and says how "
      "long a rollback remains possible.",
      no_options, .action = dr_cli_explain, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
-    {"report", "OP", 1, 1, "show the results by collection and node",
-     "Shows chunks, items, errors, the duration, the archive and the plan's warnings. --json "
+    {"report", "OP", 1, 1, "show the results by table and node",
+     "Shows steps, items, errors, the duration, the archive and the plan's warnings. --json "
      "prints what run --report writes.",
      no_options, .action = dr_cli_report, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"pause", "OP", 1, 1, "pause after the current batch",
@@ -401,10 +404,10 @@ static const struct dr_command other_commands[] = {
      reason_options, .action = dr_cli_resume, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"stop", "OP", 1, 1, "stop an operation; with --rollback, also roll it back",
      "Finishes the current batch and cancels the remaining steps. What was deleted stays deleted, "
-     "and drover run OP can still continue. --rollback restores everything, like rollback.",
+     "and drover run OP can still continue. --rollback also puts everything back.",
      stop_options, .action = dr_cli_stop_op, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollback", "OP", 1, 1, "put everything back",
-     "Stops the operation, restores every item from the archive and reads it back. An item whose "
+     "Stops the operation, puts every item back from the archive, and checks it. An item whose "
      "key is taken is a conflict, and is left alone. Items that today's store does not take "
      "unchanged (misfits) and damaged items are listed, and the exit code is 9. Run it again at "
      "any time to put back what is missing then. A COLUMN may be written as TABLE.COLUMN. If "
@@ -416,8 +419,9 @@ static const struct dr_command other_commands[] = {
      .action = dr_cli_rollbacks, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"state migrate", "", 0, 0, "move a data folder into shared state",
      "Copies the operations, their history, the audit log and the certificates to --state, and the "
-     "archives to --archive. Passwords stay behind. Afterwards the folder's queue is closed, so "
-     "nothing runs twice. It can be interrupted and repeated (docs/operating/daemons.md).",
+     "archives to --archive. Passwords stay behind. Afterwards the data folder takes no more "
+     "operations, so nothing runs twice. It can be interrupted and repeated "
+     "(docs/operating/daemons.md).",
      migrate_options, .action = dr_cli_state_migrate,
      .reach.why_local = "it reads a data folder on this machine"},
     {"policy check", "[FILE]", 0, 1, "find the mistakes in a policy file",
@@ -462,7 +466,7 @@ static const struct dr_command other_commands[] = {
      "operations that it owns (docs/operating/daemons.md).",
      no_options, .action = dr_cli_daemons, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"health", "", 0, 0, "find problems and suggest remedies",
-     "Checks the queue, the workers and the nodes of sharded tables "
+     "Checks operations, archives, policies, legal holds, erasures and sharded tables "
      "(docs/operating/troubleshooting.md). Exits with "
      "13 if there is an issue.",
      health_options, .action = dr_cli_health, .owns_briefly = true,
@@ -486,7 +490,8 @@ static const struct dr_command other_commands[] = {
      "Shows each step's last error. Other steps of the same stage continue; later stages wait.",
      no_options, .action = dr_cli_quarantine_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"quarantine retry", "OP [STEP]", 1, 2, "retry quarantined steps",
-     "Queues one step again, or all of the operation's. Continue with drover run OP or drover "
+     "Takes one step out of quarantine, or all of the operation's. Continue with drover run OP or "
+     "drover "
      "rollback OP.",
      retry_options, .action = dr_cli_quarantine_retry, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"cleanup", "", 0, 0, "remove leftovers and old operations",
@@ -624,10 +629,10 @@ static const struct dr_command other_commands[] = {
      "deletes or masks them, their parents stay, and archives that may contain them do not expire.",
      .action = dr_cli_legal_add, .reach = {DR_WAY_SENT, DR_ROLE_HOLDS, .is_heavy = true}},
     {"legal-hold list", "", 0, 0, "list the legal holds",
-     "ITEMS is the count at the time when the hold was added.", dr_cli_legal_list_options,
+     "ITEMS is the count at the time when the legal hold was added.", dr_cli_legal_list_options,
      .action = dr_cli_legal_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"legal-hold release", "NAME", 1, 1, "end a legal hold",
-     "The hold stays on record. What no other hold selects can be deleted again.",
+     "The legal hold stays on record. What no other one selects can be deleted again.",
      dr_cli_legal_release_options, .action = dr_cli_legal_release,
      .reach = {DR_WAY_SENT, DR_ROLE_HOLDS}},
     {"stores", "", 0, 0, "list the databases that the configuration names",

@@ -9,13 +9,13 @@
 #include "engine/queue/queue.h"
 
 #define DR_EXIT_MAP(X)                                                                             \
-    X(DONE, 0, "done, or nothing was due")                                                         \
+    X(DONE, 0, "done, nothing was due, or the --run-time is over")                                 \
     X(FAILED, 1, "failed unexpectedly")                                                            \
     X(USAGE, 2, "the command line is wrong")                                                       \
     X(REFUSED, 3, "refused by a guard")                                                            \
     X(INPUT, 4, "the job or a file is wrong")                                                      \
-    X(STORE, 5, "the store cannot be reached")                                                     \
-    X(BUSY, 6, "the data folder is in use by another drover")                                      \
+    X(STORE, 5, "the store cannot be reached, or denies access")                                   \
+    X(BUSY, 6, "another drover is using the table or the data folder")                             \
     X(DAMAGED, 7, "data folder or archive damaged, or of a newer version")                         \
     X(EARLY, 8, "ended early: stopped on request, or paused at a limit")                           \
     X(BLOCKED, 9, "blocked: steps are in quarantine, or misfits or damage did not come back")      \

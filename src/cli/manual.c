@@ -189,11 +189,11 @@ void dr_help_manual(struct dr_str *out)
                 DROVER_VERSION);
     add_roff_examples(NULL, out);
     dr_str_add(out, ".SH DESCRIPTION\n");
-    add_roff("drover plans a deletion, queues every step durably together with its undo, and works "
-             "through it in small batches. What is deleted is archived first. An operation can be "
+    add_roff("drover plans a job, stores it as an operation, and works through it in small "
+             "batches. What is deleted is archived first. An operation can be "
              "paused, resumed, stopped, explained and rolled back at any moment, also after a "
-             "crash. One process at a time owns a data folder and does the work; others can "
-             "submit, watch and steer. JOB is a JSON file or - for standard input, OP the number "
+             "crash. Operations and archives are kept in the data folder. JOB is a JSON or YAML "
+             "file or - for standard input, OP the number "
              "of an operation. Data goes to standard output and messages to standard error.\n",
              out);
     (void)add_roff_commands(NULL, out);

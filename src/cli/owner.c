@@ -82,7 +82,7 @@ static enum dr_code enter(struct dr_cli *c, enum ownership_mode ownership_mode, 
         c->owner.holder,
         c->owner.is_daemon
             ? "give it jobs with drover submit or --server URL, or end it first"
-            : "wait for it, queue the job with drover submit, or use another --data DIR");
+            : "wait for it, store the job with drover submit, or use another --data DIR");
 }
 
 enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err)
@@ -148,7 +148,7 @@ enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_plan *plan
     rc = dr_admit_plan(c->queue, plan, op_id_out, err);
     if (rc == DR_BUSY && dr_queue_shares_folder(c->queue)) {
         const struct dr_err why = *err;
-        return dr_fail(err, rc, "%s; wait for it, or queue the job with drover submit", why.msg);
+        return dr_fail(err, rc, "%s; wait for it, or store the job with drover submit", why.msg);
     }
     return rc;
 }

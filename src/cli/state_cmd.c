@@ -55,7 +55,7 @@ static enum dr_code confirm_and_migrate(struct dr_cli *c, struct dr_migration *m
         char what[DR_REASON_BYTES];
         (void)snprintf(
             what, sizeof what,
-            "This moves the operations of %s to %s, and closes the folder's queue for good.",
+            "This moves the operations of %s to %s, and the folder then takes no more operations.",
             c->data_dir, dr_queue_location(c->queue));
         DR_TRY(dr_cli_confirm(c, what, "migrate", err));
     }

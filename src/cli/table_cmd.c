@@ -34,7 +34,7 @@ static void print_table(const json_t *t)
                  dr_json_get_string(t, "engine"), dr_json_get_length(t, "shards"),
                  dr_json_get_integer(t, "rf"), dr_json_get_integer(t, "version"));
     if (dr_json_get_string(t, "operation")[0] != '\0') {
-        (void)printf("held by a %s (%s)\n", dr_json_get_string(t, "what"),
+        (void)printf("locked by a %s (%s)\n", dr_json_get_string(t, "what"),
                      dr_json_get_string(t, "operation"));
     }
     json_array_foreach(json_object_get(t, "nodes"), i, one)

@@ -417,6 +417,6 @@ const struct dr_command dr_cli_tokenserver_command = {
             "see in the process list.",
     .options = purge_options,
     .action = purge_records,
-    .reach.why_local = "it works on the token server's database, without drover's queue",
+    .reach.why_local = "it works on the token server's database, without drover's state",
     .logs_warnings = true,
 };

@@ -30,8 +30,9 @@ bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_byt
     char until[DR_ZONE_TIME_BYTES];
     dr_zone_here(&zone);
     (void)dr_zone_time_text(&zone, dr_wall_now() + (int64_t)n * DR_SECOND_MS, until, sizeof until);
-    (void)snprintf(buf, buf_bytes, "--hold %u: held for %u second%s, until %s; for days write %ud",
-                   n, n, plural, until, n);
+    (void)snprintf(buf, buf_bytes,
+                   "--hold %u: the grace period is %u second%s, until %s; for days write %ud", n, n,
+                   plural, until, n);
     return true;
 }
 

@@ -81,7 +81,7 @@ static const struct check {
     {"rollback_failures", "rollback_failures", "RollbackFailures", "rollbacks are blocked",
      .key = "target"},
     {"incomplete_rollbacks", "incomplete_rollbacks", "IncompleteRollbacks",
-     "rollbacks did not restore everything", .key = "target"},
+     "rollbacks did not put everything back", .key = "target"},
     {"owner_missing", "owner_missing", "OwnerMissing", "operations have no process to run them",
      LIMIT(ownerless), .key = "target"},
     {"dead_workers", "dead_workers", "DeadWorkers", "workers or daemons have died and left work",

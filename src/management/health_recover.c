@@ -112,7 +112,7 @@ static enum dr_code heal_op(struct recovery *v, int64_t op_id, struct dr_err *er
 
 static enum dr_code heal_ops(struct recovery *v, const struct dr_finding *f, struct dr_err *err)
 {
-    DR_TRY(act(v, "quarantined steps with temporary errors were queued again", err));
+    DR_TRY(act(v, "quarantined steps with temporary errors will be tried again", err));
     DR_JSON_EACH (one, f->details) {
         DR_TRY(heal_op(v, dr_json_get_integer(one, "operation"), err));
     }

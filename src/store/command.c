@@ -232,6 +232,7 @@ enum dr_code dr_store_wait_until(dr_wall_ms until, dr_wall_ms now, struct dr_err
     char date[DATE_BYTES];
     return now >= until
                ? DR_OK
-               : dr_fail(err, DR_BRAKED, "held until %s; drover rollback puts the table back",
+               : dr_fail(err, DR_BRAKED,
+                         "the grace period lasts until %s; drover rollback puts the table back",
                          dr_wall_text(until, date, sizeof date));
 }

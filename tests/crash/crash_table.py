@@ -92,7 +92,7 @@ class Trial:
     def forward_to_hold(self):
         """For a rollback that is disturbed: everything up to the hold, in peace."""
         run = self.drover.start(*self.args())
-        self.case.until(lambda: "held until" in self.drover.run("explain", self.op)[1], 40)
+        self.case.until(lambda: "grace period" in self.drover.run("explain", self.op)[1], 40)
         self.drover.must("pause", self.op)
         run.terminate()  # a paused run waits, and would do the rollback itself
         self.drover.finish(run)

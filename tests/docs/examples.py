@@ -49,7 +49,7 @@ def run_until_hold(host, script):
     def is_holding():
         number = re.search(r"operation (\d+) is stored", shell.output()) or re.match(r"drover run (\d+)", script)
         steps = host.json(f"steps {number[1]} --status waiting") if number else []
-        return any("held until" in step["last_error"] for step in steps)
+        return any("grace period" in step["last_error"] for step in steps)
     shell = Shell(script)
     shell.run_until("the hold", is_holding)
     return shell.stop(signal.SIGINT, 130)

@@ -51,7 +51,8 @@ static enum dr_code open_side(struct side *to, void *impl, const struct sqlite_s
     DR_TRY(sqlite_shard_begin_write(impl, id, true, s, from->sql.err));
     DR_TRY(sqlite_shard_find_table(s));
     if (!s->has_table) {
-        return dr_sql_fail(x, DR_REFUSED, "%s: \"%s\" is held out of use", s->node->path, id->name);
+        return dr_sql_fail(x, DR_REFUSED, "%s: \"%s\" is out of use for its grace period",
+                           s->node->path, id->name);
     }
     /* A copy could overwrite newer rows, so it never goes to a shard that takes writes. */
     if (is_copy && strcmp(s->in_use.operation, id->operation) != 0 && !s->is_fenced) {

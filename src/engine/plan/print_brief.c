@@ -136,7 +136,7 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
     }
     if (r->irreversible) {
         dr_str_add(out, dr_json_get_integer(r->json, "hold_until") > r->planned_at
-                            ? "undo: possible with drover rollback until the hold ends; "
+                            ? "undo: possible with drover rollback until the grace period ends; "
                               "then the job is IRREVERSIBLE\n"
                             : "undo: NONE, because the job is IRREVERSIBLE\n");
         return;

@@ -309,7 +309,7 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
     }
     if (p->sum.conflicts > 0 && !dr_uid_is_private(p->rollback->op.uid)) {
         const char *note = "a dry run tries each statement alone, so it also lists as conflicts "
-                           "the rows that a later one changed; the rollback restores those";
+                           "the rows that a later one changed; the rollback puts those back";
         dr_json_push(&p->undo.restore.differences,
                      json_pack("{ss ss ss sn sn sn sb}", "kind", "parts", "warning", note, "table",
                                "", "column", "from", "to", "settled", 1));

@@ -9,6 +9,7 @@ config:
       description: databases by name
       additionalProperties:
         type: [string, object]
+        description: a URL, or an object with these keys
         additionalProperties: false
         properties:
           url: {<<: *text, description: the store's URL}
@@ -22,9 +23,9 @@ config:
       <<: *closed
       description: the source of the password for the URL in state
       properties: {password_env: *password_env, password_file: *password_file, password_command: *password_command}
-    subject_map: {<<: *text, description: the map for erasing a person (default subject-map.yaml in the data folder)}
+    subject_map: {<<: *text, description: the subject map (default subject-map.yaml in the data folder)}
     policies: {<<: *text, description: the policy file (default policies.yaml in the data folder)}
-    protect: {<<: *texts, description: patterns of names that no job may erase}
+    protect: {<<: *texts, description: patterns of names that no job may delete from}
     defaults: *tuning
     threads: {<<: *whole, minimum: 1, maximum: 256, description: concurrent steps in this process (default 4)}
     log_level: {<<: *text, enum: [error, warn, info, debug], description: by default info for a daemon and otherwise warn}
@@ -43,7 +44,7 @@ config:
       description: where to send notifications
       properties: &hooks
         webhook: {<<: *text, description: receives the JSON in a POST request}
-        headers: &headers {<<: *object, description: 'of a webhook; each is a text, or has env or file and perhaps a prefix'}
+        headers: &headers {<<: *object, description: "the webhook's headers; each is a text, or an object with env or file and an optional prefix"}
         command: {<<: *text, description: receives the JSON on standard input; it is split at spaces and run without a shell}
     outside:
       <<: *object
@@ -55,21 +56,21 @@ config:
           command: {<<: *texts, description: a program and its arguments; it receives the identifiers on standard input}
           task: {<<: *text, description: what a person has to do}
           headers: *headers
-          timeout: {<<: *span, description: of one call (default 30s)}
+          timeout: {<<: *span, description: the time limit of one call (default 30s)}
     alerts:
       <<: *closed
       description: thresholds; 0 turns an alert off
       properties:
         <<: *hooks
-        rollback_failure_rate: {<<: *number, maximum: 1, description: a larger share of a day's rollbacks failed (default 0.05)}
-        stuck: {<<: *span, description: an operation has made no progress for longer (default 30m)}
-        orphans: {<<: *count, description: more resources are left over (default 50)}
-        queue_depth: {<<: *count, description: more steps are waiting (default 1000)}
-        failed_last_hour: {<<: *count, description: more operations failed in the last hour (default 10)}
-        dead_nodes: {<<: *count, description: this many nodes of sharded tables do not answer (default 1)}
-        lost_copies: {<<: *count, description: this many shards lack a copy (default 1)}
-        lost_archives: {<<: *count, description: this many archives are damaged or missing (default 1)}
-        policies: {<<: *count, description: this many policies have the same trouble (default 1)}
+        rollback_failure_rate: {<<: *number, maximum: 1, description: alert if a larger share of a day's rollbacks failed (default 0.05)}
+        stuck: {<<: *span, description: alert if an operation has made no progress for longer (default 30m)}
+        orphans: {<<: *count, description: alert if more resources are left over (default 50)}
+        queue_depth: {<<: *count, description: alert if more steps are waiting (default 1000)}
+        failed_last_hour: {<<: *count, description: alert if more operations failed in the last hour (default 10)}
+        dead_nodes: {<<: *count, description: alert if this many nodes of sharded tables do not answer (default 1)}
+        lost_copies: {<<: *count, description: alert if this many shards lack a copy (default 1)}
+        lost_archives: {<<: *count, description: alert if this many archives are damaged or missing (default 1)}
+        policies: {<<: *count, description: alert if this many policies have the same trouble (default 1)}
         repeat: {<<: *span, description: how often to repeat an alert that keeps firing (default 1h)}
     maintenance: &maintenance
       <<: *closed
@@ -105,19 +106,19 @@ policy:
     timezone: {<<: *text, description: the zone of the schedule}
     description: {<<: *text, description: what is kept and why}
     enabled: {<<: *flag, description: whether the policy runs (default true)}
-    approve_factor: {<<: *number, description: a run this many times larger than usual waits for approval}
-    approve_above: {<<: *count, description: smaller runs never wait because of their size}
-    alert_after: {<<: *span, description: alert after this long without success}
-    overdue_after: {<<: *span, description: alert when an item is overdue for this long}
-    plan_time: {<<: *span, description: the longest time that planning may take}
+    approve_factor: {<<: *number, description: a run this many times larger than usual waits for approval; 0 turns that off (default 5)}
+    approve_above: {<<: *count, description: smaller runs never wait because of their size (default 1000)}
+    alert_after: {<<: *span, description: alert after this long without success; by default it follows the schedule}
+    overdue_after: {<<: *span, description: alert when an item is overdue for this long; by default it follows the schedule}
+    plan_time: {<<: *span, description: the longest time that planning may take (default 1h)}
 
 policies:
   <<: *closed
   title: drover's retention policies
   required: [policies]
   properties:
-    defaults: &policy {$ref: '#/definitions/policy'}
-    policies: {type: [object, 'null'], description: policies by name, additionalProperties: *policy}
+    defaults: {$ref: '#/definitions/policy', description: keys that apply to every policy that does not set them}
+    policies: {type: [object, 'null'], description: policies by name, additionalProperties: {$ref: '#/definitions/policy'}}
 
 lookup: &lookup
   additionalProperties:
@@ -132,23 +133,23 @@ lookup: &lookup
 place:
   <<: *closed
   properties:
-    outside: {<<: *text, description: instead of a store the name of a party in the configuration}
+    outside: {<<: *text, description: 'a party in the configuration, instead of a store'}
     send: {<<: *object, description: what that party gets; each value is an identity or PLACE.FIELD, additionalProperties: *text}
     early: {<<: *flag, description: tell that party without waiting for the undo period}
     store: {<<: *text, description: a URL or the name of a store}
     database: {<<: *text, description: the database or schema}
-    table: {<<: *text, description: by default the name of the place}
-    collection: {<<: *text, description: by default the name of the place}
+    table: {<<: *text, description: the table; by default the name of the place}
+    collection: {<<: *text, description: the collection; by default the name of the place}
     index: {<<: *text, description: 'the same as collection; also an alias, a pattern or a data stream'}
     find:
       <<: *lookup
       type: [object, array]
-      description: fields that must all match or a list of such alternatives
+      description: columns or fields that must all match, or a list of such alternatives
       items: {<<: [*object, *lookup]}
     when: {<<: *object, description: values that an item must have as well}
-    keys: {<<: *name_or_names, description: 'such as "user:{users.id}"'}
-    patterns: {<<: *name_or_names, description: 'such as "session:{users.id}:*"'}
-    prefixes: {<<: *name_or_names, description: 'such as "users/{users.id}/"'}
+    keys: {<<: *name_or_names, description: 'Redis keys or objects, such as "user:{users.id}"'}
+    patterns: {<<: *name_or_names, description: 'patterns of Redis keys, such as "session:{users.id}:*"'}
+    prefixes: {<<: *name_or_names, description: 'folders in a bucket, such as "users/{users.id}/"'}
     action: &action {<<: *text, enum: [delete, mask, keep], description: what happens to the items}
     mask: *mask
     reason: {<<: *text, description: why the items stay; the certificate quotes it}
@@ -157,7 +158,7 @@ place:
     owners: {<<: *name_or_names, description: columns whose reference makes a row the person's}
     mentions: {<<: *name_or_names, description: columns that only name the person in somebody else's row}
     shared: {<<: *text, enum: [erase, keep], description: what happens to items that also belong to others}
-    review: {<<: *text, description: an open question; `subject check` fails and with version 2 the place does nothing}
+    review: {<<: *text, description: 'an open question; `subject check` fails, and with version 2 the place is skipped'}
     not_exported: {<<: *name_or_names, description: columns or fields that the access report leaves out}
     relations:
       type: array
@@ -166,7 +167,7 @@ place:
         <<: *closed
         required: [column, of]
         properties:
-          table: {<<: *text, description: by default the table of the place}
+          table: {<<: *text, description: the child table; by default the table of the place}
           column: {<<: *name_or_names, description: the child's columns}
           of: {<<: *text, description: the parent table}
           references: {<<: *name_or_names, description: the parent's columns}
@@ -188,8 +189,8 @@ map: &map
   title: drover's map of where a person is
   required: [identities, places]
   properties:
-    version: {type: integer, minimum: 1, maximum: 2, description: with 2 a place that has a review does nothing}
-    identities: {<<: *texts, description: what a request names a person by}
+    version: {type: integer, minimum: 1, maximum: 2, description: 'with 2, a place is skipped while it has a `review`'}
+    identities: {<<: *texts, description: 'what a request can name a person by, such as email'}
     stores: {<<: *object, description: URLs by name, additionalProperties: *text}
     places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {anyOf: [{required: [store]}, {required: [outside, send]}]}]}}
     fail_on:
@@ -198,5 +199,5 @@ map: &map
       items: {<<: *text, enum: [unmapped, missing, review, unsearched, polymorphic, key_value, json, unreviewed, changed, all]}
     not_personal:
       <<: *object
-      description: for each store the tables that `subject check` accepts; each with a reason
+      description: for each store, the tables that `subject check` accepts, each with a reason
       additionalProperties: {<<: *object, additionalProperties: {<<: *text, minLength: 1}}

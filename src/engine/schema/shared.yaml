@@ -26,7 +26,7 @@ option_types: {flag: *flag, text: *text, object: *object, query: {type: [object,
 
 tuning: &tuning
   <<: *closed
-  description: speed and working hours
+  description: speed and quiet hours
   properties:
     rate: {<<: *count, description: items per second; 0 is no limit (default 0)}
     max_delay_ms: {<<: *span, description: how much longer the application's slow requests may take; about 1 ms if it is 0 or left out}
@@ -36,7 +36,7 @@ tuning: &tuning
     batch_items_max: {<<: *count, description: items in the largest batch (default 10000)}
     batch_bytes_max: {<<: *size, description: bytes in the largest batch (default 8388608)}
     sleep_ratio: {<<: *number, description: sleep this multiple of a batch's duration after it (default 0)}
-    per_node: {<<: *count, description: concurrent steps on one node; an index gets 2 (default 1)}
+    per_node: {<<: *count, description: concurrent steps on one node; 2 for OpenSearch and Elasticsearch (default 1)}
     lanes: {<<: *count, description: concurrent steps on all nodes; 0 is no limit (default 0)}
     priority: {<<: *whole, minimum: -100, maximum: 100, description: a higher priority goes first (default 0)}
     max_items: {<<: *count, description: pause at this count; 0 is no limit (default 0)}
@@ -68,7 +68,7 @@ ages: &ages
     properties:
       column: {<<: *text, description: the column with the time}
       field: {<<: *text, description: the same as column}
-      age: {<<: *age, description: 'such as 12h, 30d, 6mo or 7y'}
+      age: {<<: *age, description: 'the age, such as 12h, 30d, 6mo or 7y'}
       type: *time_type
       timezone: {<<: *text, description: the zone of a column that has none}
       tenant: {<<: *text, description: the column that chooses one of the ages}
@@ -89,10 +89,11 @@ mask: &mask
   description: what replaces the value of each column or field
   additionalProperties:
     type: [string, object, 'null']
+    description: the mask of this column or field
     pattern: '^(null|random|hash|now)$'
     additionalProperties: false
     properties:
-      text: {<<: *text, description: this text}
+      text: {<<: *text, description: a fixed text}
       template: {<<: *text, description: 'a text with values of the same item, such as "deleted-{id}"'}
       random: &token
         type: [string, object, 'null']

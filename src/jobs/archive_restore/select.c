@@ -52,7 +52,7 @@ static enum dr_code open_rows(struct dr_queue *q, const struct dr_op *source, st
     if (v.is_queue_behind) {
         return dr_fail(err, DR_CONFLICT,
                        "operation %" PRId64
-                       " has run further than the queue knows; roll it back, or "
+                       " has run further than the state records; roll it back, or "
                        "import its archive into another data folder and restore from there",
                        source->id);
     }
@@ -221,7 +221,7 @@ static enum dr_code choose_items(struct restore_selection *s, struct dr_set *own
         }
         if (at == c->step_count || c->step[at] != p->step_id) {
             return dr_fail(err, DR_CONFLICT,
-                           "the queue does not know all that operation %" PRId64 " has deleted, "
+                           "the state does not record all that operation %" PRId64 " has deleted, "
                            "so it can only be rolled back",
                            s->source.id);
         }

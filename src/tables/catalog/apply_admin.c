@@ -113,7 +113,7 @@ enum dr_code table_apply_grace_period(struct dr_apply *a)
             table_apply_finish(a, &d);
         } else {
             dr_apply_refuse(a, DR_CONFLICT,
-                            "the hold of table `%s` has ended or was changed meanwhile",
+                            "the grace period of table `%s` has ended or was changed meanwhile",
                             t->info.name);
         }
     }

@@ -54,7 +54,7 @@ static void look_at_holder(const struct dr_seen *seen, struct dr_table_health *h
         (void)json_array_append_new(
             list, json_pack("{s:s, s:s, s:s, s:s}", "table", dr_json_get_string(table, "name"),
                             "state", dr_json_get_string(table, "state"), "operation", operation,
-                            "why", "it is held by an operation that is not in this queue"));
+                            "why", "it is locked by an unknown operation"));
     }
 }
 

@@ -126,8 +126,7 @@ enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err)
     json_int_t from = dr_record_grace_end(json_object_get(p->record, "options"), p->operation);
     json_int_t until = p->now + (int64_t)p->job->grace_s * 1000;
     if (from == DR_HOLD_NONE || from == DR_HOLD_OVER) {
-        return dr_fail(err, DR_REFUSED, "no operation on %s is waiting for the end of a hold",
-                       p->table);
+        return dr_fail(err, DR_REFUSED, "no operation on %s is in its grace period", p->table);
     }
     add_final(
         p, DR_TABLE_CATALOG_NODE,

@@ -53,7 +53,8 @@ static const struct dr_option rebalance_options[] = {
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
     OPT_ACCEPT,
-    {"hold", "AGE", "keep the old copies this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"},
+    {"hold", "AGE", "grace period: keep the old copies this long (default 1h)", DR_OPT_DURATION,
+     .key = "hold_s"},
     {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
     OPT_TABLE_JOB("give_up_s"),
@@ -64,7 +65,8 @@ static const struct dr_option rebalance_options[] = {
 static const struct dr_option reshard_options[] = {
     {"shards", "N", "the number of shards, 1 to 3000", DR_OPT_U64, .key = "shards"},
     {"rf", "N", "the number of copies of each shard", DR_OPT_U64, .key = "rf"},
-    {"hold", "AGE", "keep the old shards this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"},
+    {"hold", "AGE", "grace period: keep the old shards this long (default 1h)", DR_OPT_DURATION,
+     .key = "hold_s"},
     {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
     OPT_TABLE_JOB("give_up_s"),
@@ -75,7 +77,7 @@ static const struct dr_option reshard_options[] = {
 /* clang-format off */
 #define OPT_PLAIN_JOB \
     OPT_ACCEPT, \
-    {"hold", "AGE", "keep what is replaced this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"}, \
+    {"hold", "AGE", "grace period of what is replaced (default 1h)", DR_OPT_DURATION, .key = "hold_s"}, \
     {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS, \
      .key = "fence_ms"}, \
     OPT_TABLE_JOB("give_up_s"), \
@@ -101,7 +103,7 @@ static const struct dr_option undistribute_options[] = {
 };
 
 static const struct dr_option drop_options[] = {
-    {"hold", "AGE", "wait this long before dropping it (default 1d)", DR_OPT_DURATION,
+    {"hold", "AGE", "grace period: wait this long before dropping it (default 1d)", DR_OPT_DURATION,
      .key = "hold_s"},
     {"if-exists", NULL, "do nothing if the table does not exist", DR_OPT_FLAG, .key = "if_exists"},
     OPT_TABLE_JOB("give_up_s"),
@@ -116,7 +118,7 @@ static const struct dr_option exec_options[] = {
      .is_required = true},
     {"on-fronts", "last|first|never", "when fronts get the statement (default last)", DR_OPT_TEXT,
      .key = "on_fronts"},
-    {"hold", "AGE", "allow a rollback for this long (default 0s)", DR_OPT_DURATION,
+    {"hold", "AGE", "grace period: allow a rollback for this long (default 0s)", DR_OPT_DURATION,
      .key = "hold_s"},
     {"lock-ms", "MS", "how long one try waits for the table's lock (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
@@ -187,8 +189,8 @@ const struct dr_form dr_table_rebalance_form = {
     .summary = "move shards to add or remove nodes, or to balance them",
     .help = "Copies each shard while it is in use, switches to the new copy within --fence-ms, and "
             "drops the old one after --hold. The operation can be paused, stopped and rolled back "
-            "until the "
-            "hold is over. A node that does not answer is given up only when --remove names "
+            "until that grace period is over. A node that does not answer is given up only when "
+            "--remove names "
             "it." ABOUT_FRONTS,
     .options = rebalance_options,
     .name_key = "table",
@@ -214,7 +216,8 @@ const struct dr_form dr_table_distribute_form = {
     .help = "For a table [SCHEMA.]NAME on PostgreSQL or MariaDB. Copies its rows to shards by the "
             "first column of its primary key, and puts a front in its place, with the same name, "
             "grants and numbering. It first lists what would stop working; settle that or --accept "
-            "it. Until --hold is over, a rollback brings the table back with the rows written "
+            "it. During the grace period of --hold, a rollback brings the table back with the rows "
+            "written "
             "since (docs/guides/sharding.md)." ABOUT_FRONTS,
     .options = distribute_options,
     .name_key = "table",
@@ -235,9 +238,10 @@ const struct dr_form dr_table_undistribute_form = {
 
 const struct dr_form dr_table_drop_form = {
     .command = "table drop",
-    .summary = "drop a sharded table after holding it",
-    .help = "Its shards are renamed out of use first, and dropped when the hold is over; until "
-            "then drover rollback OP brings it back.",
+    .summary = "drop a sharded table after a grace period",
+    .help =
+        "Its shards are renamed out of use first, and dropped when the grace period is over; until "
+        "then drover rollback OP brings it back.",
     .options = drop_options,
     .name_key = "table",
     .is_detached = true,
@@ -254,9 +258,10 @@ const struct dr_form dr_table_exec_form = {
 
 const struct dr_form dr_table_grace_form = {
     .command = "table hold",
-    .summary = "end a hold early, or prolong it",
-    .help = "For the operation that holds this table. When its hold ends, that "
-            "operation can no longer be rolled back.",
+    .summary = "end a grace period early, or prolong it",
+    .help = "A move or a drop keeps the old tables for a grace period. When that ends, the "
+            "operation can no longer be rolled back. To protect data from deletion, use drover "
+            "legal-hold add instead.",
     .options = grace_options,
     .name_key = "table",
 };

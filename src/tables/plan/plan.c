@@ -129,12 +129,12 @@ enum dr_code table_plan_check_ready(const struct table_plan_planner *p, struct d
         return table_plan_check_exists(p, err);
     }
     if (strcmp(dr_json_get_string(p->record, "state"), "ready") != 0) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s is %s: another operation (%s, \"%s\") holds it; wait for its end, or "
-                       "roll it back. If it waits for a dead node: drover table node down NODE",
-                       p->table, dr_json_get_string(p->record, "state"),
-                       dr_json_get_string(p->record, "operation"),
-                       dr_json_get_string(p->record, "what"));
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s is %s: another operation (%s, \"%s\") has locked it; wait for its end, or "
+            "roll it back. If it waits for a dead node: drover table node down NODE",
+            p->table, dr_json_get_string(p->record, "state"),
+            dr_json_get_string(p->record, "operation"), dr_json_get_string(p->record, "what"));
     }
     return DR_OK;
 }

@@ -588,7 +588,7 @@ static const struct dr_kind exec = {
 
 static const struct dr_kind hold = {
     .name = "table.hold",
-    .summary = "End the hold of a table early, or prolong it",
+    .summary = "End the grace period of a table early, or prolong it",
     .form = &dr_table_grace_form,
     .parse = parse_grace_period,
     TABLE_KIND,

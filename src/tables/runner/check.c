@@ -22,7 +22,7 @@ static enum dr_code check_thing(const struct dr_table_command *c,
     case DR_TC_UNDROP:
         if (!facts->is_soft_dropped && !(facts->exists && facts->is_owned)) {
             return dr_fail(err, DR_CONFLICT,
-                           "node %s: the held table of shard %s is gone, so its rows cannot be put "
+                           "node %s: the old table of shard %s is gone, so its rows cannot be put "
                            "back; restore drover_held_%s from a backup, or create it empty with "
                            "the comment '" DR_SHARD_STAMP "%s'",
                            node, c->shard.name, c->shard.name, c->shard.owner);

@@ -86,7 +86,7 @@ static enum dr_code read_location(struct fleet *f, const struct dr_table_command
     enum dr_code rc = DR_OK;
     if (strcmp(dr_json_get_string(record, "uuid"), c->shard.owner) != 0 ||
         strcmp(dr_json_get_string(record, "operation"), c->shard.operation) != 0) {
-        rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more: %s",
+        rc = dr_fail(err, DR_CONFLICT, "table %s is no longer locked by this operation: %s",
                      c->shard.table,
                      dr_json_get_string(record, "operation")[0] == '\0'
                          ? "nobody holds it"
@@ -298,7 +298,7 @@ static enum dr_code time_left(const struct turn *t, uint32_t *out, struct dr_err
     *out = left > 0 ? (uint32_t)left : 0;
     return left > 0 ? DR_OK
                     : dr_fail(err, DR_BUSY,
-                              "shard %s: writes were held for %" PRIu64
+                              "shard %s: writes were blocked for %" PRIu64
                               " ms and the remaining changes did not fit into that time; writes go "
                               "on, and the switch is retried",
                               t->c->shard.name, t->c->fence_ms);
@@ -504,7 +504,7 @@ static void let_go(struct turn *t, bool is_capture_ours, struct dr_err *err)
         rc = one == DR_OK ? rc : one;
     }
     if (rc != DR_OK) {
-        dr_wrap(err, "writes may still be held, too (%.120s)", other.msg);
+        dr_wrap(err, "writes may still be blocked, too (%.120s)", other.msg);
     }
 }
 
@@ -625,7 +625,7 @@ static void unfence_new_holders(struct turn *t, struct dr_err *err)
     fleet_fronts_unlock(t->f);
     t->until = 0;
     if (rc != DR_OK) {
-        dr_wrap(err, "writes may still be held, too (%.120s)", other.msg);
+        dr_wrap(err, "writes may still be blocked, too (%.120s)", other.msg);
     }
 }
 

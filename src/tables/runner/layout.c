@@ -80,7 +80,7 @@ static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
     DR_TRY(fleet_read_record(t->f, t->id->table, &record, err));
     if (strcmp(dr_json_get_string(record, "uuid"), t->id->owner) != 0 ||
         strcmp(dr_json_get_string(record, "operation"), t->id->operation) != 0) {
-        return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+        return dr_fail(err, DR_CONFLICT, "table %s is no longer locked by this operation",
                        t->id->table);
     }
     DR_TRY(open_layout(t, record, t->from_json, &t->from, err));

@@ -349,7 +349,7 @@ static enum dr_code run_if_held(struct fleet *f, struct task *t, const struct ac
 {
     DR_TRY(fleet_read_record(f, t->id.table, &t->record, err));
     if (strcmp(dr_json_get_string(t->record, "operation"), t->id.operation) != 0) {
-        return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+        return dr_fail(err, DR_CONFLICT, "table %s is no longer locked by this operation",
                        t->id.table);
     }
     t->has_front = strcmp(dr_json_get_string(t->record, "routing"), "front") == 0;

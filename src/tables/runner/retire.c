@@ -56,7 +56,7 @@ static enum dr_code check_retire(const json_t *record, const struct dr_table_com
                                  struct dr_err *err)
 {
     if (!is_of(record, "uuid", c->shard.owner) || !is_of(record, "operation", c->shard.operation)) {
-        return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+        return dr_fail(err, DR_CONFLICT, "table %s is no longer locked by this operation",
                        c->shard.table);
     }
     for (uint32_t i = 0; !is_dropping(record, c) && i < c->drop.count; i++) {

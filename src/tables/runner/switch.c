@@ -32,7 +32,7 @@ static enum dr_code read_record(struct turn *t, struct dr_err *err)
     if (strcmp(dr_json_get_string(t->record, "uuid"), id->owner) != 0 ||
         strcmp(dr_json_get_string(t->record, "operation"), id->operation) != 0 ||
         is_in_use(t->record, t->from) == is_in_use(t->record, t->to)) {
-        return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+        return dr_fail(err, DR_CONFLICT, "table %s is no longer locked by this operation",
                        id->table);
     }
     return DR_OK;
@@ -148,7 +148,7 @@ static void let_go(const struct turn *t, struct dr_err *err)
 {
     struct dr_err other;
     if (each(t, t->from, TABLE_LAYOUT_UNFENCE, &other) != DR_OK) {
-        dr_wrap(err, "writes may still be held, too (%.120s)", other.msg);
+        dr_wrap(err, "writes may still be blocked, too (%.120s)", other.msg);
     }
 }
 

@@ -148,7 +148,7 @@ static enum dr_code check_desired_state(struct dr_queue *q, const struct dr_op *
     case DR_DESIRED_COUNT:
         break;
     }
-    return dr_fail(err, DR_INTERNAL, "no such wish");
+    return dr_fail(err, DR_INTERNAL, "unknown requested state");
 }
 
 static enum dr_code read_direction(struct dr_queue *q, int64_t op_id, int64_t *is_back_out,

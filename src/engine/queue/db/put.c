@@ -284,7 +284,7 @@ enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
     *op_id_out = 0;
     if (put->desired_state != DR_DESIRED_UNAPPROVED && put->desired_state != DR_DESIRED_RUN) {
         return dr_fail(err, DR_INTERNAL,
-                       "a new operation must be stored with the wish to hold or to run");
+                       "a new operation must be stored as planned or as ready to run");
     }
     DR_TRY(dr_q_commit(q, run_put, &w, err));
     dr_fault_point("queue.put.committed");

@@ -138,7 +138,8 @@ static const struct dr_form form = {
     .summary = "empty a tenant's MongoDB database, chunk by chunk",
     .help =
         "Builds a mongodb.drop job and runs it. Either --config FILE, a JSON object with "
-        "mongo_uri, tenant_db_name, config_db_name, alcatraz_db_name, log_file, log_level, "
+        "mongo_uri, tenant_db_name, config_db_name, alcatraz_db_name (the database for status "
+        "documents), log_file, log_level, "
         "dry_run, deletes_per_batch, concurrent_deletion_enabled, writeConcern and more "
         "(docs/guides/mongodb.md); it is a dry run unless the file says \"dry_run\": false or "
         "--live is given. Or --url and --database; that deletes unless --dry-run is given. What "

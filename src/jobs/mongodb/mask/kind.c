@@ -22,7 +22,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 static const struct dr_form form = {
     .command = "mongodb mask",
-    .summary = "mask fields in MongoDB documents (short form of run)",
+    .summary = "mask fields in MongoDB documents",
     .help = "Builds a mongodb.mask job and runs it. The documents are selected as for mongodb "
             "purge, and stay. Each is archived, and then the values of the --mask fields are "
             "replaced. A path such as contacts.phone leads through arrays. Missing fields stay "

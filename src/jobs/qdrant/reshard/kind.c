@@ -35,7 +35,7 @@ static const struct dr_option options[] = {
     {"writes-stopped", NULL, "nothing writes to the collection, so do not pause before the switch",
      DR_OPT_FLAG, .key = "writes_stopped", .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct reshard_job, has_stopped_writes)},
-    {"hold", "AGE", "keep the old collection this long (default 1d)", DR_OPT_DURATION,
+    {"hold", "AGE", "grace period: keep the old collection this long (default 1d)", DR_OPT_DURATION,
      .key = "hold_s", .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct reshard_job, grace_s), .max = GRACE_S_MAX},
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},

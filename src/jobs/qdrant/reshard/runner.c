@@ -383,7 +383,7 @@ static enum dr_code check_grace_period(struct reshard_run *run, const char *text
     const dr_wall_ms until = run->ledger.switched_at + run->task.grace_s * DR_SECOND_MS;
     return dr_wall_now() >= until
                ? DR_OK
-               : dr_fail(err, DR_BRAKED, "switched to %s; %s is held until %s",
+               : dr_fail(err, DR_BRAKED, "switched to %s; the grace period of %s lasts until %s",
                          run->task.name[RESHARD_NEW], run->task.name[RESHARD_OLD],
                          dr_wall_text(until, date, sizeof date));
 }

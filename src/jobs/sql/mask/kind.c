@@ -32,7 +32,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 static const struct dr_form form = {
     .command = "sql mask",
-    .summary = "mask columns in rows of an SQL table (short form of run)",
+    .summary = "mask columns in rows of an SQL table",
     .help = "Builds a sql.mask job and runs it, for MariaDB, MySQL, PostgreSQL and SQLite. The "
             "rows are selected as for sql purge, and stay in the table. Each is archived, and then "
             "the values of the --mask columns are replaced. NULL stays NULL, and masked values "

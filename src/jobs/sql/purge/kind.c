@@ -34,7 +34,7 @@ static const struct dr_option options[] = {
      DR_OPT_TEXT, .key = "dest_database", .shown = 7, .traits = DR_KEY_TARGET | DR_KEY_METHOD},
     {"mode", "rows|truncate|drop", "the rows of --where (default), or the whole table", DR_OPT_TEXT,
      .key = "mode", .shown = 6, .traits = DR_KEY_SELECTS},
-    {"hold-days", "DAYS", "with --mode drop: keep the renamed table this long", DR_OPT_DAYS,
+    {"hold-days", "DAYS", "with --mode drop: the grace period of the renamed table", DR_OPT_DAYS,
      .key = "hold_days", .shown = 6, .traits = DR_KEY_PLAIN, .shown_as = "hold"},
     {"drop-partitions", NULL, "archive and drop the partitions that --where covers whole",
      DR_OPT_FLAG, .key = "drop_partitions", .shown = 6, .traits = DR_KEY_PLAIN | DR_KEY_METHOD,

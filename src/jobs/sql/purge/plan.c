@@ -440,8 +440,9 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
     w->part.strategy = DR_BY_CHUNK_RANGE;
     w->part.estimated = c->rows_total;
     if (want->mode == DR_SQL_DROP) {
-        w->part.why = want->grace_until > 0 ? "the table is renamed, held, then dropped"
-                                            : "the table is renamed, then dropped at once";
+        w->part.why = want->grace_until > 0
+                          ? "the table is renamed, and dropped after the grace period"
+                          : "the table is renamed, then dropped at once";
         add_drop(p, &w->part);
     } else {
         w->part.why = "the whole table is emptied by one command";

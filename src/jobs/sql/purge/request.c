@@ -333,7 +333,7 @@ enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
                        "%s.%s: %s cannot be undone%s; set \"irreversible\": true if that is "
                        "intended, or use mode \"rows\"",
                        r->database, p->table, p->mode == DR_SQL_DROP ? "a drop" : "TRUNCATE",
-                       p->grace_until > 0 ? " after the days it is held" : "");
+                       p->grace_until > 0 ? " after its grace period" : "");
     }
     return DR_OK;
 }

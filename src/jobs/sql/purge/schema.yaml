@@ -9,4 +9,4 @@ sql.purge:
       description: only the rows with these keys; a list or the text of a CSV file
       items: {type: [string, integer, array], items: *id}
     mode: {<<: *text, enum: [rows, truncate, drop], description: remove rows or the whole table}
-    hold_until: {<<: *id, description: the end of the hold in milliseconds since 1970}
+    hold_until: {<<: *id, description: the end of the grace period in milliseconds since 1970}

@@ -34,7 +34,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 static const struct dr_form form = {
     .command = "sql update",
-    .summary = "update rows of an SQL table (short form of run)",
+    .summary = "update rows of an SQL table",
     .help = "Builds a sql.update job and runs it. The rows are selected as for sql purge, or all "
             "with --allow-all. --set takes any expression of the database. Each row is changed "
             "exactly once, and a rollback puts the old values back (docs/guides/update.md).",
