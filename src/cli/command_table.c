@@ -9,7 +9,7 @@
 enum { COMMANDS_MAX = 160 };
 
 static const struct dr_option global_options[] = {
-    {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or ~/.local/state/drover)",
+    {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or in ~/.local/state)",
      .type = DR_OPT_TEXT},
     {"config", "FILE", "configuration (default $DROVER_CONFIG, DATA/drover.yaml or .json)",
      .type = DR_OPT_TEXT},
