@@ -338,6 +338,7 @@ static enum dr_code write_file(struct job *job, const json_t *file, struct sink 
     DR_AUTO(free) char *folder = dr_strndup(sink->name, (size_t)(name - sink->name));
     DR_AUTO(free)
     char *partial = dr_asprintf("%s.%.*s.XXXXXX", folder, PARTIAL_NAME_BYTES_MAX, name);
+    const bool is_new = access(folder, F_OK) != 0;
     DR_TRY(at_output(job, dr_dir_make(folder, err)));
     sink->fd = mkostemp(partial, O_CLOEXEC);
     if (sink->fd < 0) {
@@ -346,6 +347,9 @@ static enum dr_code write_file(struct job *job, const json_t *file, struct sink 
     const enum dr_code rc = fill_and_name(job, file, sink, partial, err);
     (void)close(sink->fd);
     (void)unlink(partial);
+    if (rc != DR_OK && is_new) {
+        (void)rmdir(folder);
+    }
     DR_TRY(rc);
     return at_output(job, dr_dir_sync(folder, err));
 }

@@ -145,10 +145,11 @@ static enum dr_code add_op(struct choice *x, const struct dr_op *op, struct dr_e
     DR_AUTO(json) json_t *archive = NULL;
     const enum dr_code rc = describe_op(x, op, &r, &archive, err);
     const bool is_misfit = r.rows != NULL && (rc == DR_INPUT || rc == DR_NOT_FOUND);
+    const bool is_search = r.look.table == NULL && (r.look.filter != NULL || r.look.key_count > 0);
     dr_cli_close_rows(&r);
     if (is_misfit) {
         x->misfit = *err;
-        if (x->filter->table != NULL || x->c->word_count > 0) {
+        if (!is_search || x->c->word_count > 0) {
             warn(x, "operation %" PRId64 " is left out: %s", op->id, err->msg);
         }
         dr_err_clear(err);

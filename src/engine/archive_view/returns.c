@@ -38,6 +38,7 @@ struct attempt {
     json_t *listed;        /* {TABLE: {KEY: REASON}} */
     uint64_t listed_items;
     json_t *failed;      /* {the key of a hit: REASON} */
+    bool has_bare_keys;  /* a query takes the value of a listed key, without its name */
     bool is_choice_sure; /* otherwise it may have chosen any row */
     bool is_list_sure;   /* otherwise any row may have failed */
     struct dr_str text;
@@ -164,12 +165,15 @@ static enum dr_code read_choice(struct attempt *a, struct dr_err *err)
 static void take_line(void *arg, const json_t *line)
 {
     struct attempt *a = arg;
-    const json_t *key = dr_json_get_present(line, "key");
+    json_t *key = dr_json_get_present(line, "key");
     const char *table = dr_json_get_string(line, "table");
     if (key == NULL || a->listed_items >= DR_ROWS_KEYS_MAX) {
         return;
     }
-    DR_AUTO(free) char *text = dr_json_text_in_order(key);
+    const json_t *only = a->has_bare_keys ? json_object_iter_value(json_object_iter(key)) : NULL;
+    DR_AUTO(free)
+    char *text = json_is_string(only) ? dr_strdup(json_string_value(only))
+                                      : dr_json_text_in_order(only != NULL ? only : key);
     if (json_object_get(a->listed, table) == NULL) {
         (void)json_object_set_new(a->listed, table, json_object());
     }
@@ -220,6 +224,8 @@ static enum dr_code read_listed_table(struct attempt *a, const char *table, json
 static enum dr_code read_list(struct attempt *a, struct dr_err *err)
 {
     const uint64_t failures = a->op.items_conflict + a->op.items_misfit;
+    const enum dr_archived_kind kind = dr_rows_table_at(a->rows, 0)->kind;
+    a->has_bare_keys = kind != DR_ARCHIVED_SQL_ROW && kind != DR_ARCHIVED_DOCUMENT;
     DR_TRY(failures > 0 ? dr_conflicts_each(a->queue, a->op.id, take_line, a, err) : DR_OK);
     DR_JSON_MEMBERS (table, listed, a->listed) {
         DR_TRY(read_listed_table(a, table, listed, err));
@@ -317,7 +323,8 @@ enum dr_code dr_returns_add(struct dr_queue *q, const struct dr_op *op, const js
         return DR_OK;
     }
     enum dr_code rc = dr_archive_view_open_whole(q, op, &rows, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(attempts); i++) {
+    for (size_t i = 0;
+         rc == DR_OK && dr_rows_table_count(rows) > 0 && i < json_array_size(attempts); i++) {
         rc = add_attempt(q, json_integer_value(json_array_get(attempts, i)), rows, hits, err);
     }
     dr_rows_close(rows);

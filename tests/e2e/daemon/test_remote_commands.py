@@ -115,6 +115,7 @@ def test_every_command_goes_to_the_daemon_or_says_why_not(folder):
     for name in commands_of(folder):
         usage = re.search(rf"usage: drover {name}([^\n]*)", folder.run("help", *name.split()).stdout)[1]
         words = [job if word == "JOB" else "1" for word in re.sub(r"\[.*?\]", "", usage).split()]
+        words += ["1"] if name == "archive export" else []  # it needs an operation or a period
         done = folder.run(*name.split(), *words, "--yes", "--server", nowhere)
         if name in LOCAL:
             check.that(done.returncode == USAGE and re.fullmatch(r".*--server: .{10,}\n", done.stderr), done)
