@@ -38,7 +38,6 @@ struct attempt {
     json_t *listed;        /* {TABLE: {KEY: REASON}} */
     uint64_t listed_items;
     json_t *failed;      /* {the key of a hit: REASON} */
-    bool has_bare_keys;  /* a query takes the value of a listed key, without its name */
     bool is_choice_sure; /* otherwise it may have chosen any row */
     bool is_list_sure;   /* otherwise any row may have failed */
     struct dr_str text;
@@ -161,7 +160,8 @@ static enum dr_code read_choice(struct attempt *a, struct dr_err *err)
 
 /* ---- what did not come back ---- */
 
-/* A search cannot find the rows of a line without a key: they are damaged, or erased people's. */
+/* Outside SQL, a query takes a key's value without its name. A line without a key is not counted,
+ * so it makes the list unsure unless its items are damaged or erased people's. */
 static void take_line(void *arg, const json_t *line)
 {
     struct attempt *a = arg;
@@ -170,10 +170,13 @@ static void take_line(void *arg, const json_t *line)
     if (key == NULL || a->listed_items >= DR_ROWS_KEYS_MAX) {
         return;
     }
-    const json_t *only = a->has_bare_keys ? json_object_iter_value(json_object_iter(key)) : NULL;
+    const enum dr_archived_kind kind = dr_rows_table_at(a->rows, 0)->kind;
+    const json_t *only =
+        kind != DR_ARCHIVED_SQL_ROW ? json_object_iter_value(json_object_iter(key)) : NULL;
     DR_AUTO(free)
-    char *text = json_is_string(only) ? dr_strdup(json_string_value(only))
-                                      : dr_json_text_in_order(only != NULL ? only : key);
+    char *text = json_is_string(only) && kind != DR_ARCHIVED_DOCUMENT
+                     ? dr_strdup(json_string_value(only))
+                     : dr_json_text_in_order(only != NULL ? only : key);
     if (json_object_get(a->listed, table) == NULL) {
         (void)json_object_set_new(a->listed, table, json_object());
     }
@@ -224,8 +227,6 @@ static enum dr_code read_listed_table(struct attempt *a, const char *table, json
 static enum dr_code read_list(struct attempt *a, struct dr_err *err)
 {
     const uint64_t failures = a->op.items_conflict + a->op.items_misfit;
-    const enum dr_archived_kind kind = dr_rows_table_at(a->rows, 0)->kind;
-    a->has_bare_keys = kind != DR_ARCHIVED_SQL_ROW && kind != DR_ARCHIVED_DOCUMENT;
     DR_TRY(failures > 0 ? dr_conflicts_each(a->queue, a->op.id, take_line, a, err) : DR_OK);
     DR_JSON_MEMBERS (table, listed, a->listed) {
         DR_TRY(read_listed_table(a, table, listed, err));

@@ -80,6 +80,9 @@ class Shop:
             same({line["key"]["_id"]: line["cause"] for line in lines}, rejects)
             same((items["undone"], items["conflicts"], items["misfits"]), (restored, len(rejects) - misfits, misfits))
             assert "private" not in json.dumps(lines), lines
+        for key in list(rejects)[:1]:
+            found = self.drover.json("archive", "find", "--key", json.dumps(key))["found"]
+            same(found[-1]["returned"]["state"], "failed")
         return foreseen
 
     def differences(self, *options):
@@ -106,9 +109,6 @@ def dropped_again(shop):
     shop.run(delete="c", deletes=[{"q": {"_id": 9}, "limit": 1}])
     same(shop.answer(0)["items"]["conflicts"], 5)
     same(shop.ids(), list(range(5, 20)))
-    found = shop.drover.json("archive", "find", "--key", "4", "--key", "5")["found"]
-    same([(hit["operation"], hit["returned"] and hit["returned"]["state"]) for hit in found],
-         [(2, None), (1, "failed"), (1, "back")])
     shop.erase("--drop-when-empty", "--again")
     same(shop.answer(0)["items"]["conflicts"], 20)
     same(shop.names(), [])

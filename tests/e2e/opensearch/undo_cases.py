@@ -40,7 +40,7 @@ def a_rollback_never_overwrites(site):
     site.roll_back(code=None)
     same((site.counts()["undone"], site.counts()["conflicts"]), (19, 1))
     same(site.documents()[site.name, "1", None], b'{"tenant": "7"}')
-    states = returns(site.json("archive", "find", "tenant=7"))
+    states = returns(site.json("archive", "find", "tenant=1"))
     same((states["1"], sorted(states.values())), ("failed", ["back"] * 19 + ["failed"]))
 
 

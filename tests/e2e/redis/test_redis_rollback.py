@@ -69,7 +69,12 @@ def a_repeat_leaves_the_keys_of_a_later_purge_alone(site):
     server("DEL", key(3))
     assert site.rollback() == (10, 10, 0) and causes(site) == {"later_operation"} and server("DBSIZE") == 10
     found = site.run("archive", "find", "--key", key(3), "--key", key(13))
-    assert returns(found) == {key(3): "back", key(13): "failed"}
+    assert returns(found) == {key(3): "unknown", key(13): "unknown"}  # the list has no keys for them
+    server("SET", key(13), "newer")
+    assert site.rollback("--undo-later") == (19, 1, 0)
+    assert returns(site.run("archive", "find", "--key", key(3), "--key", key(13))) == {
+        key(3): "back", key(13): "failed"}
+    server("DEL", key(13))
     assert site.rollback("--undo-later") == (20, 0, 0)
 
 
