@@ -17,10 +17,11 @@ enum {
     /* Above this, a client's connection ends with its answer. Idle pools must leave room for other
      * peers, which take a refused connection for a failed replica. */
     DR_API_KEEP_ALIVE_MAX = 200,
-    DR_API_TIMEOUT_S = 30,  /* for an idle connection, and for receiving a whole body */
-    DR_API_PLANS_MAX = 8,   /* concurrent surveys; further requests get 503 */
-    DR_API_READS_MAX = 8,   /* the same for requests that read archives, apart from exports */
-    DR_API_EXPORTS_MAX = 4, /* and for exports, which last as long as their clients take */
+    DR_API_TIMEOUT_S = 30,   /* for an idle connection, and for receiving a whole body */
+    DR_API_PLANS_MAX = 8,    /* concurrent surveys; further requests get 503 */
+    DR_API_READS_MAX = 8,    /* the same for requests that read archives, apart from exports */
+    DR_API_EXPORTS_MAX = 4,  /* and for exports, which last as long as their clients take */
+    DR_API_LISTINGS_MAX = 4, /* and for lists of a store's tables */
     DR_API_KEY_BYTES_MAX = 200,
     DR_API_JOB_BYTES_MAX = 64 * 1024 * 1024,    /* a job with a list of keys */
     DR_API_POINTS_BYTES_MAX = 32 * 1024 * 1024, /* a body with points */

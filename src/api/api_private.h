@@ -88,6 +88,7 @@ struct dr_api {
     dr_wall_ms started_at;
     atomic_uint plans;          /* surveys in progress */
     atomic_uint reads, exports; /* of archives, in progress */
+    atomic_uint listings;       /* of a store's tables, in progress */
     atomic_size_t large_bytes;  /* of the large bodies being received or worked on */
     struct dr_grpc *grpc;       /* NULL: none */
     struct dr_timeline *timeline;
@@ -186,9 +187,13 @@ bool dr_page_answer(struct dr_call *c, const char *path);
 const char *dr_page_refusal(const struct dr_call *c);
 
 /* form.c: `name` may be NULL. *out is the caller's, also on failure. */
-DR_MUST enum dr_code dr_api_job_of_form(const char *kind_name, const char *name,
+DR_MUST enum dr_code dr_api_job_of_form(const char *kind_name, const json_t *name,
                                         const json_t *options, json_t **out, struct dr_err *err);
 
+/* For `options` that dr_api_job_of_form has taken, or NULL. */
+struct dr_warnings;
+void dr_api_add_unit_warnings(const char *kind_name, const json_t *options,
+                              struct dr_warnings *list);
 /* Adds the COLUMN=VALUE words of a body's "match" to `filter`. `selection` is the object that must
  * then have neither "filter" nor "keys". */
 DR_MUST enum dr_code dr_api_read_match(const json_t *match, const json_t *selection, json_t *filter,
@@ -220,7 +225,9 @@ DR_MUST enum dr_code dr_api_stop_now(struct dr_call *c, const char *reason, stru
  * control characters in `line`. `op_id` may be 0. Durable. */
 DR_MUST enum dr_code dr_api_audit(struct dr_call *c, int64_t op_id, char *line, struct dr_err *err);
 
-/* op_details.c: reads the query's "format"; and sends c->text as a page that can do nothing. */
+/* op_details.c: a QUESTION before a start, as clients get it. NULL on a failure. */
+json_t *dr_api_start_question(const json_t *question, const json_t *summary);
+/* Reads the query's "format"; and sends c->text as a page that can do nothing. */
 DR_MUST enum dr_code dr_call_wants_html(const struct dr_call *c, bool *is_html_out,
                                         struct dr_err *err);
 void dr_call_answer_html(struct dr_call *c);
@@ -278,6 +285,7 @@ DR_API_HANDLER(dr_api_submit);
 DR_API_HANDLER(dr_api_submit_form);
 DR_API_HANDLER(dr_api_kinds);
 DR_API_HANDLER(dr_api_stores);
+DR_API_HANDLER(dr_api_store_tables);
 DR_API_HANDLER(dr_api_legal_holds);
 DR_API_HANDLER(dr_api_add_legal_hold);
 DR_API_HANDLER(dr_api_release_legal_hold);
@@ -287,6 +295,7 @@ DR_API_HANDLER(dr_api_plan);
 DR_API_HANDLER(dr_api_session);
 DR_API_HANDLER(dr_api_events);
 DR_API_HANDLER(dr_api_op_plan);
+DR_API_HANDLER(dr_api_op_question);
 DR_API_HANDLER(dr_api_op_map);
 DR_API_HANDLER(dr_api_op_certificate);
 DR_API_HANDLER(dr_api_op_conflicts);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "data/warning.h"
 #include "engine/draft.h"
 #include "management/access/access.h"
 
@@ -74,7 +75,28 @@ enum dr_code dr_api_read_match(const json_t *match, const json_t *selection, jso
     return DR_OK;
 }
 
-enum dr_code dr_api_job_of_form(const char *kind_name, const char *name, const json_t *options,
+void dr_api_add_unit_warnings(const char *kind_name, const json_t *options,
+                              struct dr_warnings *list)
+{
+    char text[DR_UNIT_WARNING_BYTES];
+    const struct dr_option *o = options != NULL ? dr_kinds_find(kind_name)->form->options : NULL;
+    for (; o != NULL && o->name != NULL; o++) {
+        if (dr_option_unit_warning(o, dr_json_get_string(options, o->name), text, sizeof text)) {
+            dr_warn(list, DR_WARN_AMBIGUOUS_INPUT, "%s", text);
+        }
+    }
+}
+
+static bool is_name_of(const struct dr_form *form, const json_t *name)
+{
+    bool is_list = dr_form_takes_list(form) && json_is_array(name);
+    DR_JSON_EACH (word, name) {
+        is_list &= json_is_string(word);
+    }
+    return is_list || json_is_string(name);
+}
+
+enum dr_code dr_api_job_of_form(const char *kind_name, const json_t *name, const json_t *options,
                                 json_t **out, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(kind_name);
@@ -86,13 +108,17 @@ enum dr_code dr_api_job_of_form(const char *kind_name, const char *name, const j
         return dr_fail(err, DR_INPUT, "body.name: %s %s", kind->name,
                        name == NULL ? "needs a name" : "takes no name");
     }
+    if (name != NULL && !is_name_of(form, name)) {
+        return dr_fail(err, DR_INPUT, "body.name: must be a string%s",
+                       dr_form_takes_list(form) ? ", or a list of strings" : "");
+    }
     DR_AUTO(json) json_t *given = json_object();
     struct dr_draft d = {.job = json_pack("{s:s}", "kind", kind->name), .given = given};
     *out = d.job;
     DR_TRY(d.job == NULL ? dr_fail_text(err) : read_options(form, options, d.given, err));
     DR_TRY(dr_draft_set_keys(form->options, d.given, d.job, err));
     if (name != NULL) {
-        DR_TRY(dr_json_set(d.job, form->name_key, json_string(name), err));
+        DR_TRY(dr_json_set(d.job, form->name_key, json_deep_copy(name), err));
     }
     if (form->finish != NULL) {
         DR_TRY(form->finish(&d, err));

@@ -244,7 +244,7 @@ enum dr_code dr_api_submit(struct dr_call *c, struct dr_err *err)
 struct plan_options {
     bool is_kept, wants_cells;
     uint64_t sample_rows;
-    const json_t *match; /* or NULL */
+    const json_t *match, *typed; /* "match" and "options", or NULL */
 };
 
 /* *job_out is the caller's, also on failure. */
@@ -253,9 +253,8 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out,
 {
     struct dr_jr r;
     const json_t *job = NULL;
-    const json_t *options = NULL;
+    const json_t *name = NULL;
     const char *kind = NULL;
-    const char *name = NULL;
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_bool(&r, "keep", false, &options_out->is_kept);
     (void)dr_jr_u64(&r, "sample", false, 1, DR_SAMPLE_ROWS_MAX, &options_out->sample_rows);
@@ -266,17 +265,16 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out,
         return dr_jr_finish(&r);
     }
     (void)dr_jr_string(&r, "kind", true, &kind);
-    (void)dr_jr_string(&r, "name", false, &name);
-    (void)dr_jr_object(&r, "options", true, &options);
+    (void)dr_jr_any(&r, "name", false, &name);
+    (void)dr_jr_object(&r, "options", true, &options_out->typed);
     DR_TRY(dr_jr_finish(&r));
-    return dr_api_job_of_form(kind, name, options, job_out, err);
+    return dr_api_job_of_form(kind, name, options_out->typed, job_out, err);
 }
 
 static enum dr_code add_match(json_t *job, const json_t *match, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(dr_json_get_string(job, "kind"));
-    const char *words = kind != NULL && kind->form != NULL ? kind->form->name_word : NULL;
-    if (words == NULL || strstr(words, "COLUMN=VALUE") == NULL) {
+    if (kind == NULL || kind->form == NULL || !dr_form_takes_match(kind->form)) {
         return dr_fail(err, DR_INPUT, "body.match: this kind of job does not take COLUMN=VALUE");
     }
     DR_AUTO(json) json_t *filter = json_object();
@@ -307,6 +305,8 @@ static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
     p->request->is_dry_run = true;
     DR_TRY(plan_in_turn(c, p, err));
     DR_TRY(dr_plan_to_json(p->plan, false, &c->reply, err));
+    DR_AUTO(json) json_t *question = dr_job_question(p, c->reply);
+    DR_TRY(dr_json_set(c->reply, "question", dr_api_start_question(question, c->reply), err));
     if (c->has_rows && json_object_set(c->reply, "examples", dr_plan_examples(p->plan)) == 0) {
         DR_AUTO(free) char *line = dr_asprintf("read a sample of rows of %s", p->plan->target);
         DR_TRY(dr_api_audit(c, 0, line, err));
@@ -324,6 +324,8 @@ static enum dr_code answer_plan(struct dr_call *c, struct dr_prepared *p, struct
         return dr_fail(err, DR_INPUT, "body.sample: cannot be used with \"keep\"");
     }
     DR_TRY(parse_job(c, p->job, p->job, p, err));
+    dr_api_add_unit_warnings(dr_json_get_string(c->json, "kind"), options.typed,
+                             p->request->warnings);
     return options.is_kept ? plan_and_store(c, p, &put, false, err) : dry_run(c, p, &options, err);
 }
 

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* GET /kinds and /stores: what a job may name. Runs in the connection's thread. */
+/* GET /kinds and /stores, and POST /stores/tables: what a job may name. Runs in the connection's
+ * thread. */
 #include <string.h>
 
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/named.h"
+#include "engine/request/paths.h"
 #include "management/access/access.h"
+#include "sql/table/outline.h"
 
 static const char *const type_names[] = {
     [DR_OPT_FLAG] = "flag",        [DR_OPT_TEXT] = "text",
@@ -41,10 +44,12 @@ static json_t *command_json(const struct dr_form *form)
                       dr_access_is_cli_only(o), "common", dr_option_rank_of(o) == DR_OPTION_COMMON);
         dr_json_put(&one, "label", json_string(dr_option_shown(o)));
         dr_json_put(&one, "listed", json_boolean(dr_option_is_listed(o)));
+        dr_json_put(&one, "required_unless_sharded", json_boolean(o->is_required_unless_sharded));
         dr_json_push(&options, one);
     }
-    return json_pack("{s:s, s:s, s:s?, s:o}", "name", form->command, "help", form->help, "name_key",
-                     form->name_key, "options", options);
+    return json_pack("{s:s, s:s, s:s?, s:b, s:b, s:o}", "name", form->command, "help", form->help,
+                     "name_key", form->name_key, "takes_list", dr_form_takes_list(form),
+                     "takes_match", dr_form_takes_match(form), "options", options);
 }
 
 static json_t *kind_json(const struct dr_kind *kind)
@@ -77,4 +82,29 @@ enum dr_code dr_api_stores(struct dr_call *c, struct dr_err *err)
     c->status = MHD_HTTP_OK;
     c->reply = dr_named_list();
     return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+}
+
+/* The URL may have a password, so it comes in the body. Listings have their own limit, so that a
+ * store that hangs cannot keep jobs from being planned. */
+enum dr_code dr_api_store_tables(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_jr r;
+    const char *store = NULL, *database = "", *table = "";
+    dr_jr_init(&r, c->json, "body", err);
+    (void)dr_jr_string(&r, "store", true, &store);
+    (void)dr_jr_string(&r, "database", false, &database);
+    (void)dr_jr_string(&r, "table", false, &table);
+    DR_TRY(dr_jr_finish(&r));
+    DR_TRY(dr_job_resolve_paths(c->json, err));
+    store = dr_json_get_string(c->json, "store");
+    enum dr_code rc;
+    if (atomic_fetch_add(&c->api->listings, 1) < DR_API_LISTINGS_MAX) {
+        c->error_source = DR_AT_STORE;
+        rc = dr_outline_list(store, database, table, &c->reply, err);
+    } else {
+        rc = dr_fail(err, DR_BUSY, "%d requests are already listing tables; try again later",
+                     DR_API_LISTINGS_MAX);
+    }
+    (void)atomic_fetch_sub(&c->api->listings, 1);
+    return rc;
 }

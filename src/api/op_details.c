@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Serves an operation's plan, map, certificate, and the items that its rollback left out. Runs in
- * the connection's thread. */
+/* Serves an operation's plan, questions, map, certificate, and the items that its rollback left
+ * out. Runs in the connection's thread. */
 #include <string.h>
 
 #include "api/api_private.h"
 #include "archive/keys/keys.h"
+#include "base/json_build.h"
 #include "engine/archive_registry/certificate.h"
+#include "engine/operation/question.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
@@ -20,6 +22,40 @@ enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_job_read_summary(c->api->serve->queue, c->op_id, &summary, err));
     (void)json_object_del(summary, "asked_hash"); /* of a job that may hold a password */
     c->reply = json_pack("{s:o?, s:o}", "plan", summary, "tuning", dr_tuning_to_json(&tuning));
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+}
+
+json_t *dr_api_start_question(const json_t *question, const json_t *summary)
+{
+    json_t *shown = dr_question_show(question, "");
+    dr_json_put(&shown, "needs_acceptance", json_boolean(dr_question_needs_acceptance(summary)));
+    return shown;
+}
+
+enum dr_code dr_api_op_question(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_op op;
+    struct dr_queue *q = c->api->serve->queue;
+    const char *before = dr_call_query(c, "before");
+    const bool is_start = before == NULL || strcmp(before, "start") == 0;
+    DR_AUTO(json) json_t *summary = NULL, *job = NULL, *question = NULL;
+    if (!is_start && strcmp(before, "rollback") != 0) {
+        return dr_fail(err, DR_INPUT, "query.before: must be start or rollback");
+    }
+    c->error_source = DR_AT_DATA;
+    DR_TRY(dr_queue_op(q, c->op_id, &op, err));
+    /* A summary that cannot be read must not prevent a rollback. */
+    const enum dr_code rc =
+        dr_job_read_summary(q, op.id, &summary, is_start ? err : &(struct dr_err){0});
+    if (is_start) {
+        DR_TRY(rc);
+        DR_TRY(op.is_irreversible ? dr_job_read_stored(q, op.id, &job, err) : DR_OK);
+        question = dr_question_of_start(&op, job, summary);
+        c->reply = dr_api_start_question(question, summary);
+    } else {
+        question = dr_question_of_rollback(&op, summary, 0);
+        c->reply = dr_question_show(question, "");
+    }
     return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 

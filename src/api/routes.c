@@ -16,6 +16,7 @@ static const char *const history_query[] = {FILTER_QUERY, NULL};
 static const char *const event_query[] = {"operation", "offset", "folded", FILTER_QUERY, NULL};
 static const char *const all_query[] = {"all", NULL};
 static const char *const keep_query[] = {"keep", NULL};
+static const char *const question_query[] = {"before", NULL};
 static const char *const format_query[] = {"format", NULL};
 static const char *const run_query[] = {"policy", "before", "limit", NULL};
 static const char *const day_query[] = {"policy", "days", "utc_offset", NULL};
@@ -35,6 +36,8 @@ static const char *const report_query[] = {"from", "to", "format", NULL};
 static const struct dr_route routes[] = {
     OURS("GET", "/kinds", "listKinds", DR_ROLE_READ, no_query, BODY_NONE, dr_api_kinds),
     OURS("GET", "/stores", "listStores", DR_ROLE_READ, no_query, BODY_NONE, dr_api_stores),
+    OURS("POST", "/stores/tables", "listTablesOfStore", DR_ROLE_OPERATE, no_query, BODY_MUST,
+         dr_api_store_tables),
     JOB("/operations", "submitOperation", dr_api_submit),
     OURS("GET", "/operations", "listOperations", DR_ROLE_READ, list_query, BODY_NONE, dr_api_list),
     OURS("GET", "/history", "getHistory", DR_ROLE_READ, history_query, BODY_NONE, dr_api_history),
@@ -57,6 +60,8 @@ static const struct dr_route routes[] = {
          BODY_NONE, dr_api_op_rollbacks),
     OURS("GET", "/operations/{id}/plan", "getPlan", DR_ROLE_READ, no_query, BODY_NONE,
          dr_api_op_plan),
+    OURS("GET", "/operations/{id}/question", "getQuestion", DR_ROLE_READ, question_query, BODY_NONE,
+         dr_api_op_question),
     OURS("GET", "/operations/{id}/map", "getMap", DR_ROLE_READ, no_query, BODY_NONE, dr_api_op_map),
     OURS("GET", "/operations/{id}/certificate", "getCertificate", DR_ROLE_READ, format_query,
          BODY_NONE, dr_api_op_certificate),

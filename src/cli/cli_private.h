@@ -13,6 +13,7 @@
 #include "cli/exits.h"
 #include "cli/options.h"
 #include "cli/streams.h"
+#include "engine/draft.h"
 #include "engine/job/job.h"
 #include "engine/kind.h"
 #include "engine/operation/explain.h"
@@ -174,8 +175,7 @@ bool dr_cli_has_terminal(const struct dr_cli *c);
  * is a sentence: "This erases 400,000 items of acme." */
 DR_MUST enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
                                     struct dr_err *err);
-/* The same for a question as a daemon sends it: "text", "target", and optionally "table" (a shorter
- * answer) and "yes_no". */
+/* The same for a QUESTION of engine/operation/question.h. */
 DR_MUST enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err);
 /* Prints the warnings of a plan's summary, also with --quiet. Only a terminal gets the hints. */
 void dr_cli_warn_of_plan(const struct dr_cli *c, const json_t *summary, const char *prefix);
@@ -364,7 +364,6 @@ void dr_cli_hide_urls(const struct dr_args *a);
 DR_MUST enum dr_code dr_cli_take_words(const struct dr_cli *c, json_t **out, struct dr_err *err);
 
 /* --- unit_warning.c --------------------------------------------------------------------------- */
-enum { DR_UNIT_WARNING_BYTES = 256 };
 /* Writes the warning about a time span without a unit; false when the option needs none. */
 bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes);
 /* Adds the warnings to a request, whose plan and confirmation then show them. */

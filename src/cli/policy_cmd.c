@@ -8,6 +8,7 @@
 
 #include "base/instant.h"
 #include "base/json_build.h"
+#include "engine/operation/question.h"
 #include "engine/plan/columns.h"
 #include "engine/plan/warnings.h"
 #include "engine/queue/daemons.h"
@@ -612,11 +613,9 @@ static void say_differences(const char *sign, json_t *job, const json_t *other)
     }
 }
 
-/* The question is answered with NAME@ID, so that it cannot confirm a later edit. */
 static enum dr_code ask(struct dr_cli *c, const char *name, const json_t *approval,
                         struct dr_err *err)
 {
-    char target[DR_NAME_BYTES];
     json_t *accepted = json_object_get(approval, "accepted");
     json_t *proposed = json_object_get(approval, "proposed");
     if (!c->is_quiet || !c->is_yes) {
@@ -624,8 +623,9 @@ static enum dr_code ask(struct dr_cli *c, const char *name, const json_t *approv
         say_differences("-", accepted, proposed);
         say_differences("+", proposed, accepted);
     }
-    (void)snprintf(target, sizeof target, "%s@%s", name, dr_json_get_string(approval, "id"));
-    return dr_cli_confirm(c, "This lets the policy run as shown.", target, err);
+    DR_AUTO(json)
+    json_t *question = dr_question_of_policy(name, dr_json_get_string(approval, "id"));
+    return dr_cli_ask(c, question, err);
 }
 
 static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr_err *err)

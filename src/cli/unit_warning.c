@@ -1,39 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Warns about time spans given without a unit. "--hold 7" means seconds because scripts rely on it,
- * but a person may have meant days. Zero, and a name that states its unit (--archive-days), need no
- * warning. Main thread. */
-#include <stdio.h>
-#include <string.h>
-
+/* Warns about time spans that options or the configuration give without a unit. Main thread. */
 #include "cli/cli_private.h"
 #include "data/warning.h"
 #include "engine/draft.h"
 
 bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes)
 {
-    const struct dr_option *o = given->option;
-    uint64_t seconds = 0;
-    if ((o->type != DR_OPT_DURATION && o->type != DR_OPT_SIGNED_DURATION) ||
-        !dr_is_bare_number(given->text) || !dr_option_parse_number(o, given->text, &seconds) ||
-        seconds == 0 || seconds > UINT32_MAX) {
-        return false;
-    }
-    const unsigned n = (unsigned)seconds;
-    const char *plural = n == 1 ? "" : "s";
-    if (strcmp(o->name, "hold") != 0) {
-        (void)snprintf(buf, buf_bytes,
-                       "--%s %u means %u second%s; write %us, or another unit (m, h, d)",
-                       dr_option_shown(o), n, n, plural, n);
-        return true;
-    }
-    struct dr_zone zone;
-    char until[DR_ZONE_TIME_BYTES];
-    dr_zone_here(&zone);
-    (void)dr_zone_time_text(&zone, dr_wall_now() + (int64_t)n * DR_SECOND_MS, until, sizeof until);
-    (void)snprintf(buf, buf_bytes,
-                   "--hold %u: the grace period is %u second%s, until %s; for days write %ud", n, n,
-                   plural, until, n);
-    return true;
+    return dr_option_unit_warning(given->option, given->text, buf, buf_bytes);
 }
 
 void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r)

@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "base/words.h"
+#include "base/zone.h"
 
 const char *const dr_option_url_names[] = {"store", "uri", NULL};
 
@@ -29,6 +30,33 @@ bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_
         return false;
     }
     *out = ms / DR_SECOND_MS + (ms % DR_SECOND_MS != 0);
+    return true;
+}
+
+bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *buf,
+                            size_t buf_bytes)
+{
+    uint64_t seconds = 0;
+    if ((o->type != DR_OPT_DURATION && o->type != DR_OPT_SIGNED_DURATION) ||
+        !dr_is_bare_number(text) || !dr_option_parse_number(o, text, &seconds) || seconds == 0 ||
+        seconds > UINT32_MAX) {
+        return false;
+    }
+    const unsigned n = (unsigned)seconds;
+    const char *plural = n == 1 ? "" : "s";
+    if (strcmp(o->name, "hold") != 0) {
+        (void)snprintf(buf, buf_bytes,
+                       "--%s %u means %u second%s; write %us, or another unit (m, h, d)",
+                       dr_option_shown(o), n, n, plural, n);
+        return true;
+    }
+    struct dr_zone zone;
+    char until[DR_ZONE_TIME_BYTES];
+    dr_zone_here(&zone);
+    (void)dr_zone_time_text(&zone, dr_wall_now() + (int64_t)n * DR_SECOND_MS, until, sizeof until);
+    (void)snprintf(buf, buf_bytes,
+                   "--hold %u: the grace period is %u second%s, until %s; for days write %ud", n, n,
+                   plural, until, n);
     return true;
 }
 

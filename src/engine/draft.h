@@ -9,6 +9,11 @@
 
 /* A count, size or time span in the unit of the option's type. False if `text` is not one. */
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out);
+enum { DR_UNIT_WARNING_BYTES = 256 };
+/* "--hold 7" means seconds because scripts rely on it, but a person may have meant days. Writes
+ * that warning. False for zero, and for a name that states its unit (--archive-days). */
+bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *buf,
+                            size_t buf_bytes);
 
 /* The list in `given` for a repeatable option, made if necessary. NULL if a text is not UTF-8. */
 json_t *dr_draft_list(json_t *given, const struct dr_option *o);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <string.h>
 
 #include "base/err.h"
 #include "base/json.h"
@@ -70,7 +71,8 @@ struct dr_option {
     bool is_hidden; /* another option of the command does the same, or the kind refuses it */
     bool is_many;   /* may be repeated; its values become a list */
     bool is_required;
-    bool is_url; /* hidden from the process list when it holds a password */
+    bool is_required_unless_sharded; /* the catalog knows where a sharded table is */
+    bool is_url;                     /* hidden from the process list when it holds a password */
     /* An empty value means "none". Elsewhere it stays in the list and is refused: an unset shell
      * variable must not widen what is erased. */
     bool skips_empty;
@@ -150,6 +152,18 @@ struct dr_form {
     enum dr_code (*answer)(const struct dr_draft *draft, json_t **out, struct dr_str *text_out,
                            struct dr_err *err);
 };
+
+/* Whether COLUMN=VALUE words after its NAME give the job's filter. */
+static inline bool dr_form_takes_match(const struct dr_form *form)
+{
+    return form->name_word != NULL && strstr(form->name_word, "COLUMN=VALUE") != NULL;
+}
+
+/* Whether it takes several words in place of NAME. */
+static inline bool dr_form_takes_list(const struct dr_form *form)
+{
+    return form->takes_words && form->name_word != NULL && strstr(form->name_word, "...") != NULL;
+}
 
 static inline const struct dr_form_route *dr_kind_route(const struct dr_kind *kind)
 {

@@ -118,6 +118,9 @@ enum dr_code search_store_outline(void *impl, const char *names, json_t *tables,
     }
     const size_t kept = json_array_size(s->kept);
     DR_JSON_MEMBERS (index, ignored, listed) {
+        if (dr_outline_is_late()) {
+            break;
+        }
         DR_TRY(search_allow(s, DR_NOT_FOUND, add_index(s, index, named, groups)));
         search_forget(s, kept);
     }

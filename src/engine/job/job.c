@@ -19,6 +19,7 @@
 #include "engine/kind.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
+#include "engine/operation/question.h"
 #include "engine/operation/retired.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
@@ -371,6 +372,18 @@ enum dr_code dr_job_prepare(const struct dr_job_rules *rules, const struct dr_co
     *error_source_out = DR_AT_NOTHING;
     DR_TRY(dr_job_parse(rules, job, name, out, err));
     return dr_job_plan(rules, context, out, error_source_out, err);
+}
+
+json_t *dr_job_question(const struct dr_prepared *p, const json_t *summary)
+{
+    struct dr_op op = {.steps = dr_plan_step_count(p->plan),
+                       .source_op = p->request->source_op,
+                       .items_estimated = dr_plan_estimated(p->plan),
+                       .is_irreversible = dr_plan_is_irreversible(p->plan)};
+    dr_copy_text(op.kind, sizeof op.kind, p->request->kind->name);
+    dr_copy_text(op.target, sizeof op.target, dr_request_target(p->request));
+    dr_copy_text(op.store_url, sizeof op.store_url, dr_or_empty(p->request->store_url));
+    return dr_question_of_start(&op, p->request->json, summary);
 }
 
 void dr_prepared_fini(struct dr_prepared *p)

@@ -40,6 +40,8 @@ DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job,
 DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
                                  struct dr_prepared *p, enum dr_error_source *error_source_out,
                                  struct dr_err *err);
+/* The question before its start (engine/operation/question.h). `summary` is that of its plan. */
+json_t *dr_job_question(const struct dr_prepared *p, const json_t *summary);
 void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
 /* The same where this process is about to run the job: its worker need not log in again. */
 void dr_prepared_pass_on(struct dr_prepared *p);

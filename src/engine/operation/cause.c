@@ -3,17 +3,17 @@
  * steps. Any thread. */
 #include "engine/operation/cause.h"
 
-/* The error of the first step that has one of the two statuses; DR_OK if none is recorded. */
-static enum dr_code find_error(struct dr_queue *q, const struct dr_op *op,
-                               enum dr_step_status preferred, enum dr_step_status other,
-                               enum dr_code *code_out, struct dr_err *err)
+#include "engine/encryption/encryption.h"
+#include "engine/operation/show.h"
+
+/* The first step that has one of the two statuses. Leaves *out as it is if there is none. */
+static enum dr_code find_step(struct dr_queue *q, const struct dr_op *op,
+                              enum dr_step_status preferred, enum dr_step_status other,
+                              struct dr_step *out, struct dr_err *err)
 {
-    const enum dr_step_status status = op->count[preferred] > 0 ? preferred : other;
-    struct dr_step step;
     uint32_t count = 0;
-    enum dr_code rc = dr_queue_steps(q, op->id, status, 0, &step, 1, &count, err);
-    *code_out = rc == DR_OK && count > 0 ? step.last_error_code : DR_OK;
-    return rc;
+    return dr_queue_steps(q, op->id, op->count[preferred] > 0 ? preferred : other, 0, out, 1,
+                          &count, err);
 }
 
 /* For an operation that is meant to be running. */
@@ -26,7 +26,9 @@ static enum dr_code find_wait(struct dr_queue *q, const struct dr_op *op, enum d
     if (*cause_out != DR_CAUSE_RETRY && (*cause_out != DR_CAUSE_NONE || !is_postponed)) {
         return DR_OK;
     }
-    enum dr_code rc = find_error(q, op, DR_S_WAITING, DR_S_UNKNOWN, code_out, err);
+    struct dr_step step = {0};
+    enum dr_code rc = find_step(q, op, DR_S_WAITING, DR_S_UNKNOWN, &step, err);
+    *code_out = step.last_error_code;
     if (*code_out == DR_BRAKED) { /* a command that asked to wait has not failed */
         *code_out = DR_OK;
         if (*cause_out == DR_CAUSE_NONE && !op->has_children) {
@@ -39,7 +41,8 @@ static enum dr_code find_wait(struct dr_queue *q, const struct dr_op *op, enum d
 }
 
 static enum dr_code find_cause(struct dr_queue *q, const struct dr_op *op, enum dr_cause *cause_out,
-                               enum dr_code *code_out, struct dr_err *err)
+                               enum dr_code *code_out, struct dr_step *failed_out,
+                               struct dr_err *err)
 {
     if (op->status == DR_O_PAUSING || op->status == DR_O_PAUSED || op->status == DR_O_STOPPING ||
         op->status == DR_O_STOPPED) {
@@ -53,7 +56,9 @@ static enum dr_code find_cause(struct dr_queue *q, const struct dr_op *op, enum 
     }
     if (op->status == DR_O_BLOCKED || op->status == DR_O_ROLLBACK_BLOCKED) {
         *cause_out = DR_CAUSE_QUARANTINE;
-        return find_error(q, op, DR_S_UNDO_FAILED, DR_S_FAILED, code_out, err);
+        DR_TRY(find_step(q, op, DR_S_UNDO_FAILED, DR_S_FAILED, failed_out, err));
+        *code_out = failed_out->last_error_code;
+        return DR_OK;
     }
     return dr_op_status_is_resting(op->status) ? DR_OK : find_wait(q, op, cause_out, code_out, err);
 }
@@ -68,9 +73,15 @@ enum dr_code dr_cause_add_json(struct dr_queue *q, const struct dr_op *op, json_
 {
     enum dr_cause cause = DR_CAUSE_NONE;
     enum dr_code code = DR_OK;
-    DR_TRY(find_cause(q, op, &cause, &code, err));
+    struct dr_step failed = {0};
+    DR_TRY(find_cause(q, op, &cause, &code, &failed, err));
+    /* Notifications and stored reports get it too. */
+    const char *error =
+        dr_encryption_public_error(op->uid, code, dr_encryption_conceal(failed.last_error));
     int bad = set_name(object, "cause", dr_cause_name(cause));
     bad |= set_name(object, "brake", cause == DR_CAUSE_BRAKE ? op->waiting_brake : "");
     bad |= set_name(object, "error_code", code == DR_OK ? "" : dr_code_name(code));
+    bad |= json_object_set_new(object, "last_error",
+                               dr_show_text_json(failed.last_error[0] != '\0' ? error : NULL));
     return bad == 0 ? DR_OK : dr_fail_text(err);
 }

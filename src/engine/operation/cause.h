@@ -4,7 +4,7 @@
 
 #include "engine/queue/queue.h"
 
-/* Sets "cause", "brake" and "error_code" in `object`, each to a name or to null. Reads the queue;
- * any thread. */
+/* Sets "cause", "brake" and "error_code" in `object`, each to a name or to null, and "last_error"
+ * to the error that blocks it, or to null. Reads the queue; any thread. */
 DR_MUST enum dr_code dr_cause_add_json(struct dr_queue *q, const struct dr_op *op, json_t *object,
                                        struct dr_err *err);

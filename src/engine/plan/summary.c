@@ -183,6 +183,8 @@ enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **
         (p->add_details != NULL && !p->add_details(p, with_steps, o))) {
         return dr_fail_text(err);
     }
+    const uint64_t staying = dr_plan_estimated(p) - dr_plan_going(p);
+    DR_TRY(staying > 0 ? dr_json_set(o, "staying", json_integer((json_int_t)staying), err) : DR_OK);
     if (with_steps) {
         DR_TRY(dr_json_set(o, "step_list", json_array(), err));
         DR_TRY(fill_step_list(p, json_object_get(o, "step_list"), err));

@@ -6,6 +6,7 @@
 #include "base/fault.h"
 #include "base/hash.h"
 #include "base/json_build.h"
+#include "engine/operation/question.h"
 #include "engine/operation/show.h"
 #include "management/policy/policy_private.h"
 
@@ -177,11 +178,13 @@ static json_t *approval_json(const struct dr_policy_row *row, const struct dr_po
     if (a.cause == NULL || a.is_optional != is_optional) {
         return json_null();
     }
-    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "id", a.id, "cause", a.cause,
+    DR_AUTO(json) json_t *question = dr_question_of_policy(row->name, a.id);
+    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "id", a.id, "cause", a.cause,
                      "reason", text_json(a.reason), "run", number_json(last->id, a.has_run),
                      "planned", number_json(last->planned, a.has_run && last->planned >= 0),
                      "since", dr_json_time(row->waiting_since), "accepted",
-                     stored_json(row->accepted), "proposed", stored_json(a.job));
+                     stored_json(row->accepted), "proposed", stored_json(a.job), "question",
+                     dr_question_show(question, ""));
 }
 
 /* By the schedule, one run may fail as long as the next follows within a day. */

@@ -110,6 +110,13 @@ json_t *dr_outline_column(const char *name, const char *class_name, bool is_null
                      is_nullable, "is_indexed", is_indexed, "time", time);
 }
 
+static _Thread_local dr_mono_ms list_until; /* 0 outside of dr_outline_list */
+
+bool dr_outline_is_late(void)
+{
+    return list_until != 0 && dr_mono_now() > list_until;
+}
+
 enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *err)
 {
     if (json_array_append_new(tables, table) != 0) {
@@ -357,8 +364,18 @@ static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool 
         err);
 }
 
-static enum dr_code read_sql(const char *url, const char *database, bool is_measured,
-                             json_t *outline, struct dr_err *err)
+/* Whether `typed` is NAME or SCHEMA.NAME. */
+static bool may_name(const char *typed, const char *schema, const char *name)
+{
+    const size_t length = strlen(schema);
+    return strcasecmp(typed, name) == 0 ||
+           (strncasecmp(typed, schema, length) == 0 && typed[length] == '.' &&
+            strcasecmp(typed + length + 1, name) == 0);
+}
+
+/* Unless `only` is NULL, the tables that it does not name get just their "database" and "name". */
+static enum dr_code read_sql(const char *url, const char *database, const char *only,
+                             bool is_measured, json_t *outline, struct dr_err *err)
 {
     const struct dr_value schema = {.type = DR_V_TEXT, .data = database, .len = strlen(database)};
     struct dr_sqldb *db = NULL;
@@ -372,15 +389,23 @@ static enum dr_code read_sql(const char *url, const char *database, bool is_meas
                 : dr_sqldb_query(db, table_lists[info->dialect], &schema, 1, take_name, names, err);
     }
     dr_sqldb_catalog_begin();
-    DR_JSON_EACH (name, names) {
+    DR_JSON_EACH (name, only == NULL ? names : NULL) {
         dr_sqldb_catalog_expect(db, json_string_value(json_array_get(name, 0)),
                                 json_string_value(json_array_get(name, 1)));
     }
+    json_t *tables = json_object_get(outline, "tables");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
         const json_t *name = json_array_get(names, i);
-        if (!is_measured || json_is_false(json_array_get(name, 2))) {
-            rc = add_sql_table(db, name, is_measured, json_object_get(outline, "tables"), err);
+        const char *owner = json_string_value(json_array_get(name, 0));
+        const char *table = json_string_value(json_array_get(name, 1));
+        const bool is_view = json_is_true(json_array_get(name, 2));
+        if (is_view && (is_measured || only != NULL)) {
+            continue;
         }
+        rc = only == NULL || (may_name(only, owner, table) && !dr_outline_is_late())
+                 ? add_sql_table(db, name, is_measured, tables, err)
+                 : dr_outline_add_table(
+                       tables, json_pack("{s:s, s:s}", "database", owner, "name", table), err);
     }
     dr_sqldb_catalog_end();
     dr_sqldb_close(db);
@@ -413,8 +438,9 @@ static enum dr_code read_collections(const char *url, const char *database, json
     return ask_adapter(url, database, json_object_get(outline, "tables"), err);
 }
 
-enum dr_code dr_outline_read(const char *url, const char *database, const json_t *named,
-                             bool is_measured, json_t **out, struct dr_err *err)
+static enum dr_code read_outline(const char *url, const char *database, const json_t *named,
+                                 const char *only, bool is_measured, json_t **out,
+                                 struct dr_err *err)
 {
     DR_AUTO(free) char *record = NULL;
     enum dr_code rc = dr_named_record(url, &record, err);
@@ -428,7 +454,7 @@ enum dr_code dr_outline_read(const char *url, const char *database, const json_t
     if (*out == NULL) {
         rc = dr_fail_text(err);
     } else if (rc == DR_OK && dr_sql_traits_of(url) != NULL) {
-        rc = read_sql(url, database, is_measured, *out, err);
+        rc = read_sql(url, database, only, is_measured, *out, err);
     } else if (rc == DR_OK && form == DR_OUTLINE_COLLECTIONS) {
         rc = read_collections(url, database, *out, err);
     } else if (rc == DR_OK && form == DR_OUTLINE_GROUPS) {
@@ -436,7 +462,7 @@ enum dr_code dr_outline_read(const char *url, const char *database, const json_t
         rc = ask_adapter(url, names != NULL ? names : "{}", json_object_get(*out, "tables"), err);
     } else if (rc == DR_OK && form == DR_OUTLINE_PREFIXES && is_measured) {
         rc = ask_adapter(url, "", json_object_get(*out, "tables"), err);
-    } else if (rc == DR_OK) {
+    } else if (rc == DR_OK && (only == NULL || store == NULL)) {
         rc = dr_fail(
             err, DR_INPUT,
             "expected the URL or the name of an SQL database, MongoDB%s or a search cluster",
@@ -447,6 +473,56 @@ enum dr_code dr_outline_read(const char *url, const char *database, const json_t
         *out = NULL;
     }
     return rc;
+}
+
+enum dr_code dr_outline_read(const char *url, const char *database, const json_t *named,
+                             bool is_measured, json_t **out, struct dr_err *err)
+{
+    return read_outline(url, database, named, NULL, is_measured, out, err);
+}
+
+static json_t *list_columns(const json_t *table)
+{
+    json_t *columns = json_array();
+    DR_JSON_EACH (c, json_object_get(table, "columns")) {
+        if (json_array_size(columns) < DR_OUTLINE_LIST_NAMES_MAX) {
+            dr_json_push(&columns, json_pack("{s:s, s:s}", "name", dr_json_get_string(c, "name"),
+                                             "class", dr_json_get_string(c, "class")));
+        }
+    }
+    return columns;
+}
+
+enum dr_code dr_outline_list(const char *url, const char *database, const char *table, json_t **out,
+                             struct dr_err *err)
+{
+    DR_AUTO(json) json_t *outline = NULL;
+    DR_AUTO(json) json_t *named = table[0] != '\0' ? json_pack("{s:b}", table, 1) : NULL;
+    list_until = dr_mono_now() + DR_OUTLINE_LIST_MS;
+    const enum dr_code rc = read_outline(url, database, named, table, false, &outline, err);
+    bool has_more = dr_outline_is_late();
+    list_until = 0;
+    DR_TRY(rc);
+    const json_t *chosen = NULL;
+    json_t *names = json_array();
+    DR_JSON_EACH (t, json_object_get(outline, "tables")) {
+        const char *schema = dr_json_get_string(t, "database"),
+                   *name = dr_json_get_string(t, "name");
+        const bool is_usual = database[0] != '\0' || dr_json_has_text(outline, "database", schema);
+        if (may_name(table, schema, name) && (is_usual || strcasecmp(table, name) != 0) &&
+            (chosen == NULL || strcmp(table, name) == 0)) {
+            chosen = t;
+        }
+        if (json_array_size(names) == DR_OUTLINE_LIST_NAMES_MAX) {
+            has_more = true;
+        } else if (!dr_starts_with(name, "drover_")) {
+            dr_json_push(&names,
+                         is_usual ? json_string(name) : json_sprintf("%s.%s", schema, name));
+        }
+    }
+    *out = json_pack("{s:o, s:o, s:b}", "tables", names, "columns", list_columns(chosen), "more",
+                     has_more);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code take_evidence(void *link, const struct dr_value *v, uint32_t count,

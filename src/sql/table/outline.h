@@ -30,6 +30,14 @@ enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100, DR_OUTLINE_L
 DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, const json_t *named,
                                      bool is_measured, json_t **out, struct dr_err *err);
 
+enum { DR_OUTLINE_LIST_NAMES_MAX = 2000, DR_OUTLINE_LIST_MS = 5000 };
+/* The names to offer for a job: {"tables": [as a job names them], "columns": [{"name", "class"}] of
+ * `table`, "more": whether a limit may have left names out}. `database` and `table` may be "". The
+ * lists are empty for a store without tables. Starts no further table after DR_OUTLINE_LIST_MS; the
+ * URL's timeouts limit each request. Only reads. */
+DR_MUST enum dr_code dr_outline_list(const char *url, const char *database, const char *table,
+                                     json_t **out, struct dr_err *err);
+
 /* Tests [{"database", "child", "column", "table", "references": its column}] on the first
  * rows of each child. Adds how many different values were "sampled", and how many were "found" in
  * the table, unless the store cannot tell. An adapter's `outline` gets them with a NULL database.
@@ -56,4 +64,6 @@ unsigned dr_outline_time_of_number(const char *name, double number);
 /* `seen` has the bit 1 << TYPE for each value that was looked at. NULL if a text is not UTF-8. */
 json_t *dr_outline_column(const char *name, const char *class_name, bool is_nullable,
                           bool is_indexed, unsigned seen);
+/* Whether the calling thread's dr_outline_list has had its time. Then return the tables so far. */
+bool dr_outline_is_late(void);
 DR_MUST enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *err);

@@ -162,6 +162,7 @@ def every_route(folder):
 PAIRS = """
     listStores|stores
     listOperations|status
+    getHistory|status --since 7d
     getOperation|status 9
     watchOperations|watch 9
     listSteps|steps 9
@@ -215,7 +216,8 @@ PAIRS = """
     cleanUp|cleanup --queue|{"what": ["queue"]}
     cleanUp|cleanup --queue --dry-run|{"what": ["queue"], "dry_run": true}
     getAlerts|alerts check"""
-WITHOUT_COMMAND = "listKinds getPlan getMap runCommand listPolicyDays getSession isAlive isAliveToo isReady getMetrics"
+WITHOUT_COMMAND = """listKinds listTablesOfStore getPlan getQuestion getMap runCommand listPolicyDays getSession isAlive
+    isAliveToo isReady getMetrics"""
 
 
 def every_pair(folder):

@@ -190,7 +190,8 @@ enum dr_code mongodb_outline(void *impl, const char *database, json_t *tables, s
     char **names = mongoc_database_get_collection_names_with_opts(d, NULL, &e);
     enum dr_code rc =
         names == NULL ? mongodb_fail(s, &e, NULL, false, "list collections", err) : DR_OK;
-    for (char **name = names; rc == DR_OK && name != NULL && *name != NULL; name++) {
+    for (char **name = names; rc == DR_OK && name != NULL && *name != NULL && !dr_outline_is_late();
+         name++) {
         (void)snprintf(ns, sizeof ns, "%s.%s", database, *name);
         rc = mongodb_coll_use(s, ns, err);
         if (rc == DR_OK && s->coll.is_there && s->coll.kind != MONGODB_VIEW &&

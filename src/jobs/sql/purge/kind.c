@@ -13,7 +13,7 @@
 
 static const struct dr_option options[] = {
     {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
-     .key = "store", .is_url = true},
+     .key = "store", .is_url = true, .is_required_unless_sharded = true},
     DR_OPTION_SQL_DATABASE,
     {"table", "NAME", "the table to purge, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table",
      .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
