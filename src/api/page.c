@@ -22,6 +22,7 @@
 #include <text/api/page/list.js.h>
 #include <text/api/page/match.js.h>
 #include <text/api/page/names.js.h>
+#include <text/api/page/offers.js.h>
 #include <text/api/page/operation.js.h>
 #include <text/api/page/outcome.js.h>
 #include <text/api/page/overview.js.h>
@@ -61,6 +62,7 @@ static const struct {
     {"/page/list.js", SCRIPT, list_js},
     {"/page/match.js", SCRIPT, match_js},
     {"/page/names.js", SCRIPT, names_js},
+    {"/page/offers.js", SCRIPT, offers_js},
     {"/page/operation.js", SCRIPT, operation_js},
     {"/page/outcome.js", SCRIPT, outcome_js},
     {"/page/overview.js", SCRIPT, overview_js},

@@ -2,38 +2,40 @@
 // The buttons that steer an operation, and their questions.
 import {get, may, post} from './api.js';
 import {VERBATIM, button, dialog, field, h} from './dom.js';
-import {countedItems} from './format.js';
+import {isBlocked} from './format.js';
 import {storeAddress} from './names.js';
-import {planSentence, scopeFacts} from './plan.js';
+import {questionText, scopeFacts, undoNote} from './plan.js';
 
 const steer = (op, action, body) => post(`operations/${op.id}/${action}`, body);
 const storeOf = op => !op.store.endsWith(':') && h('p', 'Server: ', h('code', op.store_name ? `${op.store_name} (${storeAddress(op.store)})` : op.store));
 const reasonInput = () => h('input', {maxlength: 200});
 
-/** An erasure's target is only a number of people. */
-const nameOf = op => (op.kind === 'subject.erase' ? 'yes' : op.target);
-
-/** As on the command line: typing the name makes the operator read it. */
-export function askForName(verb, name, content, submit) {
-  const answer = h('input', {...VERBATIM, required: true, autofocus: true});
-  dialog(`${verb}?`, [content, field(['Type ', h('code', name), ' to go on'], answer)], verb, async () => {
-    if (answer.value !== name) throw new Error('That is not the name. Nothing was done.');
+/** Asks the daemon's `question`, which is the one that the terminal asks. */
+export function ask(verb, question, content, submit) {
+  const answer = question.name !== null && h('input', {...VERBATIM, required: true, autofocus: true});
+  const parts = [questionText(question), content, answer && field(['Type ', h('code', question.name), ' to go on'], answer)];
+  if (question.needs_acceptance) return dialog(`${verb}?`, parts.slice(0, -1));
+  return dialog(`${verb}?`, parts, verb, async () => {
+    if (answer && !question.answers.includes(answer.value)) throw new Error('That is not the name. Nothing was done.');
     await submit();
   });
 }
 
+/** For what a command does without a question, because a click is easier to make by mistake. */
+export const askForName = (verb, name, text, content, submit) => ask(verb, {text, name, answers: [name]}, content, submit);
+
+export const getQuestion = (op, before) => get(`operations/${op.id}/question?before=${before}`);
+
 export async function approve(op) {
-  const {plan} = await get(`operations/${op.id}/plan`);
-  askForName('Start', nameOf(op), [plan && planSentence(plan), storeOf(op), scopeFacts(plan)], () => steer(op, 'resume'));
+  const [question, {plan}] = await Promise.all([getQuestion(op, 'start'), get(`operations/${op.id}/plan`)]);
+  ask('Start', question, [plan && undoNote(plan), storeOf(op), scopeFacts(plan)], () => steer(op, 'resume'));
 }
 
 async function rollBack(op) {
-  const {plan} = await get(`operations/${op.id}/plan`).catch(() => ({})); // must not prevent a rollback
-  const share = op.can_roll_back_again ? 'what is missing of the ' : '';
-  const what = op.atomic || op.irreversible ? `undoes ${op.kind}` : `puts back ${share}${countedItems(op.items.done, op)}`;
+  const [question, {plan}] = await Promise.all([getQuestion(op, 'rollback'),
+    get(`operations/${op.id}/plan`).catch(() => ({}))]); // must not prevent a rollback
   const reason = reasonInput();
-  const content = [h('p', `This ${what} of ${op.target}.`), storeOf(op), scopeFacts(plan), field('Note (optional)', reason)];
-  askForName('Roll back', nameOf(op), content, () => steer(op, 'rollback', {reason: reason.value}));
+  ask('Roll back', question, [storeOf(op), scopeFacts(plan), field('Note (optional)', reason)], () => steer(op, 'rollback', {reason: reason.value}));
 }
 
 function stop(op) {
@@ -50,8 +52,10 @@ const TUNING = [
   {key: 'rate', name: 'Rate', help: 'Items a second, such as 5k; 0 for no limit'},
   {key: 'max_delay_ms', name: 'Max delay', help: 'For slow requests, such as 10ms', parse: text => numberOrUnits(text) || 0},
   {key: 'sleep_ratio', name: 'Rest', help: 'After a batch, times its duration'},
-  {key: 'batch_items_max', name: 'Largest batch', help: 'Items'},
-  {key: 'batch_target_ms', name: 'Batch time', help: 'Milliseconds to aim for'},
+  {key: 'batch_items_min', name: 'Smallest batch', help: 'Items'},
+  {key: 'batch_items_max', name: 'Largest batch', help: 'Items, such as 10k'},
+  {key: 'batch_bytes_max', name: 'Batch size', help: 'At most, such as 4MB'},
+  {key: 'batch_target_ms', name: 'Batch time', help: 'To aim for, such as 500ms'},
   {key: 'per_node', name: 'Steps per node', help: 'At the same time'},
   {key: 'lanes', name: 'Steps in all', help: 'At the same time; 0 for no limit'},
   {key: 'quiet', name: 'Quiet hours', help: 'Mon-Fri 08:00-20:00; Sat 10:00-14:00',
@@ -74,23 +78,25 @@ async function tune(op) {
     () => steer(op, 'tune', Object.fromEntries(changes())));
 }
 
+const pauseButton = (op, attributes) => button('Pause', () => steer(op, 'pause'), attributes);
+
+export const retryButton = (op, onDone, attributes) => may('operate') && button('Try again', () => steer(op, 'retry').then(onDone), attributes);
+
 export function mainButton(op, attributes) {
   if (!may('operate') || (op.ended_at && op.status !== 'stopped')) return null;
   if (!op.approved) return (!op.irreversible || may('admin')) && button('Approve', () => approve(op), attributes);
-  return op.wish === 'pause' || op.wish === 'stop'
-    ? button('Resume', () => steer(op, 'resume'), attributes)
-    : button('Pause', () => steer(op, 'pause'), attributes);
+  if (op.wish === 'pause' || op.wish === 'stop') return button('Resume', () => steer(op, 'resume'), attributes);
+  return isBlocked(op) ? retryButton(op, undefined, attributes) : pauseButton(op, attributes);
 }
 
 export function allButtons(op) {
-  const asking = (label, ask) => button(label, () => ask(op), {'data-key': label});
+  const asking = (label, action) => button(label, () => action(op), {'data-key': label});
   return may('operate') && [
     mainButton(op, {class: 'primary'}),
+    isBlocked(op) && pauseButton(op, {'data-key': 'Pause'}),
     !op.ended_at && asking('Tune', tune),
     !op.ended_at && op.wish !== 'rollback' && asking('Stop', stop),
     op.can_roll_back && !op.parent && op.wish !== 'rollback' && asking('Roll back', rollBack),
     op.can_roll_back_again && asking('Roll back again', rollBack),
   ];
 }
-
-export const retryButton = (op, onDone) => may('operate') && button('Try again', () => steer(op, 'retry').then(onDone));

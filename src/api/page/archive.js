@@ -6,6 +6,7 @@ import {VERBATIM, button, card, field, form, h, render} from './dom.js';
 import {askForDownload} from './download.js';
 import {badge, count, counted, when} from './format.js';
 import {jobForm} from './job.js';
+import {readCondition} from './match.js';
 import {erasureNotes, nameOf, operationLink} from './names.js';
 import {operationHeading} from './operation.js';
 import {isRestore} from './outcome.js';
@@ -14,39 +15,31 @@ import {gapNotes, rowGrid} from './rows.js';
 const PAGE_ROWS = 25;
 let handedOver; // the row that a search of all archives leads to
 
-/** The filter is sent as typed, since JavaScript would round large numbers. */
-function selectionOf(table, keys, filter) {
+/** `condition` is COLUMN=VALUE words, or a JSON filter. That is sent as typed, since JavaScript would round large numbers. */
+function selectionOf(table, keys, condition) {
+  const {match, filter} = readCondition(condition);
   let words = `all rows of ${table}`;
   if (keys.length === 1) words = `the row of ${table} with the key ${keys[0]}`;
   if (keys.length > 1) words = `the ${count(keys.length)} selected rows of ${table}`;
-  if (filter) words += ` where ${filter}`;
-  const text = more => JSON.stringify({table, keys: keys.length > 0 ? keys : undefined, ...more})
+  if (condition) words += ` where ${condition}`;
+  const json = members => JSON.stringify({table, keys: keys.length > 0 ? keys : undefined, ...members})
     .replace(/}$/, () => (filter ? `,"filter":${filter}}` : '}'));
-  return {keys, words, text, isNarrowed: keys.length > 0 || filter !== ''};
-}
-
-function checkedFilter(text) {
-  try {
-    if (text) JSON.parse(text);
-    return text;
-  } catch {
-    throw new Error('The filter is not valid JSON. Write it like {"status": "closed", "id": {"lt": 100}}.');
-  }
+  return {keys, words, match, json, text: more => json({match, ...more}), isNarrowed: keys.length > 0 || condition !== ''};
 }
 
 function restoreCard(id, selection) {
   const into = h('input', {...VERBATIM, name: 'into'});
   const store = h('input', {...VERBATIM, name: 'store'});
-  const job = () => selection.text({kind: 'archive.restore', operation: id, into: into.value || undefined, store: store.value || undefined});
+  const job = () => selection.json({kind: 'archive.restore', operation: id, into: into.value || undefined, store: store.value || undefined});
   return jobForm({
     content: [
       h('h2', 'Restore'),
       h('p', `This starts a new operation that restores ${selection.words}. It overwrites nothing.`),
       h('div.fields',
         field('Into table', into, 'Created if it is missing. Empty: where the rows were'),
-        field('In database', store, 'A URL, as the daemon reaches it. Empty: the same database')),
+        field('In database', store, 'A store’s name, or a URL as the daemon reaches it. Empty: the same database')),
     ],
-    body: keep => `{"keep": ${keep}, "job": ${job()}}`,
+    body: keep => `${JSON.stringify({keep, match: selection.match}).slice(0, -1)}, "job": ${job()}}`,
   });
 }
 
@@ -80,7 +73,7 @@ function rowsPanel(id, table, knownGaps) {
   const filter = h('input', {...VERBATIM, type: 'search', name: 'filter'});
   const [result, restore] = [h('div'), h('div', {tabindex: -1})];
   const ticked = new Set();
-  const typed = () => selectionOf(table.table, key.value === '' ? [] : [key.value], checkedFilter(filter.value.trim()));
+  const typed = () => selectionOf(table.table, key.value === '' ? [] : [key.value], filter.value.trim());
   let latest = 0;
   handedOver = undefined;
 
@@ -149,8 +142,8 @@ function rowsPanel(id, table, knownGaps) {
 
   const keyHelp = table.key.length > 1 ? `${table.key.join(', ')}, with commas between the values` : table.key[0] && `A value of ${table.key[0]}`;
   const searchForm = form(
-    h('div.fields', field('Key', key, keyHelp ?? 'The archive has no key for this table'),
-      field('Filter', filter, 'JSON, such as {"id": {"lt": 100}}')),
+    h('div.fields', field('Filter', filter, 'COLUMN=VALUE, such as email=ann@example.com, or JSON, such as {"id": {"lt": 100}}'),
+      field('Key', key, keyHelp ?? 'The archive has no key for this table')),
     [h('button', 'Search'), h('button', {name: 'all'}, 'Search all archives')], search);
   searchForm.onsubmit(new Event('submit'));
   return [card(table.table, searchForm, result), restore];

@@ -9,7 +9,7 @@ export const counted = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 export const rough = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3}).format;
 export const who = name => name?.replace(/^api:/, '');
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
-export const title = key => capital(key.replace(/[_-]/g, ' '));
+export const title = key => capital(key.replace(/[_-]/g, ' ')).replace(/\b(url|sql|ttl|rf)\b/gi, word => word.toUpperCase());
 export const wordsOf = ({kind}) =>
   session.kinds.find(({name}) => name === kind)?.words ?? {does: 'changes', done: 'done', items: 'items'};
 const itemsWord = (n, op) => (n === 1 ? wordsOf(op).items.replace(/s$/, '') : wordsOf(op).items);
@@ -75,14 +75,23 @@ export const badge = (state, text = title(state)) => h(`span.badge.${toneOf(stat
 export const stateOf = op => (op.interrupted ? 'interrupted' : op.status);
 export const quarantined = op => op.steps.failed + op.steps.undo_failed;
 
-/** 100 only at the end, so that nobody reads "100%" while rows are left. */
-export function percent({status, ended_at: ended, items, progress: {total}, progress_percentage: known, steps}) {
+export const isBlocked = op => op.cause === 'quarantine' && !op.ended_at;
+
+/** The selected items that a finished operation has left in the store. */
+export const stayed = ({status, items}) => (status === 'done' ? (items.late ?? 0) + (items.held ?? 0) : 0);
+
+/** 100 only if nothing is left. An estimate that was too high is no reason for less. */
+export function percent(op) {
+  const {status, ended_at: ended, items, progress: {total}, progress_percentage: known, steps} = op;
+  if (stayed(op) > 0) return Math.floor(100 * items.done / (items.done + stayed(op)));
+  if (status === 'done' && !op.atomic && !op.irreversible && total > 0 && items.done === 0) return 0;
   if (status === 'done' || status === 'rolled back') return 100;
   if (status === 'rollback blocked' && ended && total) return Math.min(99, Math.floor(100 * items.undone / total));
   return total || known ? known : Math.min(99, Math.floor(100 * steps.processed / steps.total) || 0);
 }
 
-export const progressBar = op => h(`progress.${toneOf(stateOf(op))}`, {max: 100, value: percent(op), 'aria-label': 'Progress'});
+export const progressTone = op => (stayed(op) > 0 ? 'warn' : toneOf(stateOf(op)));
+export const progressBar = op => h(`progress.${progressTone(op)}`, {max: 100, value: percent(op), 'aria-label': 'Progress'});
 
 export function amount(op) {
   const isUndo = op.wish === 'rollback';
@@ -94,8 +103,15 @@ export function amount(op) {
   return `${part} ${itemsWord(total || done, op)} ${isUndo ? 'put back' : wordsOf(op).done}`;
 }
 
+const stayedReason = op => [
+  op.items.late > 0 && `${countedItems(op.items.late, op)} stayed: changed during the run, or referred to by other data`,
+  op.items.held > 0 && `${countedItems(op.items.held, op)} stayed under a legal hold`,
+].filter(Boolean).join('. ');
+
 export function waitingReason(op) {
+  if (stayed(op) > 0) return h('span.warn', stayedReason(op));
   if (op.ended_at) return op.needs_person ? 'Not everything is back' : '';
+  if (op.last_error) return op.last_error;
   if (quarantined(op)) return `Steps in quarantine: ${count(quarantined(op))}`;
   if (!op.approved) return 'Waiting for approval';
   if (op.wish === 'pause') return `Paused by ${who(op.wish_by)}${op.reason && `: ${op.reason}`}`;

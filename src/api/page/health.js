@@ -53,7 +53,7 @@ function recover(report, refresh) {
 async function cleanUp(refresh) {
   const what = ['clusters'];
   const preview = await post('cleanup', {what, dry_run: true});
-  askForName('Clean up', 'leftovers', [h('p', 'This removes leftovers on the nodes for good.'), show(preview)], async () => {
+  askForName('Clean up', 'leftovers', 'This removes leftovers on the nodes for good.', show(preview), async () => {
     dialog('Result of the cleanup', show(await post('cleanup', {what})));
     refresh();
   });

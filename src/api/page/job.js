@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The form for a new job, made from GET /kinds. What runs is the stored plan that the person confirms.
 import {approve} from './actions.js';
-import {postText, session} from './api.js';
+import {get, postText, session} from './api.js';
 import {VERBATIM, button, card, dialog, field, form, h} from './dom.js';
 import {capital, title} from './format.js';
+import {matchWords, readCondition} from './match.js';
+import {offerNames} from './offers.js';
 import {planView} from './plan.js';
 import {sampleView} from './rows.js';
 import {STORES} from './stores.js';
@@ -13,12 +15,19 @@ const NAMES_SHOWN = 5;
 // By the first word of a kind's name. All other kinds are under ''.
 const GROUPS = new Map([['sql', 'SQL databases'], ['', 'Any store'], ...STORES.map(store => [store.name, store.title]),
   ['table', 'Sharded tables']]);
+const STATEMENTS = 'sql.run';
 const EVERYDAY = ['purge', 'update', 'mask', 'erase', 'restore'];
+const NAME_HINTS = {
+  sql: 'One or more DELETE or UPDATE statements. They run in batches, and can be rolled back',
+  people: 'IDENTITY=VALUE, such as email=ann@example.com; spaces separate several',
+  operation: 'The number of the operation that deleted the rows',
+};
 
 function inputFor({name, type, repeatable, required, placeholder}) {
   const list = placeholder === 'URL' && 'stores';
   if (type === 'flag') return h('input', {type: 'checkbox', name});
-  return h(repeatable || type === 'json' || name === 'sql' ? 'textarea' : 'input', {...VERBATIM, name, required, placeholder, list});
+  if (name === 'sql') return h('textarea.statement', {...VERBATIM, name, required, rows: 4, placeholder: "DELETE FROM sessions WHERE expires_at < '2026-01-01'"});
+  return h(repeatable || type === 'json' ? 'textarea' : 'input', {...VERBATIM, name, required, placeholder, list});
 }
 
 const storeList = () => h('datalist', {id: 'stores'}, session.stores.map(({name, url}) => h('option', {value: name}, url)));
@@ -29,32 +38,40 @@ function valueOf({type, repeatable, input}) {
   return input.value !== '' && (repeatable ? input.value.replace(/\n+$/, '').split('\n') : input.value);
 }
 
-function optionField({name, label, help, repeatable, required, input}) {
-  const names = input.hasAttribute('list') && session.stores.slice(0, NAMES_SHOWN).map(store => store.name).join(', ');
+function optionField({name, label, help, repeatable, required, input, offer}) {
+  const names = input.getAttribute('list') === 'stores' && session.stores.slice(0, NAMES_SHOWN).map(store => store.name).join(', ');
   const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : [help, names && `; or a name: ${names}`];
-  if (name === 'where') return field('Where *', input, [hint, '; needed unless an age or a list chooses them']);
-  return field([title(label), required && ' *'], input, hint);
+  return h('div', field([title(label), required && ' *'], input, [hint, name === 'where' && '; needed unless an age or a list chooses them']), offer);
 }
 
-function optionsEditor({name: kind, command}) {
-  const options = command.options.filter(option => option.listed && !option.cli_only).map(option => ({...option, input: inputFor(option)}));
+function optionsEditor({name: kind, command}, hasShardedTables) {
+  const options = command.options.filter(option => option.listed && !option.cli_only).map(option => {
+    const required = option.required || (option.required_unless_sharded && !hasShardedTables);
+    const asMatch = command.takes_match && option.name === 'filter' && {placeholder: 'COLUMN=VALUE', help: `${option.help}, or status=closed`, type: 'text'};
+    return {...option, ...asMatch, required, input: inputFor({...option, ...asMatch, required})};
+  });
   const name = command.name_key ? inputFor({name: command.name_key, required: true}) : undefined;
+  const offers = !command.name_key && offerNames(options);
   const isTuning = option => option.key?.startsWith('tuning.');
   const fields = test => options.filter(test).map(optionField);
   const folded = (label, ...tests) =>
     tests.some(test => options.some(test)) && h('details', h('summary', label), tests.map(test => h('div.fields', fields(test))));
+  const nameField = name && field(`${title(command.name_key)} *`, name, NAME_HINTS[command.name_key]);
   return {
     content: [
       storeList(),
-      h('div.fields', name && field(`${title(command.name_key)} *`, name), fields(option => option.required),
-        fields(option => !option.required && option.common)),
+      kind === STATEMENTS && nameField,
+      h('div.fields', kind !== STATEMENTS && nameField, fields(option => option.required), fields(option => !option.required && option.common)),
+      offers,
       folded('More options', option => !option.common && !isTuning(option) && option.type !== 'flag',
         option => !option.common && !isTuning(option) && option.type === 'flag'),
       folded('Speed and quiet hours', isTuning),
     ],
     body(keep) {
-      const given = options.filter(valueOf).map(option => [option.name, valueOf(option)]);
-      return JSON.stringify({keep, kind, name: name?.value, options: Object.fromEntries(given)});
+      const given = Object.fromEntries(options.filter(valueOf).map(option => [option.name, valueOf(option)]));
+      const {match} = readCondition((command.takes_match && given.filter) || '');
+      if (match) delete given.filter;
+      return JSON.stringify({keep, kind, name: command.takes_list ? matchWords(name.value) : name?.value, match, options: given});
     },
   };
 }
@@ -93,8 +110,8 @@ export function jobForm(editor) {
     const plan = await postText('plans', editor.body(false));
     if (body !== editor.body(true)) return; // edited while the plan was made
     const hasSample = session.rows && session.kinds.find(({name}) => name === plan.kind)?.has_sample;
-    const next = !plan.nothing_due && [h('button.primary', 'Continue'), hasSample && button('Show some rows', () => showSample(editor.body(false)))];
-    preview.replaceChildren(card('Plan', form(planView(plan), next, () => store(body))));
+    const next = !plan.nothing_due && !plan.question.needs_acceptance && [h('button.primary', 'Continue'), hasSample && button('Show some rows', () => showSample(editor.body(false)))];
+    preview.replaceChildren(card('Plan', form(planView(plan, plan.question), next, () => store(body))));
     preview.focus();
   });
   element.oninput = () => preview.replaceChildren();
@@ -108,14 +125,18 @@ function groupOf({name}) {
 
 const rankOf = ({name}) => [...EVERYDAY, name.split('.')[1]].indexOf(name.split('.')[1]);
 
-export function jobView({name}) {
+// A catalog that does not answer may well have tables.
+const hasShardedTables = async ({options}) => session.catalog && options.some(option => option.required_unless_sharded) &&
+  get('tables').then(({result}) => result.tables.length > 0, () => true);
+
+export async function jobView({name}) {
   const choices = [...session.kinds.filter(kind => kind.command), {name: 'job file', summary: 'paste a job as JSON'}];
   const chosen = choices.find(kind => kind.name === name);
   const label = kind => kind.command?.name ?? kind.name;
   if (chosen) {
     return [
       h('div.heading', h('div', h('h1', `New job: ${label(chosen)}`), h('small', capital(chosen.summary)))),
-      jobForm(chosen.command ? optionsEditor(chosen) : fileEditor()),
+      jobForm(chosen.command ? optionsEditor(chosen, await hasShardedTables(chosen.command)) : fileEditor()),
     ];
   }
   const link = kind => h('a', {href: `#/new/${encodeURIComponent(kind.name)}`},
@@ -124,5 +145,11 @@ export function jobView({name}) {
   const group = ([key, heading]) => grouped.has(key) && (key === 'table'
     ? h('details.card', h('summary', heading), grouped.get(key).map(link))
     : card(heading, grouped.get(key).map(link)));
-  return [h('div.heading', h('h1', 'New job')), h('div.choices', [...GROUPS].map(group))];
+  const statements = choices.find(kind => kind.name === STATEMENTS);
+  const editor = statements && optionsEditor(statements);
+  return [
+    h('div.heading', h('h1', 'New job')),
+    editor && [jobForm({...editor, content: [h('h2', 'Paste a DELETE or UPDATE'), editor.content]}), h('h2', 'Or fill in a form')],
+    h('div.choices', [...GROUPS].map(group)),
+  ];
 }

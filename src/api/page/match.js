@@ -11,3 +11,14 @@ function unquote(piece, single, double, escaped, unclosed) {
 
 /** The words for "match" in a request; none for an empty text. Throws if a quote is not closed. */
 export const matchWords = text => (text.match(WORD) ?? []).map(word => word.replace(PIECE, unquote));
+
+/** What --filter takes: {match} for COLUMN=VALUE words, {filter} for the text of JSON, or {} for nothing. */
+export function readCondition(text) {
+  if (!text.trimStart().startsWith('{')) return text === '' ? {} : {match: matchWords(text)};
+  try {
+    JSON.parse(text);
+  } catch {
+    throw new Error('The filter is not valid JSON. Write it like {"status": "closed", "id": {"lt": 100}}.');
+  }
+  return {filter: text};
+}

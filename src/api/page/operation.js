@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // One operation: where it stands, how the store copes, its plan and its steps.
-import {allButtons} from './actions.js';
+import {allButtons, getQuestion} from './actions.js';
 import {get, poll, request, watch} from './api.js';
 import {lineChart} from './charts.js';
 import {button, card, dialog, facts, figure, h, render, saveBlob, table} from './dom.js';
-import {amount, badge, count, countedItems, duration, percent, progressBar, rough, stateOf, toneOf, waitingReason, when, who, wordsOf} from './format.js';
+import {amount, badge, count, countedItems, duration, percent, progressBar, progressTone, rough, stateOf, stayed, waitingReason, when, who, wordsOf} from './format.js';
 import {contextOf, erasureNotes, nameOf, operationLink, storeName} from './names.js';
 import {notRestored, notRestoredCard, rollbackCounts, selectionCard} from './outcome.js';
 import {planView} from './plan.js';
@@ -37,7 +37,7 @@ export function operationHeading(op, name, current, buttons) {
 }
 
 function summary(op, name) {
-  const reason = !op.ended_at && waitingReason(op);
+  const reason = (!op.ended_at || stayed(op) > 0) && waitingReason(op);
   const isUndo = op.wish === 'rollback';
   return [
     operationHeading(op, name, 'Overview', [allButtons(op), button('Explain', () => explain(op), {'data-key': 'explain'})]),
@@ -48,7 +48,7 @@ function summary(op, name) {
         !op.ended_at && figure('Rate', op.progress.rate && rough(op.progress.rate), `${wordsOf(op).items} a second`),
         figure(isUndo ? 'Steps undone' : 'Steps done', count(op.steps[isUndo ? 'undone' : 'processed']), `of ${count(op.steps.total)}`)),
       progressBar(op),
-      reason && h(`p.note.${toneOf(stateOf(op))}`, reason)),
+      reason && h(`p.note.${progressTone(op)}`, reason)),
     rollbackCounts(op),
   ];
 }
@@ -114,7 +114,8 @@ function childrenPanel(current, signal) {
 
 export async function operationView({name, signal}) {
   const id = Number(name);
-  const [{plan}, operation] = await Promise.all([get(`operations/${id}/plan`), get(`operations/${id}`)]);
+  const [{plan}, operation, question] = await Promise.all([get(`operations/${id}/plan`), get(`operations/${id}`),
+    getQuestion({id}, 'start').catch(() => null)]);
   const [top, leftOut, certificate, middle, bottom] = Array.from({length: 5}, () => h('div'));
   let state;
   let range = 0;
@@ -151,5 +152,5 @@ export async function operationView({name, signal}) {
   const {map, list} = stepPanels(operation, signal);
   const current = () => state?.operation ?? operation;
   return [top, leftOut, certificate, quarantinePanel(current, signal), childrenPanel(current, signal), selectionCard(operation), middle, map, list,
-    card('Plan', planView(plan)), card('History', bottom)];
+    card('Plan', planView(plan, question && {text: question.text})), card('History', bottom)];
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the summary of a plan.
 import {facts, figure, h, table} from './dom.js';
-import {capital, count, counted, countedItems, wordsOf} from './format.js';
+import {capital, count} from './format.js';
 import {isRestore, notRestoredTable, troubleFigures} from './outcome.js';
 
 const EXAMPLES_SHOWN = 3;
@@ -23,15 +23,15 @@ export const scopeFacts = plan => facts([
   ...warningsOf(plan).map(warningFact),
 ]);
 
-export function planSentence(plan) {
-  const {does} = wordsOf(plan);
-  const what = plan.estimated ? `${does} about ${countedItems(plan.estimated, plan)} of` : `is ${plan.kind} of`;
-  return [
-    h('p', `This ${what} `, h('strong', plan.target), ` in ${counted(plan.steps, 'step')}.`),
-    plan.irreversible && h('p.note.bad', 'Nothing is archived. This cannot be rolled back.'),
-    !plan.irreversible && plan.no_return > 0 && h('p.note.warn',
-      isRestore(plan) ? 'A restore cannot be rolled back.' : `Step ${plan.no_return} of the plan cannot be undone.`),
-  ];
+export const questionText = ({text, warning, needs_acceptance: isOpen}) => [
+  h('p.question', text),
+  warning && h('p.note.warn', capital(warning)),
+  isOpen && h('p.note.bad', 'Check that the application can live with the warnings below. Then plan again with their names under Accept.'),
+];
+
+export function undoNote(plan) {
+  if (plan.irreversible) return h('p.note.bad', 'Nothing is archived. This cannot be rolled back.');
+  return plan.no_return > 0 && h('p.note.warn', isRestore(plan) ? 'A restore cannot be rolled back.' : `Step ${plan.no_return} of the plan cannot be undone.`);
 }
 
 function previewView({items, not_restored: lines}) {
@@ -46,7 +46,8 @@ function previewView({items, not_restored: lines}) {
 const examplesView = rows => table(['Row', 'Column', 'Before', 'After'], rows.slice(0, EXAMPLES_SHOWN).flatMap(({key, before, after}) =>
   Object.keys(after).map(name => [key, name, ...[before, after].map(row => h('code', JSON.stringify(row[name])))])));
 
-export function planView(plan) {
+/** `question` is the one before its start, if that is known. */
+export function planView(plan, question) {
   if (!plan) return h('p.muted', 'This operation was stored without a summary of its plan.');
   if (!plan.parts) return h('p.muted', 'The plan is encrypted, and its key is gone or not on this daemon.');
   const rows = plan.parts.map(part => [
@@ -56,7 +57,7 @@ export function planView(plan) {
     count(part.estimated),
   ]);
   return [
-    plan.nothing_due ? h('p', 'Nothing is due.') : planSentence(plan),
+    plan.nothing_due ? h('p', 'Nothing is due.') : [question && questionText(question), undoNote(plan)],
     scopeFacts(plan),
     plan.examples && examplesView(plan.examples),
     plan.preview && previewView(plan.preview),

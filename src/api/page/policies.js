@@ -52,7 +52,7 @@ function holdPerson() {
     await post('legal-holds', {name: name.value, reason: reason.value, person: {[identity.value]: value.value}})));
 }
 
-const release = ({name}) => askForName('Release', name, h('p', 'Policies and open erasures can then delete its items.'),
+const release = ({name}) => askForName('Release', name, 'Policies and open erasures can then delete its items.', [],
   async () => showWarnings('The hold is released', await post(`legal-holds/${encodeURIComponent(name)}/release`, {})));
 
 const holdRow = hold => [

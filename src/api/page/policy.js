@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // One retention policy, and the pieces that the list of policies shares with it.
-import {askForName} from './actions.js';
+import {ask} from './actions.js';
 import {get, may, poll, post} from './api.js';
 import {dayChart} from './charts.js';
 import {button, card, dialog, errorNote, facts, field, h, render, table} from './dom.js';
@@ -47,7 +47,7 @@ function differences(before, after, path = '') {
   return Object.keys({...before, ...after}).flatMap(key => differences(before[key], after[key], `${path}.${key}`));
 }
 
-function question(policy) {
+function changes(policy) {
   const {reason, planned, accepted, proposed} = policy.approval;
   const value = json => (json === undefined ? h('span.absent', 'not set') : h('code', shown(json)));
   const rows = differences(accepted ?? proposed, proposed).map(([key, before, after]) => [key, value(before), value(after)]);
@@ -60,14 +60,14 @@ function question(policy) {
 
 export function approvalCard(policy, refresh) {
   const answer = verb => steer(policy, verb, {approval: policy.approval.id}).then(refresh);
-  const approve = () => askForName('Approve', policy.name, question(policy), () => answer('approve'));
+  const approve = () => ask('Approve', policy.approval.question, changes(policy), () => answer('approve'));
   return h('section.card.approval', {'data-key': policy.approval.id},
     h('div.heading',
       h('div', h('h2', policyLink(policy.name), ' waits for approval'), h('small', `since ${when(policy.approval.since, policy.timezone)}`)),
       h('div.buttons',
         may('operate') && button('Reject', () => answer('reject')),
         may('admin') ? button('Approve', approve, {class: 'primary'}) : h('small', 'An admin can approve.'))),
-    question(policy));
+    changes(policy));
 }
 
 /** `policy` is a name, or undefined for all of them. */

@@ -4,7 +4,7 @@ import {retryButton} from './actions.js';
 import {get, poll} from './api.js';
 import {mapLegend, stepMap} from './charts.js';
 import {button, card, h, table} from './dom.js';
-import {badge, capital, count, counted, quarantined} from './format.js';
+import {badge, capital, count, counted, isBlocked, quarantined} from './format.js';
 import {storeName} from './names.js';
 
 const PAGE_STEPS = 10;
@@ -36,7 +36,7 @@ export function quarantinePanel(currentOp, signal) {
     const errors = Map.groupBy(pages.flatMap(page => page.steps), step => step.last_error);
     return card(`Quarantine (${count(quarantined(op))})`,
       h('p.muted', 'These steps failed and wait for a person. Remove the cause, then try again.'),
-      stepTable([...errors.values()].map(([first, ...others]) => ({...first, alike: others.length}))), h('div.buttons', retryButton(op)));
+      stepTable([...errors.values()].map(([first, ...others]) => ({...first, alike: others.length}))), !isBlocked(op) && h('div.buttons', retryButton(op)));
   });
   return panel;
 }

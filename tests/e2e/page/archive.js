@@ -63,7 +63,7 @@ async function download(format) {
 /** Confirms the plan that is shown, and waits for the new operation to end. */
 async function confirmRestore() {
   await press('Continue');
-  await enter('to go on', await page.locator('dialog label code').innerText());
+  await press('Start', 'dialog');
   await see(/^Done$/, 'h1');
   await see('archive.restore');
 }
@@ -72,7 +72,7 @@ await travel({
   async 'without the role there are tables and counts, but no rows'() {
     await visit('operations/1');
     await enter('Token', tokenOf('admin'));
-    await page.getByRole('link', {name: 'Archive'}).click();
+    await page.getByRole('link', {name: 'Archive', exact: true}).click();
     await stateShown('no-role');
     assert.deepEqual(await page.locator('.tables a').allInnerTexts(), ['users\n61 rows', 'orders\n120 rows']);
     await checkLayout('archive-no-role');
@@ -114,15 +114,21 @@ await travel({
     await search('', '{"nickname": "x"}');
     await see('nickname', '[role=alert]');
     assert.deepEqual(await column(3), []);
-    await search('', 'id = 1');
-    await see('JSON', '[role=alert]');
+    await search('', `name='User 9' email=user9@example.test`);
+    await columnIs(3, [9]);
+    await search('', `id=${BIG_ID}`);
+    await columnIs(3, [BIG_ID]);
+    for (const [text, message] of [['id = 1', 'COLUMN=VALUE'], ['{id: 1}', 'not valid JSON'], ["name=O'Neil", 'not closed']]) {
+      await search('', text);
+      await see(message, '[role=alert]');
+    }
     await search('199');
     await page.locator('.empty[role=status]').waitFor();
   },
 
   async 'all archives are searched, and a link leads to the row'() {
     await search('7', '', 'Search all archives');
-    await columnIs(1, ['#2', '#1']);
+    await columnIs(1, ['#2\nusers', '#1\nusers']);
     await checkLayout('archive-found');
     await page.getByRole('link', {name: '#1'}).click();
     await columnIs(4, ['User 7']);
@@ -164,7 +170,7 @@ await travel({
     assert.equal(sql('app.db', 'SELECT group_concat(id) FROM users WHERE id <= 60'), '9,42');
     assert.equal(sql('app.db', 'SELECT group_concat(id) FROM orders WHERE user_id <= 60'), '18,19,84,85');
     await checkLayout('restore');
-    await page.getByRole('link', {name: 'Archive'}).click();
+    await page.getByRole('link', {name: 'Archive', exact: true}).click();
     await page.locator('[data-state=restore] a').click();
     await columnIs(3, range(1, 25));
   },
@@ -184,7 +190,7 @@ await travel({
     sql('app.db', "INSERT INTO users(id, name) VALUES (11, 'Somebody else')");
     await visit('operations/1/archive');
     await see('A value of id');
-    await search('11');
+    await search('', 'email=user11@example.test');
     await columnIs(3, [11]);
     await press('Restore these rows');
     await press('Show the plan');

@@ -56,7 +56,7 @@ async function statusWith(headers, method = 'GET') {
 const journeys = {
   async 'browsers get the page, other clients JSON'() {
     assert.ok((await daemon.json('/')).version);
-    const policy = (await visit('')).headers()['content-security-policy'];
+    const policy = (await visit('operations')).headers()['content-security-policy'];
     assert.match(policy, /default-src 'none'/);
     assert.doesNotMatch(policy, /unsafe/);
     await enter('Token', 'wrong');
@@ -94,7 +94,7 @@ const journeys = {
     await page.getByText('Speed and quiet hours').click();
     await page.fill('[name=rate]', '5');
     await press('Show the plan');
-    await see('about 4,000');
+    await see('4,000', '.question');
     assert.deepEqual((await daemon.json('/operations')).operations, []);
     await checkLayout('new-job');
     await press('Continue');
@@ -147,8 +147,9 @@ const journeys = {
     sql('s1.db', `CREATE TRIGGER hold BEFORE DELETE ON "globex.settings" BEGIN SELECT raise(ABORT, 'legal hold'); END`);
     await daemon.json(`/operations/${id}/resume`, {});
     assert.match((await notified(id, 'blocked', 'blocked')).text, /has triggers/);
-    await visit('');
-    await see('Steps in quarantine: 1');
+    await visit('operations');
+    await see('has triggers');
+    await see('Try again', '.action');
     await see('Unhealthy');
     await checkLayout('operations');
     await visit('health');
@@ -156,7 +157,8 @@ const journeys = {
     await checkLayout('health');
     await page.getByRole('link', {name: `#${id}`}).first().click();
     await see('Remove the cause');
-    await see('has triggers', 'table');
+    await see('has triggers', '.note');
+    assert.equal(await page.locator('.primary').innerText(), 'Try again');
     await checkLayout('quarantine');
     sql('s1.db', 'DROP TRIGGER hold');
     await press('Try again');
@@ -326,7 +328,7 @@ const journeys = {
     sql('data/queue.db', `UPDATE operations SET target = '${'ü'.repeat(100)}' WHERE id = 1`); // cut within a character
     fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({tend: {enabled: false}}));
     daemon = await startDaemon(daemon.port, '--no-catalog');
-    await visit('');
+    await visit('operations');
     await page.reload();
     await see('üüü');
     await page.getByRole('link', {name: 'Next'}).click();

@@ -98,7 +98,7 @@ await travel({
     await daemon.json(route(ODD, 'run'), {});
     await ended('old-events', 'done');
     await ended(ODD, 'failed');
-    await visit('');
+    await visit('policies');
     await see(`Litigation ${MARKUP}`);
     await see('20 held');
     await page.getByRole('link', {name: ODD}).click();
@@ -119,14 +119,14 @@ await travel({
     assert.match(adviceOn('failed_policies'), /drover policy run POLICY /); // this name would need quotes in a shell
     writeFile('policies: [');
     await until(async () => (await daemon.json('/policies')).file.error);
-    await visit('');
+    await visit('policies');
     await see('policies.yaml:', '[role=alert]');
     await see('90d', '.approval');
     await see('today: 600');
     await checkLayout('policies');
     writeFile();
     await press('Approve');
-    await enter('to go on', 'old-sessions');
+    await enter('to go on', `old-sessions@${(await find('old-sessions')).approval.id}`);
     await ended('old-sessions', 'done');
     assert.equal(rowsOf('sessions'), 300);
     const {runs, items, backlog} = (await daemon.json('/policies/days?days=2')).days.reduce((a, b) => ({runs: a.runs + b.runs, items: a.items + b.items, backlog: b.backlog}));
@@ -143,7 +143,7 @@ await travel({
     assert.deepEqual(report.changes[0].changed.older_than.after, {column: 'at', age: '30d'});
     const earlier = await daemon.json('/policies/report?from=2020-01-01&to=2020-01-31T10%3A00%2B01%3A00');
     assert.deepEqual([earlier.totals.runs, earlier.legal_holds], [0, []]);
-    await visit('');
+    await visit('policies');
     await press('Report');
     await page.goto(`file://${await saved(() => press('Save', 'dialog'))}`);
     await see(ODD, '#exceptions');
@@ -185,7 +185,7 @@ await travel({
 
   async 'a person is held on the page, and erased after the release'() {
     const email = 'person8@example.com';
-    await visit('');
+    await visit('policies');
     await press('Hold a person');
     await page.getByLabel('Name of the hold').fill('case-18');
     await page.getByLabel('Reason').fill('Dispute');
@@ -195,7 +195,7 @@ await travel({
     await until(async () => (await daemon.json(`/erasures/${operation}`)).status === 'done');
     await visit('erasures');
     await see('1 open');
-    await visit('');
+    await visit('policies');
     await page.locator('tr', {hasText: 'case-18'}).getByRole('button').click();
     await enter('to go on', 'case-18');
     await until(async () => (await daemon.json(`/erasures/${operation}`)).state === 'done');
@@ -225,7 +225,7 @@ await travel({
     for (let n = 0; n < 1000; n++) policies[`tenant-${n}`] = policy('orders', '7y', {where: `user_id = ${n}`});
     writeFile();
     await until(() => find('tenant-999'));
-    await visit('');
+    await visit('policies');
     await see('1 to 25 of 1,003');
     await press('Next');
     await see('26 to 50 of 1,003');

@@ -8,5 +8,5 @@ here=$(cd "$(dirname "$0")" && pwd)
 node "$here/archive.js" "$@"
 node "$here/policies.js" "$@"
 node "$here/overview.js" "$@"
-node "$here/update.js" "$@"
+node "$here/job.js" "$@"
 exec node "$here/journeys.js" "$@"
