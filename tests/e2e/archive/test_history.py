@@ -232,7 +232,8 @@ def find_says_back_for_the_rows_that_the_database_has_again(db):
     run(db, "rollback", 1, "-y")
     run(db, "rollback", 2, "-y")
     check("failed")
-    assert "not put back by" in run(db, "archive", "find", "--table", "logs", f"id={logs[4]}").stdout
+    find = ("archive", "find", "--table", "logs", f"id={logs[4]}")
+    assert answer(db, *find)["found"][0]["returned"]["reason"] in run(db, *find).stdout
     pathlib.Path(db.data, "archive/op-2/conflicts.jsonl").unlink()
     assert states(db, "logs")[logs[4]] == "unknown"
 
