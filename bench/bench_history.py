@@ -21,7 +21,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" 
 from daemons_site import until  # type: ignore[import]  # noqa: E402
 from sql_database import Database  # type: ignore[import]  # noqa: E402
 
-QUESTIONS = ("health", "status", "status --json", "/metrics", "/alerts", "archive list")
+QUESTIONS = ("health", "status", "status --json", "/metrics", "/alerts", "archive list", "status --since 7d", "/history",
+             "status --table x")
 AT_ONCE = 25
 UNHEALTHY = 13
 
@@ -106,14 +107,14 @@ def purge(site: Installation, operations: int) -> None:
 
 
 def measure(site: Installation, rounds: int) -> None:
-    print(f"{'median':14} {'seconds':>8} {'processor':>10} {'in state':>9} {'requests':>9} {'statements':>11}")
+    print(f"{'median':18} {'seconds':>8} {'processor':>10} {'in state':>9} {'requests':>9} {'statements':>11}")
     for question in QUESTIONS:
         costs = []
         for _ in range(rounds):
             before = site.counters()
             site.ask(question)
             costs.append([now - then for now, then in zip(site.counters(), before)])
-        print("{:14} {:8.2f} {:10.2f} {:9.2f} {:9.0f} {:11.0f}".format(question, *map(statistics.median, zip(*costs))),
+        print("{:18} {:8.2f} {:10.2f} {:9.2f} {:9.0f} {:11.0f}".format(question, *map(statistics.median, zip(*costs))),
               flush=True)
     print(f"the daemon has {site.memory_mib():.1f} MiB")
 

@@ -11,7 +11,6 @@
 #include "cli/history.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
-#include "engine/queue/history.h"
 
 enum { LOOK_MS = 1000, PLAIN_TABLE_MS = 5000 };
 
@@ -44,7 +43,8 @@ struct table {
     struct dr_queue *queue;
     struct dr_str text;
     bool is_json;
-    json_t *page, *restores;
+    json_t *page;
+    struct dr_history_counts known; /* for JSON with a filter */
     uint64_t count;
     bool is_moving; /* some operation is active */
 };
@@ -70,9 +70,9 @@ static enum dr_code add_to_table(struct dr_history_walk *w, const struct dr_op *
         return DR_OK;
     }
     DR_AUTO(json) json_t *one = dr_show_listed_op_json(t->queue, op, &t->page);
-    if (t->restores != NULL) {
+    if (t->known.erased != NULL) {
         DR_AUTO(json) json_t *tables = NULL;
-        DR_TRY(dr_history_tables(t->queue, op, t->restores, &tables, err));
+        DR_TRY(dr_history_tables(t->queue, op, &t->known, &tables, err));
         dr_json_put(&one, "tables", json_incref(tables));
     }
     dr_str_add(&t->text, t->text.len == 0 ? "[\n  " : ",\n  ");
@@ -83,7 +83,7 @@ static enum dr_code add_to_table(struct dr_history_walk *w, const struct dr_op *
 static void dr_auto_table(struct table *t)
 {
     json_decref(t->page);
-    json_decref(t->restores);
+    dr_history_counts_fini(&t->known);
     dr_str_fini(&t->text);
 }
 
@@ -97,7 +97,7 @@ enum dr_code dr_cli_print_ops(struct dr_cli *c, bool *moving_out, struct dr_err 
     if (!t.is_json) {
         dr_show_op_head(&t.text);
     } else if (is_filtered) {
-        DR_TRY(dr_queue_restores(c->queue, &t.restores, err));
+        DR_TRY(dr_history_counts_read(c->queue, filter.from, &t.known, err));
     }
     DR_TRY(dr_history_each(c->queue, &walk, err));
     if (moving_out != NULL) {

@@ -4,6 +4,9 @@ import {errorNote, render} from './dom.js';
 
 const ROLES = ['read', 'operate', 'admin'];
 const SILENCE_MS_MAX = 15000;
+// A slow answer is asked for less often, so that an open page does not keep the daemon busy.
+const REST_RATIO = 10;
+const REST_MS_MAX = 60000;
 
 export const session = {};
 export const may = role => ROLES.indexOf(session.role) >= ROLES.indexOf(role);
@@ -46,7 +49,11 @@ export function poll(element, ms, signal, load) {
     if (turn === latest) render(element, content);
   }
   (async () => {
-    for (; !signal.aborted; await rest(ms)) await refresh();
+    while (!signal.aborted) {
+      const begun = Date.now();
+      await refresh();
+      await rest(Math.max(ms, Math.min(REST_MS_MAX, REST_RATIO * (Date.now() - begun))));
+    }
   })();
   return refresh;
 }

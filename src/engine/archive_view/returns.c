@@ -316,7 +316,7 @@ enum dr_code dr_returns_add(struct dr_queue *q, const struct dr_op *op, const js
     DR_JSON_MEMBERS (key, hit, hits) {
         (void)json_object_set_new(hit, "returned", json_null());
     }
-    (void)json_array_extend(attempts, dr_queue_restores_of(restores, op->id));
+    (void)json_array_extend(attempts, dr_queue_member(restores, op->id));
     if (op->desired_state == DR_DESIRED_ROLLBACK || op->items_undone > 0) {
         dr_json_push(&attempts, json_integer(op->id));
     }

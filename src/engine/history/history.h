@@ -50,12 +50,22 @@ json_t *dr_history_erasure_note(struct dr_queue *q, const struct dr_erasure *e);
 
 /* ---- tables.c ---- */
 
+/* What two statements have read about all operations of a period. Zeroed it is empty. */
+struct dr_history_counts {
+    json_t *erased, *restores;
+};
+/* Release *out in any case. */
+DR_MUST enum dr_code dr_history_counts_read(struct dr_queue *q, dr_wall_ms from,
+                                            struct dr_history_counts *out, struct dr_err *err);
+void dr_history_counts_fini(struct dr_history_counts *c);
+#define dr_auto_history_counts dr_history_counts_fini
+
 /* {"schema.table": {"items", "put_back"}}: what it has deleted or changed, and how much of that is
- * back, by its rollback or by `restores` (from dr_queue_restores, or NULL). "estimated": true marks
- * counts that are not exact. Empty for a restore, and for an operation with parts. Release *out in
- * any case. */
+ * back. Without `known`, restores are not counted. "estimated": true marks counts that are not
+ * exact. Empty for a restore, and for an operation with parts. Release *out in any case. */
 DR_MUST enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op,
-                                       const json_t *restores, json_t **out, struct dr_err *err);
+                                       const struct dr_history_counts *known, json_t **out,
+                                       struct dr_err *err);
 /* Whether a restore writes to another table or database than its items came from. */
 bool dr_history_is_copy(struct dr_queue *q, const struct dr_op *restore);
 /* The sums over the operations that match, the largest first. Release *out in any case:

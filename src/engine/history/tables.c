@@ -10,6 +10,7 @@
 #include "base/named.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/encryption/encryption.h"
+#include "engine/kind.h"
 #include "engine/operation/show.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/children.h"
@@ -127,23 +128,43 @@ static enum dr_code add_restore(struct dr_queue *q, int64_t id, json_t *tables, 
     return DR_OK;
 }
 
-enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op, const json_t *restores,
-                               json_t **out, struct dr_err *err)
+enum dr_code dr_history_counts_read(struct dr_queue *q, dr_wall_ms from,
+                                    struct dr_history_counts *out, struct dr_err *err)
+{
+    DR_TRY(dr_queue_erased_by_table(q, 0, from, &out->erased, err));
+    return dr_queue_restores(q, &out->restores, err);
+}
+
+void dr_history_counts_fini(struct dr_history_counts *c)
+{
+    json_decref(c->erased);
+    json_decref(c->restores);
+}
+
+enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op,
+                               const struct dr_history_counts *known, json_t **out,
+                               struct dr_err *err)
 {
     DR_AUTO(json) json_t *plan = NULL;
+    DR_AUTO(json) json_t *own = NULL;
+    const struct dr_kind *kind = dr_kinds_find(op->kind);
     *out = json_object();
     if (op->source_op != 0 || op->has_children || op->items_done == 0) {
         return DR_OK;
     }
-    const json_t *tree = dr_job_read_summary(q, op->id, &plan, NULL) == DR_OK
-                             ? json_object_get(json_object_get(plan, "layout"), "tree")
-                             : NULL;
-    DR_TRY(tree != NULL ? divide(q, op, tree, *out, err)
-                        : dr_queue_erased_by_table(q, op->id, op->target, *out, err));
-    if (op->desired_state == DR_DESIRED_ROLLBACK) { /* it counts what was there already */
-        return DR_OK;
+    const bool has_plan = kind != NULL && kind->runner != NULL &&
+                          dr_job_read_summary(q, op->id, &plan, NULL) == DR_OK;
+    const json_t *tree = has_plan ? json_object_get(json_object_get(plan, "layout"), "tree") : NULL;
+    if (tree != NULL) {
+        DR_TRY(divide(q, op, tree, *out, err));
+    } else {
+        DR_TRY(known != NULL ? DR_OK : dr_queue_erased_by_table(q, op->id, 0, &own, err));
+        (void)json_object_update(*out,
+                                 dr_queue_member(known != NULL ? known->erased : own, op->id));
     }
-    DR_JSON_EACH (id, dr_queue_restores_of(restores, op->id)) {
+    /* A rollback also counts what was there already. */
+    const bool counts_restores = known != NULL && op->desired_state != DR_DESIRED_ROLLBACK;
+    DR_JSON_EACH (id, counts_restores ? dr_queue_member(known->restores, op->id) : NULL) {
         DR_TRY(add_restore(q, json_integer_value(id), *out, err));
     }
     return DR_OK;
@@ -153,7 +174,7 @@ enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op, const
 
 struct totals {
     struct dr_queue *queue;
-    json_t *restores;
+    const struct dr_history_counts *known;
     json_t *sums; /* by store, table and action */
 };
 
@@ -185,7 +206,7 @@ static enum dr_code add_op(struct dr_history_walk *w, const struct dr_op *op, st
     if (op->desired_state == DR_DESIRED_ROLLBACK && op->started_at < w->filter->from) {
         return DR_OK; /* the period has only its rollback */
     }
-    DR_TRY(dr_history_tables(t->queue, op, t->restores, &tables, err));
+    DR_TRY(dr_history_tables(t->queue, op, t->known, &tables, err));
     /* The target may be an alias, a pattern or a parent table, which stands for all of them. */
     const bool is_whole = wanted == NULL || counts_of(tables, wanted) == NULL;
     DR_JSON_MEMBERS (table, counts, tables) {
@@ -215,11 +236,11 @@ enum dr_code dr_history_totals(struct dr_queue *q, const struct dr_op_filter *f,
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *sums = json_object();
-    DR_AUTO(json) json_t *restores = NULL;
+    DR_AUTO(history_counts) struct dr_history_counts known = {0};
     size_t count = 0;
     *out = json_array();
-    DR_TRY(dr_queue_restores(q, &restores, err));
-    struct totals totals = {q, restores, sums};
+    DR_TRY(dr_history_counts_read(q, f->from, &known, err));
+    struct totals totals = {q, &known, sums};
     struct dr_history_walk w = {.filter = f, .each = add_op, .arg = &totals};
     DR_TRY(dr_history_each(q, &w, err));
     DR_AUTO(free) json_t **sorted = dr_calloc(json_object_size(sums) + 1, sizeof(json_t *));

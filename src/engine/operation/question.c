@@ -95,9 +95,10 @@ static void describe(const struct dr_op *op, const json_t *job, const json_t *su
         const uint64_t staying = dr_json_get_count(summary, "staying");
         (void)snprintf(buf, buf_bytes, "This %s %s%s.", say->does,
                        name_items(op, summary, items > staying ? items - staying : 0, count),
-                       !op->is_irreversible             ? ""
-                       : grace_end(job) > dr_wall_now() ? " when the hold ends, without an archive"
-                                                        : ", permanently and without an archive");
+                       !op->is_irreversible ? ""
+                       : grace_end(job) > dr_wall_now()
+                           ? " after the grace period, without an archive"
+                           : ", permanently and without an archive");
     }
 }
 
@@ -107,8 +108,9 @@ json_t *dr_question_of_start(const struct dr_op *op, const json_t *job, const js
     describe(op, job, summary, what, sizeof what);
     json_t *question = dr_question_about(what, op);
     if (op->id != 0 && grace_end(job) > op->created_at && grace_end(job) <= dr_wall_now()) {
-        dr_json_put(&question, "warning",
-                    json_string("the hold of this plan is over, so the table is dropped at once"));
+        dr_json_put(
+            &question, "warning",
+            json_string("the grace period of this plan is over, so the table is dropped at once"));
     }
     return question;
 }

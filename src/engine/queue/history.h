@@ -14,15 +14,15 @@ DR_MUST enum dr_code dr_queue_unsettled_ops(struct dr_queue *q, int64_t before, 
 DR_MUST enum dr_code dr_queue_details(struct dr_queue *q, int64_t op_id, uint32_t max, json_t **out,
                                       struct dr_err *err);
 
-/* Adds {TABLE: {"items", "put_back"}} from the operation's erase steps to `tables`. A step that
- * names no table counts for `otherwise`. */
-DR_MUST enum dr_code dr_queue_erased_by_table(struct dr_queue *q, int64_t op_id,
-                                              const char *otherwise, json_t *tables,
-                                              struct dr_err *err);
+/* {"ID": {TABLE: {"items", "put_back"}}} from the erase steps of one operation, or with `op_id` 0
+ * of all that had not ended before `from`. Release *out in any case. */
+DR_MUST enum dr_code dr_queue_erased_by_table(struct dr_queue *q, int64_t op_id, dr_wall_ms from,
+                                              json_t **out, struct dr_err *err);
 /* {"ID": [the restores from its archive that have begun, oldest first]}. Reads every operation.
  * Release *out in any case. */
 DR_MUST enum dr_code dr_queue_restores(struct dr_queue *q, json_t **out, struct dr_err *err);
-json_t *dr_queue_restores_of(const json_t *restores, int64_t op_id); /* borrowed; may be NULL */
+/* An operation's member of those two; borrowed, or NULL. */
+json_t *dr_queue_member(const json_t *by_id, int64_t op_id);
 /* {"count", "bytes", "first_expiry"} of the archives that are kept. Release *out in any case. */
 DR_MUST enum dr_code dr_queue_archive_sizes(struct dr_queue *q, json_t **out, struct dr_err *err);
 

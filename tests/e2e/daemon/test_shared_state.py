@@ -121,6 +121,8 @@ def history_costs_no_more_requests_and_hides_no_damage(site):
     assert machine.drover("archive", "list")[-1:] == machine.drover("archive", "list", 1)
     assert machine.drover("status")[-1].items() <= machine.drover("status", 1).items()
     assert findings(Machine(site, has_key=False), "locked_archives", code=0) == list(range(1, 14))
+    assert [op["tables"] for op in machine.drover("status", "--since", "1h", "--table", "t")] == [
+        {"public.t": {"items": 1, "put_back": 0}}] * 13
     check_damage_is_found(site, machine)
 
 

@@ -33,46 +33,49 @@ enum dr_code dr_queue_details(struct dr_queue *q, int64_t op_id, uint32_t max, j
     return dr_q_each(&q->r, take_details, out, err, sql, "ii", op_id, (int64_t)max);
 }
 
-struct by_table {
-    const char *otherwise;
-    json_t *tables;
-};
-
-static void take_table(struct queue_statement *st, void *arg)
-{
-    const struct by_table *t = arg;
-    const char *name = dr_q_text(st, 0)[0] != '\0' ? dr_q_text(st, 0) : t->otherwise;
-    (void)json_object_set_new(t->tables, name,
-                              json_pack("{s:I, s:I}", "items", (json_int_t)dr_q_number(st, 1),
-                                        "put_back", (json_int_t)dr_q_number(st, 2)));
-}
-
-enum dr_code dr_queue_erased_by_table(struct dr_queue *q, int64_t op_id, const char *otherwise,
-                                      json_t *tables, struct dr_err *err)
-{
-    static const char sql[] =
-        "SELECT CASE WHEN json_valid(query) THEN json_extract(query, '$.range.collection') END,"
-        " sum(done), sum(undone) FROM steps WHERE " QUEUE_STEPS_OF_1
-        " AND kind={kind_erase} AND done>0 GROUP BY 1";
-    return dr_q_each(&q->r, take_table, &(struct by_table){otherwise, tables}, err, sql, "i",
-                     op_id);
-}
-
-json_t *dr_queue_restores_of(const json_t *restores, int64_t op_id)
+json_t *dr_queue_member(const json_t *by_id, int64_t op_id)
 {
     char id[24];
     (void)snprintf(id, sizeof id, "%lld", (long long)op_id);
-    return json_object_get(restores, id);
+    return json_object_get(by_id, id);
 }
 
-static void take_restore(struct queue_statement *st, void *restores)
+/* The member for the id in the first column; `make` creates a missing one. */
+static json_t *member_of_row(json_t *by_id, struct queue_statement *st, json_t *(*make)(void))
 {
     char id[24];
     (void)snprintf(id, sizeof id, "%lld", (long long)dr_q_number(st, 0));
-    if (json_object_get(restores, id) == NULL) {
-        (void)json_object_set_new(restores, id, json_array());
+    if (json_object_get(by_id, id) == NULL) {
+        (void)json_object_set_new(by_id, id, make());
     }
-    (void)json_array_append_new(json_object_get(restores, id), json_integer(dr_q_number(st, 1)));
+    return json_object_get(by_id, id);
+}
+
+static void take_table(struct queue_statement *st, void *by_id)
+{
+    (void)json_object_set_new(member_of_row(by_id, st, json_object), dr_q_text(st, 1),
+                              json_pack("{s:I, s:I}", "items", (json_int_t)dr_q_number(st, 2),
+                                        "put_back", (json_int_t)dr_q_number(st, 3)));
+}
+
+enum dr_code dr_queue_erased_by_table(struct dr_queue *q, int64_t op_id, dr_wall_ms from,
+                                      json_t **out, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT o.id, coalesce(CASE WHEN json_valid(s.query) THEN"
+        " json_extract(s.query, '$.range.collection') END, o.target), sum(s.done), sum(s.undone)"
+        " FROM operations o JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps"
+        " WHERE o.id BETWEEN ?1 AND ?2 AND (o.ended_at=0 OR o.ended_at>=?3)"
+        " AND s.kind={kind_erase} AND s.done>0 GROUP BY 1, 2";
+    *out = json_object();
+    return dr_q_each(&q->r, take_table, *out, err, sql, "iii", op_id,
+                     op_id != 0 ? op_id : INT64_MAX, from);
+}
+
+static void take_restore(struct queue_statement *st, void *by_id)
+{
+    (void)json_array_append_new(member_of_row(by_id, st, json_array),
+                                json_integer(dr_q_number(st, 1)));
 }
 
 enum dr_code dr_queue_restores(struct dr_queue *q, json_t **out, struct dr_err *err)
