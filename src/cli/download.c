@@ -9,7 +9,7 @@
 #include "base/json_build.h"
 #include "cli/remote_private.h"
 
-enum { LENGTH_DIGITS = 8, SUMMARY_BYTES_MAX = 1024 * 1024, PATH_BYTES = 64 };
+enum { LENGTH_DIGITS = 8, SUMMARY_BYTES_MAX = 1024 * 1024, PATH_BYTES = 64, WHEN_BYTES = 40 };
 
 struct reader {
     const struct dr_download *download;
@@ -54,15 +54,17 @@ static bool take(void *arg, const char *data, size_t bytes)
 }
 
 /* Release *out in any case. */
-static enum dr_code make_body(const struct dr_cli *c, const struct dr_download *d, json_t **out,
-                              struct dr_err *err)
+static enum dr_code make_body(const struct dr_download *d, json_t **out, struct dr_err *err)
 {
     const struct dr_archive_view *look = d->look;
     json_t *filter = NULL;
-    *out = json_pack("{s:s, s:b, s:b, s:b, s:s*, s:s*, s:s*}", "format", d->options->format,
-                     "exact", (int)d->options->is_exact, "allow_damage", 1, "framed", 1, "table",
-                     look->table, "since", dr_args_text(c->args, "since", NULL), "until",
-                     dr_args_text(c->args, "until", NULL));
+    char since[WHEN_BYTES];
+    char until[WHEN_BYTES];
+    *out = json_pack(
+        "{s:s, s:b, s:b, s:b, s:s*, s:s*, s:s*}", "format", d->options->format, "exact",
+        (int)d->options->is_exact, "allow_damage", 1, "framed", 1, "table", look->table, "since",
+        look->from != 0 ? dr_wall_text(look->from, since, sizeof since) : NULL, "until",
+        look->upto != 0 ? dr_wall_text(look->upto - 1, until, sizeof until) : NULL);
     if (look->filter != NULL) {
         DR_TRY(dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err));
         dr_json_put(out, "filter", filter);
@@ -88,7 +90,7 @@ enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *downloa
     struct reader r = {.download = download};
     *summary_out = NULL;
     DR_TRY(op_id != 0 ? DR_OK : dr_cli_id(c, 0, &op_id, err));
-    DR_TRY(make_body(c, download, &body, err));
+    DR_TRY(make_body(download, &body, err));
     (void)snprintf(path, sizeof path, "/operations/%lld/archive/export", (long long)op_id);
     const struct dr_cli_request request = {.method = "POST",
                                            .path = path,

@@ -152,6 +152,8 @@ static enum dr_code fetch_export(struct job *job, const char *table, struct sink
     DR_AUTO(json) json_t *summary = NULL;
     struct dr_archive_view look = job->archive.look;
     const struct dr_download download = {job->op_id, &look, &job->options, write_fetched, sink};
+    look.from = job->filter.from;
+    look.upto = job->filter.upto;
     look.table = table != NULL ? table : look.table;
     enum dr_code rc = dr_cli_download(job->c, &download, &summary, err);
     sink->rows += dr_json_get_count(summary, "rows");

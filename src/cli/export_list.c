@@ -124,6 +124,39 @@ DR_PRINTF(2, 3) static void warn(const struct choice *x, const char *fmt, ...)
     x->options->warn(x->options->warn_arg, message);
 }
 
+static bool is_search(const struct dr_archive_view *look)
+{
+    return look->table == NULL && (look->filter != NULL || look->key_count > 0);
+}
+
+/* As in archive find, a filter without a table asks every table that has its columns. */
+static enum dr_code describe_each_table(struct choice *x, struct dr_rows *rows,
+                                        struct dr_rows_query query, json_t **out,
+                                        struct dr_err *err)
+{
+    for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
+        DR_AUTO(json) json_t *one = NULL;
+        query.table = dr_rows_table_at(rows, i);
+        dr_err_clear(err);
+        const enum dr_code rc = dr_cli_export_describe(rows, &query, x->options, true, &one, err);
+        if (rc == DR_OK && *out == NULL) {
+            *out = json_incref(one);
+        } else if (rc == DR_OK) {
+            (void)json_array_extend(json_object_get(*out, "tables"),
+                                    json_object_get(one, "tables"));
+            (void)json_object_update(json_object_get(*out, "companions"),
+                                     json_object_get(one, "companions"));
+        } else if (rc != DR_INPUT) {
+            return rc;
+        }
+    }
+    if (*out == NULL) {
+        return DR_INPUT;
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
 static enum dr_code describe_op(struct choice *x, const struct dr_op *op, struct dr_cli_rows *r,
                                 json_t **out, struct dr_err *err)
 {
@@ -132,7 +165,9 @@ static enum dr_code describe_op(struct choice *x, const struct dr_op *op, struct
     r->look.from = x->filter->from;
     r->look.upto = x->filter->upto;
     DR_TRY(dr_archive_view_query(r->rows, &r->look, &query, err));
-    DR_TRY(dr_cli_export_describe(r->rows, &query, x->options, true, out, err));
+    DR_TRY(is_search(&r->look) && dr_rows_table_count(r->rows) > 1
+               ? describe_each_table(x, r->rows, query, out, err)
+               : dr_cli_export_describe(r->rows, &query, x->options, true, out, err));
     dr_json_put(out, "id", json_integer(op->id));
     return DR_OK;
 }
@@ -145,11 +180,11 @@ static enum dr_code add_op(struct choice *x, const struct dr_op *op, struct dr_e
     DR_AUTO(json) json_t *archive = NULL;
     const enum dr_code rc = describe_op(x, op, &r, &archive, err);
     const bool is_misfit = r.rows != NULL && (rc == DR_INPUT || rc == DR_NOT_FOUND);
-    const bool is_search = r.look.table == NULL && (r.look.filter != NULL || r.look.key_count > 0);
+    const bool is_expected = is_search(&r.look) && x->c->word_count == 0;
     dr_cli_close_rows(&r);
     if (is_misfit) {
         x->misfit = *err;
-        if (!is_search || x->c->word_count > 0) {
+        if (!is_expected) {
             warn(x, "operation %" PRId64 " is left out: %s", op->id, err->msg);
         }
         dr_err_clear(err);

@@ -10,13 +10,13 @@
 #include "cli/remote_private.h"
 #include "engine/privacy/subject/subject.h"
 
-enum { PATH_BYTES = 64, PAGE_OPS = 20 };
+enum { PATH_BYTES = 64, FIRST_PAGE_OPS = 4, PAGE_OPS = 200, PAGES_MAX = 26 };
 
 enum verdict {
     TAKE,
     PASS,
     TAKE_UNLESS_OTHER, /* the command has an answer for it, but an older one may need the command */
-    REFUSE,
+    GIVE_UP,
 };
 
 static bool has(const json_t *op, const char *key, const char *text)
@@ -58,7 +58,7 @@ static enum verdict for_archive(const json_t *op, bool is_newest)
 
 static enum verdict for_expiry(const json_t *op, bool is_newest)
 {
-    return dr_json_get_present(op, "archive_until") != NULL && !is_restore(op) ? TAKE : REFUSE;
+    return dr_json_get_present(op, "archive_until") != NULL && !is_restore(op) ? TAKE : GIVE_UP;
 }
 
 /* It takes one that is rolled back, so that a repeated command undoes no second operation. It also
@@ -81,18 +81,13 @@ static enum verdict for_open(const json_t *op, bool is_newest)
     return has_ended(op) || has(op, "status", "planned") ? PASS : TAKE;
 }
 
-/* An older plan was not approved, and an older stop or pause was somebody's decision. */
-static enum verdict for_run(const json_t *op, bool is_newest)
-{
-    if (is_newest) {
-        return has_ended(op) && !has(op, "status", "stopped") ? TAKE_UNLESS_OTHER : TAKE;
-    }
-    return !has_ended(op) && has(op, "wish", "run") ? TAKE : PASS;
-}
-
+/* An operation is often paused for a restore from its archive. */
 static enum verdict for_resume(const json_t *op, bool is_newest)
 {
-    return is_newest ? for_run(op, true) : !has_ended(op) && has(op, "wish", "pause") ? TAKE : PASS;
+    if (is_restore(op) && has_ended(op) && !has(op, "status", "stopped")) {
+        return is_newest ? TAKE_UNLESS_OTHER : PASS;
+    }
+    return is_newest || has(op, "status", "paused") ? TAKE : GIVE_UP;
 }
 
 static enum verdict for_quarantine(const json_t *op, bool is_newest)
@@ -123,14 +118,13 @@ static enum verdict for_any(const json_t *op, bool is_newest)
 static const struct use {
     const char *commands; /* between commas; "subject" stands for its group */
     enum verdict (*judge)(const json_t *op, bool is_newest);
-    const char *wanted;
+    const char *wanted; /* NULL: of the newest, an archive */
 } uses[] = {
     {",archive show,archive export,restore,", for_rows, "has archived rows"},
     {",archive list,archive verify,", for_archive, "has an archive"},
-    {",archive expire,", for_expiry, "has an archive"},
+    {",archive expire,", for_expiry, NULL},
     {",rollback,archive restore,", for_rollback, "has changed anything"},
-    {",pause,stop,tune,", for_open, ""},
-    {",run,", for_run, ""},
+    {",pause,stop,", for_open, ""},
     {",resume,", for_resume, ""},
     {",quarantine list,quarantine retry,", for_quarantine, "has steps in quarantine"},
     {",rollbacks,", for_undone, "was rolled back"},
@@ -139,12 +133,13 @@ static const struct use {
     {"", for_any, ""},
 };
 
+/* A stop that also rolls back gets the newest, whatever that is. */
 static const struct use *use_of(const struct dr_cli *c)
 {
     const char *name = c->command->name;
     const bool undoes = dr_command_is(c->command, "stop") && dr_args_has(c->args, "now");
     DR_AUTO(free)
-    char *word = dr_asprintf(",%s,", undoes                             ? "rollback"
+    char *word = dr_asprintf(",%s,", undoes                             ? ""
                                      : dr_starts_with(name, "subject ") ? "subject"
                                                                         : name);
     const struct use *use = uses;
@@ -157,21 +152,22 @@ static const struct use *use_of(const struct dr_cli *c)
 /* The next operations below `before`. */
 static enum dr_code read_page(struct dr_cli *c, int64_t before, json_t **out, struct dr_err *err)
 {
+    const uint32_t limit = before == INT64_MAX ? FIRST_PAGE_OPS : PAGE_OPS;
     if (c->server != NULL) {
         char path[PATH_BYTES];
         DR_AUTO(json) json_t *page = NULL;
         const struct dr_cli_request request = {
             .method = "GET", .path = path, .is_repeatable = true};
-        (void)snprintf(path, sizeof path, "/operations?limit=%d&before=%lld", PAGE_OPS,
+        (void)snprintf(path, sizeof path, "/operations?limit=%u&before=%lld", limit,
                        (long long)before);
         DR_TRY(dr_cli_request(c, &request, &page, err));
         *out = json_incref(json_object_get(page, "operations"));
         return DR_OK;
     }
-    DR_AUTO(free) struct dr_op *op = dr_calloc(PAGE_OPS, sizeof *op);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(limit, sizeof *op);
     uint32_t count = 0;
     DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(dr_queue_ops(c->queue, before, op, PAGE_OPS, &count, err));
+    DR_TRY(dr_queue_ops(c->queue, before, op, limit, &count, err));
     *out = json_array();
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(dr_json_add(*out, dr_show_op_brief_json(c->queue, &op[i]), err));
@@ -183,7 +179,7 @@ static enum dr_code read_page(struct dr_cli *c, int64_t before, json_t **out, st
 static enum dr_code search(struct dr_cli *c, const struct use *use, json_t **out,
                            int64_t *newest_out, struct dr_err *err)
 {
-    for (int64_t before = INT64_MAX; before != 0;) {
+    for (int64_t before = INT64_MAX, pages = 0; before != 0 && pages < PAGES_MAX; pages++) {
         DR_AUTO(json) json_t *page = NULL;
         DR_TRY(read_page(c, before, &page, err));
         before = 0;
@@ -193,17 +189,11 @@ static enum dr_code search(struct dr_cli *c, const struct use *use, json_t **out
                 dr_json_get_integer(op, "parent") != 0 ? PASS : use->judge(op, *newest_out == 0);
             *newest_out =
                 *newest_out == 0 && dr_json_get_integer(op, "parent") == 0 ? before : *newest_out;
-            if (verdict == REFUSE) {
-                return dr_fail(
-                    err, DR_NOT_FOUND,
-                    "the last operation, %lld, has no archive; name another by its number",
-                    (long long)before);
-            }
-            if (verdict != PASS) {
+            if (verdict == TAKE || verdict == TAKE_UNLESS_OTHER) {
                 json_decref(*out);
                 *out = json_incref(op);
             }
-            if (verdict == TAKE) {
+            if (verdict == TAKE || verdict == GIVE_UP) {
                 return DR_OK;
             }
         }
@@ -221,10 +211,15 @@ enum dr_code dr_cli_find_last(struct dr_cli *c, struct dr_err *err)
     }
     const struct use *use = use_of(c);
     DR_TRY(search(c, use, &op, &newest, err));
+    if (op == NULL && newest != 0 && use->wanted == NULL) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "the last operation, %lld, has no archive; name another by its number",
+                       (long long)newest);
+    }
     if (op == NULL) {
         return newest == 0
                    ? dr_fail(err, DR_NOT_FOUND, "there is no last operation: nothing was run yet")
-                   : dr_fail(err, DR_NOT_FOUND, "no operation %s; drover status lists them",
+                   : dr_fail(err, DR_NOT_FOUND, "no recent operation %s; drover status lists them",
                              use->wanted);
     }
     (void)snprintf(c->last_text, sizeof c->last_text, "%lld", dr_json_get_integer(op, "id"));

@@ -109,6 +109,7 @@ enum dr_code dr_cli_print_ops(struct dr_cli *c, bool *moving_out, struct dr_err 
     dr_cli_write(dr_str_text(&t.text), stdout);
     if (is_filtered && t.count == 0) {
         dr_cli_say_no_match(c, &filter);
+        return DR_OK;
     }
     return is_filtered && !t.is_json ? dr_cli_print_totals(c, &filter, err) : DR_OK;
 }

@@ -8,6 +8,7 @@
 
 #include "base/json_build.h"
 #include "base/named.h"
+#include "base/set.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/encryption/encryption.h"
 #include "engine/kind.h"
@@ -106,12 +107,15 @@ bool dr_history_is_copy(struct dr_queue *q, const struct dr_op *restore)
     return dr_json_get_flag(json_object_get(command, "archive_restore"), "copy");
 }
 
-static enum dr_code add_restore(struct dr_queue *q, int64_t id, json_t *tables, struct dr_err *err)
+/* A restore counts the items that were there already, so a repeated one is left out. */
+static enum dr_code add_restore(struct dr_queue *q, int64_t id, struct dr_set *seen, json_t *tables,
+                                struct dr_err *err)
 {
     struct dr_op restore;
     DR_AUTO(json) json_t *plan = NULL;
     DR_TRY(dr_queue_op(q, id, &restore, err));
     if (restore.items_done == 0 || dr_history_is_copy(q, &restore) ||
+        !dr_set_add(seen, &restore.plan_hash, sizeof restore.plan_hash) ||
         dr_job_read_summary(q, id, &plan, NULL) != DR_OK) {
         return DR_OK;
     }
@@ -147,6 +151,7 @@ enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op,
 {
     DR_AUTO(json) json_t *plan = NULL;
     DR_AUTO(json) json_t *own = NULL;
+    DR_AUTO(set) struct dr_set seen = {0};
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     *out = json_object();
     if (op->source_op != 0 || op->has_children || op->items_done == 0) {
@@ -165,7 +170,7 @@ enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op,
     /* A rollback also counts what was there already. */
     const bool counts_restores = known != NULL && op->desired_state != DR_DESIRED_ROLLBACK;
     DR_JSON_EACH (id, counts_restores ? dr_queue_member(known->restores, op->id) : NULL) {
-        DR_TRY(add_restore(q, json_integer_value(id), *out, err));
+        DR_TRY(add_restore(q, json_integer_value(id), &seen, *out, err));
     }
     return DR_OK;
 }

@@ -16,8 +16,8 @@ import time
 
 import paths  # noqa: F401
 from sql_site import open_site
-from harness import (DROVER, INPUT, NOT_FOUND, REFUSED, USAGE, ask, ask_json, case, run_cases, run_command, run_drover,
-                     serving, until)
+from harness import (DROVER, INPUT, KILLED, NOT_FOUND, REFUSED, USAGE, ask, ask_json, case, run_cases, run_command,
+                     run_drover, serving, until)
 
 DAY_MS = 86_400_000
 
@@ -107,7 +107,8 @@ def totals_agree_with_the_database(db):
     purge(db, "logs", "id <= 10")
     purge(db, "logs", "id <= 30")
     purge(db, "users", "id <= 5", "--with-children")
-    run(db, "restore", 1, "id=2", "-y")
+    for chosen in "id=2", "id=2", "id=3":
+        run(db, "restore", 1, chosen, "-y")
     run(db, "restore", 2, "id=4", "--into", "copy", "-y")
     db.sql("INSERT INTO logs VALUES (11, 'new'); INSERT INTO users VALUES (4, 'new')")
     run(db, "rollback", 3, "-y")
@@ -157,6 +158,8 @@ def an_export_covers_several_operations(db):
     assert ids_in(run(db, *export, 1, 3, "--format", "csv").stdout) == [1, 2, 3, 4, 5]
     assert ids_in(run(db, *export, "--since", later, "--format", "csv").stdout) == [7, 8, 9]
     assert run(db, *export, "--until", later - 1, "--table", "logs", "id=4").stdout.count("\n") == 1
+    assert [json.loads(line)["id"] for line in run(db, *export, "--since", "1h", "user_id=1").stdout.splitlines()] == [
+        20, 40, 60]
     assert run(db, *export, 1, "--since", later).stdout == run(db, *export, "--until", "1d").stdout == ""
     for wrong, code in [([], USAGE), (["id=1"], USAGE), ([1, "x"], USAGE), ([1, 99], NOT_FOUND), ([1, 4], REFUSED),
                         (["--table", "log"], NOT_FOUND), (["--since", "1h"], INPUT),
@@ -263,6 +266,25 @@ def last_is_the_latest_that_the_command_can_use(db):
     purge(db, "logs", "id = 30", "--irreversible")
     assert (last("archive", "show", "last"), last("rollback", "last", "-y", code=REFUSED)) == (5, 6)
     assert len(db.rows("logs")) == 50 - 8 - 1
+
+
+@case("sqlite")
+def last_starts_no_deletion_that_was_not_meant(db):
+    db.fill("logs", "id int PRIMARY KEY", "n", 300)
+    db.fill("other", "id int PRIMARY KEY", "n", 9)
+    db.purge("logs", "id <= 250", fault="erase.after@1=kill", code=KILLED)
+    left = len(db.rows("logs"))
+    purge(db, "other", "id = 1")
+    run(db, "run", "last")
+    run(db, "pause", "last")
+    assert answer(db, "status", 1)["wish"] == "pause"
+    run(db, "resume", "last", code=None)
+    assert (answer(db, "status", 1)["wish"], len(db.rows("logs"))) == ("pause", left)
+    job = pathlib.Path(db.folder + ".json")
+    job.write_text(json.dumps({"kind": "sql.purge", "store": db.url, "table": "other", "where": "id = 2"}))
+    run(db, "plan", job, "--save")
+    run(db, "stop", "last", "--rollback", "-y")
+    assert answer(db, "status", 2)["status"] == "done"
 
 
 sys.exit(run_cases(open_site))
