@@ -194,7 +194,8 @@ static const struct dr_option status_options[] = {
     DR_OPTIONS_HISTORY,
     {"status", "S", "only with this status, such as open, blocked, done or rolled-back",
      .type = DR_OPT_TEXT},
-    {"search", "TEXT", "only with this in the note, target, kind or policy", .type = DR_OPT_TEXT},
+    {"search", "TEXT", "only with this in the note, tables, condition or policy",
+     .type = DR_OPT_TEXT},
     {0},
 };
 static const struct dr_option steps_options[] = {

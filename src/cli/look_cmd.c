@@ -347,6 +347,8 @@ static void add_hit(const json_t *hit, struct dr_str *out)
     }
     dr_str_add(out, "by ");
     add_about(hit, out);
+    dr_str_add(out, dr_json_get_text(hit, "started_by") != NULL ? ", started by " : "");
+    dr_cli_add_visible(json_object_get(hit, "started_by"), out);
     dr_str_addc(out, '\n');
     add_return(json_object_get(hit, "returned"), out);
     dr_cli_print_row(hit, out);

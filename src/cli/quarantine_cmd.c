@@ -91,7 +91,7 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
             json_pack("{s:I, s:I}", "operation", (json_int_t)op.id, "retried", (json_int_t)count),
             err);
     }
-    (void)printf("%llu step%s put back\n", (unsigned long long)count, count == 1 ? "" : "s");
+    (void)printf("%llu step%s queued again\n", (unsigned long long)count, count == 1 ? "" : "s");
     return DR_OK;
 }
 

@@ -4,7 +4,7 @@
 import {get, may, postText, session} from './api.js';
 import {VERBATIM, button, card, field, form, h, render} from './dom.js';
 import {askForDownload} from './download.js';
-import {badge, count, counted, when} from './format.js';
+import {badge, count, counted, when, who} from './format.js';
 import {jobForm} from './job.js';
 import {readCondition} from './match.js';
 import {erasureNotes, nameOf, operationLink} from './names.js';
@@ -56,15 +56,16 @@ export function foundView({found, more, searched, gaps}) {
     onclick() {
       handedOver = row;
       if (this.hash === location.hash) dispatchEvent(new Event('hashchange'));
-    }}, `#${row.operation}`);
-  const lead = row => [[link(row), h('small', h('bdi', row.table))], returnOf(row), when(row.deleted_at ?? row.ended_at)];
+    }}, h('bdi', `${row.table} ${row.key ?? ''}`));
+  const lead = row => [[link(row), h('small', when(row.deleted_at ?? row.ended_at)),
+    h('small', operationLink(row.operation), row.started_by && [' by ', h('bdi', who(row.started_by))]), returnOf(row)]];
   // A table's columns may differ from one operation to the next.
   const groups = Map.groupBy(found, row => JSON.stringify([row.table, row.columns]));
   const grid = rows => rowGrid({table: rows[0].table, key: [], columns: rows[0].columns},
-    rows, ['Operation', 'Since then', 'Archived'], lead);
+    rows, ['Archived row'], lead);
   return [gapNotes(gaps), [...groups.values()].map(grid),
     h(found.length > 0 ? 'p.muted' : 'p.empty', {role: 'status'},
-      `${more ? 'The first ' : ''}${count(found.length)} found. Archives searched: ${count(searched)}.`)];
+      `${more ? 'The first ' : ''}${count(found.length)} found. Archives searched: ${count(searched)}.${found.length > 0 ? ' To restore a row, open it.' : ''}`)];
 }
 
 function rowsPanel(id, table, knownGaps) {

@@ -2,7 +2,8 @@
 // The list of operations. The daemon filters and pages, so the browser holds one page of them.
 import {mainButton} from './actions.js';
 import {get, may, poll, session, watch} from './api.js';
-import {VERBATIM, errorNote, field, h, render, table} from './dom.js';
+import {VERBATIM, button, errorNote, field, h, render, table} from './dom.js';
+import {askForPeriod} from './download.js';
 import {amount, badge, capital, count, duration, inWords, percent, progressBar, rough, stateOf, title, toneOf, waitingReason, when, wordsOf} from './format.js';
 import {healthLink} from './health.js';
 import {contextOf, isErasure, operationLink} from './names.js';
@@ -53,14 +54,15 @@ const groups = places => Object.entries({attention: 'Needs attention', open: 'Op
 
 /** The "tables" of GET /history. Each name leads to its operations, with the rest of the filter. */
 export function totalsTable(sums, filter) {
-  const link = sum => h('a', {href: `#/operations?${new URLSearchParams({...filter, store: sum.store_name ?? sum.store, table: sum.table})}`},
-    h('bdi', sum.table));
-  return table(['Table', 'Items', 'Put back', 'Operations', 'Latest'], sums.map(sum => [
+  const narrowed = sum => ({...filter, store: sum.store_name ?? sum.store, table: sum.table});
+  const link = sum => h('a', {href: `#/operations?${new URLSearchParams(narrowed(sum))}`}, h('bdi', sum.table));
+  return table(['Table', 'Items', 'Put back', 'Operations', 'Latest', ''], sums.map(sum => [
     h('div.name', link(sum), h('small', sum.store_name ?? sum.store)),
     `${sum.estimated ? 'about ' : ''}${count(sum.items)} ${sum.items === 1 ? sum.noun.replace(/s$/, '') : sum.noun} ${sum.action}`,
     sum.put_back > 0 && count(sum.put_back),
     count(sum.operations),
-    when(sum.last_at)]));
+    when(sum.last_at),
+    session.rows && button('Download', () => askForPeriod(narrowed(sum)), {'aria-label': `Download ${sum.table}`})]));
 }
 
 function filterForm(filter) {
@@ -76,7 +78,7 @@ function filterForm(filter) {
   }
   const isNarrowed = FILTERS.some(name => name !== 'search' && filter[name]);
   return h('form.card.filters', {onsubmit, role: 'search'},
-    h('div.search', text('search', {type: 'search', 'aria-label': 'Search', placeholder: 'Note, table, policy or #id'}), h('button', 'Show'),
+    h('div.search', text('search', {type: 'search', 'aria-label': 'Search', placeholder: 'Note, table, condition, policy or #id'}), h('button', 'Show'),
       Object.keys(filter).length > 0 && h('a.button', {href: '#/operations'}, 'Clear')),
     h('details', {open: isNarrowed || matchMedia('(min-width: 801px)').matches}, h('summary', 'Filters'),
       h('div.fields',

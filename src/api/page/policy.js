@@ -21,7 +21,7 @@ const shown = value => (typeof value === 'string' ? value : JSON.stringify(value
 export function concernOf(policy) {
   const {state, last_run: last} = policy;
   if (state === 'waiting') return ['warn', 'Waits for approval'];
-  if (state === 'suspended') return ['bad', policy.reason || 'Suspended'];
+  if (state === 'suspended') return ['bad', `Suspended${policy.reason ? `: ${policy.reason}` : ''}`];
   if (last?.status === 'failed' || last?.status === 'blocked') return ['bad', last.reason || `The last run is ${last.status}`];
   if (last?.cause === 'run_time' && last.items === 0) return ['bad', 'The last run removed nothing in its run time'];
   if (policy.falling_behind) return ['bad', `Falling behind: ${policy.falling_behind}`];

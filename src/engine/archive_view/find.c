@@ -157,6 +157,21 @@ static enum dr_code search_archive(struct search *s, struct visit *v,
     return rc;
 }
 
+/* The first line of the audit log names the person or policy that stored the operation. */
+static enum dr_code add_author(struct dr_queue *q, const struct dr_op *op, json_t *hits,
+                               struct dr_err *err)
+{
+    struct dr_audit first;
+    uint32_t count = 0;
+    DR_TRY(
+        dr_queue_audits(q, op->parent_id != 0 ? op->parent_id : op->id, 0, &first, 1, &count, err));
+    DR_JSON_MEMBERS (key, hit, hits) {
+        (void)json_object_set_new(hit, "started_by",
+                                  dr_show_text_json(count > 0 ? first.by : NULL));
+    }
+    return DR_OK;
+}
+
 static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct search *s = arg;
@@ -172,8 +187,11 @@ static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *
     const enum dr_code rc = dr_archive_view_open(s->queue, op, &v.rows, err);
     const struct dr_archive_location location = dr_registry_location(s->queue, op);
     DR_TRY(search_archive(s, &v, &location.repository, rc, err));
-    return json_object_size(hits) > 0 ? dr_returns_add(s->queue, op, s->restores, hits, err)
-                                      : DR_OK;
+    if (json_object_size(hits) == 0) {
+        return DR_OK;
+    }
+    DR_TRY(add_author(s->queue, op, hits, err));
+    return dr_returns_add(s->queue, op, s->restores, hits, err);
 }
 
 static enum dr_code begin_search(const struct dr_archive_view *look, struct search *s,

@@ -68,7 +68,7 @@ json_t *dr_archive_view_gaps(const struct dr_rows *rows);
  *   {"found": [ROW with the members of dr_archive_view_about, and with cells also "columns"],
  * "more": BOOL, "searched": ARCHIVES, "without_archive": OPERATIONS, "gaps": [{"operation", "code",
  *    "message"}]}
- * With a queue, each ROW also has "returned" (returns.h).
+ * With a queue, each ROW also has "started_by" and "returned" (returns.h).
  * An archive whose table has other columns gives the gap "not_searched". The newest operation comes
  * first. DR_NOT_FOUND if no archive has the table. */
 DR_MUST enum dr_code dr_archive_view_find(struct dr_queue *q, const struct dr_archive_view *look,

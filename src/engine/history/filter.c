@@ -237,6 +237,34 @@ json_t *dr_history_note(struct dr_queue *q, const struct dr_op *op)
     return dr_json_share(shown, "note");
 }
 
+/* Also the names below the top, which are those of columns. */
+static bool holds_text(json_t *value, const char *text, bool is_top)
+{
+    bool does = json_is_string(value) && strcasestr(json_string_value(value), text) != NULL;
+    DR_JSON_EACH (item, value) {
+        does = does || holds_text(item, text, false);
+    }
+    DR_JSON_MEMBERS (name, member, value) {
+        does =
+            does || (!is_top && strcasestr(name, text) != NULL) || holds_text(member, text, false);
+    }
+    return does;
+}
+
+static bool has_details(struct dr_queue *q, const char *text, const struct dr_op *op)
+{
+    DR_AUTO(json) json_t *tables = NULL;
+    DR_AUTO(json) json_t *shown = dr_selection_json(q, op);
+    bool has = holds_text(json_object_get(shown, "selection"), text, true);
+    if (has || dr_history_tables(q, op, NULL, &tables, NULL) != DR_OK) {
+        return has;
+    }
+    DR_JSON_MEMBERS (name, counts, tables) {
+        has = has || strcasestr(name, text) != NULL;
+    }
+    return has;
+}
+
 static bool has_text(struct dr_queue *q, const char *text, const struct dr_op *op)
 {
     DR_AUTO(free) char *title = dr_asprintf("#%" PRId64 " %s %s", op->id, op->kind, op->target);
@@ -244,15 +272,17 @@ static bool has_text(struct dr_queue *q, const char *text, const struct dr_op *o
         return true;
     }
     struct dr_op parent;
-    if (op->parent_id != 0) {
-        return dr_queue_op(q, op->parent_id, &parent, NULL) == DR_OK && has_text(q, text, &parent);
+    if (op->parent_id != 0 && dr_queue_op(q, op->parent_id, &parent, NULL) == DR_OK &&
+        has_text(q, text, &parent)) {
+        return true;
     }
     struct dr_policy_run_list runs = {0};
     DR_AUTO(json) json_t *note = dr_history_note(q, op);
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     return (json_is_string(note) && strcasestr(json_string_value(note), text) != NULL) ||
            (dr_queue_policy_run_of_op(q, op->id, arena, &runs, NULL) == DR_OK && runs.count > 0 &&
-            strcasestr(runs.at[0].policy, text) != NULL);
+            strcasestr(runs.at[0].policy, text) != NULL) ||
+           has_details(q, text, op);
 }
 
 enum dr_code dr_history_matches(struct dr_queue *q, const struct dr_op_filter *f,

@@ -13,7 +13,7 @@ struct dr_op_filter {
     const char *store;     /* a configured name, a URL, or the host or database in one */
     const char *table;     /* with or without its schema */
     const char *status;    /* as dr_show_status has it, or "open" */
-    const char *search;    /* a part of the number, kind, target, note or policy */
+    const char *search;    /* a part of the number, kind, tables, selection, note or policy */
 };
 
 /* Reads "since", "until", "store", "table", "status" and "search". `get` returns the text of one,

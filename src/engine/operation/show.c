@@ -218,6 +218,9 @@ void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *t
 
 static double percent_of(const struct dr_op *op, uint64_t done, uint64_t total)
 {
+    /* Once it has ended, what did not come back is no progress. */
+    done -=
+        dr_op_is_incomplete(op) && done >= dr_show_not_restored(op) ? dr_show_not_restored(op) : 0;
     const double share = op->scanned > 0 || total == 0 ? op->scanned : (double)done / (double)total;
     return share > 0.99 ? 99 : 100 * share + 1e-9;
 }

@@ -86,6 +86,7 @@ def lists_take_a_period_a_store_and_a_table(db):
         assert [archive["operation"] for archive in answer(db, "archive", "list", *options)] == ops, options
         assert [line["operation"] for line in answer(db, "audit", *options)] == ops[::-1], options
     assert (listed(db, "--search", "ticket 44"), listed(db, "--status", "rolled-back")) == ([1], [])
+    assert (listed(db, "--search", "orders"), listed(db, "--search", "<= 15")) == ([2], [3])
     assert "warning" in run(db, "status", "--table", "log").stderr
     assert "warning" not in run(db, "status", "--table", "users", "--since", "1h").stderr
     [archive] = answer(db, "archive", "list", "--table", "users")
@@ -236,7 +237,8 @@ def find_says_back_for_the_rows_that_the_database_has_again(db):
     run(db, "rollback", 2, "-y")
     check("failed")
     find = ("archive", "find", "--table", "logs", f"id={logs[4]}")
-    assert answer(db, *find)["found"][0]["returned"]["reason"] in run(db, *find).stdout
+    [hit] = answer(db, *find)["found"]
+    assert hit["returned"]["reason"] in run(db, *find).stdout and hit["started_by"] == answer(db, "audit", 2)[0]["by"]
     pathlib.Path(db.data, "archive/op-2/conflicts.jsonl").unlink()
     assert states(db, "logs")[logs[4]] == "unknown"
 

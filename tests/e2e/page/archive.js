@@ -128,12 +128,14 @@ await travel({
 
   async 'all archives are searched, and a link leads to the row'() {
     await search('7', '', 'Search all archives');
-    await columnIs(1, ['#2\nusers', '#1\nusers']);
+    const found = id => page.locator(`.rows a[href^="#/operations/${id}/archive"]`);
+    await found(1).waitFor();
+    assert.deepEqual(await page.locator('.rows small a').allInnerTexts(), ['#2', '#1']);
     await checkLayout('archive-found');
-    await page.getByRole('link', {name: '#1'}).click();
+    await found(1).click();
     await columnIs(4, ['User 7']);
     await search('7', '', 'Search all archives');
-    await page.getByRole('link', {name: '#2'}).click();
+    await found(2).click();
     await columnIs(4, ['Second seven']);
   },
 

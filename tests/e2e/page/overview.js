@@ -11,6 +11,7 @@ const table = (name, rows) => `CREATE TABLE ${name} (id INTEGER PRIMARY KEY, use
 sql('shop.db', `${table('sessions', 1000)} ${table('events', 9000)} ${table('orders', 200)} ${table('carts', 200)} ${table('visits', 50)}
   CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT UNIQUE);
   INSERT INTO users SELECT value, 'person' || value || '@example.com' FROM generate_series(1, 9)`);
+sql('other.db', table('logs', 9));
 fs.mkdirSync(`${top}/data`, {mode: 0o700});
 const write = (name, value) => fs.writeFileSync(`${top}/${name}`, JSON.stringify(value));
 write('data/drover.json', {stores: {shop: `sqlite:${top}/shop.db`}, tend: {enabled: false}});
@@ -104,6 +105,7 @@ await travel({
     const rows = '.card:has(h2:text-is("Not put back")) tbody tr';
     await see('30 misfits', rows);
     await see(/^25%$/, '.figures');
+    assert.match(drover('status', String(ops.blocked)), /\(25%\)/);
     assert.equal(await page.locator(rows).count(), 1);
     assert.equal(await page.locator(`${rows} code:visible`).count(), 3);
     await checkLayout('misfits');
@@ -170,6 +172,18 @@ await travel({
     await shows(ops.second);
     await enter('Until', 'soon');
     await see(/^Until must be an age/, '[role=alert]');
+  },
+
+  async 'the rows of a table in a period are one spreadsheet'() {
+    const id = await submit({kind: 'sql.purge', store: `sqlite:${top}/other.db`, table: 'logs', where: 'id <= 2'});
+    await reaches(id, 'done');
+    await reaches(await submit({kind: 'sql.purge', store: `sqlite:${top}/other.db`, table: 'logs', where: 'id <= 3'}), 'done');
+    await visit('operations?since=7d');
+    await page.getByLabel('Download main.logs').click();
+    const [download] = await Promise.all([page.waitForEvent('download'), page.keyboard.press('Tab').then(() => page.keyboard.press('Enter'))]);
+    const expected = drover('archive', 'export', '--since', '7d', '--table', 'logs', '--format', 'csv');
+    assert.equal(fs.readFileSync(await download.path(), 'utf8').trim(), expected);
+    assert.equal(expected.split('\n').length, 4);
   },
 
   async 'one box searches all archives, and says which rows are back'() {

@@ -11,7 +11,8 @@ import shutil
 import sys
 
 import paths  # noqa: F401
-from harness import ALL, INNODB, INPUT, KILLED, NOT_FOUND, REFUSED, SERVERS, USAGE, case, run_cases, run_drover, same
+from harness import (ALL, INNODB, INPUT, KILLED, NOT_FOUND, REFUSED, SERVERS, STORE, USAGE, case, run_cases,
+                     run_drover, same)
 from sql_site import open_site
 
 CHILDREN = "--with-children"
@@ -275,6 +276,25 @@ def transactions_shrink_to_what_the_server_takes(site):
     site.admin("SET GLOBAL max_binlog_cache_size = 65536")
     site.drover("rollback", "1", "--yes", code=KILLED, fault="family.changed=kill")
     roll_back(site, before, *tables)
+
+
+@case("sqlite")
+def a_column_is_not_taken_for_a_reference_to_a_join_table(site):
+    site.fill("auth_user", "id int PRIMARY KEY", "n", 9)
+    site.fill("auth_group", "id int PRIMARY KEY", "n", 9)
+    site.fill("auth_user_groups", "id int PRIMARY KEY, user_id int REFERENCES auth_user (id),"
+              " group_id int REFERENCES auth_group (id)", "n, n, n", 9)
+    site.fill("chords", "id int PRIMARY KEY, group_id int", "n, n", 9)
+    site.fill("notes", "id int PRIMARY KEY, user_id int", "n, n", 9)
+    said = site.purge("auth_user", "id = 1", CHILDREN, "--dry-run", "--verbose")
+    same({each for each in advice(said) if "relation" in each}, {"--relation notes.user_id=auth_user"})
+
+
+@case("postgres")
+def a_denied_table_is_not_taken_for_a_typo(site):
+    site.fill("users", "id int PRIMARY KEY", "n", 9)
+    site.admin("CREATE TABLE user_secrets (id int PRIMARY KEY);")
+    assert "users" not in site.purge("user_secrets", "id = 1", code=STORE)
 
 
 sys.exit(run_cases(open_site))

@@ -20,6 +20,7 @@ struct search {
     const struct family_table *tenants; /* the table in which the tenant's row stays, or NULL */
     size_t looks;
     struct dr_str tables, options;
+    bool has_unread;
 };
 
 static bool is_generic(const char *name)
@@ -144,6 +145,7 @@ static void report(struct search *s, const struct family_table *t, bool has_rows
             dr_str_addf(&s->tables, "%s%s", s->tables.len > 0 ? ", " : "", t->shown);
         }
         dr_str_addf(&s->options, " %s", option);
+        s->has_unread |= rc != DR_OK;
     }
 }
 
@@ -174,6 +176,18 @@ static void look_for_children(struct search *s, struct family_table *parent,
     end_look(s);
 }
 
+/* In a table such as user_groups, group_id refers to the groups, so that name is not its own. */
+static bool refers_elsewhere(const struct family_table *t, const char *column)
+{
+    bool does = false;
+    for (uint32_t n = 0; n < t->described->foreign_key_count; n++) {
+        const struct dr_sql_foreign_key *k = &t->described->foreign_key[n];
+        does |= k->columns.count == 1 && strcasecmp(k->child_column[0], column) == 0 &&
+                strcmp(k->parent_table, t->name) != 0;
+    }
+    return does && strcasecmp(column, t->key.at[0]->name) != 0;
+}
+
 static void find_children(struct search *s, struct family_table *parent)
 {
     const char *key = parent->key.at[0]->name;
@@ -182,7 +196,9 @@ static void find_children(struct search *s, struct family_table *parent)
     for (size_t i = 0; i < s->columns.count && s->looks < LOOKS_MAX; i++) {
         const struct dr_value *listed = s->columns.at[i];
         const char *column = family_cell(&listed[2]);
-        if (!is_id_of(column, parent->name) && !(is_distinctive && strcasecmp(column, key) == 0)) {
+        if ((!is_id_of(column, parent->name) &&
+             !(is_distinctive && strcasecmp(column, key) == 0)) ||
+            refers_elsewhere(parent, column)) {
             continue;
         }
         const struct family_table *known =
@@ -274,8 +290,10 @@ void family_leftovers_find(struct family_model *m, const json_t *job, bool is_hi
     }
     if (s.options.len > 0) {
         dr_warn(m->warnings, is_hint ? DR_WARN_LIKELY_CHILDREN : DR_WARN_TABLES_LEFT,
-                "related rows seem to stay in %s; to delete them too, add%s", s.tables.data,
-                s.options.data);
+                s.has_unread ? "related rows may stay in %s. That is a guess from column names, "
+                               "because not all of them could be read; if it is right, add%s"
+                             : "related rows seem to stay in %s; to delete them too, add%s",
+                s.tables.data, s.options.data);
     }
     dr_str_fini(&s.tables);
     dr_str_fini(&s.options);

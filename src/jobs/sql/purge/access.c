@@ -13,10 +13,15 @@
 
 enum { TABLES_MAX = 20000 };
 
-static void list_tables(struct dr_sqldb *db, const char *schema, struct dr_candidates *names)
+static void list_tables(struct dr_sqldb *db, const char *schema, bool is_denied,
+                        struct dr_candidates *names)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, NULL);
     const bool is_file = x.dialect == DR_SQL_SQLITE;
+    /* MariaDB denies access to a missing table unless the login has rights on its database. */
+    if (is_denied && x.dialect != DR_SQL_MARIADB) {
+        return;
+    }
     const struct dr_sql_rows rows = dr_sql_query(
         &x, "%s ORDER BY 1, 2 LIMIT %d",
         is_file
@@ -39,12 +44,11 @@ enum dr_code dr_sql_purge_suggest_tables(const struct dr_request *r, enum dr_cod
     struct dr_candidates names = {.wanted = dr_sql_purge_of(r)->table};
     struct dr_sqldb *db = NULL;
     struct dr_err cause = {0};
-    /* MariaDB denies access to a missing table unless the login has rights on its database. */
     if ((rc != DR_NOT_FOUND && rc != DR_DENIED) || err == NULL || names.wanted == NULL ||
         dr_sql_purge_is_sharded(r) || dr_sqldb_borrow(r->store_url, &db, &cause) != DR_OK) {
         return rc;
     }
-    list_tables(db, r->database, &names);
+    list_tables(db, r->database, rc == DR_DENIED, &names);
     dr_sqldb_close(db);
     cause = *err;
     return names.has_wanted ? rc : dr_fail(err, rc, "%s%s", cause.msg, dr_candidates_text(&names));
