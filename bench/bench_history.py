@@ -21,8 +21,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" 
 from daemons_site import until  # type: ignore[import]  # noqa: E402
 from sql_database import Database  # type: ignore[import]  # noqa: E402
 
-QUESTIONS = ("health", "status", "status --json", "/metrics", "/alerts", "archive list", "status --since 7d", "/history",
-             "status --table x")
+QUESTIONS = ("health", "status", "status --json", "/metrics", "/alerts", "archive list",
+             "status --since 7d", "/history", "status --table x")
 AT_ONCE = 25
 UNHEALTHY = 13
 

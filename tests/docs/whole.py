@@ -2,7 +2,9 @@
 """Compares a `text whole` block with all that the last example printed, or refreshes the block."""
 import difflib
 import os
+import pwd
 import re
+import socket
 
 from page import FENCE
 
@@ -17,7 +19,8 @@ VARIABLE = {"DATE": r"\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d+)?)?)?",
 
 
 def as_seen(output):
-    """Adds the answers that the reader types, and drops the progress bars."""
+    """Adds the answers that the reader types, drops the progress bars, and replaces this machine's user and name."""
+    output = output.replace(f"{pwd.getpwuid(os.geteuid()).pw_name}@{socket.gethostname()}", "you@laptop")
     text = QUESTION.sub(r"\g<0>\1\n", PROGRESS.sub("", output))
     return "".join(f"{line.rstrip()}\n" for line in text.strip("\n").splitlines())
 

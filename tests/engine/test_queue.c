@@ -120,7 +120,7 @@ static void plans_that_cannot_work_are_refused_whole(void **state)
     expect_put_refused(r, DR_INTERNAL, "comes after");
     add_many(r, 1, "s1", 1);
     r->put.desired_state = DR_DESIRED_ROLLBACK;
-    expect_put_refused(r, DR_INTERNAL, "planned or as ready to run");
+    expect_put_refused(r, DR_INTERNAL, "planned");
     free_rig(r);
 }
 

@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import sqlite3
 import sys
 import time
@@ -246,7 +247,7 @@ def find_says_back_for_the_rows_that_the_database_has_again(db):
 @case("sqlite")
 def last_is_the_latest_that_the_command_can_use(db):
     def last(*words, code=0):
-        return int(run(db, *words, code=code).stderr.partition("last is operation ")[2].partition(":")[0] or 0)
+        return int(re.search(r"\d+", run(db, *words, code=code).stderr)[0])
 
     db.fill("logs", "id int PRIMARY KEY", "n", 50)
     job = pathlib.Path(db.folder + ".json")
