@@ -40,7 +40,7 @@ function valueOf({type, repeatable, input}) {
 
 function optionField({name, label, help, repeatable, required, input, offer}) {
   const names = input.getAttribute('list') === 'stores' && session.stores.slice(0, NAMES_SHOWN).map(store => store.name).join(', ');
-  const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : [help, names && `; or a name: ${names}`];
+  const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : [help.replace(/; also --.*/, ''), names && `; or a name: ${names}`];
   return h('div', field([title(label), required && ' *'], input, [hint, name === 'where' && '; needed unless an age or a list chooses them']), offer);
 }
 

@@ -19,23 +19,22 @@ INSERT INTO dag_run (id, dag_id, run_id, run_type, state, run_after, start_date)
     SELECT n, CASE WHEN n > 197 THEN 'yearly' ELSE 'daily' END, n, 'scheduled',
         CASE n WHEN 150 THEN 'running' ELSE 'success' END, at, at
     FROM generate_series(1, 200) n, LATERAL (SELECT now() - (n - 0.5) * interval '24 hours' AS at) t;
-INSERT INTO task_instance (id, task_id, dag_id, run_id, try_number, pool, pool_slots)
-    SELECT gen_random_uuid(), task, dag_id, run_id, 1, 'default_pool', 1
+INSERT INTO task_instance (id, task_id, dag_id, run_id)
+    SELECT gen_random_uuid(), task, dag_id, run_id
     FROM dag_run, unnest('{extract,load}'::text[]) task;
-INSERT INTO task_reschedule (ti_id, start_date, end_date, duration, reschedule_date)
-    SELECT id, now(), now(), 1, now() FROM task_instance WHERE task_id = 'extract';
-INSERT INTO dag_run_note (dag_run_id, created_at, updated_at) SELECT id, now(), now() FROM dag_run WHERE id % 10 = 0;
+INSERT INTO task_reschedule (ti_id) SELECT id FROM task_instance WHERE task_id = 'extract';
+INSERT INTO dag_run_note SELECT id FROM dag_run WHERE id % 10 = 0;
 INSERT INTO log (dttm, event, dag_id, run_id) SELECT start_date, 'success', dag_id, run_id FROM dag_run;
 """
 AIRFLOW_CLEAN = "DELETE FROM dag_run WHERE id > 90 AND id NOT IN (150, 198); DELETE FROM log WHERE run_id::int > 90;"
 
 JOBS_ROWS = """
-INSERT INTO procrastinate_jobs (queue_name, task_name) SELECT 'default', 'send' FROM generate_series(1, 200);
+INSERT INTO procrastinate_jobs (status) SELECT 'todo' FROM generate_series(1, 200);
 UPDATE procrastinate_jobs SET status = 'doing' WHERE id % 10 > 0;
 UPDATE procrastinate_jobs SET status = 'succeeded' WHERE id % 10 > 1;
 UPDATE procrastinate_jobs SET status = 'failed' WHERE id % 10 = 1;
 UPDATE procrastinate_events SET at = now() - interval '60 days' WHERE job_id <= 100 OR type = 'deferred';
-INSERT INTO procrastinate_periodic_defers (task_name, defer_timestamp, job_id) VALUES ('send', 1, 2);
+INSERT INTO procrastinate_periodic_defers (job_id) VALUES (2);
 """
 JOBS_CLEAN = "DELETE FROM procrastinate_jobs WHERE id <= 100 AND status = 'succeeded';"
 
