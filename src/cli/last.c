@@ -61,15 +61,23 @@ static enum verdict for_expiry(const json_t *op, bool is_newest)
     return dr_json_get_present(op, "archive_until") != NULL && !is_restore(op) ? TAKE : GIVE_UP;
 }
 
+/* After a lost reply, a count of 0 is no proof. So all planned items must be known to have stayed.
+ */
+static bool has_left_everything(const json_t *op)
+{
+    return count_of(op, "items", "done") == 0 &&
+           count_of(op, "items", "late") + count_of(op, "items", "held") >=
+               count_of(op, "items", "estimated");
+}
+
 /* It takes one that is rolled back, so that a repeated command undoes no second operation. It also
  * takes an irreversible one, which the rollback then refuses. */
 static enum verdict for_rollback(const json_t *op, bool is_newest)
 {
     const bool has_count = !dr_json_get_flag(op, "atomic") && !dr_json_get_flag(op, "irreversible");
-    const bool is_empty =
-        has(op, "status", "planned") ||
-        (has_count && has_ended(op) && !has(op, "wish", "rollback") &&
-         count_of(op, "items", "done") == 0 && dr_json_get_length(op, "children") == 0);
+    const bool is_empty = has(op, "status", "planned") ||
+                          (has_count && has_ended(op) && !has(op, "wish", "rollback") &&
+                           has_left_everything(op) && dr_json_get_length(op, "children") == 0);
     return is_restore(op) || is_empty ? PASS : TAKE;
 }
 

@@ -91,7 +91,7 @@ class Host:
         script = pathlib.Path(__file__).resolve().parents[1] / "support/server_cache.sh"
         os.environ["DROVER_TEST_SERVERS"] = subprocess.check_output([script], text=True).strip()
         kept = {name: value for name, value in os.environ.items() if re.match(KEPT_VARIABLES, name)}
-        path = f"{build}/as-installed:{build}:{os.environ['PATH']}"  # the installed program starts faster
+        path = f"{build}:{os.environ['PATH']}"
         os.environ.clear()
         os.environ.update(kept, PATH=path, HOME=str(top), TMPDIR=str(top), TZ="Europe/Berlin", LANG="C.UTF-8",
                           PYTHONDONTWRITEBYTECODE="1")

@@ -265,9 +265,11 @@ def last_is_the_latest_that_the_command_can_use(db):
     with serving("--data", db.data, "--allow-rows") as daemon:
         assert run_command([DROVER, "--server", daemon.url, "archive", "export", "last"]).stdout.count("\n") == 10
     purge(db, "logs", "id = 20")
+    db.sql("CREATE TABLE pins (log int PRIMARY KEY REFERENCES logs (id)); INSERT INTO pins VALUES (21)")
+    purge(db, "logs", "id = 21")
     assert last("rollback", "last", "-y") == last("rollback", "last", "-y") == 5
     purge(db, "logs", "id = 30", "--irreversible")
-    assert (last("archive", "show", "last"), last("rollback", "last", "-y", code=REFUSED)) == (5, 6)
+    assert (last("archive", "show", "last"), last("rollback", "last", "-y", code=REFUSED)) == (5, 7)
     assert len(db.rows("logs")) == 50 - 8 - 1
 
 

@@ -105,7 +105,7 @@ def an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing(site):
     for name, values in (("micro", [seconds(i) * 10**6 for i in range(60)]), ("days", range(20240101, 20240130)),
                          ("minutes", range(202401010000, 202401010059)), ("text", ["2001-01-01"])):
         site.fill(name, [{"at": value} for value in values], "at")
-        assert "--field-type" in site.refusal(REFUSED, *by_age(name))
+        assert "--column-type" in site.refusal(REFUSED, *by_age(name))
     site.fill("counted", [{"_id": seconds(i), "at": seconds(i)} for i in range(60)], "at")
     for words in (by_age("mixed"), by_age("mixed", "typo"), by_age("counted", "_id"),
                   (*by_age("counted"), "--field-type", "milliseconds"), (*by_age("counted"), "--field-type", "date"),
