@@ -41,6 +41,8 @@ struct sink {
     int fd;
     struct dr_s3_upload *upload; /* instead of `fd` */
     const char *name;
+    const char *folder; /* with `partial`, the template of the file that `fd` is to become */
+    char *partial;
     bool is_terminal, has_failed;
     uint64_t rows, bytes;         /* written */
     bool is_in_header, is_quoted; /* of a further CSV file, which is dropped */
@@ -83,6 +85,17 @@ static enum dr_code at_output(struct job *job, enum dr_code rc)
         job->c->error_source = DR_AT_DATA;
     }
     return rc == DR_NOT_FOUND ? DR_IO : rc;
+}
+
+/* Called once the export has opened, so that a mistake leaves no empty folder. */
+static enum dr_code create_file(struct job *job, struct sink *sink, struct dr_err *err)
+{
+    if (sink->partial == NULL || sink->fd >= 0) {
+        return DR_OK;
+    }
+    DR_TRY(at_output(job, dr_dir_make(sink->folder, err)));
+    sink->fd = mkostemp(sink->partial, O_CLOEXEC);
+    return sink->fd < 0 ? at_output(job, dr_fail_errno(err, errno, "create", sink->name)) : DR_OK;
 }
 
 static enum dr_code write_piece(struct sink *sink, const char *data, size_t bytes,
@@ -155,6 +168,7 @@ static enum dr_code fetch_export(struct job *job, const char *table, struct sink
     look.from = job->filter.from;
     look.upto = job->filter.upto;
     look.table = table != NULL ? table : look.table;
+    DR_TRY(create_file(job, sink, err));
     enum dr_code rc = dr_cli_download(job->c, &download, &summary, err);
     sink->rows += dr_json_get_count(summary, "rows");
     DR_JSON_EACH (message, json_object_get(summary, "warnings")) {
@@ -168,6 +182,7 @@ static enum dr_code fetch_export(struct job *job, const char *table, struct sink
 static enum dr_code write_export(struct job *job, struct dr_export *x, struct sink *sink,
                                  struct dr_err *err)
 {
+    DR_TRY(create_file(job, sink, err));
     for (;;) {
         const void *data = NULL;
         size_t bytes = 0;
@@ -228,6 +243,7 @@ static enum dr_code fill_file(struct job *job, const json_t *file, struct sink *
 {
     const char *text = dr_json_get_text(file, "text");
     if (text != NULL) {
+        DR_TRY(create_file(job, sink, err));
         return at_output(job, write_piece(sink, text, strlen(text), err));
     }
     DR_JSON_EACH (part, json_object_get(file, "parts")) {
@@ -340,18 +356,14 @@ static enum dr_code write_file(struct job *job, const json_t *file, struct sink 
     DR_AUTO(free) char *folder = dr_strndup(sink->name, (size_t)(name - sink->name));
     DR_AUTO(free)
     char *partial = dr_asprintf("%s.%.*s.XXXXXX", folder, PARTIAL_NAME_BYTES_MAX, name);
-    const bool is_new = access(folder, F_OK) != 0;
-    DR_TRY(at_output(job, dr_dir_make(folder, err)));
-    sink->fd = mkostemp(partial, O_CLOEXEC);
-    if (sink->fd < 0) {
-        return at_output(job, dr_fail_errno(err, errno, "create", sink->name));
-    }
+    sink->folder = folder;
+    sink->partial = partial;
     const enum dr_code rc = fill_and_name(job, file, sink, partial, err);
-    (void)close(sink->fd);
-    (void)unlink(partial);
-    if (rc != DR_OK && is_new) {
-        (void)rmdir(folder);
+    if (sink->fd >= 0) {
+        (void)close(sink->fd);
+        (void)unlink(partial);
     }
+    sink->folder = sink->partial = NULL;
     DR_TRY(rc);
     return at_output(job, dr_dir_sync(folder, err));
 }
