@@ -131,6 +131,9 @@ static json_t *archive_json(const struct dr_archive_location *location, const st
         "until", dr_json_time(op->archive_until), "expired", 0, "path",
         dr_show_text_json(dr_archive_folder_path(location, path, sizeof path)), "known",
         !s->is_unknown, "encrypted", s->is_encrypted, "locked", s->locked.code != DR_OK);
+    if (s->is_verify) {
+        return j;
+    }
     dr_json_put(&j, "store", dr_show_text_json(dr_url_redact(op->store_url, url, sizeof url)));
     dr_json_put(&j, "started_at", dr_json_time(op->started_at));
     dr_json_put(&j, "ended_at", dr_json_time(op->ended_at));

@@ -157,7 +157,8 @@ static enum dr_code search_archive(struct search *s, struct visit *v,
     return rc;
 }
 
-/* The first line of the audit log names the person or policy that stored the operation. */
+/* The first line of the audit log names the person or policy that stored the operation, but
+ * after an import it names the importer. */
 static enum dr_code add_author(struct dr_queue *q, const struct dr_op *op, json_t *hits,
                                struct dr_err *err)
 {
@@ -166,8 +167,9 @@ static enum dr_code add_author(struct dr_queue *q, const struct dr_op *op, json_
     DR_TRY(
         dr_queue_audits(q, op->parent_id != 0 ? op->parent_id : op->id, 0, &first, 1, &count, err));
     DR_JSON_MEMBERS (key, hit, hits) {
-        (void)json_object_set_new(hit, "started_by",
-                                  dr_show_text_json(count > 0 ? first.by : NULL));
+        (void)json_object_set_new(
+            hit, "started_by",
+            dr_show_text_json(count > 0 && op->origin.op_id == 0 ? first.by : NULL));
     }
     return DR_OK;
 }
