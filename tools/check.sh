@@ -75,15 +75,19 @@ run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
 run store-names tools/check_store_names.py
 run store-names-self tools/check_store_names_test.sh
+run paths tools/check_paths.py
+run paths-self tools/check_paths_test.sh
 run style tools/check_style.sh
 run stored tools/check_stored.py
 run scripts lint_scripts
 run workflows lint_workflows
 run sentences tools/check_sentences.py
 configure
+switches=$(sed -n 's/^part(\([A-Z_0-9]*\) .*/-D\1/p' tools/parts.cmake)
+# shellcheck disable=SC2086
 run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \
     --enable=warning,portability --suppress=missingIncludeSystem \
-    --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS -DDROVER_STORE_SQLITE -DDROVER_STORE_REDIS -DDROVER_STORE_MONGODB -DDROVER_STORE_MARIADB -DDROVER_STORE_POSTGRES -DDROVER_STORE_MANTICORE -DDROVER_STORE_QDRANT -DDROVER_STORE_OPENSEARCH -DDROVER_TOKENSERVER -DDROVER_RAFT -DDROVER_GRPC -DDROVER_HTTP -DDROVER_S3 -DDROVER_API \
+    --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS $switches \
     -Isrc -j "$(nproc)"
 run clang-tidy on_files '^src/.*\.c$' tools/tidy.py build/check 14000
 [ "${1:-}" = --changed ] || run reference check_reference

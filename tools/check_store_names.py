@@ -11,7 +11,7 @@ import sys
 from typing import Iterator
 
 FOLDERS = ("engine", "management", "api", "jobs/subject_erase")
-COMMON_WORDS = {"http", "https", "catalog"}
+COMMON_WORDS = {"http", "https", "catalog", "sharded"}
 EXCEPTIONS = (  # the start of a path, and what may stand there
     ("engine/queue/db/", r"(?i)sqlite|postgres"),  # the queue's own databases
     ("api/grpc_", r"(?i)qdrant"),  # the names of the wire protocol
@@ -26,9 +26,11 @@ TOKEN = re.compile(r"""/\*.*?\*/|//[^\n]*|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*
 
 
 def read_names(root: pathlib.Path) -> set[str]:
+    """A macro may fill in a description's fields, so the name of its variable counts too."""
     text = "".join(path.read_text() for path in root.glob("adapters/*/description/description.c"))
     lists = re.findall(r'\.(?:name|schemes|url) =[\s{]*"([^"]+)"', text)
-    return set(" ".join(lists).split()) - COMMON_WORDS
+    variables = re.findall(r"struct dr_store_description dr_(\w+)_description\b", text)
+    return set(" ".join(lists + variables).split()) - COMMON_WORDS
 
 
 def without_prose(token: re.Match[str]) -> str:

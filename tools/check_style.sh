@@ -34,7 +34,7 @@ LC_ALL=C awk '
     /^ *if \(rc == DR_OK\) [{]$/ { chained = indent }
     /(^|[^_a-z])is_so([^_a-z]|_out)/ { complain(FNR, "name a boolean after its claim") }
     /^enum [a-z_]*(dialect|engine) [{]/ && FILENAME !~ /\/dialect\.h$/ { complain(FNR, "use enum dr_dialect") }
-    /dr_sqldb_(exec|query|run_with)\(/ && FILENAME ~ /^src\/(shards|jobs\/sql)\// { complain(FNR, "use sql/db/script.h") }
+    /dr_sqldb_(exec|query|run_with)\(/ && FILENAME ~ /^src\/(shard_admin|jobs\/sql)\// { complain(FNR, "use sql/db/script.h") }
     /rc = rc == DR_OK/ { complain(FNR, "write the condition as an if, or leave with goto out") }
     previous ~ /if \(rc != DR_OK\) [{]$/ && /^ *return rc;/ { complain(FNR, "use DR_TRY") }
     previous ~ /= dr_(arena_(create|alloc|strdup|printf)|[cm]alloc|strdup|asprintf)\(.*;$/ &&

@@ -74,7 +74,7 @@ endfunction()
 if(NOT DEFINED DROVER_HTTP AND (DROVER_TOKENSERVER OR DROVER_RAFT OR DROVER_STORE_QDRANT OR DROVER_STORE_OPENSEARCH OR DROVER_S3))
     set(DROVER_HTTP ON)
 endif()
-set(RAFT_SOURCES "raft/(ask|contact|filter|loop|machine|node|quiet|rejoin|tls|transport|wire)|collections/(cluster|peer|points|shards)/")
+set(RAFT_SOURCES "raft/(ask|contact|filter|loop|machine|node|quiet|rejoin|transport|wire)|collections/(cluster|peer|points|storage)/")
 
 part(DROVER_STORE_SQLITE "SQLite adapter" "adapters/sqlite/")
 part(DROVER_STORE_REDIS "Redis adapter" "adapters/redis/" hiredis libssl libcrypto)
