@@ -3,7 +3,11 @@
  * thread; several may do the same work at once.
  *
  * A copy is the object legal-holds/INSTALLATION.ADDED_AT.NAME.added, or .released. The part after
- * the installation is its id. It is never changed, so a listing is enough to compare. */
+ * the installation is its id. What it says never changes, so a listing is enough to compare.
+ *
+ * Release 0.4.0 does not read a copy's "format", but it deletes nothing while a lost hold's copy
+ * lacks a member. So a hold that it would misread is wrapped: its members are inside "hold".
+ * Release 0.5.0 did not wrap any. Such a copy is known by its size, and is replaced. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -33,8 +37,8 @@ struct copy_location {
     bool is_own_folder;       /* so all are its own, also those of an earlier queue.db */
     const char *confirmed;    /* NULL, or a hold that must be active and have a copy in the end */
     bool is_listed;
-    struct dr_set sizes; /* of the copies, by name */
-    json_t *rows;        /* of the state, by id */
+    struct dr_set sizes; /* of the copies of all installations, by name */
+    json_t *rows;        /* of the state, as copies, by id */
 };
 
 static struct dr_repository bucket_repository(const char *url)
@@ -49,10 +53,39 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
 {
     struct copy_location *s = arg;
     const char *name = entry->name + strlen(FOLDER);
-    if (strlen(name) > ID_AT && dr_starts_with(name, s->installation)) {
+    if (strlen(name) > ID_AT) {
         *dr_set_put(&s->sizes, name, strlen(name)) = entry->bytes;
     }
     return DR_OK;
+}
+
+/* Whether 0.4.0 would keep all that the hold keeps. Never add a key to this list. */
+static bool is_safe_unwrapped(const struct dr_legal_row *row)
+{
+    static const char understood[] =
+        "database table where filter match prefixes keys with_children children columns kin "
+        "is_partitioned zone own held moving path is_tree archive_names oid parts newest nulls "
+        "pinned sample copies sample_keys sharded is_exact is_strict";
+    if (row->released_at != 0) {
+        return true; /* so that a release also ends the refusal */
+    }
+    if (legal_is_person(row)) {
+        return false;
+    }
+    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, NULL);
+    DR_JSON_MEMBERS (key, value, selection) {
+        if (!dr_is_listed(key, understood)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The members of the hold, in a copy of either form. */
+static json_t *unwrap(json_t *copy)
+{
+    json_t *wrapped = json_object_get(copy, "hold");
+    return wrapped != NULL ? wrapped : copy;
 }
 
 static void take_row(void *arg, const struct dr_legal_row *row)
@@ -62,6 +95,10 @@ static void take_row(void *arg, const struct dr_legal_row *row)
                    (int)strcspn(row->name, "~"), row->name,
                    row->released_at == 0 ? "added" : "released");
     json_t *copy = json_pack(COPY_FORMAT, COPY_MEMBERS(row->));
+    if (!is_safe_unwrapped(row)) {
+        copy =
+            json_pack("{s:s, s:o}", "note", "This hold needs drover 0.6.0 or later.", "hold", copy);
+    }
     dr_json_put(&copy, "format", json_integer(DROVER_FORMAT));
     dr_json_put(arg, id, copy);
 }
@@ -83,7 +120,7 @@ static enum dr_code put_back(struct dr_queue *q, const struct copy_location *s, 
         return dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover",
                        r->ops->locate(r, path, shown, sizeof shown));
     }
-    if (json_unpack(copy, COPY_FORMAT, COPY_MEMBERS(&row.)) != 0) {
+    if (json_unpack(unwrap(copy), COPY_FORMAT, COPY_MEMBERS(&row.)) != 0) {
         return dr_fail(err, DR_CORRUPT, "%s: is damaged; add that hold again, and remove this copy",
                        r->ops->locate(r, path, shown, sizeof shown));
     }
@@ -97,6 +134,9 @@ static bool is_lost(const struct dr_queue *q, const struct copy_location *s, con
     char release[DR_REPOSITORY_NAME_BYTES];
     const char *dot = strrchr(name + ID_AT, '.');
     if (dot == NULL || strcmp(dot, ending) != 0 || json_object_get(s->rows, name + ID_AT) != NULL) {
+        return false;
+    }
+    if (!dr_starts_with(name, s->installation)) {
         return false;
     }
     (void)snprintf(release, sizeof release, "%.*s.released", (int)(dot - name), name);
@@ -127,33 +167,71 @@ static enum dr_code read_copy_location(struct dr_queue *q, struct copy_location 
     return s->rows == NULL ? dr_fail_text(err) : DR_OK;
 }
 
+/* Does nothing if the copy of that name is there already, in its present form. */
+static enum dr_code write_copy(const struct copy_location *s, const char *name, json_t *copy,
+                               struct dr_err *err)
+{
+    char path[DR_REPOSITORY_NAME_BYTES];
+    const bool is_wrapped = unwrap(copy) != copy;
+    if (!is_wrapped && dr_set_has_text(&s->sizes, name)) {
+        return DR_OK;
+    }
+    DR_AUTO(free) char *text = dr_json_text_in_order(copy);
+    if (text == NULL) {
+        return dr_fail_text(err);
+    }
+    if (dr_set_get(&s->sizes, name, strlen(name)) == strlen(text)) {
+        return DR_OK;
+    }
+    (void)snprintf(path, sizeof path, FOLDER "%s", name);
+    return s->repository.ops->put(&s->repository, path, text, strlen(text), err);
+}
+
+/* After a lost state, a hold also has a copy under its former installation. An older release would
+ * recover the hold from that one, and then never read the wrapped one. */
+static void wrap_former_copies(const struct dr_queue *q, const struct copy_location *s)
+{
+    for (size_t k = 0; k < s->sizes.count; k++) {
+        const char *name = dr_set_key(&s->sizes, k, NULL);
+        json_t *copy = json_object_get(s->rows, name + ID_AT);
+        if (copy != NULL && !dr_starts_with(name, dr_queue_installation(q))) {
+            const enum dr_code ignored = write_copy(s, name, copy, NULL);
+            (void)ignored; /* the next comparison tries again */
+        }
+    }
+}
+
+/* The first copy of a person's hold names the person, so it goes with the release. */
+static void forget_person(const struct dr_queue *q, const struct copy_location *s, const char *id)
+{
+    char path[DR_REPOSITORY_NAME_BYTES];
+    (void)snprintf(path, sizeof path, FOLDER "%s.%.*s.added", dr_queue_installation(q),
+                   (int)(strrchr(id, '.') - id), id);
+    if (dr_set_has_text(&s->sizes, path + strlen(FOLDER))) {
+        (void)s->repository.ops->remove(&s->repository, path, NULL);
+    }
+}
+
 /* A copy that cannot be written loses nothing yet, so only an `add` hears of it. */
 static enum dr_code fill_copy_location(const struct dr_queue *q, const struct copy_location *s,
                                        struct dr_err *err)
 {
-    char path[DR_REPOSITORY_NAME_BYTES];
+    char name[DR_REPOSITORY_NAME_BYTES];
     bool is_confirmed = s->confirmed == NULL;
-    DR_JSON_MEMBERS (id, row, s->rows) {
-        (void)snprintf(path, sizeof path, FOLDER "%s.%s", dr_queue_installation(q), id);
-        if (!dr_set_has_text(&s->sizes, path + strlen(FOLDER))) {
-            DR_AUTO(free) char *text = dr_json_text_in_order(row);
-            const enum dr_code rc =
-                text == NULL ? dr_fail_text(err)
-                             : s->repository.ops->put(&s->repository, path, text, strlen(text),
-                                                      s->confirmed == NULL ? NULL : err);
-            if (rc != DR_OK) {
-                return s->confirmed == NULL ? DR_OK : rc;
-            }
+    DR_JSON_MEMBERS (id, copy, s->rows) {
+        const json_t *hold = unwrap(copy);
+        const bool is_active = dr_json_get_integer(hold, "released_ms") == 0;
+        (void)snprintf(name, sizeof name, "%s.%s", dr_queue_installation(q), id);
+        const enum dr_code rc = write_copy(s, name, copy, s->confirmed == NULL ? NULL : err);
+        if (rc != DR_OK) {
+            return s->confirmed == NULL ? DR_OK : rc;
         }
-        (void)snprintf(strrchr(path, '.'), sizeof ".added", ".added"); /* which names the person */
-        if (dr_json_has_text(row, "store", DR_LEGAL_PERSON) &&
-            dr_json_get_integer(row, "released_ms") != 0 &&
-            dr_set_has_text(&s->sizes, path + strlen(FOLDER))) {
-            (void)s->repository.ops->remove(&s->repository, path, NULL);
+        if (!is_active && dr_json_has_text(hold, "store", DR_LEGAL_PERSON)) {
+            forget_person(q, s, id);
         }
-        is_confirmed = is_confirmed || (strcmp(dr_json_get_text(row, "name"), s->confirmed) == 0 &&
-                                        strcmp(strrchr(id, '.'), ".added") == 0);
+        is_confirmed = is_confirmed || (is_active && dr_json_has_text(hold, "name", s->confirmed));
     }
+    wrap_former_copies(q, s);
     return is_confirmed ? DR_OK : dr_fail(err, DR_BUSY, "it was released or lost meanwhile");
 }
 
