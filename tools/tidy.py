@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """clang-tidy on source files, largest first: tidy.py BUILD STATES FILE...
 
-A clean result is remembered in ~/.cache/drover/tidy under a hash of all it depends on: the file, every header
-it reads, the compiler's options, the checks and clang-tidy's version. Findings are never remembered.
+A clean result is remembered in ~/.cache/drover/tidy under a hash of the file, the compiler's options, the checks and
+clang-tidy's version, with a hash of every header that was read. Findings are never remembered.
 """
 import functools
 import hashlib
@@ -12,6 +12,8 @@ import os
 import shlex
 import subprocess
 import sys
+import tempfile
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -23,8 +25,17 @@ def hash_file(path: str) -> str:
     return hashlib.sha256(Path(path).read_bytes()).hexdigest()
 
 
+def is_current(stamp: Path) -> bool:
+    """Whether the stamp exists and all the headers that it lists are unchanged."""
+    try:
+        return all(hash_file(path) == digest for path, digest in json.loads(stamp.read_text()).items())
+    except (OSError, ValueError):
+        return False
+
+
 class Tidy:
     def __init__(self, build: str, states: str) -> None:
+        self.build, self.begun = Path(build).resolve(), time.time()
         extra = ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={states}"]
         self.command = ["clang-tidy", "--quiet", "-p", build, *(f"--extra-arg={word}" for word in extra)]
         self.version = subprocess.check_output(["clang-tidy", "--version"], text=True)
@@ -32,29 +43,32 @@ class Tidy:
         self.compilers = {Path(entry["file"]).resolve(): shlex.split(entry["command"]) for entry in entries}
 
     def find_stamp(self, source: Path) -> Path | None:
-        """None when it is not known what the file reads."""
+        """None when the build does not have the file."""
         compiler = self.compilers.get(source)
         if compiler is None:
             return None
-        options = compiler[:compiler.index("-o")]
-        # gcc lists the headers in half the time. Those that come with clang change only with its version.
-        rule = subprocess.run(["gcc", *options[1:], "-M", str(source)], capture_output=True, text=True, check=False)
-        if rule.returncode != 0:
-            return None
-        inputs = shlex.split(rule.stdout.replace("\\\n", " "))[1:]
-        inputs += [str(folder / ".clang-tidy") for folder in source.parents if (folder / ".clang-tidy").exists()]
-        facts = "\n".join([self.version, *self.command, *options, *inputs, *map(hash_file, inputs)])
+        settings = [str(folder / ".clang-tidy") for folder in source.parents if (folder / ".clang-tidy").exists()]
+        facts = "\n".join([self.version, *self.command, *compiler, *map(hash_file, [str(source), *settings])])
         return CACHE / hashlib.sha256(facts.replace(os.getcwd(), ".").encode()).hexdigest()
+
+    def remember(self, stamp: Path, rule: str) -> None:
+        """`rule` is the compiler's list of what it has read, as for make. An edit during the run is not vouched for."""
+        inputs = [str(self.build / path) for path in shlex.split(rule.replace("\\\n", " "))[1:]]
+        if inputs and all(os.path.getmtime(path) < self.begun for path in inputs):
+            hashes = {path.replace(os.getcwd(), ".", 1): hash_file(path) for path in inputs}
+            stamp.write_text(json.dumps(hashes))
 
     def is_clean(self, source: str) -> bool:
         stamp = self.find_stamp(Path(source).resolve())
-        if stamp and stamp.exists():
+        if stamp and is_current(stamp):
             return True
-        done = subprocess.run([*self.command, source], capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            print(done.stdout or done.stderr, flush=True)
-        elif stamp:
-            stamp.touch()
+        with tempfile.NamedTemporaryFile("r") as rule:
+            done = subprocess.run([*self.command, f"--extra-arg=-Wp,-MD,{rule.name}", source], capture_output=True,
+                                  text=True, check=False)
+            if done.returncode != 0:
+                print(done.stdout or done.stderr, flush=True)
+            elif stamp:
+                self.remember(stamp, Path(rule.name).read_text())
         return done.returncode == 0
 
 
