@@ -6,7 +6,7 @@ CMAKE_FLAGS ?=
 prefix ?= $(PREFIX)
 MAKEFLAGS += --no-print-directory
 
-.PHONY: all deps demo quick test test-all coverage check format reference bench fuzz soak clean installed install package portable
+.PHONY: all deps demo quick preflight test test-all coverage check format reference bench fuzz soak clean installed install package portable
 
 # Ninja starts the compiler with less overhead than make. A folder keeps the generator that it was made with.
 all: deps
@@ -45,10 +45,22 @@ quick:
 	@tools/check.sh --changed $(BASE)
 	@tests/run.sh quick
 
+# Before every submission: what usually fails in CI, in at most ten minutes. It takes BASE too.
+preflight:
+	@tools/deps.sh build test check
+	@failed=0; tools/check.sh --changed $(BASE) || failed=1; tests/run.sh preflight || failed=1; \
+		tools/reference.py --check build/core/drover || failed=1; exit $$failed
+
 # ONLY=PATTERN chooses tests, here and in test-all. AS_SHIPPED=1 uses the optimised build of test-all.
+# FAILED=1 chooses what failed the last time, here and in every other target that tests or checks.
+ifeq ($(filter test-all,$(MAKECMDGOALS)),)
 test:
 	@tools/deps.sh build test
 	@tests/run.sh core $(if $(AS_SHIPPED),--as-shipped) $(if $(ONLY),'$(ONLY)')
+else
+test: test-all # which has all of these tests, so that one run serves both
+	@:
+endif
 
 test-all:
 	@tools/deps.sh build test-all package

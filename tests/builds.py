@@ -13,6 +13,7 @@ from pathlib import Path
 from runner import Task
 
 CORES = len(os.sched_getaffinity(0))
+FEWER_PAGE_FAULTS = "GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216"
 
 # Name: folder, compiler's options, CMake's options. At -Og the sanitizers see the same and compile faster.
 VARIANTS = {
@@ -40,6 +41,7 @@ def prepare_programs():
 
 
 def set_environment(templates):
+    os.environ.pop("FAILED", None)  # meant for this run, not for those that tests start
     os.environ.update(
         CMAKE_GENERATOR="Ninja",
         CMAKE_BUILD_PARALLEL_LEVEL="1",  # for tests that build something themselves
@@ -61,14 +63,15 @@ def cmake_flags(variant):
             f"-DCMAKE_EXE_LINKER_FLAGS={linker}", *options]
 
 
-def build(name, variant, targets):
+def build(name, variant, targets, is_configured=False):
     """Builds take what the tests leave of the processor."""
     folder = VARIANTS[variant][0]
-    commands = (["cmake", "-S", ".", "-B", folder, "-DDROVER_TESTS=ON", *cmake_flags(variant)],
-                ["cmake", "--build", folder, "-j", str(CORES), "--target", "drover", "drover-sample", *targets])
+    commands = [] if is_configured else [["cmake", "-S", ".", "-B", folder, "-DDROVER_TESTS=ON", *cmake_flags(variant)]]
+    commands += [["cmake", "--build", folder, "-j", str(CORES), "--target", "drover", "drover-sample", *targets]]
+    script = " && ".join(map(shlex.join, commands))
     Path("build").mkdir(exist_ok=True)
     lock = ["flock", f"{folder}.lock"]  # `make check` may build there at the same time
-    return Task(f"build {name}", [*lock, "nice", "sh", "-c", " && ".join(map(shlex.join, commands))], is_test=False)
+    return Task(f"build {name}", [*lock, "nice", "env", FEWER_PAGE_FAULTS, "sh", "-c", script], is_test=False)
 
 
 def fetch_npm_clients():

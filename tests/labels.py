@@ -14,8 +14,9 @@ TESTS = Path(__file__).resolve().parent
 FILES = ("**/test_*.c", "**/test_*.py", "**/test_*.sh", "crash/crash*.py")
 LINE = re.compile(r"(?:#|/\*) labels:(.*?)(?:\*/)?$")
 HEAD_LINES = 10
-KNOWN = {"core", "quick", "plain", "asan", "tsan", "soak-only", "short", "long", "parts", "mysql", "valkey", "newer",
-         "threads", "slow", "idle", "npm", "builds", "whole-build", "no-build", "no-coverage", "network"}
+KNOWN = {"core", "quick", "preflight", "plain", "asan", "tsan", "soak-only", "short", "long", "parts", "mysql",
+         "valkey", "newer", "threads", "slow", "idle", "npm", "builds", "whole-build", "no-build", "no-coverage",
+         "network"}
 
 
 class Test:

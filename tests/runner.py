@@ -10,6 +10,7 @@ import tempfile
 import time
 from dataclasses import dataclass, field
 
+import times
 from sanitizers import Reports
 
 COUNTS = re.compile(r"(?:^| )(\d+) passed, \d+ failed(?:, (\d+) skipped)?")
@@ -92,16 +93,6 @@ class Task:
               flush=True)
 
 
-def keep_times(tasks, path):
-    """Updates the file's rows for the tasks that ran, and keeps those of other runs. The costliest come first."""
-    lines = path.read_text().splitlines()[1:] if path.exists() else []
-    lines += ["{}\t{:.1f}\t{:.1f}\t{}\t{}".format(task.name, *task.measured, task.outcome, task.cases)
-              for task in tasks if task.measured]
-    rows = {line.split("\t")[0]: line for line in lines if line.count("\t") == 4}
-    lines = sorted(rows.values(), key=lambda line: -float(line.split("\t")[2]))
-    path.write_text("\n".join(["name\twall_seconds\tcpu_seconds\toutcome\tcases", *lines, ""]))
-
-
 def start_ready(waiting, running, jobs):
     for task in list(waiting):
         broken = [need.name for need in task.needs if need.outcome == "FAIL"]
@@ -116,11 +107,13 @@ def start_ready(waiting, running, jobs):
             waiting.remove(task)
 
 
-def run(tasks, jobs, times=None):
-    """Earlier tasks start first, and each is listed after those it needs. `times` is the file that keeps each task's
-    time, also after an interrupt. Returns the exit code."""
+def run(tasks, jobs, record=None):
+    """Earlier tasks start first, and each is listed after those it needs. `record` is the file that keeps each task's
+    time and outcome, also after an interrupt. Returns the exit code."""
     waiting, running, begun, cpu_seconds = list(tasks), {}, time.monotonic(), 0
     try:
+        if record:
+            times.keep(tasks, record)  # as "unrun", in case this process is killed
         start_ready(waiting, running, jobs)
         while running:
             pid, status, usage = os.wait4(-1, 0)
@@ -135,8 +128,8 @@ def run(tasks, jobs, times=None):
                 task.process.wait(1)
             except subprocess.TimeoutExpired:
                 task.process.kill()
-        if times:
-            keep_times(tasks, times)
+        if record:
+            times.keep(tasks, record)
     passed = sum(task.is_test for task in tasks if task.outcome == "ok")
     failed = [task for task in tasks if task.outcome not in ("ok", "skip")]
     skips = [f"SKIP {task.name}: {what}" for task in tasks for what in task.skips]
@@ -145,6 +138,8 @@ def run(tasks, jobs, times=None):
     for task in failed:
         print(f"FAIL {task.name}", *task.reasons, sep="\n    ")
     print(f"in all: {sum(task.cases for task in tasks)} cases, {time.monotonic() - begun:.0f}s wall, "
-          f"{cpu_seconds:.0f}s cpu" + (f"; each test's time is in {times}" if times else ""))
+          f"{cpu_seconds:.0f}s cpu" + (f"; each test's time is in {record}" if record else ""))
+    if failed and record:
+        print("to run only what failed, repeat the command with FAILED=1 in front")
     print(f"{passed} passed, {len(failed)} failed, {len(skips)} skipped")
     return 0 if (passed or skips) and not failed else 1

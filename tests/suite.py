@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Turns the tests' labels into what each size of test builds and runs, and in which order."""
 import argparse
+import collections
+import math
 import os
 import re
 import signal
@@ -12,11 +14,12 @@ from pathlib import Path
 
 import builds
 import slices
+import times
 from labels import Test, find_tests
 from runner import Task, run
 
 TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
-TIMES = Path("build/test-times.tsv")
+CHANGED_CPU_SECONDS_MAX = 180  # for the changed tests of a preflight
 STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
 OTHER_SERVERS = ("mysql", "valkey", "newer")  # each has a script support/on_NAME.sh
 USES_SQL_SERVERS = re.compile(r"e2e/(sql|undo)/test_(?!sql_timescale|sql_update_archive|rollback\.sh)|"
@@ -25,7 +28,8 @@ USES_SQL_SERVERS = re.compile(r"e2e/(sql|undo)/test_(?!sql_timescale|sql_update_
 
 @dataclass
 class Run:
-    """One run of a test. Its `place` is a variant, or one of quick, core, long and OTHER_SERVERS."""
+    """One run of a test. Its `place` is a variant, or one of quick, preflight, changed, core, long and
+    OTHER_SERVERS."""
     place: str
     test: Test
     arguments: str = ""
@@ -54,6 +58,10 @@ def is_shipped_only(test):
 
 def quick_runs(test):
     return [short_run("quick", test)] * test.has("quick")
+
+
+def preflight_runs(test):
+    return [short_run("preflight", test, cases) for cases in test.values("preflight")[:1]]
 
 
 def core_runs(test):
@@ -89,13 +97,48 @@ def coverage_runs(test):
     return [] if is_shipped_only(test) or test.has("no-coverage") else [short_run("coverage", test)]
 
 
-SIZES = {"quick": quick_runs, "core": core_runs, "all": all_runs, "soak": soak_runs, "coverage": coverage_runs}
+SIZES = {"quick": quick_runs, "preflight": preflight_runs, "core": core_runs, "all": all_runs, "soak": soak_runs,
+         "coverage": coverage_runs}
 
 
 def choose_runs(size, is_as_shipped=False):
     """The small sizes would spend most of their time on optimising drover, so by default they do not."""
-    is_optimised = is_as_shipped or size not in ("quick", "core")
+    is_optimised = is_as_shipped or size not in ("quick", "preflight", "core")
     return [replace(each, is_optimised=is_optimised) for test in find_tests().values() for each in SIZES[size](test)]
+
+
+def measure_tests(column):
+    """Maps each test to the seconds that its runs took together, by the committed times."""
+    seconds = collections.Counter()
+    for name, row in times.read(times.COMMITTED).items():
+        seconds[name.split()[-1]] += float(row[column])
+    return seconds
+
+
+def choose_changed(changed, is_optimised):
+    """The short forms of the tests among these files, the cheapest first, as far as a preflight has time for them."""
+    costs, runs, spent = measure_tests("cpu_seconds"), [], 0
+    tests = [test for test in find_tests().values() if f"tests/{test.name}" in changed
+             and not test.has("soak-only", "network", "npm") and test.values("preflight") != [""]]
+    for test in sorted(tests, key=lambda test: costs[test.name]):
+        spent += costs[test.name]
+        if spent <= CHANGED_CPU_SECONDS_MAX:
+            runs.append(replace(short_run("changed", test), is_optimised=is_optimised))
+    if len(runs) < len(tests):
+        print(f"{len(tests) - len(runs)} of {len(tests)} changed tests are left to make test-all, for lack of time")
+    return runs
+
+
+def sort_longest_first(runs):
+    """So that none is left running alone at the end. A test without a committed time may be long, and starts first."""
+    rows, of_test = times.read(times.COMMITTED), measure_tests("wall_seconds")
+
+    def seconds(each):
+        if each.name in rows:
+            return float(rows[each.name]["wall_seconds"])
+        return of_test.get(each.test.name, math.inf)
+
+    return sorted(runs, key=seconds, reverse=True)
 
 
 def check_threads():
@@ -130,13 +173,15 @@ def make_tasks(runs, seconds):
         for variant in builds.VARIANTS:
             chosen = [each for each in runs if (each.variant, each.test.is_program) == (variant, is_program)]
             installed = ["installed"] * (not is_program and variant != "coverage")
-            needed[variant, is_program] = builds.build(f"{variant} {'programs' if is_program else 'drover'}", variant,
-                                                       installed + targets_of(chosen))
+            if any(not each.test.has("no-build") for each in chosen):
+                needed[variant, is_program] = builds.build(f"{variant} {'programs' if is_program else 'drover'}",
+                                                           variant, installed + targets_of(chosen),
+                                                           is_configured=(variant, False) in needed)
     npm, tests = builds.fetch_npm_clients(), []
-    # Slow tests start first, so that none is left running alone at the end.
-    for each in sorted(runs, key=lambda each: not each.test.has("slow")):
+    for each in sort_longest_first(runs):
         test = each.test
-        needs = [needed[each.variant, test.is_program]] * (not test.has("no-build")) + [npm] * test.has("npm")
+        needs = [] if test.has("no-build") else [needed[each.variant, test.is_program]]
+        needs += [npm] * test.has("npm")
         tests.append(Task(each.name, command_of(each, seconds), needs, load=0.25 if test.has("idle") else 1))
     return [task for task in (npm, *needed.values()) if any(task in test.needs for test in tests)] + tests
 
@@ -145,7 +190,9 @@ def main():
     parser = argparse.ArgumentParser(prog="tests/run.sh",
                                      usage=f"%(prog)s [{'|'.join(SIZES)}] [OPTION...] [PATTERN...]")
     parser.add_argument("--list", action="store_true", help="name the tests and run none")
-    parser.add_argument("--as-shipped", action="store_true", help="run quick or core on the optimised build")
+    parser.add_argument("--as-shipped", action="store_true", help="run a small size on the optimised build")
+    parser.add_argument("--failed", action="store_true", default=bool(os.environ.get("FAILED")),
+                        help="only the tests that failed or were not run the last time; FAILED=1 does the same")
     parser.add_argument("--slice", choices=[*slices.SLICES, "list"], metavar="NAME", help="'list' names them")
     parser.add_argument("patterns", nargs="*", help="only tests whose name matches, such as 'asan raft/' or e2e/redis")
     words = sys.argv[1:]
@@ -158,10 +205,21 @@ def main():
         return 0
     check_threads()
     matches = re.compile("|".join(args.patterns)).search
-    runs = [each for each in choose_runs(size, args.as_shipped)
-            if matches(each.name) and (not args.slice or slices.find(each.name) == args.slice)]
+    runs = choose_runs(size, args.as_shipped)
+    if size == "preflight":
+        changed = subprocess.check_output(["tools/changed.sh", os.environ.get("BASE", "")], text=True)
+        runs += choose_changed(changed.splitlines(), args.as_shipped)
+    runs = [each for each in runs if matches(each.name) and (not args.slice or slices.find(each.name) == args.slice)]
     if not runs:
         parser.error(f"no test of the size '{size}' matches; `tests/run.sh SIZE --list` names the tests of a size")
+    if args.failed:
+        if not times.LATEST.exists():
+            parser.error("no test has run in this checkout yet, so none has failed")
+        unfinished = times.find_unfinished(times.LATEST)
+        runs = [each for each in runs if each.name in unfinished]
+        if not runs:
+            print("none of these tests has failed")
+            return 0
     if args.list:
         print("\n".join(each.name for each in runs))
         return 0
@@ -172,7 +230,7 @@ def main():
         builds.set_environment(templates)
         # Most tests wait, for servers or for time to pass, so there are twice as many jobs as cores.
         return run(make_tasks(runs, SOAK_SECONDS_MAX if size == "soak" else TEST_SECONDS_MAX),
-                   int(os.environ.get("JOBS", 2 * builds.CORES)), TIMES)
+                   int(os.environ.get("JOBS", 2 * builds.CORES)), times.LATEST)
 
 
 if __name__ == "__main__":

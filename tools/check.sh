@@ -5,25 +5,31 @@
 # its time: it looks at a sixteenth of the states it would look at by itself.
 #
 # `check.sh --deep K/N` runs only clang-tidy, with all its states, on the K-th of N parts of the files (`make soak`).
-# `check.sh --changed [COMMIT]` formats and lints only the files that differ from COMMIT: by default, from where the
-# branch left its upstream, or from HEAD if it has none. A changed header is linted through the C file of its name.
+# `check.sh --changed [COMMIT]` formats and lints only the files that changed.sh lists, and leaves out the reference.
+# A changed header is linted through the C file of its name.
+# With FAILED=1, it runs only the checks that did not pass the last time.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216 # fewer page faults for the linters
 fail=0
+passed=build/check-passed${1:-} # has a file for each check that has passed
+[ -n "${FAILED:-}" ] || rm -rf "$passed"
+mkdir -p "$passed"
 run() {
     name=$1
     shift
+    [ ! -e "$passed/$name" ] || return 0
     begun=$(date +%s)
-    if ! "$@"; then
+    if "$@"; then
+        touch "$passed/$name"
+    else
         echo "check: $name failed" >&2
         fail=1
     fi
     echo "check: $name took $(($(date +%s) - begun))s"
 }
 if [ "${1:-}" = --changed ]; then
-    base=${2:-$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)}
-    files=$(git diff --name-only "$base" -- && git ls-files --others --exclude-standard) || exit 1
+    files=$(tools/changed.sh "${2:-}") || exit 1
     files=$(echo "$files" | sed 'p; s/\.h$/.c/' | sort -u)
 else
     files=$(git ls-files --cached --others --exclude-standard)
@@ -58,15 +64,16 @@ lint_workflows() {
 check_reference() {
     program=$(python3 -B tests/builds.py) && tools/reference.py --check "$program"
 }
-configure() {
-    cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_TESTS=ON -DDROVER_FAULTS=ON \
-        -DDROVER_BENCH=ON -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON >/dev/null || exit 1
-    cmake --build build/check --target generated_sources >/dev/null || exit 1 # headers clang-tidy has to see
+run_tidy() { # STATES
+    echo "$files" | grep -q '^src/.*\.c$' || return 0
+    CMAKE_GENERATOR=Ninja cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_FAULTS=ON \
+        -DDROVER_REQUIRE_PARTS=ON -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON >/dev/null &&
+        cmake --build build/check --target generated_sources >/dev/null && # headers that clang-tidy has to see
+        on_files '^src/.*\.c$' tools/tidy.py build/check "$1"
 }
 if [ "${1:-}" = --deep ]; then
     files=$(echo "$files" | grep '^src/.*\.c$' | sed -n "${2%/*}~${2#*/}p")
-    configure
-    run clang-tidy on_files . tools/tidy.py build/check 225000
+    run clang-tidy run_tidy 225000
     echo "$((1 - fail)) passed, $fail failed"
     exit "$fail"
 fi
@@ -82,14 +89,13 @@ run stored tools/check_stored.py
 run scripts lint_scripts
 run workflows lint_workflows
 run sentences tools/check_sentences.py
-configure
 switches=$(sed -n 's/^part(\([A-Z_0-9]*\) .*/-D\1/p' tools/parts.cmake)
 # shellcheck disable=SC2086
 run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \
     --enable=warning,portability --suppress=missingIncludeSystem \
     --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS $switches \
     -Isrc -j "$(nproc)"
-run clang-tidy on_files '^src/.*\.c$' tools/tidy.py build/check 14000
+run clang-tidy run_tidy 14000
 [ "${1:-}" = --changed ] || run reference check_reference
 [ "$fail" = 0 ] && echo "check: all clean"
 exit "$fail"

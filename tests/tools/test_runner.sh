@@ -28,6 +28,13 @@ times="__import__('pathlib').Path('$top/times')"
 tasks "Task('a', ['false']), $(says b '1 passed, 0 failed')" "$times" >/dev/null
 tasks "$(says a '2 passed, 0 failed'), $good" "$times" >/dev/null
 same "the latest time of each test is kept" "$(sed 1d "$top/times" | cut -f 1,4,5 | sort | xargs)" "a ok 2 b ok 1 good ok 3"
+tasks "x := Task('x', ['false'], is_test=False), Task('a', ['true'], [x]), Task('c', ['false']), $good" "$times" >/dev/null
+unfinished() { PYTHONPATH=$here/.. python3 -B -c "import times; print(*sorted(times.find_unfinished($times)))"; }
+same "a test whose build failed is to be run again" "$(unfinished)" "a c x"
+tasks "Task('b', ['sh', '-c', 'kill -KILL \$PPID']), $(says c '1 passed, 0 failed')" "$times" >/dev/null 2>&1
+same "so is a test whose run was killed" "$(unfinished)" "a b c x"
+tasks "$(says a '1 passed, 0 failed'), $(says c '1 passed, 0 failed')" "$times" >/dev/null
+same "a test that has passed is not" "$(unfinished)" "b x"
 
 # The faulty program runs in the background, and neither its exit code nor its output reaches the runner.
 cat >"$top/faulty.c" <<'C'
@@ -106,7 +113,21 @@ assert not [test.name for test in tests if test.has("core") and test.has("npm", 
 expect 0 "what a test of the soak leaves to others is run by them" -- in_suite '
 stems = {each.test.stem for each in suite.choose_runs("all")}
 assert not [name for test in tests for name in test.value("soak-only").split(",") if name and name not in stems]'
-echo '# labels: slow cor' >"$top/test_typo.sh"
+printf 'name\twall_seconds\tcpu_seconds\toutcome\tcases\n' >"$top/times"
+printf '%s\t%s\t%s\t%s\t1\n' 'core base/test_set.c' 1 1 FAIL 'core base/test_cron.c' 9 5 ok \
+    'core base/test_base.c' 5 900 unrun >>"$top/times"
+with_times() { in_suite "suite.times.LATEST = suite.times.COMMITTED = $times
+$1"; }
+same "FAILED=1 chooses what failed or was not run" \
+    "$(FAILED=1 with_times 'suite.sys.argv[1:] = ["core", "--list"]; suite.main()' | xargs)" \
+    "core base/test_base.c core base/test_set.c"
+expect 0 "tests start by their committed times, and those without one first" -- with_times '
+order = [each.test.stem for each in suite.sort_longest_first(suite.choose_runs("core"))]
+assert order[-3:] == ["test_cron", "test_base", "test_set"], order'
+expect 0 "a preflight takes the changed tests that it has time for" '^1 of 3 ' -- with_times '
+changed = ["README.md", "tests/base/test_base.c", "tests/base/test_cron.c", "tests/base/test_set.c"]
+assert [each.test.stem for each in suite.choose_changed(changed, False)] == ["test_set", "test_cron"]'
+echo '# labels: long cor' >"$top/test_typo.sh"
 expect 1 "an unknown label is refused" "'cor'" -- in_suite "
 labels.TESTS = labels.Path('$top')
 labels.Test(labels.TESTS / 'test_typo.sh')"
