@@ -383,30 +383,36 @@ static const struct dr_command other_commands[] = {
     {"status", "[OP]", 0, 1, "list operations, or show one",
      "Without OP, lists all operations, newest first. With options, it lists those that were at "
      "work in that period, store or table, and adds up by table what they deleted or changed.",
-     status_options, .action = dr_cli_status, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     status_options, .action = dr_cli_status, .prints_advice = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"watch", "[OP]", 0, 1, "follow the progress of operations",
      "Shows progress until OP ends or needs attention, and exits with its result. Without OP, "
      "shows a table of all operations until none is active.",
-     no_options, .action = dr_cli_watch, .reach = {DR_WAY_STEPS, DR_ROLE_READ}},
+     no_options, .action = dr_cli_watch, .prints_advice = true,
+     .reach = {DR_WAY_STEPS, DR_ROLE_READ}},
     {"explain", "OP", 1, 1, "show what an operation is doing or waiting for",
      "Describes the running steps, limits, pauses, retries and quarantined steps, and says how "
      "long a rollback remains possible.",
-     no_options, .action = dr_cli_explain, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     no_options, .action = dr_cli_explain, .prints_advice = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"report", "OP", 1, 1, "show the results by table and node",
      "Shows steps, items, errors, the duration, the archive and the plan's warnings. --json "
      "prints what run --report writes.",
-     no_options, .action = dr_cli_report, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     no_options, .action = dr_cli_report, .prints_advice = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"pause", "OP", 1, 1, "pause after the current batch",
      "Takes effect within one batch or one second. Continue with drover resume OP.", reason_options,
-     .action = dr_cli_pause, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
+     .action = dr_cli_pause, .last = {DR_USES_OPEN}, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"resume", "OP", 1, 1, "continue after a pause or a stop",
      "The process that owns the data folder continues the work. If there is none, use drover run "
      "OP.",
-     reason_options, .action = dr_cli_resume, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
+     reason_options, .action = dr_cli_resume, .last = {DR_USES_RESUMABLE},
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"stop", "OP", 1, 1, "stop an operation; with --rollback, also roll it back",
      "Finishes the current batch and cancels the remaining steps. What was deleted stays deleted, "
      "and drover run OP can still continue. --rollback also puts everything back.",
-     stop_options, .action = dr_cli_stop_op, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
+     stop_options, .action = dr_cli_stop_op, .last = {DR_USES_OPEN, .other_options = "now"},
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollback", "OP", 1, 1, "put everything back",
      "Stops the operation, puts every item back from the archive, and checks it. An item whose "
      "key is taken is a conflict, and is left alone. Items that today's store does not take "
@@ -414,10 +420,12 @@ static const struct dr_command other_commands[] = {
      "any time to put back what is missing then. A COLUMN may be written as TABLE.COLUMN. If "
      "another process owns the data folder, it does the work and this command follows it. After a "
      "partial rollback with --to-step, drover run OP continues from that step.",
-     rollback_options, .action = dr_cli_rollback, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
+     rollback_options, .action = dr_cli_rollback, .prints_advice = true,
+     .last = {DR_USES_CHANGES, DR_PASSES_ITS_RESTORES}, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollbacks", "[OP]", 0, 1, "list past rollbacks, newest first",
      "Shows who started each one, how much it undid, how long it took and what failed.", no_options,
-     .action = dr_cli_rollbacks, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     .action = dr_cli_rollbacks, .last = {DR_USES_UNDONE, DR_PASSES_UNUSABLE},
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"state migrate", "", 0, 0, "move a data folder into shared state",
      "Copies the operations, their history, the audit log and the certificates to --state, and the "
      "archives to --archive. Passwords stay behind. Afterwards the data folder takes no more "
@@ -435,10 +443,12 @@ static const struct dr_command other_commands[] = {
      .action = dr_cli_policy_plan, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"policy list", "", 0, 0, "list the policies with their last and next run",
      "OVERDUE is how long the oldest item that the last run has left has been due.",
-     policy_list_options, .action = dr_cli_policy_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     policy_list_options, .action = dr_cli_policy_list, .prints_advice = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"policy runs", "[NAME]", 0, 1, "list the runs of policies, newest first",
      "Times are in each policy's zone. With --json, each run also has the policy's text.",
-     policy_runs_options, .action = dr_cli_policy_runs, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     policy_runs_options, .action = dr_cli_policy_runs, .prints_advice = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"policy run", "[NAME]", 0, 1, "run one policy now, or all that are due",
      "Does not ask for confirmation. Use --due from cron if no daemon runs. Exits with 3 if a run "
      "needs an approval or a policy is suspended.",
@@ -470,12 +480,12 @@ static const struct dr_command other_commands[] = {
      "Checks operations, archives, policies, legal holds, erasures and sharded tables "
      "(docs/operating/troubleshooting.md). Exits with "
      "13 if there is an issue.",
-     health_options, .action = dr_cli_health, .owns_briefly = true,
+     health_options, .action = dr_cli_health, .prints_advice = true, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"alerts check", "", 0, 0, "send new and resolved alerts",
      "Uses the thresholds and hooks under \"alerts\" in the configuration. Exits with 13 while an "
      "alert is firing. Run it from cron if you do not use drover serve.",
-     alert_options, .action = dr_cli_alerts_check, .owns_briefly = true,
+     alert_options, .action = dr_cli_alerts_check, .prints_advice = true, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"alerts rules", "", 0, 0, "print alert rules for Prometheus",
      "The rules apply the configured thresholds to the metrics of drover serve.", no_options,
@@ -486,31 +496,33 @@ static const struct dr_command other_commands[] = {
      tune_options, .action = dr_cli_tune, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"steps", "OP", 1, 1, "list the steps of an operation",
      "Shows each step's status, node and counts, in order.", steps_options, .action = dr_cli_steps,
-     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     .prints_advice = true, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"quarantine list", "[OP]", 0, 1, "list steps that keep failing",
      "Shows each step's last error. Other steps of the same stage continue; later stages wait.",
-     no_options, .action = dr_cli_quarantine_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     no_options, .action = dr_cli_quarantine_list, .prints_advice = true,
+     .last = {DR_USES_QUARANTINE, DR_PASSES_UNUSABLE}, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"quarantine retry", "OP [STEP]", 1, 2, "retry quarantined steps",
      "Takes one step out of quarantine, or all of the operation's. Continue with drover run OP or "
      "drover "
      "rollback OP.",
-     retry_options, .action = dr_cli_quarantine_retry, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
+     retry_options, .action = dr_cli_quarantine_retry, .last = {DR_USES_QUARANTINE},
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"cleanup", "", 0, 0, "remove leftovers and old operations",
      "Removes what operations left in a database, such as temporary indexes, and then old "
      "operations whose archives are gone. Options such as --leftovers choose other parts "
      "(docs/operating/troubleshooting.md). It removes only what drover has recorded as its own.",
-     cleanup_options, .action = dr_cli_cleanup, .owns_briefly = true,
+     cleanup_options, .action = dr_cli_cleanup, .prints_advice = true, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"archive list", "[OP]", 0, 1, "list the archives",
      "Shows how many items each operation has deleted or changed, when it started, and its "
      "archive's size and expiry date.",
-     history_options, .action = dr_cli_archive_list,
+     history_options, .action = dr_cli_archive_list, .last = {DR_USES_ARCHIVE, DR_PASSES_UNUSABLE},
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive show", "OP|PATH [COLUMN=VALUE...]", 1, 1, "show the tables and rows of an archive",
      "Lists the tables with their columns and counts, and prints the first rows. PATH is an "
      "archive's folder, which needs neither a data folder nor the database "
      "(docs/guides/archives.md).",
-     show_options, .action = dr_cli_archive_show,
+     show_options, .action = dr_cli_archive_show, .last = {DR_USES_ROWS, DR_PASSES_UNUSABLE},
      .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive find", "[PATH] [COLUMN=VALUE...]", 0, 1, "find the operations that deleted a row",
      "Searches every archive of the data folder, or under PATH, and shows each match with its "
@@ -524,19 +536,24 @@ static const struct dr_command other_commands[] = {
      "one or more operations, or let --since, --until, --store or --table choose them; that leaves "
      "out erasures. It never "
      "replaces a file. If an archive is damaged, it exports the rest and exits with 7.",
-     export_options, .action = dr_cli_archive_export,
+     export_options, .action = dr_cli_archive_export, .last = {DR_USES_ROWS, DR_PASSES_UNUSABLE},
      .reach = {DR_WAY_STEPS, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive verify", "OP", 1, 1, "check every checksum of an archive",
      "Reads every segment. If one is damaged or missing, names it and exits with 7.", no_options,
-     .action = dr_cli_archive_verify, .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
+     .action = dr_cli_archive_verify, .last = {DR_USES_ARCHIVE, DR_PASSES_UNUSABLE},
+     .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive conflicts", "OP", 1, 1, "list the rows that a rollback did not put back",
      "Prints one JSON object for each conflict, misfit and damaged frame of the last rollback or "
      "restore, also if the list is encrypted.",
-     no_options, .action = dr_cli_archive_conflicts, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
+     no_options, .action = dr_cli_archive_conflicts,
+     .last = {DR_USES_UNDONE_OR_RESTORE, DR_PASSES_UNUSABLE},
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"archive restore", "OP [COLUMN=VALUE...]", 1, 1,
      "the same as rollback, or with a selection as restore",
      "See drover help rollback and drover help restore.", archive_restore_options,
-     .is_hidden = true, .action = dr_cli_archive_restore, .reach.way = DR_WAY_ROUTE},
+     .is_hidden = true, .action = dr_cli_archive_restore,
+     .last = {DR_USES_CHANGES, DR_PASSES_ITS_RESTORES, "table filter key into", DR_USES_ROWS},
+     .reach.way = DR_WAY_ROUTE},
     {"archive import", "[PATH]", 0, 1, "make archives known again after a lost data folder",
      "Copies the archives at PATH into the data folder, so that their operations can be rolled "
      "back. "
@@ -550,31 +567,33 @@ static const struct dr_command other_commands[] = {
     {"archive expire", "[OP]", 0, 1, "delete archives, which rules out their rollback",
      "Deletes the archive of OP, or with --due all expired ones. The operation must have ended. "
      "Deleting an archive early needs confirmation.",
-     expire_options, .action = dr_cli_archive_expire,
+     expire_options, .action = dr_cli_archive_expire, .last = {DR_USES_KEPT_ARCHIVE},
      .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"subject list", "[IDENTITY=VALUE]", 0, 1, "list erasures, or those of one person",
      "Shows when each request was received, is due, was done and becomes final. With an identity, "
      "answers whether that person was erased, by a keyed hash (docs/guides/erasure.md).",
-     no_options, .action = dr_cli_subject_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     no_options, .action = dr_cli_subject_list, .prints_advice = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"subject finalize", "[OP]", 0, 1, "end the undo period of erasures",
      "Destroys the keys and archives of the erasure OP, or with --due of all whose undo period has "
      "ended. A daemon does that by itself. Ending a period early needs confirmation.",
-     dr_cli_finalize_options, .action = dr_cli_subject_finalize, .owns_briefly = true,
-     .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
+     dr_cli_finalize_options, .action = dr_cli_subject_finalize, .last = {DR_USES_ERASURE},
+     .owns_briefly = true, .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"subject tasks", "[OP]", 0, 1, "list what erasures still need outside the stores",
      "Shows the tasks that are due, and the commands and webhooks that have not succeeded. With "
      "OP, it also shows their identifiers (docs/guides/erasure.md).",
-     no_options, .action = dr_cli_subject_tasks, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     no_options, .action = dr_cli_subject_tasks, .last = {DR_USES_ERASURE, DR_PASSES_UNUSABLE},
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"subject confirm", "OP PLACE", 2, 2, "record that an outside place was erased",
      "Puts your name and the time into the certificate. A command or webhook is then no longer "
      "called.",
-     no_options, .action = dr_cli_subject_confirm, .owns_briefly = true,
+     no_options, .action = dr_cli_subject_confirm, .last = {DR_USES_ERASURE}, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"subject replay", "", 0, 0, "erase people again after a database was restored",
      "Reads the identifying columns and keys in every place of the map, and erases those whose "
      "keyed hashes are on record. Give --since the time of the backup, so that somebody who has "
      "signed up again before it stays (docs/guides/erasure.md).",
-     dr_cli_replay_options, .action = dr_cli_subject_replay,
+     dr_cli_replay_options, .action = dr_cli_subject_replay, .last = {DR_USES_ERASURE},
      .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
     {"subject backup", "FILE", 1, 1, "save the hashes of erased people",
      "Writes the keyed hashes of all erasures that are done, with their key. Keep the file secret, "
@@ -618,12 +637,14 @@ static const struct dr_command other_commands[] = {
      "missing, or if a column that touches a person is new since the review. Doubtful columns are "
      "warnings, unless --fail-on or the map's "
      "fail_on names their type. It changes nothing (docs/guides/erasure.md).",
-     dr_cli_subject_check_options, .action = dr_cli_subject_check, .reach.why_local = drafts},
+     dr_cli_subject_check_options, .action = dr_cli_subject_check, .prints_advice = true,
+     .reach.why_local = drafts},
     {"subject review", "", 0, 0, "record the schema that a map was written for",
      "Checks the map, shows what has changed and what stays in masked rows, and writes the tables, "
      "columns and references to MAP.reviewed. If the check has other findings, it writes nothing "
      "and exits with 13 (docs/guides/erasure.md).",
-     dr_cli_subject_review_options, .action = dr_cli_subject_review, .reach.why_local = drafts},
+     dr_cli_subject_review_options, .action = dr_cli_subject_review, .prints_advice = true,
+     .reach.why_local = drafts},
     {"legal-hold add", "NAME [IDENTITY=VALUE...]", 1, 1 + DR_SUBJECT_IDENTITIES_MAX,
      "keep chosen items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "
@@ -648,20 +669,20 @@ static const struct dr_command other_commands[] = {
     {"help", "[COMMAND|all]", 0, 3, "explain a command",
      "Without COMMAND, lists the main commands by task. drover help all --json describes every "
      "command and option.",
-     no_options, .action = dr_cli_help, .reach.why_local = describes},
+     no_options, .action = dr_cli_help, .is_about_program = true, .reach.why_local = describes},
     {"manual", "[GROUP]", 0, 1, "print the manual page",
      "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual,
-     .reach.why_local = describes},
+     .is_about_program = true, .reach.why_local = describes},
     {"schema", "policies|job|config|map", 1, 1, "print the JSON Schema of a file, for editors",
      "With it an editor completes keys and marks mistakes, in YAML and in JSON "
      "(docs/reference/values.md).",
-     no_options, .action = dr_cli_schema, .reach.why_local = describes},
+     no_options, .action = dr_cli_schema, .is_about_program = true, .reach.why_local = describes},
     {"completion", "bash|zsh|fish", 1, 1, "print a completion script for a shell",
      "For bash: drover completion bash >/etc/bash_completion.d/drover", no_options,
-     .action = dr_cli_completion, .reach.why_local = describes},
+     .action = dr_cli_completion, .is_about_program = true, .reach.why_local = describes},
     {"version", "", 0, 0, "print the version and the stores built in",
      "The same as drover --version.", no_options, .action = dr_cli_version,
-     .reach.why_local = describes},
+     .is_about_program = true, .reach.why_local = describes},
 };
 
 static struct dr_command command_of(const struct dr_kind *kind)
@@ -680,6 +701,7 @@ static struct dr_command command_of(const struct dr_kind *kind)
         .options = form->options,
         .action = dr_cli_short_form,
         .kind = kind,
+        .last.uses = dr_form_takes_match(form) ? DR_USES_ROWS : DR_USES_ANY,
         .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true},
     };
 }

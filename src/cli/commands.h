@@ -28,6 +28,38 @@ struct dr_reach {
     const char *why_local; /* the end of a sentence */
 };
 
+/* The operations that a command can use. */
+enum dr_use {
+    DR_USES_ANY,
+    DR_USES_ROWS,         /* it has archived rows of its own */
+    DR_USES_ARCHIVE,      /* it, or one of its parts, has archived something */
+    DR_USES_KEPT_ARCHIVE, /* its archive has an expiry date, even if it is empty */
+    DR_USES_CHANGES,      /* it may have changed something, and is not a restore */
+    DR_USES_OPEN,         /* it has not ended */
+    DR_USES_RESUMABLE,    /* it has not ended, or was stopped */
+    DR_USES_QUARANTINE,
+    DR_USES_UNDONE,
+    DR_USES_UNDONE_OR_RESTORE,
+    DR_USES_ERASURE,
+};
+
+/* What "last" may pass over. */
+enum dr_passes {
+    DR_PASSES_NOTHING,      /* the rule for every command that changes something */
+    DR_PASSES_ITS_RESTORES, /* restores from the operation that it finds */
+    DR_PASSES_UNUSABLE,     /* only for a command that reads */
+};
+
+/* What "last" means for a command. All zeros is the safe meaning: the newest operation. */
+struct dr_last {
+    enum dr_use uses;
+    enum dr_passes passes;
+    /* With one of these options, separated by spaces, the command does another job. Then it passes
+     * over nothing, and `other_uses` applies. */
+    const char *other_options;
+    enum dr_use other_uses;
+};
+
 struct dr_command {
     const char *name; /* one or two words: "run", "archive list" */
     const char *args; /* words after it: "JOB|OP" */
@@ -39,9 +71,12 @@ struct dr_command {
     enum dr_code (*action)(struct dr_cli *c, int *exit_out, struct dr_err *err);
     const struct dr_kind *kind; /* of a short form; else NULL */
     struct dr_reach reach;
-    bool logs_warnings; /* programs read its standard error, so it puts warnings in its log */
-    bool is_hidden;     /* still works, but no list shows it */
-    bool owns_briefly;  /* other commands wait for it to give up the data folder */
+    struct dr_last last;
+    bool prints_advice;    /* its standard output may suggest commands, and has no rows */
+    bool is_about_program; /* it needs no data folder or daemon */
+    bool logs_warnings;    /* programs read its standard error, so it puts warnings in its log */
+    bool is_hidden;        /* still works, but no list shows it */
+    bool owns_briefly;     /* other commands wait for it to give up the data folder */
 };
 
 extern const struct dr_command dr_cli_tokenserver_command;

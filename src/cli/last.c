@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the operation that "last" stands for: the newest that the command can use. Main thread.
+/* Finds the operation that "last" stands for, by the rule in the command's row. Main thread.
  *
- * A command that deletes, or cannot be taken back, must not reach further than its user expects. So
- * it passes over only what cannot have been meant, and stops at anything else. */
+ * A command that changes something must not reach further than its user expects. So it gets the
+ * newest operation, and an older one is only named in the refusal. The client does this, also for a
+ * daemon, which accepts only numbers. */
 #include <string.h>
 
 #include "base/words.h"
@@ -12,12 +13,7 @@
 
 enum { PATH_BYTES = 64, FIRST_PAGE_OPS = 4, PAGE_OPS = 200, PAGES_MAX = 26 };
 
-enum verdict {
-    TAKE,
-    PASS,
-    TAKE_UNLESS_OTHER, /* the command has an answer for it, but an older one may need the command */
-    GIVE_UP,
-};
+/* --- what a command can use ------------------------------------------------------------------- */
 
 static bool has(const json_t *op, const char *key, const char *text)
 {
@@ -46,21 +42,6 @@ static bool has_archive(const json_t *op)
            count_of(op, "items", "done") > 0;
 }
 
-static enum verdict for_rows(const json_t *op, bool is_newest)
-{
-    return has_archive(op) && dr_json_get_length(op, "children") == 0 ? TAKE : PASS;
-}
-
-static enum verdict for_archive(const json_t *op, bool is_newest)
-{
-    return has_archive(op) ? TAKE : PASS;
-}
-
-static enum verdict for_expiry(const json_t *op, bool is_newest)
-{
-    return dr_json_get_present(op, "archive_until") != NULL && !is_restore(op) ? TAKE : GIVE_UP;
-}
-
 /* After a lost reply, a count of 0 is no proof. So all planned items must be known to have stayed.
  */
 static bool has_left_everything(const json_t *op)
@@ -70,92 +51,93 @@ static bool has_left_everything(const json_t *op)
                count_of(op, "items", "estimated");
 }
 
-/* It takes one that is rolled back, so that a repeated command undoes no second operation. It also
- * takes an irreversible one, which the rollback then refuses. */
-static enum verdict for_rollback(const json_t *op, bool is_newest)
+static bool is_any(const json_t *op)
+{
+    return true;
+}
+
+static bool has_rows(const json_t *op)
+{
+    return has_archive(op) && dr_json_get_length(op, "children") == 0;
+}
+
+static bool has_kept_archive(const json_t *op)
+{
+    return dr_json_get_present(op, "archive_until") != NULL && !is_restore(op);
+}
+
+/* Also true after a rollback, so that a repeated command undoes no second operation, and for an
+ * irreversible operation, which the rollback then refuses. */
+static bool has_changes(const json_t *op)
 {
     const bool has_count = !dr_json_get_flag(op, "atomic") && !dr_json_get_flag(op, "irreversible");
     const bool is_empty = has(op, "status", "planned") ||
                           (has_count && has_ended(op) && !has(op, "wish", "rollback") &&
                            has_left_everything(op) && dr_json_get_length(op, "children") == 0);
-    return is_restore(op) || is_empty ? PASS : TAKE;
+    return !is_restore(op) && !is_empty;
 }
 
-static enum verdict for_open(const json_t *op, bool is_newest)
+static bool is_open(const json_t *op)
 {
-    if (is_newest) {
-        return has_ended(op) ? TAKE_UNLESS_OTHER : TAKE;
-    }
-    return has_ended(op) || has(op, "status", "planned") ? PASS : TAKE;
+    return !has_ended(op);
 }
 
-/* An operation is often paused for a restore from its archive. */
-static enum verdict for_resume(const json_t *op, bool is_newest)
+static bool is_resumable(const json_t *op)
 {
-    if (is_restore(op) && has_ended(op) && !has(op, "status", "stopped")) {
-        return is_newest ? TAKE_UNLESS_OTHER : PASS;
-    }
-    return is_newest || has(op, "status", "paused") ? TAKE : GIVE_UP;
+    return is_open(op) || has(op, "status", "stopped");
 }
 
-static enum verdict for_quarantine(const json_t *op, bool is_newest)
+static bool has_quarantine(const json_t *op)
 {
-    return count_of(op, "steps", "failed") + count_of(op, "steps", "undo_failed") > 0 ? TAKE : PASS;
+    return count_of(op, "steps", "failed") + count_of(op, "steps", "undo_failed") > 0;
 }
 
-static enum verdict for_undone(const json_t *op, bool is_newest)
+static bool is_undone(const json_t *op)
 {
-    return has(op, "wish", "rollback") || count_of(op, "items", "undone") > 0 ? TAKE : PASS;
+    return has(op, "wish", "rollback") || count_of(op, "items", "undone") > 0;
 }
 
-static enum verdict for_conflicts(const json_t *op, bool is_newest)
+static bool is_undone_or_restore(const json_t *op)
 {
-    return is_restore(op) ? TAKE : for_undone(op, is_newest);
+    return is_undone(op) || is_restore(op);
 }
 
-static enum verdict for_erasure(const json_t *op, bool is_newest)
+static bool is_erasure(const json_t *op)
 {
-    return has(op, "kind", dr_subject_service()->kind->name) ? TAKE : PASS;
-}
-
-static enum verdict for_any(const json_t *op, bool is_newest)
-{
-    return TAKE;
+    return has(op, "kind", dr_subject_service()->kind->name);
 }
 
 static const struct use {
-    const char *commands; /* between commas; "subject" stands for its group */
-    enum verdict (*judge)(const json_t *op, bool is_newest);
-    const char *wanted; /* NULL: of the newest, an archive */
+    bool (*fits)(const json_t *op);
+    const char *wanted;   /* follows "an operation that"; NULL: if none fits, the command answers */
+    enum dr_code refusal; /* if only an older one fits */
 } uses[] = {
-    {",archive show,archive export,restore,", for_rows, "has archived rows"},
-    {",archive list,archive verify,", for_archive, "has an archive"},
-    {",archive expire,", for_expiry, NULL},
-    {",rollback,archive restore,", for_rollback, "has changed anything"},
-    {",pause,stop,", for_open, ""},
-    {",resume,", for_resume, ""},
-    {",quarantine list,quarantine retry,", for_quarantine, "has steps in quarantine"},
-    {",rollbacks,", for_undone, "was rolled back"},
-    {",archive conflicts,", for_conflicts, "was rolled back or is a restore"},
-    {",subject,", for_erasure, "is an erasure"},
-    {"", for_any, ""},
+    [DR_USES_ANY] = {is_any, NULL, DR_REFUSED},
+    [DR_USES_ROWS] = {has_rows, "has archived rows", DR_REFUSED},
+    [DR_USES_ARCHIVE] = {has_archive, "has an archive", DR_REFUSED},
+    [DR_USES_KEPT_ARCHIVE] = {has_kept_archive, "has an archive", DR_NOT_FOUND},
+    [DR_USES_CHANGES] = {has_changes, "has changed anything", DR_REFUSED},
+    [DR_USES_OPEN] = {is_open, NULL, DR_REFUSED},
+    [DR_USES_RESUMABLE] = {is_resumable, NULL, DR_REFUSED},
+    [DR_USES_QUARANTINE] = {has_quarantine, "has steps in quarantine", DR_REFUSED},
+    [DR_USES_UNDONE] = {is_undone, "was rolled back", DR_REFUSED},
+    [DR_USES_UNDONE_OR_RESTORE] = {is_undone_or_restore, "was rolled back or is a restore",
+                                   DR_REFUSED},
+    [DR_USES_ERASURE] = {is_erasure, "is an erasure", DR_REFUSED},
 };
 
-/* A stop that also rolls back gets the newest, whatever that is. */
-static const struct use *use_of(const struct dr_cli *c)
+static struct dr_last rule_of(const struct dr_cli *c)
 {
-    const char *name = c->command->name;
-    const bool undoes = dr_command_is(c->command, "stop") && dr_args_has(c->args, "now");
-    DR_AUTO(free)
-    char *word = dr_asprintf(",%s,", undoes                             ? ""
-                                     : dr_starts_with(name, "subject ") ? "subject"
-                                                                        : name);
-    const struct use *use = uses;
-    while (use->commands[0] != '\0' && strstr(use->commands, word) == NULL) {
-        use++;
+    const struct dr_last *rule = &c->command->last;
+    for (uint32_t i = 0; rule->other_options != NULL && i < c->args->given_count; i++) {
+        if (dr_is_listed(c->args->given[i].option->name, rule->other_options)) {
+            return (struct dr_last){.uses = rule->other_uses};
+        }
     }
-    return use;
+    return *rule;
 }
+
+/* --- searching -------------------------------------------------------------------------------- */
 
 /* The next operations below `before`. */
 static enum dr_code read_page(struct dr_cli *c, int64_t before, json_t **out, struct dr_err *err)
@@ -183,63 +165,151 @@ static enum dr_code read_page(struct dr_cli *c, int64_t before, json_t **out, st
     return DR_OK;
 }
 
-/* The parts of an operation, such as those of an erasure, do not count. */
-static enum dr_code search(struct dr_cli *c, const struct use *use, json_t **out,
-                           int64_t *newest_out, struct dr_err *err)
+static int64_t id_of(const json_t *op)
 {
+    return dr_json_get_integer(op, "id");
+}
+
+static bool is_part(const json_t *op)
+{
+    return dr_json_get_integer(op, "parent") != 0;
+}
+
+/* The parts of an operation, such as those of an erasure, are never meant. Nor is an old plan. */
+static bool may_be_meant(const json_t *op, bool is_newest)
+{
+    return !is_part(op) && (is_newest || !has(op, "status", "planned"));
+}
+
+/* Sets *found_out to the newest operation that fits, if any, and adds all later ones to `later`,
+ * newest first. */
+static enum dr_code search(struct dr_cli *c, const struct use *use, json_t *later,
+                           json_t **found_out, struct dr_err *err)
+{
+    bool is_newest = true;
     for (int64_t before = INT64_MAX, pages = 0; before != 0 && pages < PAGES_MAX; pages++) {
         DR_AUTO(json) json_t *page = NULL;
         DR_TRY(read_page(c, before, &page, err));
         before = 0;
         DR_JSON_EACH (op, page) {
-            before = dr_json_get_integer(op, "id");
-            const enum verdict verdict =
-                dr_json_get_integer(op, "parent") != 0 ? PASS : use->judge(op, *newest_out == 0);
-            *newest_out =
-                *newest_out == 0 && dr_json_get_integer(op, "parent") == 0 ? before : *newest_out;
-            if (verdict == TAKE || verdict == TAKE_UNLESS_OTHER) {
-                json_decref(*out);
-                *out = json_incref(op);
-            }
-            if (verdict == TAKE || verdict == GIVE_UP) {
+            if (may_be_meant(op, is_newest) && use->fits(op)) {
+                *found_out = json_incref(op);
                 return DR_OK;
             }
+            before = id_of(op);
+            is_newest = is_newest && is_part(op);
+            DR_TRY(dr_json_add(later, json_incref(op), err));
         }
     }
     return DR_OK;
 }
 
+/* The operation that a restore has read, or the one of which that is a part. 0 for other kinds. */
+static int64_t source_of(const json_t *op, const json_t *later)
+{
+    const int64_t source = dr_json_get_integer(op, "source");
+    DR_JSON_EACH (other, later) {
+        if (id_of(other) == source && is_part(other)) {
+            return dr_json_get_integer(other, "parent");
+        }
+    }
+    return source;
+}
+
+static bool may_pass(enum dr_passes passes, const json_t *op, const json_t *later,
+                     const json_t *found)
+{
+    switch (passes) {
+    case DR_PASSES_NOTHING:
+        return false;
+    case DR_PASSES_ITS_RESTORES:
+        return is_restore(op) && source_of(op, later) == id_of(found);
+    case DR_PASSES_UNUSABLE:
+        return true;
+    }
+    return false;
+}
+
+/* The newest of the later operations that the command may not pass over, or NULL. */
+static const json_t *find_obstacle(enum dr_passes passes, const json_t *later, const json_t *found)
+{
+    DR_JSON_EACH (op, later) {
+        if (!is_part(op) && !may_pass(passes, op, later, found)) {
+            return op;
+        }
+    }
+    return NULL;
+}
+
+/* --- answering -------------------------------------------------------------------------------- */
+
+static void describe(const json_t *op, struct dr_str *out)
+{
+    const bool is_interrupted = dr_json_get_flag(op, "interrupted");
+    dr_str_addf(out, "%s of ", dr_json_get_string(op, "kind"));
+    dr_cli_add_visible(json_object_get(op, "target"), out);
+    dr_str_addf(out, ", %s",
+                is_interrupted ? DR_SHOW_INTERRUPTED : dr_json_get_string(op, "status"));
+}
+
+static void take(struct dr_cli *c, const json_t *op, bool is_newest)
+{
+    DR_AUTO(str) struct dr_str text = {0};
+    (void)snprintf(c->last_text, sizeof c->last_text, "%lld", (long long)id_of(op));
+    describe(op, &text);
+    if (!is_newest) {
+        dr_str_addf(&text, " (drover %s cannot use a later one)", c->command->name);
+    }
+    (void)fprintf(stderr, "last is operation %s: %s\n", c->last_text, dr_str_text(&text));
+    c->error_source = DR_AT_NOTHING;
+}
+
+/* The numbers come first, because a long target may be cut off. */
+static enum dr_code refuse(const struct dr_cli *c, struct dr_last rule, const json_t *later,
+                           const json_t *found, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str text = {0};
+    const json_t *obstacle = find_obstacle(rule.passes, later, found);
+    const int64_t source = source_of(obstacle, later);
+    dr_str_addf(&text, "%s cannot use operation %lld, and last goes no further back; ",
+                c->command->name, (long long)id_of(obstacle));
+    dr_str_addf(&text, "you probably mean %lld", (long long)id_of(found));
+    if (rule.passes == DR_PASSES_ITS_RESTORES && source != 0) {
+        dr_str_addf(&text, " or %lld, from which it has restored", (long long)source);
+    }
+    dr_str_addf(&text, ", so write that number (%lld: ", (long long)id_of(found));
+    describe(found, &text);
+    dr_str_addf(&text, "; %lld: ", (long long)id_of(obstacle));
+    describe(obstacle, &text);
+    return dr_fail(err, uses[rule.uses].refusal, "%s)", dr_str_text(&text));
+}
+
 enum dr_code dr_cli_find_last(struct dr_cli *c, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *op = NULL;
-    DR_AUTO(str) struct dr_str text = {0};
-    int64_t newest = 0;
     if (c->last_text[0] != '0') {
         return DR_OK;
     }
-    const struct use *use = use_of(c);
-    DR_TRY(search(c, use, &op, &newest, err));
-    if (op == NULL && newest != 0 && use->wanted == NULL) {
-        return dr_fail(err, DR_NOT_FOUND,
-                       "the last operation, %lld, has no archive; name another by its number",
-                       (long long)newest);
+    DR_AUTO(json) json_t *found = NULL;
+    DR_AUTO(json) json_t *later = json_array();
+    const struct dr_last rule = rule_of(c);
+    const struct use *use = &uses[rule.uses];
+    DR_TRY(search(c, use, later, &found, err));
+    const json_t *newest_unfit = find_obstacle(DR_PASSES_NOTHING, later, found);
+    if (found != NULL && find_obstacle(rule.passes, later, found) != NULL) {
+        c->error_source = DR_AT_NOTHING;
+        return refuse(c, rule, later, found, err);
     }
-    if (op == NULL) {
-        return newest == 0
-                   ? dr_fail(err, DR_NOT_FOUND, "there is no last operation: nothing was run yet")
-                   : dr_fail(err, DR_NOT_FOUND, "no recent operation %s; drover status lists them",
-                             use->wanted);
+    if (found != NULL) {
+        take(c, found, newest_unfit == NULL);
+        return DR_OK;
     }
-    (void)snprintf(c->last_text, sizeof c->last_text, "%lld", dr_json_get_integer(op, "id"));
-    dr_cli_add_visible(json_object_get(op, "target"), &text);
-    dr_str_addf(&text, ", %s",
-                dr_json_get_flag(op, "interrupted") ? DR_SHOW_INTERRUPTED
-                                                    : dr_json_get_string(op, "status"));
-    if (dr_json_get_integer(op, "id") != newest) {
-        dr_str_addf(&text, " (drover %s cannot use a later one)", c->command->name);
+    if (newest_unfit == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "there is no last operation: nothing was run yet");
     }
-    (void)fprintf(stderr, "last is operation %s: %s of %s\n", c->last_text,
-                  dr_json_get_string(op, "kind"), dr_str_text(&text));
-    c->error_source = DR_AT_NOTHING;
+    if (use->wanted != NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "no recent operation %s; drover status lists them",
+                       use->wanted);
+    }
+    take(c, newest_unfit, true);
     return DR_OK;
 }

@@ -245,7 +245,7 @@ def find_says_back_for_the_rows_that_the_database_has_again(db):
 
 
 @case("sqlite")
-def last_is_the_latest_that_the_command_can_use(db):
+def last_is_the_latest_that_a_reading_command_can_use(db):
     def last(*words, code=0):
         return int(re.search(r"\d+", run(db, *words, code=code).stderr)[0])
 
@@ -258,18 +258,17 @@ def last_is_the_latest_that_the_command_can_use(db):
         run(db, *command, "last", code=NOT_FOUND)
     run(db, "stop", 1)
     purge(db, "logs", "id <= 10")
-    assert last("restore", "last", "id=1", "-y") == last("restore", "last", "id=2", "-y") == 2
+    assert last("restore", "last", "id=1", "-y") == 2
+    run(db, "restore", 2, "id=2", "-y")
     assert run(db, "archive", "export", "last").stdout.count("\n") == 10
     assert (last("status", "last"), last("archive", "conflicts", "last"), last("run", "last")) == (4, 4, 4)
     run(db, "archive", "expire", "last", "-y", code=NOT_FOUND)
     with serving("--data", db.data, "--allow-rows") as daemon:
         assert run_command([DROVER, "--server", daemon.url, "archive", "export", "last"]).stdout.count("\n") == 10
     purge(db, "logs", "id = 20")
-    db.sql("CREATE TABLE pins (log int PRIMARY KEY REFERENCES logs (id)); INSERT INTO pins VALUES (21)")
-    purge(db, "logs", "id = 21")
     assert last("rollback", "last", "-y") == last("rollback", "last", "-y") == 5
     purge(db, "logs", "id = 30", "--irreversible")
-    assert (last("archive", "show", "last"), last("rollback", "last", "-y", code=REFUSED)) == (5, 7)
+    assert (last("archive", "show", "last"), last("rollback", "last", "-y", code=REFUSED)) == (5, 6)
     assert len(db.rows("logs")) == 50 - 8 - 1
 
 
@@ -281,7 +280,8 @@ def last_starts_no_deletion_that_was_not_meant(db):
     left = len(db.rows("logs"))
     purge(db, "other", "id = 1")
     run(db, "run", "last")
-    run(db, "pause", "last")
+    run(db, "pause", "last", code=REFUSED)
+    run(db, "pause", 1)
     assert answer(db, "status", 1)["wish"] == "pause"
     run(db, "resume", "last", code=None)
     assert (answer(db, "status", 1)["wish"], len(db.rows("logs"))) == ("pause", left)

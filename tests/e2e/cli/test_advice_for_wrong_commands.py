@@ -257,7 +257,7 @@ def the_table_as_typed_confirms_and_a_few_rows_take_a_yes(s):
     same(s.rows(), 90)
     s.answer("y", "restore 1 id=7")
     assert "drover rollback 1" in s.run("rollback 3 -y", code=REFUSED).stderr
-    assert "Type events " in s.answer("events", "rollback last")
+    assert "Type events " in s.answer("events", "rollback 2")
     same(s.rows(), 101)
 
 
