@@ -52,8 +52,17 @@ def excess_words(page):
         yield f"{words} words in {len(paths)} files, but the limit is {limit}; leave facts out"
 
 
+def unasked_changes(text):
+    """The reader's operation of that number is another one, unless the examples have a data folder of their own."""
+    if "export DROVER_DATA=" not in text:
+        for line in re.findall(r"^drover [a-z -]+ (?:\d+|last)\b.*(?:--yes|-y)\b.*", text, re.M):
+            if "--data" not in line:
+                yield f"this could change one of the reader's operations without asking: {line}"
+
+
 def problems(page, commands):
     yield from excess_words(page)
+    yield from unasked_changes(page.text)
     yield from broken_links(page)
     if not page.is_generated:  # it also has the older names of options
         yield from unknown_words(page, commands)

@@ -46,6 +46,8 @@ cat >"$dir/job.json" <<JOB
 {"kind": "tenant.drop", "store": "sqlite:$dir/cluster.db", "database": "acme",
  "note": "contract ended", "archive_days": 30, "tuning": {"rate": 100000, "batch_items_max": 2000}}
 JOB
+# Operation 1 must be this one, so none of the user's settings may name a daemon, a state or a bucket.
+unset DROVER_SERVER DROVER_STATE DROVER_CONFIG DROVER_ARCHIVE DROVER_POLICIES DROVER_KEY_FILE
 export DROVER_DATA="$dir/data"
 
 say "The plan (a dry run: nothing is touched, not even a data folder made)"

@@ -47,7 +47,8 @@ commit_working_tree() {
     "$@" commit -qm "The working tree"
 }
 
-print_first_use() { sed -n '/^```sh$/,/^```$/p' "$project/README.md" | sed '/^```/d'; }
+# Without its own folders, so that it shows which data folder an installation uses.
+print_first_use() { sed -n '/^```sh$/,/^```$/p' "$project/README.md" | sed '/^```/d; /^cd /d; s/ --data data//'; }
 
 # lend_sqlite FOLDER: adds /usr/local/bin/sqlite3, which the first use needs. Its package would install one of
 # drover's libraries, so this is a copy of the machine's program, with libraries that nothing else finds.

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A year of events on PostgreSQL, for the terminal at the top of README. The first use needs nothing."""
+"""A year of events on PostgreSQL, for the terminal at the top of README. The first use must leave
+the reader's own operations and app.db alone."""
 import os
 import re
 import select
@@ -16,7 +17,6 @@ INSERT INTO events SELECT n, now() - interval '24 hours' * ((250000 - n) / 687 +
     FROM generate_series(1, 250000) n;
 ALTER TABLE events ADD PRIMARY KEY (id); CREATE INDEX ON events (created); ANALYZE events;"""
 DIGEST = "SELECT count(*), sum(hashtext(events::text)) FROM events"
-DATA = "DROVER_DATA=terminal-data"  # the first use expects to make operation 1
 QUESTION = "to go on: "
 TIMES = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d|(?<=took ).+"
 
@@ -29,7 +29,7 @@ def prepare(host):
 def run_on_terminal(command, answer):
     """Returns the text that stays on the screen, without colours and overwritten progress lines."""
     keyboard, terminal = os.openpty()
-    process = subprocess.Popen(f"{DATA} {command}", shell=True, stdin=terminal, stdout=terminal, stderr=terminal)
+    process = subprocess.Popen(command, shell=True, stdin=terminal, stdout=terminal, stderr=terminal)
     os.close(terminal)
     screen = b""
     while select.select([keyboard], [], [], WAIT_S)[0]:
@@ -61,10 +61,16 @@ def terminal(host, text):
     deleted, total = (int(n.replace(",", "")) for n in re.search(r"([\d,]+) of about ([\d,]+)", shown).groups())
     same(host.run("psql postgres://app@db/shop -Atc \"SELECT count(*), min(created) > now() - interval '90 days' "
                   "FROM events\"").strip(), f"{total - deleted}|t")
-    host.run(f"{DATA} {re.search('undo until .*: (.*)', shown)[1]}")
+    host.run(re.search("undo until .*: (.*)", shown)[1])
     same(host.db.sql(DIGEST), before)
+    samples.app_db(host)
+    host.run("drover sql purge --url sqlite:app.db --table sessions --where 'id <= 500' --yes")
 
 
 def check(host):
+    same((host.statuses(), samples.sessions_left(host)), (["rolled back", "done"], 1500))
+    (folder,) = host.top.glob("tmp.*")
+    os.chdir(folder)
+    os.environ["DROVER_DATA"] = "data"
     same(host.statuses(), ["rolled back", "done"])  # the purge and the restore
     same(samples.sessions_left(host), 20000)

@@ -16,7 +16,9 @@ dpkg-deb -x debs/drover_*.deb .
 same "the core loads no client or TLS library" \
     "$(ldd usr/bin/drover | grep -cE 'lib(pq|maria|mongo|hiredis|grpc|curl|crypto|gnutls|raft)')" 0
 expect 11 "a missing data folder is named" "home/.local/state/drover" -- drover status 1
-expect 0 "README's first use" -- sh -ec "$(block sh README.md)"
+expect 0 "README's first use" -- env TMPDIR="$top" sh -ec "$(block sh README.md)"
+truth "it leaves the state folder alone" test ! -e home/.local/state/drover/queue.db
+expect 0 "the same without its own folders" -- sh -ec "$(block sh README.md | sed '/^cd /d; s/ --data data//')"
 same "rows after the purge, the restore and the rollback" "$(grep -xE '[0-9]+' "$out" | xargs)" "19000 19001 20000"
 truth "the state folder is used" test -f home/.local/state/drover/queue.db
 block json docs/reference/jobs.md >job.json
