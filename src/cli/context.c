@@ -29,8 +29,8 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
     }
     if (rc == DR_NOT_FOUND && must_exist && c->context.archive_url != NULL) {
         return dr_fail(err, rc,
-                       "no operations in %s: nothing was run there yet; drover archive import %s "
-                       "takes over those in the bucket",
+                       "no operations in %s: nothing was run there yet; drover archive import "
+                       "takes over those in %s",
                        c->data_dir, c->context.archive_url);
     }
     if (rc == DR_NOT_FOUND && must_exist) {
@@ -140,6 +140,16 @@ enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
     }
     (void)fputc('\n', stdout);
     return DR_OK;
+}
+
+void dr_cli_put_line(const char *fmt, ...)
+{
+    va_list list;
+    va_start(list, fmt);
+    DR_AUTO(free) char *text = dr_vasprintf(fmt, list);
+    va_end(list);
+    DR_AUTO(free) char *line = dr_asprintf("%s\n", text);
+    dr_cli_write(line, stdout);
 }
 
 void dr_cli_put_text(struct dr_str *s)

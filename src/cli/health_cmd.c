@@ -36,15 +36,15 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
         return dr_cli_put_json(json_incref(done), err);
     }
     DR_JSON_EACH (one, json_object_get(done, "actions_taken")) {
-        (void)printf("done: %s\n", json_string_value(one));
+        dr_cli_put_line("done: %s", json_string_value(one));
     }
     DR_JSON_EACH (one, json_object_get(done, "failed")) {
-        (void)printf("failed: %s: %s\n", dr_json_get_text(one, "what"),
-                     dr_json_get_text(one, "error"));
+        dr_cli_put_line("failed: %s: %s", dr_json_get_text(one, "what"),
+                        dr_json_get_text(one, "error"));
     }
     DR_JSON_EACH (one, json_object_get(done, "needs_a_person")) {
-        (void)printf("needs a person: %s: %s\n", dr_json_get_text(one, "what"),
-                     dr_json_get_text(one, "why"));
+        dr_cli_put_line("needs a person: %s: %s", dr_json_get_text(one, "what"),
+                        dr_json_get_text(one, "why"));
     }
     return DR_OK;
 }
@@ -139,7 +139,7 @@ static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, b
         *any_out = *any_out || a->is_firing;
         if (!c->is_json) {
             const char *calm = a->is_unknown ? "unknown" : "ok";
-            (void)printf("%-8s %-24s %s\n", a->is_firing ? "FIRING" : calm, a->name, a->text);
+            dr_cli_put_line("%-8s %-24s %s", a->is_firing ? "FIRING" : calm, a->name, a->text);
             continue;
         }
         DR_TRY(dr_json_add(list,
@@ -294,8 +294,8 @@ uint32_t dr_cli_cleanup_parts(const struct dr_args *a)
 static void print_reasons(const json_t *list)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
-        (void)printf("  %s: %s\n", dr_json_get_text(json_array_get(list, i), "what"),
-                     dr_json_get_text(json_array_get(list, i), "error"));
+        dr_cli_put_line("  %s: %s", dr_json_get_text(json_array_get(list, i), "what"),
+                        dr_json_get_text(json_array_get(list, i), "error"));
     }
 }
 

@@ -79,11 +79,11 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
     if (l->list != NULL) {
         return dr_json_add(l->list, dr_show_step_json(s), err);
     }
-    (void)printf("%7lld  %-11s %-8s %5u  %-18s %12llu %12llu  %s%s%s%s%s\n", (long long)s->id,
-                 dr_show_step_status(s->status), dr_step_kind_name(s->kind), s->stage, s->node,
-                 (unsigned long long)s->estimated, (unsigned long long)s->done, s->title,
-                 s->last_error[0] != '\0' ? "; " : "", s->last_error,
-                 s->waits_because[0] != '\0' ? "; " : "", s->waits_because);
+    dr_cli_put_line("%7lld  %-11s %-8s %5u  %-18s %12llu %12llu  %s%s%s%s%s", (long long)s->id,
+                    dr_show_step_status(s->status), dr_step_kind_name(s->kind), s->stage, s->node,
+                    (unsigned long long)s->estimated, (unsigned long long)s->done, s->title,
+                    s->last_error[0] != '\0' ? "; " : "", s->last_error,
+                    s->waits_because[0] != '\0' ? "; " : "", s->waits_because);
     return DR_OK;
 }
 

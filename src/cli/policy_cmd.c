@@ -8,6 +8,7 @@
 
 #include "base/instant.h"
 #include "base/json_build.h"
+#include "base/shell.h"
 #include "engine/operation/question.h"
 #include "engine/plan/columns.h"
 #include "engine/plan/warnings.h"
@@ -538,7 +539,7 @@ static void say_state(const struct dr_cli *c, const json_t *policy)
                    (long long)op_id, (long long)op_id);
     }
     if (dr_policy_has_trouble(policy, DR_POLICY_WAITING)) {
-        dr_cli_say(c, "it needs an approval: drover policy approve %s", name);
+        dr_cli_say(c, "it needs an approval: drover policy approve %s", dr_shell_quote(name).text);
     }
 }
 

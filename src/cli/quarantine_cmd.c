@@ -119,9 +119,10 @@ static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, s
 
 static void list_cleanup(const struct dr_cleanup *one, bool is_due)
 {
-    (void)printf("op %lld step %lld on %s%s: %s%s%s\n", (long long)one->op_id,
-                 (long long)one->step_id, one->node, is_due ? "" : " (not yet due)", one->command,
-                 one->last_error[0] != '\0' ? "; last error: " : "", one->last_error);
+    dr_cli_put_line("op %lld step %lld on %s%s: %s%s%s", (long long)one->op_id,
+                    (long long)one->step_id, one->node, is_due ? "" : " (not yet due)",
+                    one->command, one->last_error[0] != '\0' ? "; last error: " : "",
+                    one->last_error);
 }
 
 /* Runs all due cleanups. Failed records remain, so only a full page of successes means there may be

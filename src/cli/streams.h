@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "base/err.h"
+
 FILE *dr_cli_stdout(void);
 FILE *dr_cli_stderr(void);
 /* For this thread only. NULL stands for the stream of the process. */
@@ -14,6 +16,8 @@ void dr_cli_redirect(FILE *out, FILE *messages);
 
 /* colour.c: writes lines for people, in colour if `to` is this process's terminal. */
 void dr_cli_write(const char *text, FILE *to);
+/* context.c: the same for one line on standard output, which may suggest a command. */
+void dr_cli_put_line(const char *fmt, ...) DR_PRINTF(1, 2);
 void dr_cli_choose_colour(bool is_json);
 
 /* hints.c: returns `text`, or a copy in the buffer whose suggested commands can be pasted. */

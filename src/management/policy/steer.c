@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What people do to a policy: pause, resume, run, approve and reject. Any thread. */
 #include "base/secret.h"
+#include "base/shell.h"
 #include "engine/archive_registry/generation.h"
 #include "management/policy/policy_private.h"
 
@@ -27,7 +28,8 @@ static enum dr_code ask_for_run(const struct dr_policy_order *o, struct dr_polic
     if (row->halt[0] != '\0') {
         return dr_fail(err, DR_REFUSED, "policy %s is %s%s%s; to go on: drover policy resume %s",
                        row->name, policy_is_suspended(row) ? "suspended" : "paused",
-                       row->halt_reason[0] != '\0' ? ": " : "", row->halt_reason, row->name);
+                       row->halt_reason[0] != '\0' ? ": " : "", row->halt_reason,
+                       dr_shell_quote(row->name).text);
     }
     if (c->run.id != 0 && c->run.ended_at == 0 && c->run.status != DR_RUN_WAITING) {
         return DR_OK;
@@ -35,7 +37,7 @@ static enum dr_code ask_for_run(const struct dr_policy_order *o, struct dr_polic
     if (c->is_busy) {
         return dr_fail(err, DR_REFUSED,
                        "an earlier run of policy %s has not ended; see drover policy runs %s",
-                       row->name, row->name);
+                       row->name, dr_shell_quote(row->name).text);
     }
     dr_policy_queue_run(c, 0, o->by);
     return DR_OK;
@@ -55,7 +57,7 @@ static enum dr_code decide(const struct dr_policy_order *o, struct dr_policy_cha
         return dr_fail(err, DR_CONFLICT,
                        "policy %s now waits for another approval than the one that was shown; "
                        "drover policy approve %s shows it",
-                       name, name);
+                       name, dr_shell_quote(name).text);
     }
     if (o->verb == DR_POLICY_REJECT && !a.has_run) {
         return dr_fail(err, DR_REFUSED,

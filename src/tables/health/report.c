@@ -2,6 +2,7 @@
 /* Lists what is wrong with the tables and their nodes. */
 #include <string.h>
 
+#include "base/shell.h"
 #include "shard_admin/admin.h"
 #include "tables/health/health_private.h"
 #include "tables/manticore/copies.h"
@@ -106,7 +107,7 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
             tell(h->missing, table, node,
                  json_sprintf("the front is stale, and leaves out the rows of %s: run drover table "
                               "node up %s",
-                              dr_json_get_string(shard, "table"), node));
+                              dr_json_get_string(shard, "table"), dr_shell_quote(node).text));
             break;
         }
         if (facts != NULL && dr_front_compare(front, facts, true, &difference) != DR_OK) {
@@ -121,12 +122,12 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
     const char *broken = json_string_value(json_array_get(json_object_get(front, "broken"), 0));
     if (broken != NULL) {
         tell(h->missing, table, node,
-             json_sprintf("%s: run drover table node-up %s", broken, node));
+             json_sprintf("%s: run drover table node-up %s", broken, dr_shell_quote(node).text));
     }
     const char *outdated = json_string_value(json_array_get(json_object_get(front, "outdated"), 0));
     if (outdated != NULL) {
         tell(h->fronts, table, node,
-             json_sprintf("%s: run drover table node up %s", outdated, node));
+             json_sprintf("%s: run drover table node up %s", outdated, dr_shell_quote(node).text));
     }
     const json_t *lists[] = {json_object_get(front, "settings"), json_object_get(front, "flaws")};
     for (size_t k = 0; k < sizeof lists / sizeof lists[0]; k++) {
@@ -148,22 +149,23 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
         return;
     }
     if (dr_json_get_flag(node, "down") && dr_record_find(h->silent, "node", name) == NULL) {
-        json_t *why = json_sprintf(
-            "it was declared down and answers again: run drover table node up %s", name);
+        json_t *why =
+            json_sprintf("it was declared down and answers again: run drover table node up %s",
+                         dr_shell_quote(name).text);
         (void)json_array_append_new(h->silent, json_pack("{s:s, s:o}", "node", name, "why", why));
     } else if (!dr_json_get_flag(node, "down") &&
                dr_record_lists(message_text, "lost_fronts", table_name) &&
                strcmp(dr_json_get_string(table, "state"), "ready") == 0) {
         json_t *why = json_sprintf("the front lacks the table: run drover table node down %s, then "
                                    "drover table node up %s",
-                                   name, name);
+                                   dr_shell_quote(name).text, dr_shell_quote(name).text);
         tell(h->missing, table, name, why);
     } else if (dr_json_get_flag(node, "front") &&
                dr_record_lists(message_text, "stale_fronts", table_name)) {
         tell(h->missing, table, name,
              json_sprintf(
                  "the front is a stale copy, such as a restored dump: run drover table node-up %s",
-                 name));
+                 dr_shell_quote(name).text));
     } else if (dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
         look_at_front(seen, h, table, name);
     }
@@ -237,7 +239,7 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
             const char *name = dr_json_get_string(one, "name");
             json_t *why = json_sprintf(
                 "a host is gone, or another one is the primary: run drover table node failover %s",
-                name);
+                dr_shell_quote(name).text);
             (void)json_array_append_new(out->silent,
                                         json_pack("{s:s, s:o}", "node", name, "why", why));
         }

@@ -2,6 +2,7 @@
 /* Plans the jobs that move no rows: exec, hold, adopt, node down, up and failover. Pure. */
 #include <string.h>
 
+#include "base/shell.h"
 #include "data/warning.h"
 #include "sql/text/sqltext.h"
 #include "tables/catalog/record.h"
@@ -296,7 +297,7 @@ static enum dr_code plan_failover(struct table_plan_planner *p, uint32_t node, b
             return dr_fail(err, DR_REFUSED,
                            "%s does not answer and would miss the failover; first run: drover "
                            "table node down %s",
-                           name, name);
+                           name, dr_shell_quote(name).text);
         }
     }
     return DR_OK;

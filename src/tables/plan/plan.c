@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/shell.h"
 #include "data/consent.h"
 #include "data/warning.h"
 #include "tables/catalog/record.h"
@@ -169,13 +170,13 @@ static enum dr_code mark_leaving(struct table_plan_planner *p, struct dr_err *er
             return dr_fail(err, DR_REFUSED,
                            "%s: %s does not answer (%s); wait until it is back, or run: drover "
                            "table node down %s",
-                           p->table, node->name, node->why, node->name);
+                           p->table, node->name, node->why, dr_shell_quote(node->name).text);
         }
         if (!node->is_alive && !node->is_leaving && !node->is_down) {
             return dr_fail(err, DR_REFUSED,
                            "%s: node %s does not answer (%s); wait until it is back, or give up "
                            "its copies with --remove %s",
-                           p->table, node->name, node->why, node->name);
+                           p->table, node->name, node->why, dr_shell_quote(node->name).text);
         }
     }
     return DR_OK;

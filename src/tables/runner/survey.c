@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/json_build.h"
 
+#include "base/shell.h"
 #include "base/text.h"
 #include "engine/operation/show.h"
 #include "obs/log.h"
@@ -194,7 +195,8 @@ static enum dr_code look_at_front(struct prober *p, struct dr_store *s, json_t *
         strstr("table.rebalance table.reshard table.exec table.undistribute", p->kind) != NULL;
     if (p->is_refused) {
         return dr_fail(err, DR_REFUSED,
-                       "it is a stale copy of the front; run drover table node-up %s", name);
+                       "it is a stale copy of the front; run drover table node-up %s",
+                       dr_shell_quote(name).text);
     }
     return is_stale ? dr_json_set(node, "is_stale", json_true(), err) : DR_OK;
 }

@@ -7,6 +7,7 @@ import re
 import sys
 
 import paths  # noqa: F401
+from pasting import follow_printed_lines, paste, suggested
 from test_mongodb_purge import DB, by_age, date, run_cases
 from harness import BLOCKED, KILLED, REFUSED, same
 
@@ -132,7 +133,23 @@ def templates_and_the_time_are_written_once(site):
     same(site.contents("people"), exact)
 
 
+def printed_lines_work_as_printed(site):
+    def read():
+        return site.contents("people")
+
+    fill(site, 20)
+    data = site.drover.folder / "data"
+    follow_printed_lines("mongodb.mask", data, site.words(*words(PEOPLE), command="mask"), read)
+    follow_printed_lines("mongodb.purge", data, site.words(*words(())), read)
+    # Here --config names the file of the drop, which no other command takes.
+    drop = (*site.drover.drop(site.servers.url, tenant_db_name=DB), "--live", "--yes")
+    follow_printed_lines("mongodb.drop", data, drop, read)
+    before = read()
+    paste(suggested(site.drover.run(*drop).stderr, "rollback 4"))
+    same(read(), before)
+
+
 if __name__ == "__main__":
     sys.exit(run_cases([masks_repeats_and_rolls_back, rollback_keeps_later_changes, kills_lose_nothing,
                         plan_refuses_what_does_not_fit, an_age_masks_once_and_spares_what_is_held,
-                        templates_and_the_time_are_written_once]))
+                        templates_and_the_time_are_written_once, printed_lines_work_as_printed]))

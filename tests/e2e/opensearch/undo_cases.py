@@ -4,6 +4,7 @@ import json
 import time
 
 from harness import BLOCKED, KILLED, REFUSED, returns, same
+from pasting import follow_printed_lines
 from search_site import BY_AGE, NEW, OLD, OPENSEARCH, case, make_documents
 
 TENANT = {"term": {"tenant": 1}}
@@ -28,6 +29,16 @@ def sources_come_back_byte_for_byte(site):
     same(site.ids(), {"stays", "twin", *odd})
     site.roll_back(op="1")
     same(site.documents(), before)
+
+
+@case()
+def printed_lines_work_as_printed(site):
+    site.create()
+    how = (site.data, site.purge_words(query=TENANT), site.documents)
+    if site.server.name == "opensearch":
+        follow_printed_lines("opensearch.purge", *how, variables=site.variables)
+    else:
+        follow_printed_lines("elasticsearch.purge", *how, variables=site.variables)
 
 
 @case()

@@ -19,6 +19,7 @@ import tempfile
 import paths  # noqa: F401
 import qdrant_folders
 import qdrant_server
+from pasting import follow_printed_lines
 from ports import reserve_ports
 from qdrant_cases import case, cases, real_case
 from qdrant_folders import entry, put, read_log, write_log, write_segment
@@ -494,6 +495,12 @@ def written_folders_are_like_real_ones(s):
     assert shape(load(written / CONFIG)["params"]) == shape(load(s.peers[0] / CONFIG)["params"])
     assert set(load(written / CONFIG)) == set(load(s.peers[0] / CONFIG))
     assert len(read_log(s.peers[0])) == load(s.peers[0] / RAFT)["state"]["hard_state"]["commit"]
+
+
+@case
+def printed_lines_work_as_printed(s):
+    words = ("qdrant", "promote", "--collection", NAME, *options("--storage", s.peers), "--yes")
+    follow_printed_lines("qdrant.promote", s.data, words, s.files)
 
 
 def main():

@@ -11,6 +11,7 @@ import uuid
 
 import paths  # noqa: F401
 import qdrant_server
+from pasting import follow_printed_lines
 from qdrant_cases import KEY, NO_ACCESS, PLAIN, Site, case, main, make_points, real_case
 from qdrant_limits import OVERFLOW, Limits
 from qdrant_standin import LOSE_REPLY
@@ -510,6 +511,13 @@ def a_policy_s_edit_waits_only_if_it_adds_points(s):
     s.put(make_points(30))
     assert run({"key": "n", "range": {"lte": 29}}, acme) == 10
     assert run(acme, code=REFUSED) == 0 and len(s.points()) == 80
+
+
+@case
+def printed_lines_work_as_printed(s):
+    s.create()
+    words = ("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--filter", json.dumps(ACME), "--yes")
+    follow_printed_lines("qdrant.purge", s.data, words, s.points, variables={"QDRANT_API_KEY": KEY})
 
 
 sys.exit(main(PurgeSite))

@@ -20,6 +20,7 @@ import uuid
 import paths  # noqa: F401
 import qdrant_cases
 import qdrant_server
+from pasting import follow_printed_lines, follow_printed_undo
 from qdrant_cases import KEY, NO_ACCESS, PAUSED, PLAIN, case, make_points, real_case
 from qdrant_collections import answering, described
 from qdrant_limits import Limits
@@ -755,6 +756,17 @@ def a_single_server_with_tls_can_change_only_its_shard_number(s):
         s.reshard("--shard-number", "2", *AT_ONCE, url=url, name="c")
         assert alone.call("POST", "/collections/c/points/count", {})["count"] == 9
         assert alone.call("GET", "/collections/c/cluster")["shard_count"] == 2
+
+
+@case
+def printed_lines_work_as_printed(s):
+    def read():
+        return s.server.call("GET", "/aliases"), contents(s.points(s.live))
+
+    s.prepare()
+    words, variables = s.words("--shard-number", "3", *AT_ONCE), {"QDRANT_API_KEY": KEY}
+    follow_printed_undo(s.data, words, read, variables=variables)
+    follow_printed_lines("qdrant.reshard", s.data, words, read, can_undo=False, variables=variables)
 
 
 sys.exit(qdrant_cases.main(Site))

@@ -13,6 +13,7 @@ from pathlib import Path
 import paths  # noqa: F401
 from frozen import is_frozen
 from lost_folder import lose
+from pasting import follow_printed_lines
 from peak import run_within
 from redis_cases import REDIS, VALKEY, case, main
 from redis_site import pairs, wait_until
@@ -76,6 +77,16 @@ def a_repeat_leaves_the_keys_of_a_later_purge_alone(site):
         key(3): "back", key(13): "failed"}
     server("DEL", key(13))
     assert site.rollback("--undo-later") == (20, 0, 0)
+
+
+@case(REDIS)
+def printed_lines_work_as_printed(site):
+    server, data = site.server(), f"{site.folder}/data"
+    fill(server, 20)
+    purge = ("redis", "purge", "--url", server.url, "--match", key("1?"), "--allow-scan", "--yes")
+    follow_printed_lines("redis.purge", data, purge, server.contents)
+    follow_printed_lines("redis.expire", data, (*purge, "--expire", "7d"), server.contents)
+    follow_printed_lines("redis.purge-stats", data, ("run", site.job(server.url), "--yes"), server.contents)
 
 
 # ---- room ----

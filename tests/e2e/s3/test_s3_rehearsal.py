@@ -20,6 +20,7 @@ from xml.etree import ElementTree
 import paths  # noqa: F401
 from harness import (BLOCKED, KILLED, REFUSED, STORE, SUPPORT, ask, returns, run_command, run_drover, run_each,
                      same, scratch_folder, serving, skip_suite_if)
+from pasting import follow_printed_lines
 from s3_client import exchange, minio_server, send
 
 MINIO = run_command([SUPPORT / "conda.sh", "bin", "minio"], code=None)
@@ -284,6 +285,12 @@ def old_versions_come_back_although_no_object_counts_as_deleted(s):
     same((s.count(), len(s.versions())), (0, 1))
     s.drover("rollback", "last", "--yes")
     same((len(s.versions()), s.send("GET", "a/1")[1]), (3, b"new"))
+
+
+@case
+def printed_lines_work_as_printed(s):
+    words = ("s3", "purge", "--url", f"s3://{s.bucket}", "--prefix", "a", "--yes")
+    follow_printed_lines("s3.purge", s.data, words, s.facts, variables=s.variables)
 
 
 def main():

@@ -12,6 +12,7 @@ import tempfile
 import paths  # noqa: F401
 import table_distribute_apps as apps
 import table_distribute_around as around
+from pasting import follow_printed_lines, follow_printed_undo
 from table_distribute_site import PATIENT, Site, Writer, check_writers, start_server
 from table_steps import YES, fails, kill_at, leave_held
 from harness import BUILD, IS_LONG, NAMES, NOT_FOUND, REFUSED, ROLLED_BACK, attempt, finish, is_chosen, must, run_in
@@ -309,7 +310,20 @@ def a_purge_is_rolled_back_into_what_the_table_is_then(site):
     must(dict(site.ask("SELECT id, v FROM users")) == base, "the table lacks rows")
 
 
-SHORT = (a_purge_is_rolled_back_into_what_the_table_is_then,
+def printed_lines_work_as_printed(site):
+    def read():
+        return site.is_front("users"), dict(site.ask("SELECT id, v FROM users"))
+
+    make_users(site)
+    data = site.drover.data
+    follow_printed_undo(data, site.distribute("users"), read)
+    follow_printed_lines("table.distribute", data, site.distribute("users"), read, can_undo=False)
+    follow_printed_lines("table.node-failover", data, ("table", "node-failover", "n1", *YES), None, can_undo=False)
+    follow_printed_undo(data, site.undistribute("users"), read)
+    follow_printed_lines("table.undistribute", data, site.undistribute("users"), read, can_undo=False)
+
+
+SHORT = (printed_lines_work_as_printed, a_purge_is_rolled_back_into_what_the_table_is_then,
          there_and_back_under_writers, obstacles_are_accepted_by_name, what_cannot_work_is_refused,
          a_table_in_a_schema_keeps_its_shape, *around.SHORT)
 LONG = (kills_at_every_point, an_open_transaction_delays_the_switch, rehearsals_change_nothing,

@@ -125,7 +125,7 @@ static enum dr_code check_part(struct dr_queue *q, const struct dr_op *op, int64
     if (found == 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "step %" PRId64 " is not a step of operation %" PRId64
-                       "; drover status %" PRId64 " --steps lists them",
+                       "; drover steps %" PRId64 " lists them",
                        step_id, op->id, op->id);
     }
     DR_TRY(dr_q_check_return(q, op, err));
