@@ -3,7 +3,6 @@
  * else in another data folder or daemon, so a suggested command gets the options that have chosen
  * them. It works on finished text, to cover what the engine and a daemon say too, and recognises a
  * command by the command table. Set up by the main thread. */
-#include <ctype.h>
 #include <string.h>
 
 #include "base/secret.h"
@@ -22,6 +21,7 @@ static struct {
     struct dr_str daemon;
     struct dr_str maps;
     bool is_for_output;
+    bool is_for_plan; /* its conditions and sample rows stay as they are */
 } carried;
 
 static void carry(const char *name, const char *value, struct dr_str *out)
@@ -56,6 +56,7 @@ void dr_cli_aim_hints(const struct dr_cli *c)
     dr_str_clear(&carried.daemon);
     dr_str_clear(&carried.maps);
     carried.is_for_output = c->command->prints_advice && !c->is_json;
+    carried.is_for_plan = c->command->reach.way == DR_WAY_JOB && !c->is_json;
     if (dr_command_is(c->command, "serve")) { /* its clients add their own */
         return;
     }
@@ -168,14 +169,15 @@ static const char *skip_options(const struct dr_command *command, const char *at
 static const char *skip_arguments(const struct dr_command *command, const char *at)
 {
     uint32_t count = 0;
-    if (command->is_about_program || needs_an_option(command) || dr_starts_with(at, " (pid ")) {
+    if (command->is_about_program || dr_starts_with(at, " (pid ")) {
         return NULL;
     }
     while (at[0] == ' ' && is_argument(command, count, at + 1, measure_argument(at + 1))) {
         at += 1 + measure_argument(at + 1);
         count++;
     }
-    return count >= command->words_min ? skip_options(command, at) : NULL;
+    const bool lacks_option = needs_an_option(command) && !dr_starts_with(at, " --");
+    return count >= command->words_min && !lacks_option ? skip_options(command, at) : NULL;
 }
 
 /* --- completing it ---------------------------------------------------------------------------- */
@@ -193,18 +195,34 @@ static void add_options(const struct dr_command *command, struct dr_str *out)
     }
 }
 
+static bool is_in_warning(const char *text, const char *at)
+{
+    while (at > text && at[-1] != '\n') {
+        at--;
+    }
+    return dr_starts_with(at, "warning");
+}
+
+static bool may_be_advice(const char *text, const char *at, bool is_output)
+{
+    const bool begins_word = at == text || strchr(" \n(`", at[-1]) != NULL;
+    return begins_word && (!is_output || carried.is_for_output ||
+                           (carried.is_for_plan && is_in_warning(text, at)));
+}
+
 const char *dr_cli_complete_hints(const char *text, bool is_output, struct dr_str *buffer)
 {
     const bool has_options = carried.folder.len + carried.daemon.len + carried.maps.len > 0;
-    if (!has_options || (is_output && !carried.is_for_output)) {
+    const bool is_data = is_output && !carried.is_for_output && !carried.is_for_plan;
+    if (!has_options || is_data) {
         return text;
     }
     const char *copied = text;
     for (const char *at = strstr(text, program); at != NULL; at = strstr(at, program)) {
-        const bool is_word = at == text || isspace((unsigned char)at[-1]) || strchr("(`", at[-1]);
+        const bool is_advice = may_be_advice(text, at, is_output);
         const char *end = NULL;
         at += strlen(program);
-        const struct dr_command *command = is_word ? read_name(at, &end) : NULL;
+        const struct dr_command *command = is_advice ? read_name(at, &end) : NULL;
         end = command != NULL ? skip_arguments(command, end) : NULL;
         if (end != NULL) {
             dr_str_addn(buffer, copied, (size_t)(end - copied));

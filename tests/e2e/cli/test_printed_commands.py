@@ -230,7 +230,10 @@ def advice_about_an_erasure_keeps_its_map(s):
             "--note", "dispute")
     said = s.there("subject", "erase", "--map", the_map, "email=3@example.com", "--yes", code=None)
     assert "case" in s.paste(said, "legal-hold list")
-    s.paste(s.there("subject", "check", "--map", the_map, code=None), "subject review", code=None)
+    plan = run_command([DROVER, "subject", "erase", "--map", the_map, "email=4@example.com", "-n", "--data", DATA],
+                       **s.shell).stdout
+    same(suggested(plan, "subject review"), suggested(said, "subject review"))
+    assert the_map in s.paste(plan, "subject review", code=None)
     s.there("legal-hold", "release", "case", "--note", "settled", "--yes")
     s.paste(s.there("report", 1), "subject replay --finish 1")
     assert "3@example.com" not in str(s.read())
