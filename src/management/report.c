@@ -16,6 +16,7 @@
 #include "engine/archive_registry/certificate.h"
 #include "engine/archive_registry/inventory.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/emptied.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/space.h"
@@ -165,6 +166,7 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= set_number(j, "damaged", op->items_damaged);
     bad |= set_number(j, "late", s->late);
     bad |= set_number(j, "held", s->held);
+    bad |= json_object_set_new(j, "emptied", dr_emptied_json(q, op));
     bad |= set_account(j, s->account);
     bad |= set_archive(j, q, op, s->account);
     if (s->conflicts != NULL) {

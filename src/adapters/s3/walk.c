@@ -33,7 +33,7 @@ struct listing {
 
     struct found *found;
     size_t count, room;
-    uint64_t names, bytes, versions, held, spared;
+    uint64_t names, bytes, versions, held, spared, younger;
     dr_wall_ms oldest;
     char *example;        /* a name that can be read */
     const char *obstacle; /* to erasing `odd_name` */
@@ -74,6 +74,7 @@ static enum dr_code take_current(struct listing *l, struct dr_err *err)
 {
     struct found *f = &l->current;
     if (f->versions == 0 || !objects_is_selected(l->store, l->name, f->changed_at)) {
+        l->younger += f->versions > 0;
         return DR_OK;
     }
     bool is_spared = false;
@@ -272,7 +273,7 @@ struct census {
     struct dr_collection *collection;
     struct dr_chunk *chunk;
     bool is_archived, is_tried;
-    uint64_t bytes, versions, spared;
+    uint64_t bytes, versions, spared, younger;
     dr_wall_ms oldest;
 };
 
@@ -299,6 +300,7 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
     c->bytes += l->bytes;
     c->versions += l->versions;
     c->spared += l->spared;
+    c->younger += l->younger;
     all->rows_held += l->held;
     c->chunk[l->entry / DR_OBJECTS_SLICE].rows += l->names;
     if (l->obstacle != NULL && (c->is_archived || !l->is_obstacle_of_archive)) {
@@ -316,10 +318,11 @@ static const char *describe_census(const struct objects_store *s, const struct c
 {
     DR_AUTO(json)
     json_t *json =
-        json_pack("{s:I, s:I, s:b, s:b, s:I, s:s, s:I}", "bytes", (json_int_t)c->bytes, "versions",
-                  (json_int_t)c->versions, "versioned", objects_has_versions(s), "suspended",
-                  s->versioning == DR_S3_VERSIONING_SUSPENDED, "oldest_ms", (json_int_t)c->oldest,
-                  "planned_on", dr_s3_endpoint(s->s3), "of_archives", (json_int_t)c->spared);
+        json_pack("{s:I, s:I, s:b, s:b, s:I, s:s, s:I, s:I}", "bytes", (json_int_t)c->bytes,
+                  "versions", (json_int_t)c->versions, "versioned", objects_has_versions(s),
+                  "suspended", s->versioning == DR_S3_VERSIONING_SUSPENDED, "oldest_ms",
+                  (json_int_t)c->oldest, "planned_on", dr_s3_endpoint(s->s3), "of_archives",
+                  (json_int_t)c->spared, "younger", (json_int_t)c->younger);
     DR_AUTO(free) char *text = dr_json_text(json);
     return text == NULL ? NULL : dr_arena_strdup(c->arena, text);
 }

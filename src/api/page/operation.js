@@ -48,7 +48,8 @@ function summary(op, name) {
         !op.ended_at && figure('Rate', op.progress.rate && rough(op.progress.rate), `${wordsOf(op).items} a second`),
         figure(isUndo ? 'Steps undone' : 'Steps done', count(op.steps[isUndo ? 'undone' : 'processed']), `of ${count(op.steps.total)}`)),
       progressBar(op),
-      reason && h(`p.note.${progressTone(op)}`, reason)),
+      reason && h(`p.note.${progressTone(op)}`, reason),
+      op.emptied?.length > 0 && h('p.note.warn', {'data-warning': 'emptied'}, `Left empty: ${op.emptied.join(', ')}`)),
     rollbackCounts(op),
   ];
 }

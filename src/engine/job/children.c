@@ -7,10 +7,12 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "base/json_build.h"
 #include "base/json_scan.h"
 #include "engine/address/address.h"
 #include "engine/archive_registry/registry.h"
 #include "engine/encryption/encryption.h"
+#include "engine/operation/emptied.h"
 #include "engine/operation/logins.h"
 #include "engine/plan/builder.h"
 #include "engine/privacy/tombstones/record.h"
@@ -25,15 +27,20 @@
 
 /* ---- planning ---- */
 
+json_t *dr_child_job(const struct dr_request *parent, const json_t *given)
+{
+    json_t *job = json_copy((json_t *)given);
+    if (!parent->irreversible && !dr_json_get_flag(job, "irreversible")) {
+        dr_json_put(&job, "archive_days", json_integer(parent->archive_days));
+    } else {
+        dr_json_put(&job, "irreversible", json_true());
+    }
+    return job;
+}
+
 int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
 {
-    json_t *job = json_copy((json_t *)child->job);
-    if (!p->request->irreversible && !dr_json_get_flag(job, "irreversible")) {
-        p->has_failed |=
-            json_object_set_new(job, "archive_days", json_integer(p->request->archive_days)) != 0;
-    } else {
-        p->has_failed |= json_object_set_new(job, "irreversible", json_true()) != 0;
-    }
+    json_t *job = dr_child_job(p->request, child->job);
     json_t *command = json_pack("{s:o, s:b}", JOB_KEY, job, REPEAT_KEY, child->is_repeated);
     const struct dr_plan_step step = {.kind = DR_STEP_COPY,
                                       .node = child->node,
@@ -58,6 +65,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     struct dr_job_rules rules = {0};
     enum dr_error_source error_source = DR_AT_NOTHING;
     const bool is_erasing = out->is_erasing;
+    json_t *stored_as = out->stored_as;
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue) &&
         dr_logins_have_password(job)) {
         return dr_fail(err, DR_REFUSED,
@@ -75,6 +83,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     DR_TRY(dr_job_parse(&rules, copy, "job", out, err));
     out->parent_id = parent_id;
     out->is_erasing = is_erasing;
+    out->stored_as = stored_as;
     out->request->is_preview = purpose == TO_PREVIEW;
     out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
     dr_sqldb_catalog_begin();
@@ -235,6 +244,17 @@ static enum dr_code explain_stop(const struct call *c, struct dr_err *err)
                    "operation %" PRId64 " is stopped", c->newest.id);
 }
 
+/* The parent's plan cannot foresee what earlier children make this one select. */
+static enum dr_code note_emptied(const struct call *c, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *names = dr_emptied_json(c->queue, &c->newest);
+    DR_JSON_EACH (name, names) {
+        DR_AUTO(free) char *text = dr_asprintf("%s was left empty", json_string_value(name));
+        DR_TRY(dr_queue_note(c->queue, c->lease->op_id, DR_NOTE_WARNING, text, err));
+    }
+    return DR_OK;
+}
+
 static enum dr_code run_forward(const struct call *c, json_t **summary_out, struct dr_err *err)
 {
     const char *text = c->lease->query;
@@ -243,6 +263,7 @@ static enum dr_code run_forward(const struct call *c, json_t **summary_out, stru
     if (c->newest.id != 0 && c->newest.status != DR_O_DONE) {
         return explain_stop(c, err);
     }
+    DR_TRY(note_emptied(c, err));
     DR_TRY(dr_json_parse_upto("step", text, strlen(text), strlen(text), &command, err));
     const bool is_repeated = dr_json_get_flag(command, REPEAT_KEY);
     if (is_repeated && c->newest.id != 0) {

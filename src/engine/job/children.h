@@ -31,6 +31,8 @@ DR_MUST enum dr_code dr_child_preview(const struct dr_context *context, const js
                                       struct dr_prepared *out, struct dr_err *err);
 
 bool dr_child_is_step(const struct dr_lease *lease);
+/* A copy of `given` with its parent's undo, as the child will get it. Release with json_decref. */
+json_t *dr_child_job(const struct dr_request *parent, const json_t *given);
 /* The job of a step with is_repeated; else NULL. Release it with json_decref. */
 json_t *dr_child_repeated_job(const struct dr_lease *lease);
 /* A runner's `batch` for such a step and for its undo. DR_BRAKED while the child is at work: the

@@ -28,6 +28,7 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/builder.h"
 #include "engine/plan/warnings.h"
+#include "engine/plan/whole.h"
 #include "engine/queue/earlier.h"
 #include "engine/request/paths.h"
 #include "engine/request/protect.h"
@@ -150,46 +151,56 @@ static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, ch
     return DR_OK;
 }
 
+/* A job is the same with and without its consent to take everything. */
+static enum dr_code list_earlier(struct dr_queue *q, const struct dr_prepared *p, json_t *ids,
+                                 struct dr_err *err)
+{
+    char plain[2][HASH_BYTES], keyed[2][DR_ENCRYPTION_HASH_BYTES];
+    const char *hash[DR_EARLIER_HASHES];
+    DR_AUTO(json) json_t *job = json_copy(p->stored_as != NULL ? p->stored_as : p->job);
+    for (size_t i = 0; i < 2; i++) {
+        DR_TRY(hash_asked(q, job, plain[i], sizeof plain[i], err));
+        DR_TRY(dr_encryption_hash(q, plain[i], keyed[i], err));
+        hash[2 * i] = plain[i];
+        hash[2 * i + 1] = keyed[i][0] != '\0' ? keyed[i] : plain[i];
+        if (dr_json_get_flag(job, "whole_collection")) {
+            (void)json_object_del(job, "whole_collection");
+        } else {
+            dr_json_put(&job, "whole_collection", json_true());
+        }
+    }
+    return dr_queue_find_earlier(q, p->request->kind->name, hash, DR_EARLIER_RUNS_MAX, ids, err);
+}
+
+/* Sets the request's earlier_items and earlier_run. */
 static enum dr_code find_earlier(struct dr_queue *q, struct dr_prepared *p, struct dr_err *err)
 {
     struct dr_request *r = p->request;
-    char hash[HASH_BYTES], keyed[DR_ENCRYPTION_HASH_BYTES];
-    struct dr_op op;
-    int64_t op_id = 0;
-    DR_TRY(hash_asked(q, p->job, hash, sizeof hash, err));
-    DR_TRY(dr_encryption_hash(q, hash, keyed, err));
-    DR_TRY(dr_queue_find_earlier(q, r->kind->name, hash, keyed[0] != '\0' ? keyed : hash, &op_id,
-                                 err));
-    if (op_id == 0) {
-        return DR_OK;
-    }
-    DR_TRY(dr_queue_op(q, op_id, &op, err));
-    /* A run that a person has stopped may have been a mistake. */
-    if ((op.status == DR_O_DONE || op.pause_cause == DR_CAUSE_RUN_TIME) &&
-        dr_url_is_same_location(op.store_url, r->store_url)) {
-        r->earlier_items = op.items_done;
+    DR_AUTO(json) json_t *ids = json_array();
+    DR_TRY(list_earlier(q, p, ids, err));
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        struct dr_op op;
+        DR_TRY(dr_queue_op(q, json_integer_value(json_array_get(ids, i)), &op, err));
+        /* A run that a person has stopped may have been a mistake. */
+        const bool stands = op.status == DR_O_DONE || op.pause_cause == DR_CAUSE_RUN_TIME;
+        if (!stands || !dr_url_is_same_location(op.store_url, r->store_url)) {
+            continue;
+        }
+        if (i == 0) {
+            r->earlier_items = op.items_done;
+        }
+        struct dr_earlier_run run = {.items = op.items_done, .is_done = op.status == DR_O_DONE};
+        DR_TRY(dr_job_read_summary(q, op.id, &run.summary, err));
+        r->earlier_run[r->earlier_run_count++] = run;
     }
     return DR_OK;
-}
-
-/* An adapter sees only the job's JSON. These two are not keys of jobs, so they must not stay. */
-static enum dr_code survey_store(struct dr_prepared *p, struct dr_err *err)
-{
-    const struct dr_request *r = p->request;
-    (void)json_object_update_new(r->json, json_pack("{s:b, s:b}", "is_routine",
-                                                    r->is_policy || r->earlier_items > 0,
-                                                    "is_dry_run", r->is_dry_run));
-    const enum dr_code rc = dr_request_survey(r, p->session.store, &p->survey, err);
-    (void)json_object_del(r->json, "is_routine");
-    (void)json_object_del(r->json, "is_dry_run");
-    return rc;
 }
 
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
 {
     const struct dr_session *s = &p->session;
     if (s->store != NULL) {
-        return survey_store(p, err);
+        return dr_request_survey(p->request, s->store, &p->survey, err);
     }
     DR_AUTO(free) char *spec = dr_request_json_text(p->request);
     return spec == NULL ? dr_fail_text(err) : s->runner->survey(s->impl, spec, &p->survey, err);
@@ -307,8 +318,10 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     }
     DR_TRY(open_session(context, p, err));
     DR_TRY(check_live(context, p, false, err));
-    if (context != NULL && context->queue != NULL && p->session.store != NULL &&
-        !p->request->is_preview && find_earlier(context->queue, p, err) != DR_OK) {
+    p->request->is_erasing = p->is_erasing;
+    const bool may_have_run = !p->request->is_preview || p->stored_as != NULL;
+    if (context != NULL && context->queue != NULL && p->session.store != NULL && may_have_run &&
+        find_earlier(context->queue, p, err) != DR_OK) {
         dr_err_clear(err); /* the guards then take the job for a new one */
     }
     enum dr_code rc = run_phase(survey, p, err);
@@ -434,6 +447,7 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
     dr_json_put(&summary, "warnings", dr_warnings_to_texts(dr_plan_warnings(p->plan, arena)));
     json_t *result = empty_op_json(p);
+    dr_json_put(&result, DR_PLAN_EMPTIED_KEY, json_array());
     int bad = json_object_update_new(result, summary);
     bad |= json_object_update_new(result, dr_selection_of_job(p->request->kind, p->request->json));
     bad |=
@@ -466,6 +480,12 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     dr_json_put(&summary, DR_ASKED_KEY, json_string(asked));
+    if (json_object_size(p->plan->shares) > 0) {
+        dr_json_put(&summary, DR_PLAN_SHARES_KEY, json_incref(p->plan->shares));
+    }
+    if (json_array_size(p->plan->emptied) > 0) {
+        dr_json_put(&summary, DR_PLAN_EMPTIED_KEY, json_incref(p->plan->emptied));
+    }
     DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&p->request->tuning);
     t->request = dr_request_json_text(p->request);
     t->summary = dr_json_text(summary);

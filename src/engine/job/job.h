@@ -23,6 +23,7 @@ struct dr_prepared {
     const char *archive_url; /* the context's, if the operation needs it */
     int64_t parent_id;       /* of a child that is planned in order to run, or 0 */
     bool is_erasing;         /* it is a part of an erasure */
+    json_t *stored_as;       /* of a preview: the job of its earlier runs, or NULL; borrowed */
 };
 
 /* Parses `job` with the configuration's defaults, then guards, surveys and plans. Only reads;

@@ -11,6 +11,7 @@
 #include "base/named.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/operation/cause.h"
+#include "engine/operation/emptied.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/history.h"
@@ -335,6 +336,9 @@ static json_t *whole_json(struct dr_queue *q, const struct dr_op *op, const json
 {
     const json_t *job = json_object_get(details, "job");
     json_t *j = brief_json(q, op, details);
+    const bool may_have_emptied =
+        details == NULL || op->has_children || dr_json_get_flag(details, "empties");
+    dr_json_put(&j, "emptied", may_have_emptied ? dr_emptied_json(q, op) : json_array());
     json_t *verdict = dr_uid_is_private(op->uid) ? dr_certificate_verdict(q, op->id) : NULL;
     if (json_object_set_new(j, "verdict", verdict != NULL ? verdict : json_null()) != 0 ||
         json_object_update_new(j, job != NULL ? dr_selection_of_job(dr_kinds_find(op->kind), job)

@@ -83,6 +83,7 @@ struct dr_plan {
     uint32_t part_count;
     struct dr_plan_table *table;
     size_t table_count;
+    json_t *shares, *emptied; /* see whole.h */
 
     /* Selected items that legal holds keep. A kind without parts counts them itself. */
     uint64_t held;
@@ -130,9 +131,8 @@ DR_MUST enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, stru
 bool dr_plan_may_keep_all(const struct dr_collection *c, uint64_t referenced);
 DR_MUST enum dr_code dr_plan_has_erase_step(const struct dr_plan *plan, bool *is_out,
                                             struct dr_err *err);
-/* Whether the job may select every item of the collection. */
-bool dr_plan_may_take_all(const struct dr_plan *p, const struct dr_collection *c);
-/* Refuses a filter that does not fit the collection, or may match every `item` ("row"). */
+/* Refuses a filter that does not fit the collection, or may match every `item` ("row"); see
+ * whole.h. */
 DR_MUST enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                           const char *item, struct dr_err *err);
 

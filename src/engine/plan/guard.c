@@ -8,8 +8,8 @@
 #include "base/suggest.h"
 #include "data/consent.h"
 #include "data/warning.h"
-#include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
+#include "engine/plan/whole.h"
 #include "sql/table/guard.h"
 
 const char *dr_plan_short_name(const struct dr_plan *p, const struct dr_collection *c)
@@ -74,9 +74,8 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
     if (c->filter_error != NULL) {
         return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
     }
-    const bool is_all = dr_collection_selected(c) != DR_EXTENT_PART &&
-                        (c->rows_matched > 0 || c->selected != DR_EXTENT_COUNTED);
-    if (!is_all || dr_plan_accept_all(p, c)) {
+    const bool selects_none = c->selected == DR_EXTENT_COUNTED && c->rows_matched == 0;
+    if (selects_none || dr_plan_accept_share(p, c)) {
         return DR_OK;
     }
     if (c->selected != DR_EXTENT_COUNTED) {
@@ -91,13 +90,13 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
             "%s: the filter matches every %s that was sampled, and perhaps all %" PRIu64
-            "; set \"whole_collection\": true if that is intended",
-            c->name, item, c->rows_total);
+            "; set \"whole_collection\": true if that is intended%s",
+            c->name, item, c->rows_total, dr_plan_earlier_shares_text(p, c));
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_ALL, err,
                              "%s: the filter matches every %s (%" PRIu64
-                             "); set \"whole_collection\": true if that is intended",
-                             c->name, item, c->rows_total);
+                             "); set \"whole_collection\": true if that is intended%s",
+                             c->name, item, c->rows_total, dr_plan_earlier_shares_text(p, c));
 }
 
 bool dr_plan_may_keep_all(const struct dr_collection *c, uint64_t referenced)
@@ -119,7 +118,7 @@ enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_er
         first = count++ == 0 ? c : first;
         /* A job that may take all of the login's rows finds none on the next night. */
         const bool may_be_emptied =
-            c->sight == DR_SEES_OWN && (takes_all || dr_plan_may_take_all(p, c));
+            c->sight == DR_SEES_OWN && (takes_all || dr_plan_may_find_none(p));
         is_believed = is_believed || c->rows_total > 0 || may_be_emptied;
     }
     if (first == NULL) {

@@ -8,9 +8,8 @@
 /* Whether the job is made to be repeated: it selects by age or by the clock, is a policy, or has
  * run before. A guard that only saves work or time warns such a job, and does not refuse it. */
 bool dr_plan_is_nightly(const struct dr_plan *p);
-/* For a job that selects every item: dr_plan_may_take_all, with a warning if nobody has consented.
- */
-bool dr_plan_accept_all(const struct dr_plan *p, const struct dr_collection *c);
+/* Whether its SQL expression may depend on more than the row itself. */
+bool dr_plan_reads_other_rows(const struct dr_request *r);
 /* The SQL expression of a planned job as it is evaluated, without comments; "" if it has none. */
 const char *dr_plan_evaluated_where(const json_t *job);
 /* Says that no index serves the job, unless it allows a scan. `statement` creates one. */

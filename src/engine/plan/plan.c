@@ -114,6 +114,8 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     p->target = dr_request_target(p->request);
     p->arena = dr_arena_create(PLAN_BLOCK_BYTES);
     p->scope = json_array();
+    p->shares = json_object();
+    p->emptied = json_array();
     p->warnings = dr_warnings_create(p->arena);
     DR_TRY(extra == NULL ? DR_OK : dr_json_parse("survey", extra, strlen(extra), &p->extra, err));
     dr_plan_tell_age(p);
@@ -172,6 +174,8 @@ void dr_plan_destroy(struct dr_plan *p)
     json_decref(p->facts);
     json_decref(p->legal_holds);
     json_decref(p->scope);
+    json_decref(p->shares);
+    json_decref(p->emptied);
     dr_arena_destroy(p->arena);
     dr_free(p);
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/secret.h"
 #include "base/spool.h"
 #include "data/mongosh.h"
@@ -274,6 +275,9 @@ void dr_request_destroy(struct dr_request *r)
         return;
     }
     json_decref(r->json);
+    for (size_t i = 0; i < r->earlier_run_count; i++) {
+        json_decref(r->earlier_run[i].summary);
+    }
     if (r->details != NULL && r->kind->release != NULL) {
         r->kind->release(r->details);
     }
@@ -312,6 +316,23 @@ void dr_request_set_collection(struct dr_request *r, const char **name)
     r->target = dr_arena_printf(r->arena, "%s.%s", r->database, *name);
 }
 
+json_t *dr_request_survey_spec(const struct dr_request *r)
+{
+    json_t *spec = json_copy(r->json);
+    dr_json_put(&spec, "is_routine", json_boolean(r->is_policy || r->earlier_items > 0));
+    dr_json_put(&spec, "is_dry_run", json_boolean(r->is_dry_run));
+    return spec;
+}
+
+enum dr_code dr_request_survey_by_spec(const struct dr_request *r, struct dr_store *store,
+                                       struct dr_survey **out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *spec = dr_request_survey_spec(r);
+    DR_AUTO(free)
+    char *text = r->kind->keeps_order ? dr_json_text_in_order(spec) : dr_json_text(spec);
+    return text == NULL ? dr_fail_text(err) : dr_store_survey_spec(store, text, out, err);
+}
+
 enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *store,
                                struct dr_survey **out, struct dr_err *err)
 {
@@ -323,11 +344,7 @@ enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *stor
         return dr_store_survey_of(store, r->database, is_one ? r->collections.name[0] : NULL,
                                   r->filter, out, err);
     }
-    DR_AUTO(free) char *spec = dr_request_json_text(r);
-    if (spec == NULL) {
-        return dr_fail_text(err);
-    }
-    return dr_store_survey_spec(store, spec, out, err);
+    return dr_request_survey_by_spec(r, store, out, err);
 }
 
 char *dr_request_json_text(const struct dr_request *r)

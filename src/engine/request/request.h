@@ -17,11 +17,18 @@
 struct dr_age;
 struct dr_spool;
 
-enum { DR_COLLECTIONS_MAX = 5000, DR_PROTECT_MAX = 64 };
+enum { DR_COLLECTIONS_MAX = 5000, DR_PROTECT_MAX = 64, DR_EARLIER_RUNS_MAX = 9 };
 
 struct dr_names {
     uint32_t count;
     const char **name;
+};
+
+/* A run of the same job that was neither undone nor stopped by a person. */
+struct dr_earlier_run {
+    json_t *summary; /* of its plan; the request releases it */
+    uint64_t items;
+    bool is_done; /* otherwise its run time was over */
 };
 
 struct dr_request {
@@ -44,6 +51,9 @@ struct dr_request {
     int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */
     /* Set by `resolve`: why an unfinished operation on the same target must end first, or NULL. */
     const char *why_alone;
+    /* Selecting everything is an ordinary use, as in a backfill. Such a job needs consent for that
+     * only if its earlier runs took less. */
+    bool may_select_all;
     struct dr_spool *slices; /* slices.h; owned. Made by `parse` and filled by `survey`, or NULL */
 
     const struct dr_erasure_record *erasure; /* the kind owns it. NULL unless it erases people */
@@ -65,7 +75,10 @@ struct dr_request {
     bool is_preview;        /* of a child, for its parent's plan; set before the survey */
     bool is_rehearsed;      /* by such a preview; set before the survey */
     bool is_policy;         /* set before the survey */
+    bool is_erasing;        /* it is a part of an erasure; set before the survey */
     uint64_t earlier_items; /* of the same job's last run that was not undone; 0: none is known */
+    struct dr_earlier_run earlier_run[DR_EARLIER_RUNS_MAX]; /* the newest first */
+    size_t earlier_run_count;
     const char *spelling_hint;    /* the first warning about look-alike text, or NULL */
     struct dr_warnings *warnings; /* complete after dr_request_resolve */
 };
@@ -97,7 +110,13 @@ DR_MUST enum dr_code dr_request_survey(const struct dr_request *r, struct dr_sto
                                        struct dr_survey **out, struct dr_err *err);
 /* What the operator types to confirm: the database, or database.collection. Arena-owned. */
 const char *dr_request_target(const struct dr_request *r);
-/* The text to store as the operation's request and to survey with. Free with dr_free; NULL if a
+/* What an adapter surveys by: a shallow copy of the job, with "is_routine" (a policy, or a job
+ * that has run before) and "is_dry_run". Release with json_decref. */
+json_t *dr_request_survey_spec(const struct dr_request *r);
+/* Has the store survey by that. Only reads; blocks. */
+DR_MUST enum dr_code dr_request_survey_by_spec(const struct dr_request *r, struct dr_store *store,
+                                               struct dr_survey **out, struct dr_err *err);
+/* The text to store as the operation's request. Free with dr_free; NULL if a
  * text is not UTF-8. */
 char *dr_request_json_text(const struct dr_request *r);
 /* Fills in what only the survey knows. Call it between survey and plan, and then dr_request_guard

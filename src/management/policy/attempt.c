@@ -14,6 +14,7 @@
 #include "base/instant.h"
 #include "engine/encryption/encryption.h"
 #include "engine/operation/error_source.h"
+#include "engine/plan/builder.h"
 #include "engine/plan/warnings.h"
 #include "engine/request/reloaded.h"
 #include "management/policy/policy_private.h"
@@ -144,7 +145,8 @@ struct outcome {
     /* Set inside the transaction: */
     bool may_start;
     enum dr_run_status status;
-    char reason[DR_REASON_BYTES]; /* the plan's warnings if nothing is due */
+    char reason[DR_REASON_BYTES]; /* the plan's warnings if nothing is due, or `empties` */
+    bool empties;                 /* a table that it usually does not */
 };
 
 static bool is_mine(const struct policy_attempt *t, const struct dr_policy_change *c)
@@ -202,6 +204,7 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
     } else {
         run->status = DR_RUN_RUNNING;
         run->op_id = o->op_id;
+        run->reason = o->reason;
         o->may_start = true;
     }
 }
@@ -273,7 +276,7 @@ static dr_wall_ms time_in(const json_t *summary, const char *key)
     return text != NULL && dr_parse_instant(text, &at) ? at + (at == 0) : 0; /* 0 means none */
 }
 
-/* No operation will show them. */
+/* For the record of the run and for the log, where nobody sees a plan. */
 static void keep_warnings(const json_t *summary, struct outcome *o)
 {
     DR_AUTO(str) struct dr_str lines = {0};
@@ -322,7 +325,8 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     o->cutoff = time_in(summary, "cutoff");
     o->oldest_overdue = time_in(summary, "oldest_overdue");
     o->overdue_s = dr_json_get_integer(summary, "overdue_seconds");
-    if (o->is_nothing_due) {
+    o->empties = json_array_size(p->plan->emptied) > 0;
+    if (o->is_nothing_due || o->empties) {
         keep_warnings(summary, o);
     }
     return DR_OK;
@@ -380,7 +384,7 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
     }
     dr_prepared_fini(&p);
     DR_TRY(rc);
-    const bool is_bad = o.status == DR_RUN_FAILED || o.status == DR_RUN_WAITING;
+    const bool is_bad = o.status == DR_RUN_FAILED || o.status == DR_RUN_WAITING || o.empties;
     dr_log(c->log, is_bad && c->set == NULL ? DR_LOG_WARN : DR_LOG_INFO, "policy",
            "name=%s run=%lld status=%s planned=%lld operation=%lld reason=%s", t->policy.name,
            (long long)t->run_id, dr_run_status_name(o.status), (long long)o.verdict.count.due,

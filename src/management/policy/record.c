@@ -147,9 +147,14 @@ static enum dr_code record_outcome(void *arg, struct dr_policy_change *c, struct
         return DR_OK;
     }
     const bool is_known = c->run.status == DR_RUN_DONE; /* a restore has opened it again */
+    const bool was_undisturbed = is_known || c->run.status == DR_RUN_RUNNING;
     copy_outcome(op, &c->run);
     c->run.ended_at = op->id == 0 ? c->now : op->ended_at;
-    c->run.reason = op->desired_state == DR_DESIRED_RUN ? "" : op->request_reason;
+    if (op->desired_state != DR_DESIRED_RUN) {
+        c->run.reason = op->request_reason;
+    } else if (!was_undisturbed) { /* otherwise it may be the warning of an emptied table */
+        c->run.reason = "";
+    }
     if (c->run.is_success && op->ended_at > c->policy.success_at) {
         c->policy.success_at = op->ended_at;
     }

@@ -132,7 +132,7 @@ GUESSES = {
     "sql purge --cascade": "--with-children", "sql purge --time-column c": "--column", "sql purge -U app": "--url",
     "redis purge --pattern x": "--match", "s3 purge --pattern x": "--prefix", "mongodb purge --where x": "--filter",
     "archive find --where x": "COLUMN=VALUE", "status -o json": "--json", "submit j -n": "plan",
-    "redis purge --allow-all": "--all-keys", "sql purge -ny": "-n and -y", "redis purge --ttl 1d": "--no-ttl",
+    "redis purge --all": "--all-keys", "sql purge -ny": "-n and -y", "redis purge --ttl 1d": "--no-ttl",
     "sql purge --no-delete": "only copies", "sql purge --per c": "--newest-per", "sql purge --before 2020": "--where",
     f"{PURGE} id=1 --keep 10": "--keep-newest", "policy run p -n": "policy plan", "rollback 1 id=4": "restore",
     "rollback latest": "last ", "rollback HEAD": "last ", "redis purge --url x 'x*'": "--match",

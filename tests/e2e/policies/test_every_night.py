@@ -176,7 +176,7 @@ def run_nights(make_place, server, data, seed):
 
 
 def only_a_run_that_stands_vouches_for_a_job(db, data):
-    db.fill("jobs", "id int PRIMARY KEY, done int", "n, n % 2", 20)
+    db.fill("jobs", "id int PRIMARY KEY, done int", "n, n > 8", 20)
     job = "sql", "purge", "--url", db.url, "--table", "jobs", "--yes", "--where"
     run_drover(data, *job, "done = 1")
     db.sql("UPDATE jobs SET done = 1; INSERT INTO jobs SELECT a.id * 10000 + b.id * 100 + c.id, 1"
@@ -215,6 +215,53 @@ def a_policy_recalls_its_size_after_empty_nights(db, data):
     same(len(db.rows("mails")), 460)
 
 
+def a_filter_takes_every_item_only_of_a_queue(make_place, selection, server, data):
+    """`selection` has the words that choose the items whose time is OLD, and not by their age."""
+    for name, first_night, code in ("table", [OLD] * 2 + [YOUNG] * 8, REFUSED), ("queue", [OLD] * 8 + [YOUNG] * 2, 0):
+        place = make_place(server, name, random.Random(0))
+        job = *command_of(place)[:-4], *selection, "--allow-scan", "--yes", "--quiet", "--json"
+        place.put(dict(enumerate(first_night, 1)))
+        run_drover(data, *job)
+        place.put(dict.fromkeys(place.ids(), OLD))
+        run = run_drover(data, *job, code=code)
+        if code == REFUSED:
+            same(len(place.ids()), 8)
+            run = run_drover(data, *job, "--allow-all")
+        same(place.ids(), set())
+        same([bool(json.loads(run.stdout)["emptied"]), name in run.stderr], [code == REFUSED] * 2, run)
+
+
+def documents_are_guarded(server, data):
+    is_old = {"closed": {"$date": {"$numberLong": str(OLD * 1000)}}}
+    a_filter_takes_every_item_only_of_a_queue(Documents, ("--filter", json.dumps(is_old)), server, data)
+
+
+def points_are_guarded(server, data):
+    is_old = {"must": [{"key": "closed", "match": {"value": OLD}}]}
+    a_filter_takes_every_item_only_of_a_queue(Points, ("--filter", json.dumps(is_old)), server, data)
+
+
+def a_pattern_that_suddenly_matches_every_key_is_refused(site, data):
+    server = site.server()
+    job = "redis", "purge", "--url", server.url, "--match", "tmp:*", "--yes", "--quiet", "--json"
+    server.many(("SET", f"{'tmp' if n < 2 else 'user'}:{n}", "x") for n in range(10))
+    same(json.loads(run_drover(data, *job).stdout)["emptied"], [])
+    server.many(("RENAME", f"user:{n}", f"tmp:{n}") for n in range(2, 10))
+    assert "whole_collection" in run_drover(data, *job, code=REFUSED).stdout
+    same(len(server.contents()), 8)
+    run = run_drover(data, *job, "--allow-all")
+    assert json.loads(run.stdout)["emptied"] and "warning" in run.stderr and not server.contents(), run
+
+
+def an_age_that_empties_a_folder_says_so(variables, data):
+    place = Objects(variables, "logs", None)
+    place.put({1: OLD})
+    job = *command_of(place), "--older-than", "0", "--dry-run", "--json"
+    until(lambda: "data_at_risk" in run_drover(data, *job).stdout)
+    run = run_drover(data, *job[:-2], "--yes", "--quiet", "--json")
+    assert json.loads(run.stdout)["emptied"] and "logs/" in run.stderr and not place.ids(), run
+
+
 def a_dry_run_reads_a_replica_and_needs_no_right_to_write(site, data):
     place = Hashes(site, "", random.Random(0))
     place.put({1: OLD, 2: YOUNG})
@@ -249,10 +296,10 @@ for kind, count in ("postgres", 2), ("mariadb", 0), ("mysql", 0):
     run_store(kind, Table, lambda folder: contextlib.closing(open_site(kind, folder)), count,
               why_not=lambda: why_missing(kind))
 run_store("redis", Hashes, lambda folder: contextlib.closing(redis_site.Site(DROVER, "redis-server", folder)), 2,
-          a_dry_run_reads_a_replica_and_needs_no_right_to_write)
-run_store("mongodb", Documents, lambda folder: ReplicaSet(folder, 1), 2,
+          a_dry_run_reads_a_replica_and_needs_no_right_to_write, a_pattern_that_suddenly_matches_every_key_is_refused)
+run_store("mongodb", Documents, lambda folder: ReplicaSet(folder, 1), 2, documents_are_guarded,
           why_not=lambda: "" if find_mongod() else "MongoDB is not installed")
-run_store("qdrant", Points, lambda folder: Qdrant(DROVER, folder + "/server"), 2)
+run_store("qdrant", Points, lambda folder: Qdrant(DROVER, folder + "/server"), 2, points_are_guarded)
 run_store("s3", Objects, lambda folder: s3_client.s3_server(folder + "/server", "files"), 0,
-          why_not=s3_client.why_no_bucket)
+          an_age_that_empties_a_folder_says_so, why_not=s3_client.why_no_bucket)
 sys.exit(finish())

@@ -51,8 +51,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
     DR_TRY(dr_json_set(r->json, "planned", dr_json_form("{'now_ms': %d}", r->planned_at), err));
-    DR_AUTO(free) char *spec = dr_request_json_text(r);
-    return spec == NULL ? dr_fail_text(err) : dr_store_survey_spec(store, spec, out, err);
+    return dr_request_survey_by_spec(r, store, out, err);
 }
 
 /* A protected index is refused whether or not it has documents that are due tonight. */

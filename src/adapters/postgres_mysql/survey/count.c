@@ -139,7 +139,9 @@ static enum dr_code estimate_total(struct sql_store *s, const struct sql_store_w
     c->is_total_estimated = true;
     const bool may_matter =
         is_scan && (!w->spec.drops_partitions || !dr_sql_is_many(c->rows_matched, rows));
-    if (most > least && (rows < least || may_matter)) {
+    /* Stale statistics must not make a table pass for a queue (engine/plan/whole.c). */
+    const bool seems_most = selected > rows / 2 && selected <= DR_SQL_SORTED_ROWS_MAX;
+    if (most > least && (rows < least || may_matter || seems_most)) {
         add_short_count(&q, w->table, most);
         const uint64_t counted = (uint64_t)dr_sql_send_number(&q);
         rows = counted < most || counted > rows ? counted : rows;

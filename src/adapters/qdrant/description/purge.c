@@ -294,7 +294,7 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
     struct aging a = {.collection = d->collection,
                       .age = r->age,
                       .names.wanted = r->age->column,
-                      .is_routine = dr_json_get_flag(r->json, "is_routine")};
+                      .is_routine = r->is_policy || r->earlier_items > 0};
     dr_age_fix(r->age, r->planned_at, 0);
     DR_TRY(dr_qdrant_open(r->store_url, &a.client, err));
     const enum dr_code rc = examine(r, store, &a, err);
@@ -307,8 +307,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
 {
     (void)json_object_del(r->json, "planned_filter");
     DR_TRY(r->age == NULL ? DR_OK : settle_age(r, store, err));
-    DR_AUTO(free) char *spec = dr_request_json_text(r);
-    return spec == NULL ? dr_fail_text(err) : dr_store_survey_spec(store, spec, out, err);
+    return dr_request_survey_by_spec(r, store, out, err);
 }
 
 /* ---- the plan ---- */

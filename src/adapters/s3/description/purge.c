@@ -12,6 +12,7 @@
 #include "engine/draft.h"
 #include "engine/option_shared.h"
 #include "engine/plan/builder.h"
+#include "engine/plan/whole.h"
 #include "engine/queue/queue.h"
 #include "engine/request/age.h"
 #include "engine/runner.h"
@@ -115,6 +116,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
     DR_AUTO(json) json_t *extra = NULL;
+    r->may_select_all = true;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     DR_TRY(
         dr_json_set(r->json, "planned_on", json_incref(json_object_get(extra, "planned_on")), err));
@@ -179,11 +181,26 @@ static void add_scope(struct dr_plan *p, const struct dr_s3_purge *d)
     }
 }
 
+/* The folders that a job names are its table, and only an age selects within them. */
+static void warn_if_emptied(struct dr_plan *p, const struct dr_collection *c)
+{
+    const struct dr_s3_purge *d = p->request->details;
+    struct dr_collection named = *c;
+    if (p->request->age == NULL || json_object_get(p->request->json, "keys") != NULL) {
+        return;
+    }
+    named.name = dr_plan_text(p, "s3://%s/%s%s", d->bucket, d->selection.entry->text,
+                              d->selection.count > 1 ? " with the other folders" : "");
+    named.rows_total = c->rows_matched + c->rows_held + dr_json_get_count(p->extra, "younger");
+    (void)dr_plan_accept_share(p, &named); /* it selects only by time */
+}
+
 static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, struct dr_err *err)
 {
     part->strategy = DR_BY_KEY_LIST;
     part->why = "lists the objects by their names";
     add_scope(p, p->request->details);
+    warn_if_emptied(p, part->surveyed);
     if (!p->request->irreversible && part->estimated > 0) {
         static const struct dr_range whole_job = {.is_spec_of_request = true};
         dr_plan_add_scope(p, "scratch",

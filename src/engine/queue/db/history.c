@@ -15,8 +15,8 @@ static void take_details(struct queue_statement *st, void *all)
     char id[24];
     (void)snprintf(id, sizeof id, "%lld", (long long)dr_q_number(st, 0));
     dr_json_put(all, id,
-                json_pack("{s:I, s:I, s:o*}", "late", (json_int_t)dr_q_number(st, 1), "held",
-                          (json_int_t)dr_q_number(st, 2), "job",
+                json_pack("{s:I, s:I, s:b, s:o*}", "late", (json_int_t)dr_q_number(st, 1), "held",
+                          (json_int_t)dr_q_number(st, 2), "empties", dr_q_number(st, 4) != 0, "job",
                           json_loads(dr_q_text(st, 3), 0, NULL)));
 }
 
@@ -28,7 +28,8 @@ enum dr_code dr_queue_details(struct dr_queue *q, int64_t op_id, uint32_t max, j
         " WHERE op_id=t.op_id AND event='late_items' GROUP BY step_id)),"
         " (SELECT sum(items) FROM audit WHERE id IN (SELECT max(id) FROM audit"
         " WHERE op_id=t.op_id AND event='held_items' GROUP BY step_id)),"
-        " request_json FROM texts t WHERE op_id<=? ORDER BY op_id DESC LIMIT ?";
+        " request_json, CASE WHEN summary_json LIKE '%\"emptied\":%' THEN 1 ELSE 0 END"
+        " FROM texts t WHERE op_id<=? ORDER BY op_id DESC LIMIT ?";
     *out = json_object();
     return dr_q_each(&q->r, take_details, out, err, sql, "ii", op_id, (int64_t)max);
 }

@@ -5,10 +5,12 @@
 
 #include <string.h>
 
+#include "data/consent.h"
 #include "engine/plan/walk.h"
+#include "engine/plan/whole.h"
 #include "jobs/redis/purge/servers.h"
 
-enum { SLICE_KEYS = 5000, SLICE_BYTES = 512 * 1024, PRIORITY_LOW = -10 };
+enum { SLICE_KEYS = 5000, SLICE_BYTES = 512 * 1024, PRIORITY_LOW = -10, NEARLY_ALL_PERCENT = 95 };
 
 struct slice {
     size_t first, count;
@@ -106,6 +108,28 @@ static enum dr_code choose_slices(struct dr_plan *p, struct steps *s, struct dr_
     return DR_OK;
 }
 
+/* The census of a large database reads only a part, and its estimate is some percent off. */
+static enum dr_code guard_all(struct dr_plan *p, const json_t *census, bool is_exact,
+                              struct dr_err *err)
+{
+    const struct dr_redis_purge *d = p->request->details;
+    struct dr_collection c = *p->survey->collection;
+    c.rows_matched = dr_json_get_count(census, "keys");
+    if (!is_exact) {
+        const bool may_be_all =
+            c.rows_total > 0 && c.rows_matched * 100 >= c.rows_total * NEARLY_ALL_PERCENT;
+        c.selected = may_be_all ? DR_EXTENT_UNKNOWN : DR_EXTENT_PART;
+    }
+    if (d->is_listed || dr_plan_accept_share(p, &c)) {
+        return DR_OK;
+    }
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_ALL, err,
+        "%s: %s %s keys are selected; set \"whole_collection\": true if that is intended%s",
+        p->target, is_exact ? "all" : "perhaps all", dr_plan_count_text(p, c.rows_total),
+        dr_plan_earlier_shares_text(p, &c));
+}
+
 enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_redis_purge *d = p->request->details;
@@ -120,6 +144,7 @@ enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
     dr_plan_add_part(p, c, &s->part);
     DR_TRY(dr_plan_guard_collection(p, c, err));
     DR_TRY(choose_slices(p, s, err));
+    DR_TRY(guard_all(p, census, is_exact, err));
     p->is_upper_bound = !is_exact;
     s->part.is_estimate_known = is_exact;
     s->part.estimated = is_exact       ? dr_json_get_count(census, "keys")

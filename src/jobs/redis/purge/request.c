@@ -259,7 +259,7 @@ static json_t *census_spec(const struct dr_request *r)
         d->listed_count / most >= by_bytes ? d->listed_count / most + 1 : by_bytes;
     json_t *spec = d->is_listed
                        ? dr_redis_purge_spec(r, 0, (d->listed_count + stride - 1) / stride, stride)
-                       : json_copy(r->json);
+                       : dr_request_survey_spec(r);
     dr_json_put(&spec, "census",
                 json_pack("{s:I, s:b}", "keys", (json_int_t)most, "names", r->is_dry_run));
     return spec;
@@ -309,6 +309,7 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
 {
     const struct dr_redis_purge *d = r->details;
     DR_AUTO(json) json_t *extra = NULL;
+    r->may_select_all = true; /* a database often holds one kind of key */
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_int_t now_ms = dr_json_get_integer(json_object_get(extra, "census"), "now_ms");
     DR_TRY(

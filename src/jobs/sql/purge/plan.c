@@ -13,6 +13,7 @@
 #include "data/warning.h"
 #include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
+#include "engine/plan/whole.h"
 #include "jobs/sql/purge/kind.h"
 #include "obs/log.h"
 #include "sql/text/sqltext.h"
@@ -68,7 +69,7 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
     if (c->selected != DR_EXTENT_COUNTED) {
         return dr_plan_guard_filter(p, c, "row", err);
     }
-    if (dr_collection_selected(c) == DR_EXTENT_PART || dr_plan_accept_all(p, c)) {
+    if (dr_plan_accept_share(p, c)) {
         return DR_OK;
     }
     if (c->sight != DR_SEES_ALL) { /* TRUNCATE and DROP would take the hidden rows too */
@@ -79,11 +80,12 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
             "true if that is intended",
             p->target, dr_plan_count_text(p, c->rows_total));
     }
-    if (p->request->mask != NULL) {
+    const char *earlier = dr_plan_earlier_shares_text(p, c);
+    if (p->request->mask != NULL || earlier[0] != '\0') {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
-            "%s: all %s rows would be %s; set \"whole_collection\": true if that is intended",
-            p->target, dr_plan_count_text(p, c->rows_total), p->request->kind->say.done);
+            "%s: all %s rows would be %s; set \"whole_collection\": true if that is intended%s",
+            p->target, dr_plan_count_text(p, c->rows_total), p->request->kind->say.done, earlier);
     }
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_ALL, err,

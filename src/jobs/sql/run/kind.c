@@ -189,9 +189,29 @@ static enum dr_code make_job(struct run *run, json_t *job, struct dr_err *err)
                                                            : DR_OK; /* an update needs a key */
 }
 
+static json_t *job_of(const struct dr_request *r, const json_t *statement)
+{
+    json_t *job = json_copy(r->json);
+    (void)json_object_set(job, "sql", json_object_get(statement, "sql"));
+    return job;
+}
+
+/* These guards have seen the preview, and stop a file half way only if it has no undo. */
+static json_t *child_job_of(const struct dr_request *r, const json_t *statement)
+{
+    json_t *job = job_of(r, statement);
+    const bool allows_all = r->whole_collection || !r->irreversible;
+    (void)json_object_update_new(job, json_pack("{s:b, s:b, s:i, s:{}}", "allow_scan", 1,
+                                                "whole_collection", allows_all, "max_items", 0,
+                                                "tuning"));
+    return job;
+}
+
 static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *err)
 {
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_AUTO(json) json_t *child_job = child_job_of(run->request, run->current);
+    DR_AUTO(json) json_t *stored_as = dr_child_job(run->request, child_job);
+    DR_AUTO(prepared) struct dr_prepared p = {.stored_as = stored_as};
     const enum dr_code rc = dr_child_preview(run->context, job, &p, err);
     for (const struct dr_warning *w =
              rc != DR_OK ? NULL : dr_warnings_first(dr_plan_warnings(p.plan, run->x.arena));
@@ -244,13 +264,6 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     dr_err_clear(err);
     DR_TRY(dr_json_set(job, "where", json_sprintf("1 = 0 AND %s", where), err));
     return preview(run, job, err);
-}
-
-static json_t *job_of(const struct dr_request *r, const json_t *statement)
-{
-    json_t *job = json_copy(r->json);
-    (void)json_object_set(job, "sql", json_object_get(statement, "sql"));
-    return job;
 }
 
 static enum dr_code read_statements(struct run *run, struct dr_err *err)
@@ -318,16 +331,11 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
     p->facts = json_pack("{s:o}", "changes", changes);
     for (uint32_t i = 0; i < json_array_size(run->statements); i++) {
         const json_t *statement = json_array_get(run->statements, i);
-        DR_AUTO(json) json_t *job = job_of(p->request, statement);
+        DR_AUTO(json) json_t *job = child_job_of(p->request, statement);
         json_t *made = json_object_get(statement, "job");
         const char *table = dr_plan_text(p, "%s.%s", dr_json_get_text(made, "database"),
                                          dr_json_get_text(made, "table"));
         DR_TRY(dr_json_set(changes, table, json_true(), err));
-        /* These guards have seen the preview, and stop a file half way only if it has no undo. */
-        const bool allows_all = p->request->whole_collection || !p->request->irreversible;
-        (void)json_object_update_new(job, json_pack("{s:b, s:b, s:i, s:{}}", "allow_scan", 1,
-                                                    "whole_collection", allows_all, "max_items", 0,
-                                                    "tuning"));
         const struct dr_child child = {
             "main", dr_plan_text(p, "line %d", (int)dr_json_get_integer(statement, "line")), i,
             .job = job, .estimated = dr_json_get_count(statement, "rows")};

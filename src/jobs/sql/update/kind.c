@@ -191,8 +191,8 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     const struct sql_update *u = r->details;
     const char *where = dr_json_get_string(r->json, "where");
     r->allow_scan |= !r->is_policy;
-    r->whole_collection |= !r->is_policy && !dr_sql_has_name(where, "not exists") &&
-                           (u->may_stop_matching || dr_sql_has_name(where, "exists"));
+    r->may_select_all = !r->is_policy && !dr_sql_has_name(where, "not exists") &&
+                        (u->may_stop_matching || dr_sql_has_name(where, "exists"));
     r->why_alone = r->is_policy ? NULL : "another update could change its rows a second time";
     DR_TRY(dr_sql_purge_resolve(r, s, err));
     return visit(r, json_object_get(r->json, "moment"), err);
