@@ -7,9 +7,9 @@
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "engine/job/job.h"
 #include "engine/job/refusals.h"
 #include "engine/job/sample.h"
+#include "engine/job/supersede.h"
 #include "engine/operation/show.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/mask.h"
@@ -181,6 +181,7 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     if (dr_job_is_nothing_due(p)) {
         c->status = MHD_HTTP_OK;
         c->reply = dr_job_nothing_due_json(p);
+        DR_TRY(dr_supersede_by_plan(c->api->serve->queue, p, c->reply, err));
         return dr_json_set(c->reply, "repeated", json_false(), err);
     }
     if (dr_plan_is_irreversible(p->plan)) {

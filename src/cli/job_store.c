@@ -4,15 +4,36 @@
  * a client's connection. */
 #include "cli/job_private.h"
 #include "cli/served.h"
+#include "engine/job/supersede.h"
 #include "engine/operation/stored.h"
+#include "engine/queue/neighbours.h"
 #include "engine/worker/admit.h"
 
-static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mono_ms begin,
-                                         struct dr_err *err)
+static enum dr_code supersede(struct dr_cli *c, const struct dr_prepared *p, json_t *result,
+                              struct dr_err *err)
 {
+    DR_TRY(dr_cli_queue_if_any(c, err));
+    if (c->queue == NULL) {
+        return DR_OK;
+    }
+    c->error_source = DR_AT_DATA;
+    DR_TRY(dr_supersede_by_plan(c->queue, p, result, err));
+    /* A killed process never ends its batch. Joining the data folder ends its leases. */
+    const bool has_found = json_object_get(result, DR_REPEATED_OPS_KEY) != NULL;
+    if (has_found && c->served == NULL && dr_cli_share(c, NULL) == DR_OK) {
+        dr_queue_unshare_folder(c->queue);
+    }
+    return DR_OK;
+}
+
+static enum dr_code end_with_nothing_due(struct dr_cli *c, const struct dr_prepared *p,
+                                         dr_mono_ms begin, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *result = dr_job_nothing_due_json(p);
     if (result == NULL) {
         return dr_fail_text(err);
     }
+    DR_TRY(supersede(c, p, result, err));
     DR_TRY(dr_cli_report_nothing_due(c, result, (uint64_t)(dr_mono_now() - begin), err));
     return dr_cli_say_nothing_due(c, result, err);
 }
@@ -87,8 +108,7 @@ enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name, 
     }
     enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
     if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
-        DR_AUTO(json) json_t *result = dr_job_nothing_due_json(&p);
-        rc = end_with_nothing_due(c, result, begin, err);
+        rc = end_with_nothing_due(c, &p, begin, err);
     } else if (rc == DR_OK) {
         rc = store_approved(c, &p, will_run, op_id_out, err);
     }

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "cli/served.h"
 #include "engine/archive_registry/certificate.h"
+#include "engine/job/supersede.h"
 #include "engine/operation/space.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/warnings.h"
@@ -255,5 +256,8 @@ enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_
     }
     dr_cli_write(dr_str_text(&line), stderr);
     dr_cli_warn_of_plan(c, result, "");
+    DR_JSON_EACH (other, json_object_get(result, DR_REPEATED_OPS_KEY)) {
+        dr_cli_warn("%s", dr_json_get_string(other, "message"));
+    }
     return c->is_json ? dr_cli_put_json(json_incref(result), err) : DR_OK;
 }

@@ -110,6 +110,7 @@ const stayedReason = op => [
 
 export function waitingReason(op) {
   if (stayed(op) > 0) return h('span.warn', stayedReason(op));
+  if (op.cause === 'superseded') return capital(op.reason);
   if (op.ended_at) return op.needs_person ? 'Not everything is back' : '';
   if (op.last_error) return op.last_error;
   if (quarantined(op)) return `Steps in quarantine: ${count(quarantined(op))}`;

@@ -37,7 +37,7 @@ export function operationHeading(op, name, current, buttons) {
 }
 
 function summary(op, name) {
-  const reason = (!op.ended_at || stayed(op) > 0) && waitingReason(op);
+  const reason = (!op.ended_at || stayed(op) > 0 || op.cause === 'superseded') && waitingReason(op);
   const isUndo = op.wish === 'rollback';
   return [
     operationHeading(op, name, 'Overview', [allButtons(op), button('Explain', () => explain(op), {'data-key': 'explain'})]),

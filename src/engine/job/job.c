@@ -16,6 +16,7 @@
 #include "engine/archive_registry/generation.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/promise.h"
+#include "engine/job/same_work.h"
 #include "engine/kind.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
@@ -477,7 +478,9 @@ static void dr_auto_texts(struct texts *t)
 static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, struct texts *t,
                                struct dr_err *err)
 {
+    char work[DR_WORK_HASH_BYTES];
     DR_AUTO(json) json_t *summary = NULL;
+    DR_TRY(dr_work_hash(p, work, err));
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     dr_json_put(&summary, DR_ASKED_KEY, json_string(asked));
     if (json_object_size(p->plan->shares) > 0) {
@@ -486,6 +489,7 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
     if (json_array_size(p->plan->emptied) > 0) {
         dr_json_put(&summary, DR_PLAN_EMPTIED_KEY, json_incref(p->plan->emptied));
     }
+    dr_json_put(&summary, DR_WORK_KEY, json_string(work));
     DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&p->request->tuning);
     t->request = dr_request_json_text(p->request);
     t->summary = dr_json_text(summary);

@@ -19,6 +19,7 @@
     X(INCOMPLETE, "incomplete")                                                                    \
     X(NO_DAEMON, "no_daemon")                                                                      \
     X(CHILD, "child")                                                                              \
+    X(SUPERSEDED, "superseded")                                                                    \
     X(OTHER, "other")
 
 enum dr_cause {

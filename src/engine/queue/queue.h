@@ -109,7 +109,7 @@ struct dr_op {
     enum dr_desired_state desired_state;
     char requested_by[DR_NAME_BYTES]; /* user@host of the last request */
     char request_reason[DR_REASON_BYTES];
-    enum dr_cause pause_cause; /* of a pause, or DR_CAUSE_RUN_TIME for a stop; else none */
+    enum dr_cause pause_cause; /* of a pause, or of a stop by drover itself; else none */
     enum dr_op_status status;  /* derived from the desired state and the counts */
     int32_t priority;
     bool is_irreversible;

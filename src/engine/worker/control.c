@@ -258,6 +258,17 @@ void dr_control_note_batch(struct dr_control *c, int64_t op_id)
     if (o != NULL) {
         o->has_worked = true;
         o->refused_since = 0;
+        o->active_at = dr_mono_now();
+    }
+    (void)pthread_mutex_unlock(&c->mutex);
+}
+
+void dr_control_note_active(struct dr_control *c, int64_t op_id, bool is_active)
+{
+    (void)pthread_mutex_lock(&c->mutex);
+    struct op_control *o = find_op(c, op_id);
+    if (o != NULL) {
+        o->active_at = is_active ? dr_mono_now() : 0;
     }
     (void)pthread_mutex_unlock(&c->mutex);
 }

@@ -304,6 +304,7 @@ static void *cleaner_main(void *arg)
             expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
             can_record = true;
         }
+        dr_pool_supersede(p);
         if (p->control->is_shared) {
             finish_shared(p);
             dr_member_recover(p);
@@ -464,6 +465,7 @@ static enum dr_code flush(struct pool *p, enum dr_code rc, struct dr_err *err)
 static enum dr_code run_alone(struct pool *p, struct dr_err *err)
 {
     const enum dr_code rc = flush(p, run_threads(p, err), err);
+    dr_pool_supersede(p);
     take_cleanup_tasks(p);
     (void)record_manifests(p);
     while (rc == DR_OK && run_cleanups(p)) {
@@ -480,6 +482,7 @@ static enum dr_code run_among_daemons(struct pool *p, struct dr_err *err)
     enum dr_code rc = run_threads(p, err);
     if (dr_member_may_work(p, atomic_load(&p->control->term))) {
         (void)flush(p, DR_OK, &(struct dr_err){0});
+        dr_pool_supersede(p);
         dr_control_refresh(p->control);
         dr_claims_release(p, op, dr_control_list(p->control, op), false);
         if (!p->config->is_forever) {
@@ -494,6 +497,7 @@ static enum dr_code run_among_daemons(struct pool *p, struct dr_err *err)
 static void init_pool(struct pool *p, const struct dr_pool_config *c)
 {
     p->config = c;
+    p->started_at = dr_queue_now(c->queue);
     dr_pool_metrics_init(&p->metrics, c->metrics);
     p->threads = c->threads > 0 ? c->threads : THREADS_DEFAULT;
     p->threads = p->threads < WORKER_THREADS_MAX ? p->threads : WORKER_THREADS_MAX;

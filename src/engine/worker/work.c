@@ -674,6 +674,7 @@ static enum dr_code run_lease(struct worker *w, struct dr_lease *l, struct dr_er
 {
     struct ask ask = {.worker = w, .lease = l};
     DR_TRY(dr_control_load(w->pool->control, l->op_id, err));
+    DR_TRY(dr_worker_check_superseded(w, l, err));
     if (l->crash_count >= w->pool->retry.tries_max) {
         /* The step itself may be what crashes its workers. */
         return dr_fail(err, DR_CONFLICT,
@@ -716,6 +717,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     if (rc == DR_STOPPED) {
         dr_governor_exchange(w, l->op_id, true);
     }
+    dr_worker_note_outcome(w, l, rc);
     finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - w->leased_at));
     release_lease(w);
     dr_lease_fini(l);

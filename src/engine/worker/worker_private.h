@@ -121,6 +121,7 @@ struct op_control {
     bool is_loaded;
     bool has_ended;
     bool has_worked;                       /* a batch has succeeded in this process */
+    dr_mono_ms active_at;                  /* when it was last seen running here, or 0 */
     dr_mono_ms refused_since;              /* the first failed login after that batch, or 0 */
     char guard_reason[DR_REASON_BYTES];    /* drover itself paused it: why */
     enum dr_cause guard_cause;             /* DR_CAUSE_NONE: no guard has paused it */
@@ -185,6 +186,7 @@ void dr_control_set_claim(struct dr_control *c, int64_t op_id, uint32_t term, ui
  * `inability`, see dr_queue_release. */
 void dr_control_decline(struct dr_control *c, int64_t op_id, const char *inability);
 void dr_control_note_batch(struct dr_control *c, int64_t op_id);
+void dr_control_note_active(struct dr_control *c, int64_t op_id, bool is_active);
 struct worker;
 /* Whether a failed login is tried again. A password and its server rarely change at the same
  * moment. Without `is_unattended`, only an operation that has worked in this process waits. */
@@ -351,6 +353,9 @@ struct pool {
     struct dr_bell cleanup_tasks;      /* an operation has ended; closed with workers_gone */
     atomic_int_fast64_t failing_since; /* the queue fails since then (mono ms); 0: it works */
     _Atomic dr_mono_ms warned_at;      /* about shared state that fails */
+    dr_wall_ms started_at;             /* by the queue's clock */
+    _Atomic dr_mono_ms step_done_at;   /* when a step was last done, or 0 */
+    dr_mono_ms superseded_at;          /* of the last dr_pool_supersede, or 0 */
     pthread_mutex_t mutex;
     struct dr_err fatal; /* the first failure that ends the pool */
     struct dr_pace
@@ -360,6 +365,13 @@ struct pool {
 
 void *dr_worker_main(void *arg); /* arg: struct worker */
 void dr_worker_fini(struct worker *w);
+
+/* supersede.c. DR_STOPPED if another operation has done the work of the step's. */
+DR_MUST enum dr_code dr_worker_check_superseded(struct worker *w, const struct dr_lease *l,
+                                                struct dr_err *err);
+void dr_worker_note_outcome(struct worker *w, const struct dr_lease *l, enum dr_code code);
+/* Stops what the operations that have just ended supersede. One thread at a time. */
+void dr_pool_supersede(struct pool *p);
 /* Whether this thread has to end. Can be passed to dr_wait_ms. */
 bool dr_pool_is_over(void *arg); /* arg: struct pool */
 /* Gets the result of every queue call. A permanent or lasting failure of a data folder ends the

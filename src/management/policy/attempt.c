@@ -13,6 +13,7 @@
 #include "base/fault.h"
 #include "base/instant.h"
 #include "engine/encryption/encryption.h"
+#include "engine/job/supersede.h"
 #include "engine/operation/error_source.h"
 #include "engine/plan/builder.h"
 #include "engine/plan/warnings.h"
@@ -328,6 +329,7 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     o->empties = json_array_size(p->plan->emptied) > 0;
     if (o->is_nothing_due || o->empties) {
         keep_warnings(summary, o);
+        DR_TRY(dr_supersede_by_plan(c->queue, p, NULL, err));
     }
     return DR_OK;
 }

@@ -16,7 +16,7 @@ from mongodb_cases import STATUS, TENANT, FailPoint, main, wait_for
 import mongo_tool
 from mongo_bson import encode
 from tcp_proxy import Rule, TcpProxy
-from harness import same
+from harness import KILLED, same
 
 NS = f"{TENANT}.ranged"
 SIZE = 200
@@ -115,6 +115,22 @@ def one_statement_fails(cluster, drover):
         erase_and_restore(cluster, drover, proxy)
     point.off()
     same((point.hits, count_retries(drover)), (1, 1))
+
+
+@case
+def killed_and_repeated(cluster, drover):
+    whole = cluster.digest()
+    words = drover.live(direct(cluster), **JOB)
+    drover.run(*words, fault="worker.saved=kill", exit_code=KILLED)
+    drover.run(*words)
+    same((drover.json("status", "1")["cause"], cluster.status_documents("ranged")["a"].split()[0]),
+         ("superseded", "completed"))
+    drover.run("rollback", "2", "--yes")
+    left = cluster.left()
+    drover.run("work")
+    same(cluster.left(), left)
+    drover.roll_back()
+    same(cluster.digest(), whole)
 
 
 @case
@@ -304,6 +320,7 @@ CASES = {
     "applied, and the primary steps down": partial(failing_deletes, errorCode=189, is_applied=True),
     "the router closes the connection": partial(failing_deletes, closeConnection=True),
     "statements fail on the shard": partial(failing_deletes, on="a", times=1, errorCode=112),
+    "a killed drop is superseded by its repeat": killed_and_repeated,
     "one statement of two fails": one_statement_fails,
     "answers of deletes are lost": partial(cut, how="cut_after", pattern=DELETE, nth=2, times=3),
     "connections break while reading": partial(cut, how="cut_before", pattern=FIND, times=3),

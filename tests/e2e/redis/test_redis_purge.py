@@ -254,6 +254,20 @@ def a_list_of_keys_is_taken_as_people_save_it(site):
 
 
 @case(REDIS)
+def a_repeat_supersedes_only_the_same_list(site):
+    server = site.server()
+    server.many(("SET", f"{prefix}:{i}", 1) for prefix in "ab" for i in range(30))
+    for prefix in "ab":
+        Path(site.folder, prefix).write_text("".join(f"{prefix}:{i}\n" for i in range(30)))
+        purge(site, server.url, "--keys-from", Path(site.folder, prefix), "--batch-max", 10, code=KILLED,
+              fault="worker.saved=kill")
+    purge(site, server.url, "--keys-from", Path(site.folder, "a"))
+    server("SET", "a:29", "new")
+    site.run("work")
+    assert (names(server), site.run("status", 1)["cause"]) == ({b"a:29"}, "superseded")
+
+
+@case(REDIS)
 def a_count_of_many_keys_is_a_stated_estimate(site):
     server = site.server("enable-debug-command yes")
     server.many([("DEBUG", "POPULATE", 40000, "a"), ("DEBUG", "POPULATE", 60000, "b")])

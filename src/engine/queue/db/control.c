@@ -256,6 +256,17 @@ enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *reason, s
     return run_desired_state(q, &(struct queue_job){.arg = &w}, err);
 }
 
+enum dr_code dr_q_stop_superseded(struct dr_queue *q, int64_t op_id, const char *reason,
+                                  struct dr_err *err)
+{
+    struct desired_state_work w = {.op_id = op_id,
+                                   .desired_state = DR_DESIRED_STOP,
+                                   .by = DR_BY_GUARD,
+                                   .reason = reason,
+                                   .limit = DR_CAUSE_SUPERSEDED};
+    return run_desired_state(q, &(struct queue_job){.arg = &w}, err);
+}
+
 static enum dr_code set_desired_state(struct dr_queue *q, struct desired_state_work *w,
                                       struct dr_err *err)
 {

@@ -27,6 +27,13 @@ static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct d
     return dr_q_run(&q->w, err, sql, "iss", w->op_id, w->text, w->code);
 }
 
+enum dr_code dr_q_warn_lastingly(struct dr_queue *q, int64_t op_id, const char *text,
+                                 struct dr_err *err)
+{
+    struct note_work w = {.op_id = op_id, .code = undo_lasting, .text = text};
+    return run_note(q, &(struct queue_job){.arg = &w}, err);
+}
+
 enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
                                bool *has_out, struct dr_err *err)
 {

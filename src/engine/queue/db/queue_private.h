@@ -120,6 +120,12 @@ DR_MUST enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id,
 /* Pauses an operation and its children in drover's own name. */
 DR_MUST enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *reason,
                                 struct dr_err *err);
+/* Stops them with DR_CAUSE_SUPERSEDED. */
+DR_MUST enum dr_code dr_q_stop_superseded(struct dr_queue *q, int64_t op_id, const char *reason,
+                                          struct dr_err *err);
+/* Adds a warning that is shown when the operation ends, and after each of its rollbacks. */
+DR_MUST enum dr_code dr_q_warn_lastingly(struct dr_queue *q, int64_t op_id, const char *text,
+                                         struct dr_err *err);
 /* Counts everything again, after many steps have moved. */
 DR_MUST enum dr_code dr_q_recount(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Sets or clears ended_at and archive_until, according to the current counts. */

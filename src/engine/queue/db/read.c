@@ -27,6 +27,8 @@ static void fill_causes(struct queue_statement *st, struct dr_op *op)
     } else if (op->desired_state == DR_DESIRED_STOP && limit == DR_CAUSE_RUN_TIME &&
                op->count[DR_S_FAILED] == 0) {
         op->pause_cause = limit; /* this makes the stop a success */
+    } else if (op->desired_state == DR_DESIRED_STOP && limit == DR_CAUSE_SUPERSEDED) {
+        op->pause_cause = limit;
     }
     op->waiting_cause = dr_cause_of_name(dr_q_text(st, CAUSES_AT + 1));
     if (op->waiting_cause == DR_CAUSE_BRAKE || dr_q_text(st, CAUSES_AT + 2)[0] == '-') {
