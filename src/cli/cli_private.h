@@ -66,6 +66,8 @@ struct dr_cli {
     struct dr_owner owner; /* of the data folder, when last looked up */
     int turn_fd;           /* DIR/turn.lock while this process holds it, or -1 */
     bool is_following;     /* the owner does the work of this run */
+    bool defers_interrupt; /* see dr_cli_defer_interrupt */
+    bool is_interrupted;   /* Ctrl-C was pressed, and the command goes on only to halt the work */
     char who[DR_NAME_BYTES];
     char last_text[24];       /* the number that "last" stands for; "0" until it is found */
     char *filter_text;        /* made from COLUMN=VALUE, or NULL */
@@ -236,6 +238,26 @@ DR_MUST enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_pl
 DR_MUST enum dr_code dr_cli_fail_interrupted(const struct dr_cli *c, int64_t op_id,
                                              struct dr_err *err);
 DR_MUST enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct dr_err *err);
+
+/* --- halt.c --- */
+#define DR_CLI_BY_KEYBOARD "Ctrl-C" /* the reason of a request */
+/* Call the first before a request that may start work, and the last once its operation is known.
+ * In between, a wait asks the second when a signal has come; true means that it must go on. */
+void dr_cli_defer_interrupt(struct dr_cli *c);
+bool dr_cli_keep_interrupt(struct dr_cli *c);
+void dr_cli_release_interrupt(struct dr_cli *c);
+/* After a signal: whether it is meant to end the work, and not only this command. */
+bool dr_cli_must_halt(const struct dr_cli *c);
+/* The same, and another process works on the operation or would take it over now. */
+bool dr_cli_is_taken_over(const struct dr_cli *c, int64_t op_id);
+/* Pauses an operation that another process runs, and waits for its batch. DR_STOPPED says how to go
+ * on, or that the work goes on. DR_OK if the operation has ended meanwhile. */
+DR_MUST enum dr_code dr_cli_halt(struct dr_cli *c, int64_t op_id, struct dr_err *err);
+/* The same through the daemon's API. Replaces *op_json. */
+DR_MUST enum dr_code dr_cli_halt_there(struct dr_cli *c, int64_t op_id, json_t **op_json,
+                                       struct dr_err *err);
+DR_MUST enum dr_code dr_cli_fail_unwatched(int64_t op_id, struct dr_err *err); /* DR_STOPPED */
+bool dr_cli_is_paused_rollback(const struct dr_op *op);
 
 /* --- follow.c --------------------------------------------------------------------------------- */
 /* From here on, Ctrl-C finishes the current batch before exiting. */

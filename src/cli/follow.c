@@ -12,6 +12,7 @@
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "engine/archive_registry/certificate.h"
+#include "engine/job/supersede.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/history.h"
@@ -269,7 +270,7 @@ static void log_end(struct dr_cli *c, int64_t op_id, dr_mono_ms begin)
     }
 }
 
-/* Repeating a command after a crash makes a second operation, whose undo covers only the rest.
+/* An interrupted operation with another job is not superseded, but its undo may be needed too.
  * This process has the table, so nobody works on the others. */
 static void warn_of_interrupted(struct dr_cli *c, int64_t op_id)
 {
@@ -323,6 +324,9 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
         dr_cli_say_account(c, op_id);
         warn_of_interrupted(c, op_id);
     }
+    if (rc == DR_STOPPED && choice == NULL && op_id != 0 && dr_cli_is_taken_over(c, op_id)) {
+        return dr_cli_halt(c, op_id, err);
+    }
     if (rc == DR_STOPPED || (rc == DR_OK && is_forever && atomic_load(&c->stop->is_asked))) {
         return dr_cli_fail_interrupted(c, op_id, err);
     }
@@ -346,14 +350,6 @@ bool dr_cli_is_stop_asked(void *arg)
     return atomic_load(&c->stop->is_asked);
 }
 
-static enum dr_code fail_unwatched(int64_t op_id, struct dr_err *err)
-{
-    return dr_fail(err, DR_STOPPED,
-                   "stopped watching; the operation continues: drover status %lld; to end it: "
-                   "drover stop %lld",
-                   (long long)op_id, (long long)op_id);
-}
-
 enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
                                  json_t **op_json, struct dr_err *err)
 {
@@ -361,6 +357,7 @@ enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_
     struct watcher w;
     start_watcher(&w, c, op_id);
     dr_cli_become_graceful(c);
+    dr_cli_release_interrupt(c);
     enum dr_code rc = *op_json == NULL ? dr_cli_fetch_op(c, op_id, op_json, err) : DR_OK;
     for (uint64_t ms = POLL_MS; rc == DR_OK; ms += ms < POLL_THERE_MS_MAX ? POLL_MS : 0) {
         rc = dr_cli_op_of_json(*op_json, &w.op, err);
@@ -376,7 +373,10 @@ enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_
                                                      : dr_cli_fetch_op(c, op_id, op_json, err);
     }
     finish_line(&w);
-    return rc == DR_STOPPED ? fail_unwatched(op_id, err) : rc;
+    if (rc != DR_OK && dr_cli_is_stop_asked(c) && dr_cli_must_halt(c)) {
+        return dr_cli_halt_there(c, op_id, op_json, err);
+    }
+    return rc == DR_STOPPED ? dr_cli_fail_unwatched(op_id, err) : rc;
 }
 
 enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause, bool *ended_out,
@@ -388,6 +388,7 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
     start_watcher(&w, c, op_id);
     *ended_out = false;
     dr_cli_become_graceful(c);
+    dr_cli_release_interrupt(c);
     c->error_source = DR_AT_DATA;
     do {
         if (refresh(&w, dr_mono_now()) && dr_op_status_is_resting(w.op.status) &&
@@ -406,10 +407,17 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
     } while (!dr_wait_ms(POLL_MS, dr_cli_is_stop_asked, c) &&
              (!waits_in_pause || dr_queue_is_attended(c->queue, op_id, holder, sizeof holder)));
     finish_line(&w);
-    if (atomic_load(&c->stop->is_asked)) {
-        const bool is_idle = !is_owned || dr_show_is_interrupted(c->queue, &w.op);
-        return is_idle ? dr_cli_fail_interrupted(c, op_id, err) : fail_unwatched(op_id, err);
+    if (!atomic_load(&c->stop->is_asked)) {
+        return DR_OK;
     }
+    if (!is_owned || dr_show_is_interrupted(c->queue, &w.op)) {
+        return dr_cli_fail_interrupted(c, op_id, err);
+    }
+    if (!dr_cli_must_halt(c)) {
+        return dr_cli_fail_unwatched(op_id, err);
+    }
+    DR_TRY(dr_cli_halt(c, op_id, err));
+    *ended_out = true;
     return DR_OK;
 }
 
@@ -487,6 +495,21 @@ static bool is_move(struct dr_queue *q, const struct dr_op *op)
            dr_json_get_text(job, "dest") != NULL;
 }
 
+static void say_halted(struct dr_cli *c, const struct dr_op *op)
+{
+    if (op->pause_cause == DR_CAUSE_SUPERSEDED) {
+        dr_cli_say(c, "it is %s", op->request_reason);
+        dr_cli_say_undo(c, op);
+        return;
+    }
+    dr_cli_say(c, "%s%sgo on with: drover run %lld", op->request_reason,
+               op->request_reason[0] != '\0' ? "; " : "", (long long)op->id);
+    if (op->pause_cause == DR_CAUSE_RUN_TIME) {
+        say_late(c, op);
+        dr_cli_say_undo(c, op);
+    }
+}
+
 static void say_ending(struct dr_cli *c, const struct dr_op *op)
 {
     char done[DR_SHOW_ITEMS_BYTES];
@@ -536,12 +559,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     case DR_O_PAUSING:
     case DR_O_STOPPED:
     case DR_O_STOPPING:
-        dr_cli_say(c, "%s%sgo on with: drover run %lld", op->request_reason,
-                   op->request_reason[0] != '\0' ? "; " : "", (long long)op->id);
-        if (op->pause_cause == DR_CAUSE_RUN_TIME) {
-            say_late(c, op);
-            dr_cli_say_undo(c, op);
-        }
+        say_halted(c, op);
         break;
     case DR_O_DONE:
         say_late(c, op);
@@ -602,6 +620,17 @@ static json_t *ending_json(struct dr_queue *q, const struct dr_op *op)
     return j;
 }
 
+/* A daemon would do it a moment later, when this command could no longer tell of it. */
+static void supersede_now(struct dr_cli *c, const struct dr_op *op)
+{
+    struct dr_err err = {0};
+    const bool is_daemons_work = c->is_following || dr_queue_is_shared(c->queue);
+    if (is_daemons_work && !dr_command_is(c->command, "watch") &&
+        dr_supersede_by_op(c->queue, op, &err) != DR_OK) {
+        dr_cli_warn("superseded operations could not be stopped: %s", err.msg);
+    }
+}
+
 enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked, int *exit_out,
                              struct dr_err *err)
 {
@@ -609,6 +638,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
+    supersede_now(c, &op);
     dr_cli_warn_of_run(c, op_id, is_undo_asked, "");
     say_ending(c, &op);
     if (is_undo_asked || op.source_op != 0) {

@@ -124,19 +124,41 @@ enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage
 
 /* --- a whole command -------------------------------------------------------------------------- */
 
+/* Whether the daemon may start work that this command then follows. */
+static bool may_start_work(const struct dr_cli *c)
+{
+    const bool is_stop_now = dr_command_is(c->command, "stop") && dr_args_has(c->args, "now");
+    return !c->is_dry_run &&
+           (is_stop_now || dr_command_is(c->command, "run") ||
+            dr_command_is(c->command, "rollback") || dr_command_is(c->command, "policy run"));
+}
+
+static enum dr_code call_to_start(struct dr_cli *c, const json_t *body, json_t **output_out,
+                                  int *exit_out, struct dr_err *err)
+{
+    if (may_start_work(c)) {
+        dr_cli_defer_interrupt(c);
+    }
+    return dr_cli_call(c, body, output_out, exit_out, err);
+}
+
 static enum dr_code call_and_ask(struct dr_cli *c, json_t *body, json_t **output_out, int *exit_out,
                                  struct dr_err *err)
 {
-    enum dr_code rc = dr_cli_call(c, body, output_out, exit_out, err);
+    enum dr_code rc = call_to_start(c, body, output_out, exit_out, err);
     json_t *target = json_object_get(json_object_get(*output_out, "question"), "target");
     if (target == NULL) {
         return rc;
+    }
+    atomic_store(&c->stop->is_graceful, false); /* nothing has started yet */
+    if (c->is_interrupted || dr_cli_is_stop_asked(c)) {
+        return dr_fail(err, DR_STOPPED, "interrupted");
     }
     DR_TRY(dr_cli_answer_question(c, *output_out, err));
     DR_TRY(dr_json_set(body, "confirmed", json_incref(target), err));
     json_decref(*output_out);
     *output_out = NULL;
-    return dr_cli_call(c, body, output_out, exit_out, err);
+    return call_to_start(c, body, output_out, exit_out, err);
 }
 
 enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out,

@@ -69,12 +69,19 @@ static int ask(const struct dr_cli *c, const struct dr_op *op)
     return letter;
 }
 
+static bool is_unfinished(const struct dr_cli *c, const struct dr_op *op)
+{
+    const bool is_halted =
+        c->is_interrupted && op->status == DR_O_PAUSED && !dr_cli_is_paused_rollback(op);
+    return op->ended_at == 0 && (op->desired_state == DR_DESIRED_RUN || is_halted);
+}
+
 enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
     struct dr_op op;
     int ignored_exit = 0;
-    const bool is_open = can_ask(c) && dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK &&
-                         op.desired_state == DR_DESIRED_RUN && op.ended_at == 0;
+    const bool is_open =
+        can_ask(c) && dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK && is_unfinished(c, &op);
     const int answer = is_open ? ask(c, &op) : 'l';
     if (answer == 'l') {
         return DR_STOPPED;
@@ -84,8 +91,8 @@ enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct dr_err *e
         DR_TRY(dr_cli_undo(c, &op, err));
     } else {
         bool is_ended = false;
-        DR_TRY(
-            dr_registry_set_desired_state(c->queue, op_id, DR_DESIRED_STOP, c->who, "Ctrl-C", err));
+        DR_TRY(dr_registry_set_desired_state(c->queue, op_id, DR_DESIRED_STOP, c->who,
+                                             DR_CLI_BY_KEYBOARD, err));
         /* The pool runs the clean-ups and writes the manifest. */
         DR_TRY(dr_cli_take(c, &op, &(struct dr_err){0}) == DR_OK
                    ? dr_cli_pool(c, op_id, false, err)

@@ -132,6 +132,7 @@ enum dr_code dr_cli_take_or_follow(struct dr_cli *c, const struct dr_op *op, str
     if (!c->is_following) {
         return rc;
     }
+    dr_cli_become_graceful(c); /* the other process will not notice that this one has gone */
     dr_err_clear(err);
     return DR_OK;
 }
@@ -145,6 +146,9 @@ enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_plan *plan
     c->is_following = rc == DR_BUSY && c->owner.is_daemon;
     DR_TRY(c->is_following ? DR_OK : rc);
     dr_err_clear(err);
+    if (c->is_following || (dr_queue_is_shared(c->queue) && c->served == NULL)) {
+        dr_cli_become_graceful(c); /* once it is stored, a daemon runs it */
+    }
     rc = dr_admit_plan(c->queue, plan, op_id_out, err);
     if (rc == DR_BUSY && dr_queue_shares_folder(c->queue)) {
         const struct dr_err why = *err;

@@ -354,11 +354,33 @@ static enum dr_code work(struct session *s, struct dr_err *err)
     return rc;
 }
 
+/* A daemon would go on with them at once. */
+static void halt_runs(struct session *s)
+{
+    struct dr_cli *c = s->c;
+    DR_JSON_EACH (one, s->progress.active) {
+        const int64_t op_id = dr_json_get_integer(one, "operation");
+        struct dr_err said = {0};
+        if (!is_mine(s, dr_json_get_integer(one, "run")) || !dr_cli_is_taken_over(c, op_id)) {
+            continue;
+        }
+        if (op_id == 0) {
+            dr_cli_warn("run %lld has no operation yet, and the daemon will still start it; see "
+                        "drover policy runs",
+                        (long long)dr_json_get_integer(one, "run"));
+        } else if (dr_cli_halt(c, op_id, &said) != DR_OK) {
+            dr_cli_print_error("%s", said.msg);
+        }
+    }
+}
+
 /* Call it when the runner has ended, so that nothing new starts during a question. */
 static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
 {
     struct dr_cli *c = s->c;
     DR_AUTO(str) struct dr_str stops = {0};
+    bool has_paused = false;
+    halt_runs(s);
     DR_JSON_EACH (one, s->progress.active) {
         const int64_t op_id = dr_json_get_integer(one, "operation");
         struct dr_op op;
@@ -367,11 +389,15 @@ static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
         }
         const enum dr_code rc = dr_cli_offer_stop(c, op_id, err);
         DR_TRY(rc == DR_STOPPED ? dr_queue_op(c->queue, op_id, &op, err) : rc);
+        has_paused |= op.desired_state == DR_DESIRED_PAUSE;
         if (op.desired_state == DR_DESIRED_RUN && op.ended_at == 0) {
             dr_str_addf(&stops, "%s drover stop %lld",
                         stops.len > 0 ? "," : ". A daemon would go on too; to prevent that:",
                         (long long)op_id);
         }
+    }
+    if (c->is_interrupted && has_paused && stops.len == 0) { /* policy run would not resume it */
+        return dr_fail(err, DR_STOPPED, "interrupted");
     }
     return dr_fail(err, DR_STOPPED, "interrupted; go on with: drover policy run %s%s",
                    c->word_count > 0 ? c->word[0] : "--due", dr_str_text(&stops));

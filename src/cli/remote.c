@@ -103,8 +103,11 @@ static enum dr_code wait_for(struct dr_cli *c, struct dr_http *h, struct dr_http
 {
     bool has = false;
     while (!has) { /* the request's own timeout ends it */
-        if (dr_cli_is_stop_asked(c)) {
-            return dr_fail(err, DR_STOPPED, "interrupted");
+        if (dr_cli_is_stop_asked(c) && !dr_cli_keep_interrupt(c)) {
+            return dr_fail(err, DR_STOPPED, "interrupted%s",
+                           c->defers_interrupt
+                               ? "; the daemon may do the work all the same: drover status"
+                               : "");
         }
         DR_TRY(dr_http_wait(h, WAIT_MS, answer, &has, err));
     }
@@ -291,12 +294,13 @@ static enum dr_code attempt_patiently(struct exchange *x, json_t **out, struct d
         dr_args_u64(c->args, "server-wait", c->is_server_reached ? OUTAGE_S_DEFAULT : 0);
     const uint64_t wait_ms = wait_s < UINT32_MAX ? wait_s * 1000 : UINT64_C(1000) * UINT32_MAX;
     const dr_mono_ms begin = dr_mono_now();
-    if (x->may_pass && wait_ms > 0) {
+    if (x->may_pass && wait_ms > 0 && !c->is_interrupted) {
         dr_cli_say(c, "%sthe daemon is not available; waiting up to %s for it",
                    isatty(STDERR_FILENO) != 0 ? "\r\033[K" : "",
                    dr_human_ms(wait_ms, longest, sizeof longest));
     }
-    for (uint64_t ms = AGAIN_MS_MIN; x->may_pass && (uint64_t)(dr_mono_now() - begin) < wait_ms;
+    for (uint64_t ms = AGAIN_MS_MIN;
+         x->may_pass && !c->is_interrupted && (uint64_t)(dr_mono_now() - begin) < wait_ms;
          ms = ms < AGAIN_MS_MAX / 2 ? 2 * ms : AGAIN_MS_MAX) {
         (void)dr_wait_ms(ms, dr_cli_is_stop_asked, c);
         json_decref(*out);

@@ -57,7 +57,7 @@ DR_MUST enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struc
 /* Confirms `job` and posts it. Release *op_out in any case. It is the operation; if it has no
  * id, nothing was due, and that has been reported. */
 DR_MUST enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name,
-                                     json_t **op_out, struct dr_err *err);
+                                     bool will_follow, json_t **op_out, struct dr_err *err);
 /* The same, then prints the operation's number, or follows it to its end. */
 DR_MUST enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name,
                                          struct dr_err *err);

@@ -196,7 +196,7 @@ enum dr_code dr_cli_undo(struct dr_cli *c, const struct dr_op *op, struct dr_err
     const struct dr_rollback_request request = {.is_stop = true};
     DR_AUTO(rollback) struct dr_rollback r = {0};
     DR_TRY(dr_rollback_init(&r, c->queue, &c->context, op, &request, &c->error_source, err));
-    DR_TRY(dr_rollback_ask(&r, c->who, "Ctrl-C", err));
+    DR_TRY(dr_rollback_ask(&r, c->who, DR_CLI_BY_KEYBOARD, err));
     return undo_to_the_end(c, op, err);
 }
 
@@ -250,8 +250,10 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
         DR_TRY(dr_queue_check_rollback(c->queue, op->id, err));
     }
     show_differences(c, r);
-    bool is_approved = op->desired_state == DR_DESIRED_ROLLBACK && op->status != DR_O_ROLLED_BACK &&
-                       r->to_step == 0 && !r->has_new_fit && !r->has_new_url;
+    const bool is_under_way =
+        (op->desired_state == DR_DESIRED_ROLLBACK && op->status != DR_O_ROLLED_BACK) ||
+        dr_cli_is_paused_rollback(op);
+    bool is_approved = is_under_way && r->to_step == 0 && !r->has_new_fit && !r->has_new_url;
     if (!is_approved) {
         DR_TRY(dr_cli_approve_rollback(c, op, r->to_step, err));
     }

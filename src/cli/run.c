@@ -22,12 +22,12 @@ static bool is_planned_by_daemon(struct dr_cli *c, const json_t *job)
     return c->owner.url[0] != '\0';
 }
 
-static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *name,
+static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *name, bool will_run,
                                    int64_t *op_id_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *op = NULL;
     DR_TRY(dr_job_resolve_node_paths(job, err));
-    const enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
+    const enum dr_code rc = dr_cli_send_job(c, job, name, will_run, &op, err);
     if (rc == DR_DENIED) {
         dr_wrap(err, "the daemon at %s owns the data folder (its token: --token-file FILE)",
                 c->owner.url);
@@ -42,7 +42,7 @@ static enum dr_code enqueue(struct dr_cli *c, json_t *job, const char *name, boo
                             int64_t *op_id_out, struct dr_err *err)
 {
     *op_id_out = 0;
-    return is_planned_by_daemon(c, job) ? plan_at_daemon(c, job, name, op_id_out, err)
+    return is_planned_by_daemon(c, job) ? plan_at_daemon(c, job, name, will_run, op_id_out, err)
                                         : dr_cli_store_here(c, job, name, will_run, op_id_out, err);
 }
 

@@ -162,14 +162,17 @@ static enum dr_code post_job(struct dr_cli *c, json_t *job, json_t **op_out, str
     return dr_cli_say_nothing_due(c, *op_out, err);
 }
 
-enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, json_t **op_out,
-                             struct dr_err *err)
+enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, bool will_follow,
+                             json_t **op_out, struct dr_err *err)
 {
     bool is_due = true;
     *op_out = NULL;
     DR_TRY(check_job(c, job, name, err));
     if (!c->is_yes) {
         DR_TRY(confirm_plan(c, job, name, &is_due, err));
+    }
+    if (is_due && will_follow) {
+        dr_cli_defer_interrupt(c);
     }
     return is_due ? post_job(c, job, op_out, err) : DR_OK;
 }
@@ -178,7 +181,7 @@ enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name
                                  struct dr_err *err)
 {
     DR_AUTO(json) json_t *op = NULL;
-    DR_TRY(dr_cli_send_job(c, job, name, &op, err));
+    DR_TRY(dr_cli_send_job(c, job, name, false, &op, err));
     const int64_t id = id_of(op);
     if (id == 0) {
         return DR_OK;
@@ -215,7 +218,7 @@ enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, i
 {
     DR_AUTO(json) json_t *op = NULL;
     DR_AUTO(json) json_t *body = NULL;
-    DR_TRY(dr_cli_send_job(c, job, name, &op, err));
+    DR_TRY(dr_cli_send_job(c, job, name, true, &op, err));
     const int64_t id = id_of(op);
     if (id == 0) {
         return DR_OK;

@@ -12,6 +12,7 @@ import pathlib
 import random
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import threading
@@ -222,6 +223,28 @@ def a_daemon_leaves_what_it_cannot_run(site):
     planner.drover("run", purge.id, "--yes")
     assert all(daemon.process.poll() is None for daemon in unable)
     purge.check_and_roll_back(Machine(site))
+
+
+@case("postgres")
+def a_killed_command_is_superseded_and_ctrl_c_halts_the_daemon(site):
+    user, purge = Machine(site), Purge(site)
+    user.start("run", purge.job(user, rate=10), "--yes")
+    until(lambda: purge.rows() != purge.whole)
+    user.process.kill()
+    site.shop.sql(f"DELETE FROM {purge.name} WHERE {HALF};")
+    repeat = Machine(site).drover("run", purge.job(user), "--yes")  # usually before the lease has ended
+    assert [other["operation"] for other in repeat["same_job"]] == [1], repeat
+    site.shop.sql(f"INSERT INTO {purge.name} VALUES ({ROWS - 2}, 'new');")
+    before = purge.rows()
+    Machine(site).start()
+    until(lambda: site.column(1, "ended_at"))
+    assert (user.drover("status", "1")["cause"], purge.rows()) == ("superseded", before)
+
+    purge = Purge(site)
+    user.start("run", purge.job(user, rate=10), "--yes")
+    until(lambda: purge.rows() != purge.whole)
+    user.process.send_signal(signal.SIGINT)
+    assert (user.process.wait(), user.drover("status", "2")["status"]) == (130, "paused")
 
 
 @case(long=("postgres",))

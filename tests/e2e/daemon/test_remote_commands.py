@@ -242,7 +242,7 @@ def test_steering(folder):
         check.same(client.json("tune", "1", "--rate", "3")["rate"], 3, "tune")
         client.must("resume", "1")
         run.send_signal(signal.SIGINT)
-        check.same((finish(run).returncode, client.json("status", "1")["wish"]), (130, "run"), "Ctrl-C")
+        check.same((finish(run).returncode, client.json("status", "1")["wish"]), (130, "pause"), "Ctrl-C")
         report = json.loads((client.path / "report.json").read_text())
         check.same((report["operation"], report["status"]), (1, "unknown"), "its report")
         client.must("stop", "1", "--now", "--yes")
