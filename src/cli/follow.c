@@ -9,6 +9,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/shell.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "engine/archive_registry/certificate.h"
@@ -590,7 +591,7 @@ static void warn_if_suspended(struct dr_cli *c, int64_t op_id)
         rows.count > 0 && !rows.at->is_removed && strcmp(rows.at->halt, DR_HALT_ROLLBACK) == 0) {
         dr_cli_warn("policy %s is suspended, in case it deletes items that you need; "
                     "check it, and then: drover policy resume %s",
-                    rows.at->name, rows.at->name);
+                    rows.at->name, dr_shell_quote(rows.at->name).text);
     }
 }
 
@@ -603,7 +604,7 @@ static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
         dr_certificate_print_verdict(verdict, &text);
         dr_cli_warn("operation %lld is not verified; see drover report %lld", (long long)op_id,
                     (long long)op_id);
-        (void)fputs(dr_str_text(&text), stderr);
+        dr_cli_write(dr_str_text(&text), stderr);
     }
     if (dr_json_get_length(verdict, "refused") > 0) {
         *exit_out = DR_EXIT_BLOCKED;

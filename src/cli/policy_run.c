@@ -6,6 +6,7 @@
 #include "base/backoff.h"
 #include "base/instant.h"
 #include "base/json_build.h"
+#include "base/shell.h"
 #include "cli/policy_cmd.h"
 #include "cli/served.h"
 #include "engine/operation/space.h"
@@ -115,7 +116,7 @@ static void say_run(const struct dr_cli *c, const json_t *run)
         dr_cli_say_undo(c, &op);
     } else if (has_status(run, "waiting")) {
         dr_cli_print_error("policy %s is waiting: %s; to go on: drover policy approve %s", name,
-                           reason, name);
+                           reason, dr_shell_quote(name).text);
     } else if (op_id != 0) {
         dr_cli_print_error("policy %s: operation %lld is %s after %s; see drover explain %lld",
                            name, op_id, dr_json_get_string(run, "status"), items, op_id);
@@ -400,7 +401,8 @@ static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
         return dr_fail(err, DR_STOPPED, "interrupted");
     }
     return dr_fail(err, DR_STOPPED, "interrupted; go on with: drover policy run %s%s",
-                   c->word_count > 0 ? c->word[0] : "--due", dr_str_text(&stops));
+                   dr_shell_quote(c->word_count > 0 ? c->word[0] : "--due").text,
+                   dr_str_text(&stops));
 }
 
 /* What keeps a policy from running must not end in exit code 0. */
@@ -418,7 +420,8 @@ static enum dr_code find_postponed(struct session *s, const struct dr_policy_set
         }
         if (dr_policy_has_trouble(policy, DR_POLICY_SUSPENDED)) {
             dr_cli_print_error("policy %s is suspended: %s; to go on: drover policy resume %s",
-                               name, dr_json_get_string(policy, "reason"), name);
+                               name, dr_json_get_string(policy, "reason"),
+                               dr_shell_quote(name).text);
             *exit_out = DR_EXIT_REFUSED;
         } else if (dr_parse_instant(dr_json_get_string(policy, "next_run_at"), &at) &&
                    at <= dr_queue_now(s->c->queue) &&

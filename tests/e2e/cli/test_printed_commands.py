@@ -247,6 +247,8 @@ def the_name_of_a_policy_is_quoted(s):
     s.there("policy", "pause", name, *policies)
     s.paste(s.there("policy", "run", name, *policies, code=REFUSED), command)
     s.there("policy", "run", name, *policies)
+    s.paste(s.there("rollback", 1, "--yes", *policies), command)  # the rollback has suspended it
+    s.there("policy", "run", name, *policies)
 
 
 @case
