@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow core=redis plain=valkey long
+# labels: core=redis soak-only=test_redis_statistics long
 # Statistics of services in real Redis and Valkey servers: one, three stand-alone ones, a cluster of three primaries.
 # What must survive survives, kill -9 of drover and of a server loses nothing, undo brings back every
 # byte and expiry, a proxy that cuts replies changes no outcome and one without SCAN is refused.

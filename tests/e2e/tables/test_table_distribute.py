@@ -330,6 +330,17 @@ LONG = (kills_at_every_point, an_open_transaction_delays_the_switch, rehearsals_
         a_migration_during_the_copy_stops_it, a_duplicate_is_not_lost_on_the_way_back, a_created_table_is_gathered,
         a_table_without_a_front_is_gathered, apps.a_benchmark_keeps_its_balances, apps.django_keeps_working,
         *around.LONG)
+# Without --long or an ENGINE, a case that fits both engines runs on one: these on MariaDB, the others on PostgreSQL.
+ON_MARIADB = (a_purge_is_rolled_back_into_what_the_table_is_then, a_table_in_a_schema_keeps_its_shape,
+              around.the_dump_is_the_same_afterwards, around.retired_tables_are_refused_with_the_live_name)
+
+
+def kinds_of(case):
+    if hasattr(case, "kinds"):
+        return case.kinds
+    if IS_LONG or NAMES:
+        return "postgres", "mariadb"
+    return ("mariadb",) if case in ON_MARIADB else ("postgres",)
 
 
 def main():
@@ -338,7 +349,7 @@ def main():
             server = start_server(kind, top)
             try:
                 for case in SHORT + LONG * IS_LONG:
-                    if kind in getattr(case, "kinds", (kind,)) and is_chosen(case.__name__, NAMES[1:]):
+                    if kind in kinds_of(case) and is_chosen(case.__name__, NAMES[1:]):
                         attempt(f"{kind}: {case.__name__}", run_in, contextlib.closing(Site(BUILD, server, top)), case)
             finally:
                 server.stop()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: short=postgres long
 """Sends the same statements to a plain table and to its front, and compares results, errors and contents.
 
     test_table_front_statements.py BUILD [--long] [postgres | mariadb | mariadb-tuned] [KIND ...]

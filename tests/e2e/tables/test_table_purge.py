@@ -15,7 +15,7 @@ from test_table_reshard import SERVERS, create_fronted, drop_fronted, main, resh
 from table_steps import YES, kill_at, leave_held
 from shard_nodes import KINDS
 from tcp_proxy import Rule
-from harness import INPUT, IS_LONG, REFUSED, USAGE, must
+from harness import INPUT, REFUSED, USAGE, must
 
 WHERE = "id <= 200 AND id % 3 <> 0"
 CHOSEN = [key for key in range(1, 201) if key % 3]
@@ -196,15 +196,18 @@ def a_front_purges_by_name_and_the_rollback_finds_the_shards(case):
     drop_fronted(case)
 
 
-SOME = KINDS if IS_LONG else ("sqlite",)
-CASES = ((every_copy_loses_the_rows_and_gets_them_back, KINDS),
-         (a_purge_that_is_killed_between_the_copies_is_rolled_back, SOME),
-         (a_reshard_comes_between_batches_and_before_the_rollback, SOME),
-         (a_move_logs_what_a_purge_and_its_rollback_write, KINDS), (an_irreversible_purge_runs_beside_writers, SOME),
-         (what_would_split_the_copies_is_refused, KINDS), (archived_rows_go_into_an_ordinary_table, SOME),
-         (an_age_is_read_on_every_shard, SOME), (without_counts_one_shard_with_a_row_that_stays_is_enough, SERVERS),
-         (the_rows_of_one_shard_follow_it, SOME),
-         (a_front_purges_by_name_and_the_rollback_finds_the_shards, SERVERS))
+# Each case, the engines that it fits, and those of the short form.
+CASES = ((every_copy_loses_the_rows_and_gets_them_back, KINDS, ("sqlite", "postgres")),
+         (a_purge_that_is_killed_between_the_copies_is_rolled_back, KINDS, ("sqlite",)),
+         (a_reshard_comes_between_batches_and_before_the_rollback, KINDS, ("sqlite",)),
+         (a_move_logs_what_a_purge_and_its_rollback_write, KINDS, ("sqlite", "mariadb")),
+         (an_irreversible_purge_runs_beside_writers, KINDS, ("sqlite",)),
+         (what_would_split_the_copies_is_refused, KINDS, ("sqlite", "postgres")),
+         (archived_rows_go_into_an_ordinary_table, KINDS, ("sqlite",)),
+         (an_age_is_read_on_every_shard, KINDS, ("sqlite",)),
+         (without_counts_one_shard_with_a_row_that_stays_is_enough, SERVERS, ("postgres",)),
+         (the_rows_of_one_shard_follow_it, KINDS, ("sqlite",)),
+         (a_front_purges_by_name_and_the_rollback_finds_the_shards, SERVERS, ("mariadb",)))
 
 if __name__ == "__main__":
     sys.exit(main(CASES))

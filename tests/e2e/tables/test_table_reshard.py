@@ -337,12 +337,18 @@ def under_pgbench(case):
 
 
 # Each case, the engines that it fits, and those of the short form.
-CASES = ((up_and_down_with_kills, KINDS, KINDS), (a_rollback_keeps_new_rows, KINDS, ("sqlite",)),
-         (a_killed_run_is_rolled_back, KINDS, ("sqlite",)), (the_table_stays_manageable, KINDS, ("postgres",)),
-         (nothing_is_lost_in_silence, KINDS, KINDS), (a_truncate_in_the_hold_stops_the_rollback, SERVERS, ("mariadb",)),
-         (a_dropped_old_copy_is_rebuilt, KINDS, ("sqlite",)), (lax_values_move, ("mariadb",), ("mariadb",)),
-         (a_daemon_pauses_and_resumes, ("sqlite",), ("sqlite",)), (writers_get_no_error, SERVERS, SERVERS),
-         (the_front_finds_every_key, SERVERS, SERVERS), (a_truncate_is_repeated, ("postgres",), ("postgres",)),
+CASES = ((up_and_down_with_kills, KINDS, ("sqlite", "mariadb")),
+         (a_rollback_keeps_new_rows, KINDS, ("sqlite",)),
+         (a_killed_run_is_rolled_back, KINDS, ("sqlite",)),
+         (the_table_stays_manageable, KINDS, ("postgres",)),
+         (nothing_is_lost_in_silence, KINDS, ("sqlite", "postgres")),
+         (a_truncate_in_the_hold_stops_the_rollback, SERVERS, ("mariadb",)),
+         (a_dropped_old_copy_is_rebuilt, KINDS, ("sqlite",)),
+         (lax_values_move, ("mariadb",), ("mariadb",)),
+         (a_daemon_pauses_and_resumes, ("sqlite",), ("sqlite",)),
+         (writers_get_no_error, SERVERS, ("postgres",)),
+         (the_front_finds_every_key, SERVERS, ("mariadb",)),
+         (a_truncate_is_repeated, ("postgres",), ("postgres",)),
          (under_pgbench, ("postgres",), ()))
 
 
@@ -363,11 +369,12 @@ def run_cases(cases, kind):
                 one_case(nodes, top, what.__name__, run)
 
 
-def main(cases):
+def main(table):
+    cases = [(what, kinds if IS_LONG else short_kinds) for what, kinds, short_kinds in table]
     for kind in NAMES[:1] or KINDS:
         run_cases(cases, kind)
     return finish()
 
 
 if __name__ == "__main__":
-    sys.exit(main([(what, kinds if IS_LONG else short_kinds) for what, kinds, short_kinds in CASES]))
+    sys.exit(main(CASES))
