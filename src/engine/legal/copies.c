@@ -146,25 +146,34 @@ static bool is_lost(const struct dr_queue *q, const struct copy_location *s, con
                      json_object_get(s->rows, release + ID_AT) == NULL;
 }
 
+static enum dr_code read_rows(struct dr_queue *q, struct copy_location *s, struct dr_err *err)
+{
+    json_decref(s->rows);
+    s->rows = json_object();
+    DR_TRY(dr_queue_legal_holds(q, true, take_row, &s->rows, err));
+    return s->rows == NULL ? dr_fail_text(err) : DR_OK;
+}
+
 /* Releases come first, because they free names. */
 static enum dr_code read_copy_location(struct dr_queue *q, struct copy_location *s,
                                        struct dr_err *err)
 {
     static const char *const endings[] = {".released", ".added"};
-    s->rows = json_object();
+    bool has_restored = false;
     const enum dr_code rc = s->repository.ops->list(&s->repository, FOLDER, take_entry, s, err);
     s->is_listed = rc == DR_OK;
     DR_TRY(rc);
-    DR_TRY(dr_queue_legal_holds(q, true, take_row, &s->rows, err));
+    DR_TRY(read_rows(q, s, err));
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
         for (size_t k = 0; k < s->sizes.count; k++) {
             const char *name = dr_set_key(&s->sizes, k, NULL);
             if (is_lost(q, s, name, endings[i])) {
                 DR_TRY(put_back(q, s, name, err));
+                has_restored = true;
             }
         }
     }
-    return s->rows == NULL ? dr_fail_text(err) : DR_OK;
+    return has_restored ? read_rows(q, s, err) : DR_OK; /* their copies may need to be wrapped */
 }
 
 /* Does nothing if the copy of that name is there already, in its present form. */
