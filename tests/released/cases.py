@@ -368,4 +368,45 @@ NEW_IN_FOURTH = {
 }
 FOURTH = {group: [*long(*members), *NEW_IN_FOURTH.get(group, ())] for group, members in THIRD.items()}
 
-RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND, "0.3.0": THIRD, "0.4.0": FOURTH}
+
+# --- 0.5.0 ---
+
+# It changes the column that selects, and would show a row that was changed twice.
+UPDATE = {"kind": "sql.update", "table": "log", "where": "age < 3", "set": ["age = age - 10", "f = NULL"],
+          "allow_scan": True}
+STATEMENTS = {"kind": "sql.run", "allow_scan": True,
+              "sql": "UPDATE log SET age = age + 10 WHERE id < 5; DELETE FROM log WHERE age < 2"}
+UNLINK = FAMILY | {"keep": None, "set_null": ["invoices.order_id"]}
+TEMPLATE = MASK | {"mask": {"note": {"template": "deleted-{id}"}}}
+HITS = {"kind": "opensearch.purge", "index": "logs-*", "query": {"term": {"tenant": "acme"}}}
+INDICES = {"kind": "opensearch.purge", "index": "logs-*", "older_than": {"field": "at", "age": "30d"},
+           "drop_indices": True}
+HELD_HIT = ("--table", "logs-*", "--filter", '{"range": {"n": {"gte": 4}}}')
+
+
+def update_cases():
+    """An update's frame is synced before its transaction commits."""
+    return [*purge_states("update", UPDATE), Case("update-framed", UPDATE, "run:archive.put.synced@2")]
+
+
+NEW_IN_FIFTH = {
+    "sqlite": [
+        *update_cases(),
+        *moved("encrypted", Case("update-finished", UPDATE, "run", ("import rollback",))),
+        Case("statements-killed", STATEMENTS, "run:erase.after@4"),
+        Case("statements-half-undone", STATEMENTS, "run rollback:restore.after@2", UNDO),
+        Case("unlink-committed", UNLINK, "run:family.committed@2"),
+        Case("template-killed", TEMPLATE, "run:erase.after@2"),
+        Case("reclaim-killed", ROWS | {"reclaim": True}, "run:erase.after@2")],
+    "postgres": [*update_cases(), *long(*moved("state", update_cases()[0]))],
+    "mariadb": [update_cases()[0], *long(*update_cases()[1:])],
+    "opensearch": long(*purge_states("purge", HITS, held=HELD_HIT),
+                       *purge_states("indices", INDICES, "worker.leased@2")[:2]),
+}
+FIFTH = {group: [*long(*FOURTH.get(group, ())), *NEW_IN_FIFTH.get(group, ())] for group in FOURTH | NEW_IN_FIFTH}
+
+RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND, "0.3.0": THIRD, "0.4.0": FOURTH, "0.5.0": FIFTH}
+COMMITS = {"0.1.0": "c66c0dd", "0.2.0": "3b12d2d", "0.3.0": "e0978fa7", "0.4.0": "e0c160ff", "0.5.0": "323029eb"}
+
+# Groups and cases for what is new since the last release. Only previous.py runs them.
+UNRELEASED = {}

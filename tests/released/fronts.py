@@ -105,9 +105,10 @@ class Spider(Fronted):
         (folder / "server.sql").write_text(re.sub(noise, "", text))
 
     def load(self, folder):
+        """A dump of a front leads to a decoy. The recording stands for the original, which skips that link."""
         self.seed(folder)
-        subprocess.run([*self.server.shell, "-uroot"], env=self.server.env, text=True, check=True,
-                       input=(folder / "server.sql").read_text())
+        script = re.sub(r"""(?<=')(?=srv "\w+_decoy )""", 'link_status "3 1", ', (folder / "server.sql").read_text())
+        subprocess.run([*self.server.shell, "-uroot"], env=self.server.env, text=True, check=True, input=script)
 
 
 class PostgresFdw(Fronted):
@@ -130,5 +131,10 @@ class PostgresFdw(Fronted):
             (folder / f"{name}.sql").write_text(re.sub(noise, "", text))
 
     def load(self, folder):
+        """A dump of a front loses the mark of the original, for which the recording stands."""
         for name in DATABASES:
-            self.query(name, f"{self.EMPTY} SET check_function_bodies = off; {(folder / f'{name}.sql').read_text()}")
+            (oid,), = self.query(name, "SELECT oid FROM pg_database WHERE datname = current_database()")
+            script = re.sub(r"CREATE TYPE (public.drover_mark_\w+) AS \([^)]*\);",
+                            rf'CREATE TYPE \1 AS (dropped int, "{oid}" int); ALTER TYPE \1 DROP ATTRIBUTE dropped;',
+                            (folder / f"{name}.sql").read_text())
+            self.query(name, f"{self.EMPTY} SET check_function_bodies = off; {script}")

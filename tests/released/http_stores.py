@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The stores that are not databases: a bucket, a running Qdrant, and the folders of stopped Qdrant peers."""
+"""The stores that are not databases: a bucket, OpenSearch, a running Qdrant, and stopped Qdrant peers."""
+import contextlib
 import json
 import urllib.parse
 
+import opensearch_server
 import qdrant_folders
 import qdrant_standin
 import shared
+from harness import Skipped
 from s3_client import send
 from stores import Store, digest
 
@@ -41,6 +44,60 @@ class Bucket(Store):
 
     def contents(self, folder):
         return {"objects": digest(self.objects().items())}
+
+
+class OpenSearch(Store):
+    MAPPING = {"properties": {"tenant": {"type": "keyword"}, "n": {"type": "integer"}, "at": {"type": "date"}}}
+    YEARS = {"logs-old": 2020, "logs-new": 2999}
+
+    def __init__(self, top):
+        if reason := opensearch_server.why_missing():
+            raise Skipped(reason)
+        self.stack = contextlib.ExitStack()
+        self.node, = self.stack.enter_context(opensearch_server.cluster())
+        self.url, self.ports, self.call = self.node.url, [self.node.port], self.node.call
+        self.uuids = {}
+
+    def prepare(self, folder):
+        """The indices must exist before a recording is unpacked, because it has their UUIDs."""
+        for name in self.call("GET", "/logs-*"):
+            self.call("DELETE", f"/{name}")
+        for name in self.YEARS:
+            self.call("PUT", f"/{name}", {"settings": {"number_of_replicas": 0}, "mappings": self.MAPPING})
+        self.uuids = {f"uuid of {name[5:]}": index["settings"]["index"]["uuid"]
+                      for name, index in self.call("GET", "/logs-*").items()}
+
+    def facts(self, folder):
+        return self.uuids | {"cluster": self.call("GET", "/")["cluster_uuid"]}
+
+    def indices(self):
+        self.call("POST", "/logs-*/_refresh")
+        return {name: {hit["_id"]: hit["_source"]
+                       for hit in self.call("GET", f"/{name}/_search?size=100")["hits"]["hits"]}
+                for name in self.call("GET", "/logs-*")}
+
+    def replace(self, indices):
+        for name in self.YEARS.keys() - indices.keys():
+            self.call("DELETE", f"/{name}")
+        for name, documents in indices.items():
+            for id_, source in documents.items():
+                self.call("PUT", f"/{name}/_doc/{id_}?refresh=true", source)
+
+    def seed(self, folder):
+        self.replace({name: {str(n): {"tenant": "other" if n % 3 == 2 else "acme", "n": n, "at": f"{year}-01-02"}
+                             for n in range(6)} for name, year in self.YEARS.items()})
+
+    def save(self, folder):
+        (folder / "server.json").write_text(json.dumps(self.indices()))
+
+    def load(self, folder):
+        self.replace(json.loads((folder / "server.json").read_text()))
+
+    def contents(self, folder):
+        return {name: digest(documents.items()) for name, documents in self.indices().items()}
+
+    def close(self):
+        self.stack.close()
 
 
 class Qdrant(Store):

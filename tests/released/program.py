@@ -65,6 +65,9 @@ class Drover:
         assert mentions in done.stdout + done.stderr, f"drover {words} does not mention {mentions}"
         return done.stdout
 
+    def exit_code(self, *words):
+        return run_command([self.program, *words], None, cwd=self.folder, env=self.env).returncode
+
     def json(self, *words):
         return json.loads(self.run(*words, "--json"))
 

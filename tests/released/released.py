@@ -2,12 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that a build keeps what was released, or records that with the released program.
 
-    released.py check PROGRAM [--long | PREFIX...]
+    released.py check PROGRAM [--long] [PREFIX...]
     released.py migrate PROGRAM [PREFIX...]     as check, but operations go on in shared state
     released.py record PROGRAM RELEASE/[PREFIX]...
 
 A PREFIX selects cases by name, with or without the release: "redis", "0.2.0/table-move-held".
-Without one, and without --long, the cases that are marked as long are left out.
+`check` leaves out the cases that are marked as long, unless it gets --long or a PREFIX with a release.
 """
 import concurrent.futures
 import contextlib
@@ -25,6 +25,7 @@ import copies  # noqa: E402
 import fronts  # noqa: E402
 import http_stores  # noqa: E402
 import operations  # noqa: E402
+import people  # noqa: E402
 import shared  # noqa: E402
 import snapshot  # noqa: E402
 import standing  # noqa: E402
@@ -37,9 +38,15 @@ from harness import Skipped, attempt, finish, outcomes, scratch_folder, skip  # 
 GROUPS_AT_ONCE = 4
 OPENAPI = HERE.parent.parent / "docs/openapi.json"
 CALLS_ITSELF = {"0.3.0": "0.2.0"}
-LONG = {f"0.4.0/{name}" for module in (catalog, standing, surface) for name in module.NAMES["0.4.0"]}
+# The surface of 0.5.0 has the calls and answers of these releases, but not the old names of options.
+LONG = {f"{release}/{name}" for release in ("0.2.0", "0.3.0", "0.4.0") for name in surface.NAMES[release]}
+LONG -= {"0.2.0/surface-commands", "0.3.0/surface-commands"}
+LONG |= {f"{release}/{name}" for release in ("0.4.0", "0.5.0") for module in (catalog, standing)
+         for name in module.NAMES[release]}
+LONG |= {"0.5.0/opensearch-surface"}  # its server takes too long to start
 # The cases of a group run one after another on its server, whichever release they are of. Slow groups come first.
-GROUPS = {"mongodb": stores.MongoDb, "manticore": stores.Manticore, "spider": fronts.Spider, "fdw": fronts.PostgresFdw,
+GROUPS = {"opensearch": http_stores.OpenSearch,
+          "mongodb": stores.MongoDb, "manticore": stores.Manticore, "spider": fronts.Spider, "fdw": fronts.PostgresFdw,
           "surface": stores.Redis, "mariadb": stores.MariaDb, "postgres": stores.Postgres, "table": stores.SqliteNodes,
           "sqlite": stores.Sqlite, "sharded": stores.ShardedSqlite, "redis": stores.Redis,
           "qdrant": http_stores.Qdrant, "s3": http_stores.Bucket, "peers": http_stores.QdrantFolders,
@@ -64,7 +71,7 @@ def all_cases(mode, is_short):
                 found[name] = functools.partial(getattr(operations, verb), case=case)
                 if (is_short and case.is_long) or (mode == "migrate" and case.place):
                     left_out.add(name)
-        for module in catalog, copies, standing, surface:
+        for module in catalog, copies, people, standing, surface:
             found |= {f"{release}/{name}": getattr(module, verb) for name in module.NAMES.get(release, ())}
         if mode == "migrate":  # which suspends policies
             left_out |= {f"{release}/{name}" for name in standing.NAMES.get(release, ())}
@@ -89,20 +96,25 @@ def run_group(program, top, chosen, group):
             attempt(name, function, functools.partial(Drover, program, top), store, name)
 
 
+def run_groups(program, top, chosen):
+    http_stores.Qdrant.program, shared.servers.top = program, top
+    with shared.servers, concurrent.futures.ThreadPoolExecutor(GROUPS_AT_ONCE) as pool:
+        list(pool.map(functools.partial(run_group, program, top, chosen), GROUPS))
+    same("cases that ran", outcomes.total(), len(chosen))
+
+
 def main(mode, program, words):
     prefixes = tuple(word for word in words if word != "--long") or ""
-    chosen = {name: function for name, function in all_cases(mode, not words).items()
+    is_short = "--long" not in words and not any(word[0].isdigit() for word in words)
+    chosen = {name: function for name, function in all_cases(mode, is_short and (mode == "check" or not words)).items()
               if name.startswith(prefixes) or name.split("/")[1].startswith(prefixes)}
-    with scratch_folder() as top, concurrent.futures.ThreadPoolExecutor(GROUPS_AT_ONCE) as pool:
+    with scratch_folder() as top:
         if mode == "record":
             version = Drover(program, top).json("version")["version"]
             releases = {name.split("/")[0] for name in chosen}
             same("the releases to record", [CALLS_ITSELF.get(release, release) for release in releases], [version])
-        http_stores.Qdrant.program = program
-        shared.servers.top, shared.servers.is_migrating = pathlib.Path(top), mode == "migrate"
-        with shared.servers:
-            list(pool.map(functools.partial(run_group, program, pathlib.Path(top), chosen), GROUPS))
-    same("cases that ran", outcomes.total(), len(chosen))
+        shared.servers.is_migrating = mode == "migrate"
+        run_groups(program, pathlib.Path(top), chosen)
     return finish()
 
 

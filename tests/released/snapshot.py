@@ -20,6 +20,7 @@ import zlib
 
 from program import HERE
 
+ROOT = HERE  # of the recordings
 DAY_MS = 86400000
 AGE_MS = 2 * DAY_MS  # Leases and holds of one day are over; holds of a week and archives are not.
 LEFT_OUT = ("-wal", "-shm", "-journal", ".lock", ".log")
@@ -33,7 +34,7 @@ DATE = re.compile(rb"\b\d{13}\b")
 
 def path_of(name):
     """`name` is RELEASE/CASE."""
-    return HERE / f"{name.replace('/', '/folders/')}.txt"
+    return ROOT / f"{name.replace('/', '/folders/')}.txt"
 
 
 def schema_of(name, kind="queue"):
@@ -86,7 +87,7 @@ def make_portable(text, now):
     """Makes dates relative to `now`, and takes out the names of this user and host."""
     host = socket.gethostname()
     text = text.replace(f"{getpass.getuser()}@{host}", "user@host").replace(f"'{host}:", "'host:")
-    text = text.replace(f"'{host}'", "'<host>'").replace(f" {host}'", " <host>'")
+    text = text.replace(f"'{host}'", "'<host>'").replace(f" {host}'", " <host>'").replace(f"'{host}/", "'host/")
 
     def relative(match):
         return f"<ms{int(match[0]) - now:+}>" if is_date(int(match[0]), now) else match[0]

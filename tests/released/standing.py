@@ -11,7 +11,7 @@ from program import same, same_or_more
 from harness import REFUSED
 
 NAMES = {"0.3.0": ("sqlite-standing", "sqlite-standing-sealed")}
-NAMES["0.4.0"] = NAMES["0.3.0"]
+NAMES["0.4.0"] = NAMES["0.5.0"] = NAMES["0.3.0"]
 STORE = "sqlite:app.db"
 FROM_DATA_FOLDER = "sqlite:../app.db"
 MAP = {"identities": ["name"], "stores": {"app": FROM_DATA_FOLDER},

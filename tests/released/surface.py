@@ -36,15 +36,16 @@ from snapshot import DAY_MS
 NAMES = {"0.1.0": ("surface-commands", "surface-daemon", "mongodb-surface"),
          "0.2.0": ("surface-commands", "surface-daemon", "surface-answers", "mongodb-surface", "postgres-surface")}
 NAMES["0.3.0"] = NAMES["0.4.0"] = (*NAMES["0.2.0"], "qdrant-surface", "s3-surface")
+NAMES["0.5.0"] = (*NAMES["0.4.0"], "opensearch-surface")
 SCHEMA_LISTS = {"job": ["jobs.txt"], "map": ["jobs.txt"], "config": ["config.txt"],
                 "policies": ["policies.txt", "jobs.txt"]}
-SERVERS = ("MONGODB", "POSTGRES", "QDRANT", "S3")
+SERVERS = ("MONGODB", "POSTGRES", "QDRANT", "S3", "SEARCH")
 TOKENS = {role: f"{role}-0123456789abcdef" for role in ("read", "operate", "admin", "peer", "rows", "holds")}
 SAMPLES = {"N": "2", "S": "2", "R": "0.5", "STEP": "2", "OP": "2", "UID": "2", "PORT": "8125", "AGE": "2h",
            "DURATION": "2s", "T": "2019-12-16", "Z": "UTC", "WINDOW": "Mon-Fri 08:00-18:00", "LEVEL": "warn",
            "JSON": "{}", "EXTJSON": "{}", "FILE": "drover-data/drover.json", "URL": "sqlite:app.db", "DAYS": "2w",
            "MS": "2s", "SIZE": "4MB", "DATE": "2019-12-16", "NAME=MASK": "note=null", "TENANT=AGE": "acme=1y",
-           "QUERY": "{}"}
+           "QUERY": "{}", "TIME": "2h"}
 WRITING = threading.Lock()  # Several cases record into one list.
 COMMANDS_HEAD = """\
 # A command and all its options, from the release's help. The line without a command has the options of every command.
@@ -340,6 +341,12 @@ def run_qdrant(drover, store, lists):
         store.server.api_key = None
 
 
+def run_opensearch(drover, store, lists):
+    lists.values["SEARCH_ADDRESS"] = store.url.partition("//")[2]
+    lists.run("jobs.txt", try_job, drover)
+    lists.run("answers.txt", try_exit, drover)
+
+
 def run_s3(drover, store, lists):
     """Also shared state, which needs a bucket."""
     stores.Sqlite(None).seed(drover.folder)
@@ -354,12 +361,13 @@ def run_s3(drover, store, lists):
 PARTS = {"surface-commands": ("REDIS", run_commands), "surface-answers": ("REDIS", run_answers),
          "surface-daemon": ("REDIS", run_daemon), "mongodb-surface": ("MONGODB", run_mongodb),
          "postgres-surface": ("POSTGRES", run_postgres), "qdrant-surface": ("QDRANT", run_qdrant),
-         "s3-surface": ("S3", run_s3)}
+         "s3-surface": ("S3", run_s3), "opensearch-surface": ("SEARCH", run_opensearch)}
 
 
 def check(new_drover, store, name, is_recording=False):
     server, run = PARTS[name.split("/")[1]]
     drover = new_drover()
+    store.prepare(drover.folder)
     store.seed(drover.folder)
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
