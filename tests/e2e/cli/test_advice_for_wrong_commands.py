@@ -744,8 +744,8 @@ def the_progress_line_ends_with_the_last_state(s):
 
 def a_repeated_purge_names_the_interrupted_one(s):
     s.interrupt()
-    assert "drover explain 1" in s.run(PURGE, "id <= 200", "-y", "--quiet").stderr
-    assert "drover explain 1" in s.run("rollback last -y").stderr
+    assert "drover rollback 1" in s.run(PURGE, "id <= 200", "-y", "--quiet").stderr
+    assert "drover rollback 1" in s.run("rollback last -y").stderr
     s.run("rollback 1 -y")
     same([s.rows(), s.run(PURGE, "id <= 200", "-y", "--quiet").stderr], [300, ""])
 
