@@ -43,7 +43,8 @@ static void comparisons_with_a_past_time_are_by_time(void **state)
         "closed IS NOT NULL AND closed < now()",
         "closed < now() OR placed < '2020-01-01'",
         "placed BETWEEN '2019-01-01' AND '2020-01-01 12:00:00'",
-        "at < 1790000000",
+        "age(placed) > interval '1 year'",
+        "paid < 1790000000",
         "at_ms < 1790000000000",
         NULL,
     };
@@ -73,7 +74,7 @@ static void any_other_condition_or_a_future_time_is_not(void **state)
         "at < 4000000000",
         "unix_timestamp(a) < b",
         "order_id < 1500000000",
-        "tries > 3",
+        "age > 18",
         NULL,
     };
     expect("where", texts, false);

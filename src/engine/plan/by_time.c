@@ -58,7 +58,10 @@ static bool is_past_epoch(double number, dr_wall_ms now)
 /* A large id looks like an epoch number. */
 static bool is_id_name(const char *name, size_t bytes)
 {
-    return bytes >= 2 && strncasecmp(name + bytes - 2, "id", 2) == 0;
+    if (bytes < 2 || strncasecmp(name + bytes - 2, "id", 2) != 0) {
+        return false;
+    }
+    return bytes == 2 || name[bytes - 2] == 'I' || !isalpha((unsigned char)name[bytes - 3]);
 }
 
 /* ---- SQL ---- */
@@ -210,6 +213,8 @@ static void read_token(struct reader *x, struct piece *p)
     const struct dr_sql_token t = x->token;
     if (dr_sql_token_is(t, clocks)) {
         p->has_clock |= !is_conversion(*x);
+    } else if (dr_sql_token_is(t, "age") && dr_sql_token_is(peek(x), "(")) { /* PostgreSQL's */
+        p->has_clock = true;
     } else if (t.at[0] == '\'') {
         read_literal(x, p);
     } else if (isdigit((unsigned char)t.at[0])) {

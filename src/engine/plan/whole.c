@@ -51,10 +51,11 @@ static bool has_warned_of_all(const json_t *summary)
     return false;
 }
 
-/* Up to 0.5.0, only the parts had these numbers. A purge with children has no parts, and does not
- * tell the size of its table unless it has warned of taking all. */
-static struct share read_share(const json_t *summary, const char *name)
+/* Up to 0.5.0, only the parts had these numbers. A purge with children has no parts, so today's
+ * size stands in for that of its table, unless it has warned of taking all. */
+static struct share read_share(const json_t *summary, const struct dr_collection *c)
 {
+    const char *name = c->name;
     const json_t *share = json_object_get(json_object_get(summary, DR_PLAN_SHARES_KEY), name);
     if (share != NULL) {
         return (struct share){dr_json_get_count(share, "items"), dr_json_get_count(share, "total")};
@@ -67,7 +68,7 @@ static struct share read_share(const json_t *summary, const char *name)
     }
     if (dr_json_get_length(summary, "parts") == 0) {
         const uint64_t chosen = dr_json_get_count(json_object_get(summary, "layout"), "chosen");
-        return (struct share){has_warned_of_all(summary) ? chosen : 0, chosen};
+        return (struct share){chosen, has_warned_of_all(summary) ? chosen : c->rows_total};
     }
     const bool is_whole_job = dr_json_has_text(summary, "target", name);
     return (struct share){is_whole_job ? dr_json_get_count(summary, "estimated") : 0,
@@ -80,7 +81,7 @@ static struct past read_past(const struct dr_plan *p, const struct dr_collection
     struct past past = {.runs = r->earlier_run_count};
     for (size_t i = 0; i < r->earlier_run_count; i++) {
         const struct dr_earlier_run *run = &r->earlier_run[i];
-        struct share share = read_share(run->summary, c->name);
+        struct share share = read_share(run->summary, c);
         if (run->is_done && run->items < share.items) { /* the plan's number was an upper bound */
             share.items = run->items;
         }

@@ -77,12 +77,13 @@ def a_queue_is_emptied_every_night_in_silence(site):
 
 @case("sqlite")
 def runs_of_earlier_releases_count(site):
-    for others, code in (1, 0), (20, REFUSED):
-        start_over(site)
-        night(site, purge(site), 9, others)
-        with contextlib.closing(sqlite3.connect(pathlib.Path(site.data, "queue.db"))) as queue, queue:
-            queue.execute("UPDATE texts SET summary_json = json_remove(summary_json, '$.shares')")
-        night(site, purge(site), 10, code=code)
+    for options in (), ("--with-children",):
+        for others, code in (1, 0), (20, REFUSED):
+            start_over(site)
+            night(site, (*purge(site), *options), 9, others)
+            with contextlib.closing(sqlite3.connect(pathlib.Path(site.data, "queue.db"))) as queue, queue:
+                queue.execute("UPDATE texts SET summary_json = json_remove(summary_json, '$.shares')")
+            night(site, (*purge(site), *options), others + 8, code=code)
 
 
 @case("sqlite")
