@@ -294,6 +294,7 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         bad |= set_number(j, counts[i], 0);
     }
+    bad |= json_object_set_new(j, "emptied", json_array());
     bad |= json_object_set_new(j, "nothing_due", json_true());
     if (bad != 0) {
         json_decref(j);
