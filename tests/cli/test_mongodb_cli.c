@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick slow */
+/* labels: core quick */
 /* The promises of `drover mongodb drop` that need no server: how its configuration file and its
  * options become a job, and what is refused before anything is asked for. */
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core=!mongodb+qdrant+opensearch+s3+manticore slow mysql */
+/* labels: core=!mongodb+qdrant+opensearch+s3+manticore mysql */
 /* Runs the one list of promises on every store adapter this build has.
  * Usage: test_conform [[!]PART[+PART...]], for the fixtures whose names contain one of the parts,
  * or with ! the others.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # labels: core='--random 0 --only (erase|restore).*' plain='--only (?!erase|restore).*'
-# labels: slow short='--random 60' long='--random 5000 --seed {seed}'
+# labels: short='--random 60' long='--random 5000 --seed {seed}'
 """Kill drover with SIGKILL at every named fault point and at random moments, go on, compare.
 
 usage: crash.py BUILD [--random N] [--rows N] [--seed N] [--only POINTS] [--lanes N]

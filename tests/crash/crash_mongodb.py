@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_mongodb_faults slow short='--random 12' parts=3 long='--random 334 --long --seed {seed}'
+# labels: soak-only=test_mongodb_faults short='--random 12' parts=3 long='--random 334 --long --seed {seed}'
 """crash.py's trials on MongoDB: kill at every fault point and at random moments, go on, compare.
 
 usage: crash_mongodb.py BUILD [--random N] [--documents N] [--seed N] [--only POINT] [--long]

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # labels: core='--random 0 --only (erase|restore|store).*' plain='--only (?!erase|restore|store).*'
-# labels: slow short='--random 15' long='--random 2000 --long --kind mariadb --seed {seed}'
+# labels: short='--random 15' long='--random 2000 --long --kind mariadb --seed {seed}'
 # labels: long='--random 2000 --long --kind postgres --seed {seed}'
 # labels: long='--random 2000 --long --kind mysql --seed {seed}'
 """As crash.py does on SQLite: kill drover at every fault point and at random moments while it purges

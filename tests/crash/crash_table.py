@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_table,test_fleet slow short='--matrix small' parts=10
+# labels: soak-only=test_table,test_fleet short='--matrix small' parts=10
 # labels: long='--matrix full --part {part} --seed {seed}'
 """Let something go wrong at every step of making, moving and dropping sharded tables, while writers
 write; go on; compare.

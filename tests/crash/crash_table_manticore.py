@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_manticore_store,test_plan_manticore slow short='--matrix small' parts=8
+# labels: soak-only=test_manticore_store,test_plan_manticore short='--matrix small' parts=8
 # labels: long='--matrix full --part {part} --seed {seed}'
 """Let something go wrong at every step of making, moving and dropping Manticore's sharded tables,
 while writers write through the wrappers; go on; compare. On stand-ins.

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow core quick */
+/* labels: core quick */
 /* The promises of plan/: which steps a request becomes, what is refused, and that a plan is stable,
  * small and honest about missing memory. The test of memory comes first: it reads the peak of the
  * whole process. */

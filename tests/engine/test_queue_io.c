@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick soak-only=test_queue_trouble slow threads */
+/* labels: quick soak-only=test_queue_trouble threads */
 /* The queue on a disk that fails: the n-th write, sync or truncation under SQLite goes wrong, for
  * n = 1, 2, 3 ... until a run meets no failure. Whatever was acknowledged before must be there
  * afterwards, a put is whole or absent, and the operation can be driven to its end. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick slow */
+/* labels: core quick */
 /* The promises of the plan kind "mongodb.drop" without a filter: which steps on which shard, what
  * is left alone and why, what is dropped, how the balancer rests, and the table of chunks. */
 #include "jobs/mongodb_world.h"

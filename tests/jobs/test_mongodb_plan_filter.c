@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick slow */
+/* labels: core quick */
 /* The promises of the plan kind "mongodb.drop" with a filter: how the survey's evidence becomes a
  * strategy, what needs consent, and the temporary index. */
 #include "jobs/mongodb_world.h"

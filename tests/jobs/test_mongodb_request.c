@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick slow */
+/* labels: core quick */
 /* The promises of the request kind "mongodb.drop". */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick slow */
+/* labels: core quick */
 /* The promises of planning "sql.purge": strategy from evidence, refusals, whole tables. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan slow idle threads=src/raft/node.c */
+/* labels: tsan idle threads=src/raft/node.c */
 /* The promises of catalog/raft_node: each test is named for one. Peers are processes (raft_peer)
  * whose state is a hash over all entries in their order, so equal hashes mean equal logs. */
 #include "raft/raft_help.h"

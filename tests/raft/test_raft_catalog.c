@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow idle threads=src/raft/node.c */
+/* labels: idle threads=src/raft/node.c */
 /* The promises of the catalog on Raft peers (catalog/raft_fsm and below): each test is named for
  * one. Peers are processes that die at fault points or by SIGKILL; equal hashes mean equal states,
  * `check` compares a peer's files with its state. */

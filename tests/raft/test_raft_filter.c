@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow idle */
+/* labels: idle */
 /* Orders of events that a real network seldom brings about. The test plays the disk and the other
  * members for the real libraft. The node is member 1 of three, and starts with one entry. */
 #include "raft/raft_private.h"

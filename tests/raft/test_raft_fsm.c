@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow idle */
+/* labels: idle */
 /* The promises of the catalog as a state machine when a snapshot is put in its place. */
 #include <sys/stat.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan slow idle threads=src/raft/transport_tls.c */
+/* labels: tsan idle threads=src/raft/transport_tls.c */
 /* The promises of catalog/raft_transport: who does not know the secret is not heard, whatever he
  * sends, and the cluster goes on. Peers are processes (raft_peer); the strangers are sockets of
  * this test, who speak as much of the handshake as their part wants. */

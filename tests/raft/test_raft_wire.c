@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow idle */
+/* labels: idle */
 /* The promises of catalog/raft_wire: headers come back as they were written, and bytes that nobody
  * wrote are refused, never read beyond their end. */
 #include <setjmp.h>

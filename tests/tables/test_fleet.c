@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick plain slow threads */
+/* labels: quick plain threads */
 /* The fleet's promises: a shard moves under writers, dies anywhere, comes back, and no acknowledged
  * write is lost; there is one map; nothing is left behind. */
 #include "support/sqlite_waits.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick slow threads */
+/* labels: quick threads */
 /* Comparing before the fence: whatever differs is found, what is only late is followed, and the
  * writers of a big shard are held no longer than those of a small one. */
 #include "support/names.h"

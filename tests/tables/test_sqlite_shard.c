@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow core quick */
+/* labels: core quick */
 /* The promises of shard_admin/shard.h, kept by SQLite files. */
 #include "shard_admin/admin.h"
 #include "support/sqlite_waits.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: plain slow idle mysql */
+/* labels: plain idle mysql */
 /* What a purge does when nodes, the database, memory or its own process fail, on both databases:
  * each test is named for one promise. */
 #include "tokenserver/purge_help.h"

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* The promises of adapters/manticore against three nodes: what is so already is done, what is not
  * is never taken for it, no last good copy goes, and no acknowledged row is lost while a shard
  * moves.

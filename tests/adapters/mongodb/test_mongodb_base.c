@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* The parts of the MongoDB adapter that need no server: hashes, order, values, URLs, errors,
  * queries. */
 #include <netdb.h>

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* How batches are made cheap: spans of keys, open cursors, and few commands. */
 #include "adapters/mongodb/walk_help.h"
 

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* Archived documents without a server: libbson's own JSON, stored keys, and any bytes. */
 #include <bson/bson.h>
 

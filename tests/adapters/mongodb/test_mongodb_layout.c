@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* Metadata of a cluster: chunks, epochs, moves, connections. */
 #include "adapters/mongodb/survey_help.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan slow threads=src/adapters/mongodb/walk/reader.c */
+/* labels: tsan threads=src/adapters/mongodb/walk/reader.c */
 /* The thread that reads the next batch during a delete, on a replica set. ThreadSanitizer runs this
  * program too. */
 #include "adapters/mongodb/walk_help.h"

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* A replica set with access control, and logins that lack a right. */
 #include "adapters/mongodb/walk_help.h"
 

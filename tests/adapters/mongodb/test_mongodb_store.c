@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* What the MongoDB adapter reads and erases in a sharded cluster. */
 #include "adapters/mongodb/walk_help.h"
 

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* Survey, strategies of filters, health, commands and status documents. */
 #include "adapters/mongodb/survey_help.h"
 

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow */
 /* The MongoDB adapter in trouble: chunks that move and split, orphans, lost
  * replies, documents that change, indexes that lie, and putting back what others have touched. */
 #include "adapters/mongodb/walk_help.h"

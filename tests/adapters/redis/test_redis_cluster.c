@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: plain slow idle valkey */
+/* labels: plain idle valkey */
 /* The Redis adapter against a real cluster of three primaries, with slots that move. */
 #include "adapters/redis/redis_help.h"
 

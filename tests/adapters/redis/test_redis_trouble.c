@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: plain slow idle valkey */
+/* labels: plain idle valkey */
 /* The Redis adapter when things go wrong: lost replies, servers that die, freeze, load or change
  * their role, memory that runs short; and its brakes, its commands and its rate. */
 #include "adapters/redis/redis_help.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core slow */
+/* labels: core */
 /* The promises of catalog/files: each test is named for one. A crash is a child that dies at a
  * fault point or at the n-th file operation; what start-up sees afterwards must be readable, and a
  * repeat must repair it. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan slow idle threads=src/collections/cluster/cluster.c */
+/* labels: tsan idle threads=src/collections/cluster/cluster.c */
 /* The promises of cluster/: one peer and three, verbs, promotion, points. */
 #include "collections/cluster/cluster_help.h"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_cluster,test_catalog slow long npm
+# labels: soak-only=test_cluster,test_catalog long npm
 """The catalog as a whole: several `drover serve` processes, asked over HTTP, gRPC and the command
 line. test_cluster.py BUILD [--long] [CASE]"""
 import os

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """Three peers with three kinds of store, one collection on all of them: what is written through any
 is read through any, and stands in the databases where `route` says. A database goes away and comes
 back, is killed, a peer is killed; every replica holds everything in the end."""

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: tsan=a_daemon_leaves_what_it_cannot_run slow long threads=src/engine/worker/member.c
+# labels: tsan=a_daemon_leaves_what_it_cannot_run long threads=src/engine/worker/member.c
 """Several daemons on one state, with encrypted archives in S3, while machines die, freeze and are cut off.
 
 test_daemons.py BUILD [--long] [NAME...]. The kinds name the server of the purged tables, or the pool before the state.

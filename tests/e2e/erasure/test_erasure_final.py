@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """A final erasure leaves no trace in drover's files, and no older archive brings the person back."""
 import contextlib
 import glob

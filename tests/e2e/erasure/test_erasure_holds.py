@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """An erasure that met a legal hold stays open until the rest is erased. A hold can name a person."""
 import json
 import os

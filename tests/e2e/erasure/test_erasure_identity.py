@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """Older archives and replays tell a person from the next holder of their id or address."""
 import json
 import shutil

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """An erasure reaches commands, webhooks and people outside the stores, and only when it may."""
 import http.server
 import json

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_subject_sql slow long
+# labels: soak-only=test_subject_sql long
 """Erases a user among generated Django models. The judge is Django's own user.delete() on a twin database.
 
 SEED=N runs that seed alone."""

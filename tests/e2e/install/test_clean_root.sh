@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only slow no-build network long=bookworm long=trixie
+# labels: soak-only no-build network long=bookworm long=trixie
 # Install from a git URL in a fresh Debian, as the portable archive, as packages and with `make install`, and run README's
 # first use: test_clean_root.sh [RELEASE]. The release is by default this machine's, or bookworm if this is not Debian.
 set -eu

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_released slow long no-coverage short='sqlite-hold sqlite-archive'
+# labels: soak-only=test_released long no-coverage short='sqlite-hold sqlite-archive'
 """The last release honours or refuses each kind of thing that the build stores, in the state or beside the archives:
 test_previous_release.py [BUILD] [--long] [NAME...]
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan slow long
+# labels: asan long
 """Legal holds on SQL databases: no way of deleting takes a held row or a parent of one.
 usage: test_legal_holds_sql.py BUILD [--long] [NAME...]"""
 import json

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """Archived documents are shown, found, exported and restored as the server held them."""
 import csv
 import io

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """A rolling drop waits while a shard is in trouble. The collection is on shard a, which has a secondary."""
 import contextlib
 import functools

@@ -1,6 +1,5 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 # The edges of a rolling drop: single and huge documents, write concerns, what is left behind, and the layout after a
 # rollback. Usage: test_mongodb_edge_cases.sh [BUILD]
 # shellcheck disable=SC2016,SC2119 # dollars in quotes belong to MongoDB; digest needs no argument

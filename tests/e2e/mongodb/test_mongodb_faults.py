@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """A rolling drop while commands fail and chunks move. "defect:" is explained in test_mongodb_rolling_drop.sh.
 
 Before it trusts a read, drover sends a delete that matches nothing. A fail point that counts deletes would be used up

@@ -1,6 +1,5 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 # Rolling drops with a filter, one for each strategy. Usage: test_mongodb_filters.sh [BUILD]
 set -u
 here=$(cd "$(dirname "$0")" && pwd)

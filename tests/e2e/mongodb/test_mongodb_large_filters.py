@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_mongodb_filters slow
+# labels: soak-only=test_mongodb_filters
 """Filters on large collections and unusual indexes. The server's own answer says what must go, and its profiler
 how much each command has read."""
 import json

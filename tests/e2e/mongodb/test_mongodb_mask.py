@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """`drover mongodb mask` on a replica set: paths, arrays, refusals, kills, and what a rollback puts back."""
 import json
 import re

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """`drover mongodb purge` on a replica set: of one member, or with --long of three."""
 import json
 import random

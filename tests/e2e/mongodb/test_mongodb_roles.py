@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """A rolling drop on a cluster with access control. "defect:" is explained in test_mongodb_rolling_drop.sh."""
 import contextlib
 import json

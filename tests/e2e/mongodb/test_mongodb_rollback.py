@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """Rollbacks after the collection, the application or the servers have changed.
 
 The cases run on a sharded cluster, except those that start a standalone server or a replica set."""

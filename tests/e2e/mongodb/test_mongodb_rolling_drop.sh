@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: core slow
+# labels: core
 # A tenant's database in a sharded MongoDB cluster. "defect:" names one of the defects of the rolling-drop script that
 # drover replaces. Usage: test_mongodb_rolling_drop.sh [BUILD]
 # That script also found chunks by ns only. Every run here shows otherwise, because 8.0's chunks name a uuid, and

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long='--long ^opensearch\s' long='--long ^opensearch-2' long='--long ^elasticsearch'
+# labels: long='--long ^opensearch\s' long='--long ^opensearch-2' long='--long ^elasticsearch'
 """Purges on a real search server: test_opensearch.py BUILD [--long] [NAME...]
 
 The cases are in the files *_cases.py, and share one server. A case's name is "FLAVOUR FUNCTION". Without --long, the

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_opensearch slow no-coverage
+# labels: soak-only=test_opensearch no-coverage
 """A purge on three OpenSearch nodes deletes exactly its documents when a node is killed, and its rollback returns them.
 
     test_opensearch_cluster.py BUILD [NAME...]"""

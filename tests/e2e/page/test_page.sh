@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow npm
+# labels: npm
 # The web page in a real Chromium, and notifications: test_page.sh BUILD_DIR [--screenshots DIR]
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan slow
+# labels: asan
 """The case of test_drafts.py that needs MongoDB: test_mongodb_drafts.py [BUILD]"""
 import sys
 

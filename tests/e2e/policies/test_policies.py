@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan slow long
+# labels: asan long
 """Retention policies from cron and in daemons, on a moved clock.
 
 The kind "sqlite" keeps data and state in files. The kind "postgres" keeps both in the server, without archives."""

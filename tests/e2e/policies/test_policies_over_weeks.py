@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """Nights of retention policies: test_policies_over_weeks.py [BUILD] [--long]
 
 A daemon runs seven policies on PostgreSQL, MySQL, MongoDB and Redis while an application writes. It is killed and stays

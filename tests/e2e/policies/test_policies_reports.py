@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan slow long
+# labels: asan long
 """What policies report and alert on: turns, run times, rows that are kept, outages and drafts."""
 import contextlib
 import json

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow core='^(?!written_folders)' plain=^written_folders
+# labels: core='^(?!written_folders)' plain=^written_folders
 """`drover qdrant promote` on storage folders. Usage: BUILD [NAME...]
 
 The folders are copies of three real peers if `qdrant` is on PATH, and are otherwise written by the test.

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """A job, a restart and a rollback work without any of the server's functions and views that are not listed as needed.
 Without a needed one, the job is refused before it changes a row. The names come from the server's log.
 

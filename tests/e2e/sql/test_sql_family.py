@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan=^sqlite plain='^(?!sqlite)' slow long
+# labels: asan=^sqlite plain='^(?!sqlite)' long
 """The purge with children: test_sql_family.py BUILD [--long] [NAME...]
 
 --long runs each case on every kind of database that it suits. It also prints the trees, draws more schemas, uses

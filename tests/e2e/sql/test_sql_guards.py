@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """Asks `purge`, `sql purge`, `sql purge --with-children` and `tenant drop` the same questions on every engine.
 test_sql_guards.py BUILD [--long] [NAME...]; see support/harness.py."""
 import contextlib

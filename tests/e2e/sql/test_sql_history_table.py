@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """`sql purge --dest` and its rollback: each deleted row is in the history table once, after kills, lost replies and
 late commits of other writers."""
 import contextlib

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_sql_walk,test_sql_plan slow long
+# labels: soak-only=test_sql_walk,test_sql_plan long
 """Purges that need an unusual index or key, name a table with its schema, or cut a chain of rows."""
 import json
 import shutil

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """`sql.purge` while requests and answers are lost: test_sql_lost_replies.py BUILD [--long] [KIND [DOING]]
 
 Each trial purges a table through a proxy that loses one request or one answer, and takes it back

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """drover sql mask on real databases: what is written, what is refused, kills, and what a rollback puts back."""
 import json
 import os

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """What a nightly purge needs: an end, fresh statistics, a word on space, and regard for Galera.
 test_sql_nightly_upkeep.py BUILD [--long] [NAME...]; see support/harness.py."""
 import contextlib

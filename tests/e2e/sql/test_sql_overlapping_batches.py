@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """A long purge or mask works on the next batch on further connections. Tables and counts stay exact after kills, lost
 replies, wishes and migrations, and no transaction stays open."""
 import contextlib

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """`sql purge --drop-partitions`: which bounds an expression covers, and kills, lost replies, writers and long readers.
 A rollback brings the partitions back as they were."""
 import contextlib

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: core='sqlite mariadb postgres' plain='mysql pgbouncer-session pgbouncer-transaction' slow long
+# labels: core='sqlite mariadb postgres' plain='mysql pgbouncer-session pgbouncer-transaction' long
 # labels: newer='mariadb postgres'
 # Rows of one table, by an expression, in SQLite and in real MariaDB, MySQL and PostgreSQL servers: what
 # must survive survives, kill -9 loses nothing, undo brings back every byte, what must be refused is

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """Purges and masks along random keys and indexes do what the database's own DELETE or UPDATE does to a twin table,
 also after kills and beside a locked row. SEED=N repeats one trial."""
 import contextlib

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """How many rows the server reads for a small purge of a large table and for --keep-newest, and that the guard and the
 ranking are right although they read little. SQLite does not count its reads."""
 import contextlib

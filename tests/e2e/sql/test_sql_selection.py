@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """Which rows `sql purge` means: what one DELETE in the server's own client would remove, or a list of keys."""
 import contextlib
 import json

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """`sql purge` on schemas and servers as people run them: foreign keys, unusual keys, locks, settings, standbys.
 test_sql_servers.py BUILD [--long] [NAME...]; see support/harness.py."""
 import contextlib

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """What a small job costs the server in logins and statements, and that its one connection keeps its settings.
 test_sql_statement_counts.py BUILD [--long] [NAME...]; see support/harness.py."""
 import json

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 # `sql purge` on databases in California: it selects what their own DELETE would, at one moment,
 # stays exact in the hour that autumn repeats, and finds its index by itself.
 # Usage: test_sql_time_zones.sh [BUILD [--long]]. With --long it also runs on MySQL.

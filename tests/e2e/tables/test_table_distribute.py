@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: tsan='mariadb a_table_in_a_schema' slow long threads=src/shard_admin/swap.c
+# labels: tsan='mariadb a_table_in_a_schema' long threads=src/shard_admin/swap.c
 """table distribute and table undistribute: test_table_distribute.py BUILD [--long] [ENGINE [CASE]]
 
 --long kills at every fault point, and adds pgbench, sysbench and Django.

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_table_distribute,test_table_reshard slow long
+# labels: soak-only=test_table_distribute,test_table_reshard long
 """Sharded tables over their life: test_table_lifecycle.py BUILD [--long] [ENGINE [CASE]]
 
 --long runs each case on every engine that it fits, and the live scenarios for about three minutes each.

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_manticore_store,test_plan_manticore slow long
+# labels: soak-only=test_manticore_store,test_plan_manticore long
 """Manticore's sharded tables on the command line, while writers write through the wrappers of all
 nodes: test_table_manticore.py BUILD [--long] [CASE]
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """A Manticore table meets writes, flushes, restarts, crashes, moves and rollbacks in a seeded order:
 test_table_manticore_model.py BUILD [--long]
 

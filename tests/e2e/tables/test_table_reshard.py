@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """Resharding: test_table_reshard.py BUILD [--long] [ENGINE [CASE]]
 
 --long kills drover at every fault point on every engine, and adds a run under pgbench."""

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """Backups of a Spider front with mariadb-dump: test_table_spider_backups.py BUILD [CASE]
 
 A restored front reaches no shard until `table node-up`, and is right afterwards."""

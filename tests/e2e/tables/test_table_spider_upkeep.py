@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow
 """The accounts and triggers of a Spider front: test_table_spider_upkeep.py BUILD [CASE]"""
 import contextlib
 import re

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: core='mariadb dry_run killed many_purgers' soak-only=test_purge,test_purge_trouble slow long
+# labels: core='mariadb dry_run killed many_purgers' soak-only=test_purge,test_purge_trouble long
 """`drover tokenserver purge` as a workload runs it: test_tokenserver.py BUILD [--long] [KIND [CASE]]"""
 import json
 import os

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_rollback_twin slow long
+# labels: soak-only=test_rollback_twin long
 """A model of the rollback: [SEED=N] test_rollback_model.py BUILD [--long] [KIND...]
 
 Each seed draws tables, purges them, changes the database or the archive, and rolls back one or more times. After each

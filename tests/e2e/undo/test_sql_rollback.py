@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: long
 """What `sql purge` promises about its undo, and rollbacks after the database has changed.
 test_sql_rollback.py BUILD [--long] [NAME...]; see support/harness.py."""
 import contextlib

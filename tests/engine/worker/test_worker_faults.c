@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow core tsan threads=src/engine/worker/pool.c */
+/* labels: core tsan threads=src/engine/worker/pool.c */
 /* The promises of the worker pool about failures: what heals is waited for, what does not is set
  * aside with its reason, and whatever goes wrong, rows and counts stay right. */
 #include "engine/worker/pool_help.h"

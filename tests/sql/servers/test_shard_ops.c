@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: soak-only=test_table_distribute,test_table_reshard,test_shard_threads slow */
+/* labels: soak-only=test_table_distribute,test_table_reshard,test_shard_threads */
 /* Shards on MariaDB and PostgreSQL: the same promises on both. What happens under load and to lost
  * connections is in test_shard_load.c. */
 #include "shard_admin/script.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow mysql */
+/* labels: mysql */
 /* Walking and erasing on real servers: keys of all kinds, other sessions in the way, connections
  * that die, conditions of a request. */
 #include "sql/servers/sql_store_help.h"
