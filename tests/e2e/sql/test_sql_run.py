@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: asan=^sqlite plain='^(?!sqlite)' long
 """`sql run` leaves the tables as the plain statements leave their twins, and its rollback restores them.
 
 In the statements, ~ stands for the prefix of either set of tables. SEED=N chooses other joins.

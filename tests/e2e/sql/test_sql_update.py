@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: asan long
 """drover sql update changes each row once: kills, lost replies, failovers, locks and rejected rows."""
 import concurrent.futures
 import contextlib

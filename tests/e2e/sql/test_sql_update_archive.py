@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: asan long
 """Everything that reads the archive of an update: looking, exports, restores, imports, later operations, legal holds,
 erased people, and a person's answer about a batch in doubt."""
 import contextlib

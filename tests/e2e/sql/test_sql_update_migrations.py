@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: asan=^sqlite plain='^(?!sqlite)' long
 """Ten data migrations of public applications, retyped for small generated tables. Each names its source.
 
 The twin is a second copy of the tables, which gets the plain statement from the database's own client."""

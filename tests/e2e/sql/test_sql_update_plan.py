@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: asan=^sqlite plain='^(?!sqlite)' long
 """The plan of drover sql update: the forms of "set", what is refused, who sees rows, and policies.
 The judge of an accepted update is the plain UPDATE on a twin table."""
 import json

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: asan long
 """An update equals the plain statement on a twin table, and its rollback gives the original, with kills and a writer.
 
 Tables, expressions and joins are drawn from a seed. SEED=N repeats one, and SEED=FROM-UPTO runs several."""
