@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick */
+/* labels: preflight core quick */
 /* The promises of the command line that need no database: grammar, table, help, exit codes. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick */
+/* labels: preflight core quick */
 /* The promises of the whole command line that need no worker: refusals, exit codes, approval. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick */
+/* labels: preflight core quick */
 /* Values as people write them: units, dates, zones, saved text, and the names of options. */
 #include <setjmp.h>
 #include <stdarg.h>

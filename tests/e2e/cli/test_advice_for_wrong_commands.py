@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
+# labels: preflight
 """test_advice_for_wrong_commands.py BUILD [NAME...]: what a newcomer types works, or gets the right advice. On
 SQLite."""
 import contextlib

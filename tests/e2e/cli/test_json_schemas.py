@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
+# labels: preflight
 """The schemas against an independent validator, the documentation and the readers; and YAML files at the command
 line. Usage: test_json_schemas.py BUILD [NAME...]"""
 import copy

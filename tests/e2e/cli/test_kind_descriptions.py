@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: whole-build
+# labels: preflight whole-build
 """Kinds are descriptions: test_kind_descriptions.py BUILD
 
 GET /kinds agrees with the help, short forms build the right jobs, and no other source names a kind."""

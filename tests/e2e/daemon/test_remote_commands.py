@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
+# labels: preflight
 """test_remote_commands.py BUILD [NAME...]: commands with --server give the local results, also while the daemon is
 away."""
 import contextlib

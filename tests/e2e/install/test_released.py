@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: preflight='version 0.5.0/surface 0.1.0/surface' long
 """The data folders and interfaces of every release keep working: test_released.py [BUILD] [--long | PREFIX...]"""
 import sys
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: whole-build
+# labels: preflight whole-build
 """Tests the documentation: test_docs.py [BUILD] [PAGE...]. See README.md."""
 import collections
 import concurrent.futures

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: core
+# labels: preflight core
 """test_reference.py BUILD [NAME...]: the generated reference has every command, option and key, and a stale page is
 noticed. It reads the help as a user sees it, and not the JSON that tools/reference.py reads."""
 import json
