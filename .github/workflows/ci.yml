@@ -39,4 +39,12 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
+      # Both caches are keyed by content, so an old one is never wrong.
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/ccache
+            ~/.cache/drover/tidy
+          key: compiled-${{ github.sha }}
+          restore-keys: compiled-
       - run: .ci/run
