@@ -19,7 +19,7 @@ from labels import Test, find_tests
 from runner import Task, run
 
 TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
-CHANGED_CPU_SECONDS_MAX = 180  # for the changed tests of a preflight
+CHANGED_CPU_SECONDS_MAX, NEW_TEST_CPU_SECONDS = 180, 20  # what a preflight gives to changed tests; a guess
 STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
 OTHER_SERVERS = ("mysql", "valkey", "newer")  # each has a script support/on_NAME.sh
 USES_SQL_SERVERS = re.compile(r"e2e/(sql|undo)/test_(?!sql_timescale|sql_update_archive|rollback\.sh)|"
@@ -117,9 +117,10 @@ def measure_tests(column):
 
 def choose_changed(changed, is_optimised):
     """The short forms of the tests among these files, the cheapest first, as far as a preflight has time for them."""
-    costs, runs, spent = measure_tests("cpu_seconds"), [], 0
+    measured, runs, spent = measure_tests("cpu_seconds"), [], 0
     tests = [test for test in find_tests().values() if f"tests/{test.name}" in changed
              and not test.has("soak-only", "network", "npm") and test.values("preflight") != [""]]
+    costs = {test.name: measured.get(test.name, NEW_TEST_CPU_SECONDS) for test in tests}
     for test in sorted(tests, key=lambda test: costs[test.name]):
         spent += costs[test.name]
         if spent <= CHANGED_CPU_SECONDS_MAX:
