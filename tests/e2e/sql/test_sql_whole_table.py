@@ -64,7 +64,7 @@ def no_kind_of_job_suddenly_takes_every_row(site):
         night(site, job, 1, code=REFUSED)  # one allowed night does not make a queue
 
 
-@case("sqlite", long=SERVERS)
+@case("sqlite", long=("postgres",))  # MariaDB limits the recursion of fill() to 1,000 rows
 def a_queue_is_emptied_every_night_in_silence(site):
     for job in purge(site), (*purge(site), "--with-children"):
         night(site, job, 300, code=REFUSED)
