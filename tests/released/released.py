@@ -38,9 +38,7 @@ from harness import Skipped, attempt, finish, outcomes, scratch_folder, skip  # 
 GROUPS_AT_ONCE = 4
 OPENAPI = HERE.parent.parent / "docs/openapi.json"
 CALLS_ITSELF = {"0.3.0": "0.2.0"}
-# The surface of 0.5.0 has the calls and answers of these releases, but not the old names of options.
-LONG = {f"{release}/{name}" for release in ("0.2.0", "0.3.0", "0.4.0") for name in surface.NAMES[release]}
-LONG -= {"0.2.0/surface-commands", "0.3.0/surface-commands"}
+LONG = {f"0.4.0/{name}" for name in surface.NAMES["0.4.0"]}
 LONG |= {f"{release}/{name}" for release in ("0.4.0", "0.5.0") for module in (catalog, standing)
          for name in module.NAMES[release]}
 LONG |= {"0.5.0/opensearch-surface"}  # its server takes too long to start
