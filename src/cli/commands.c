@@ -552,7 +552,7 @@ static const struct dr_command other_commands[] = {
      "the same as rollback, or with a selection as restore",
      "See drover help rollback and drover help restore.", archive_restore_options,
      .is_hidden = true, .action = dr_cli_archive_restore,
-     .last = {DR_USES_CHANGES, DR_PASSES_ITS_RESTORES, "table filter key into", DR_USES_ROWS},
+     .last = {DR_USES_CHANGES, DR_PASSES_ITS_RESTORES, "table filter key into", DR_USES_ARCHIVE},
      .reach.way = DR_WAY_ROUTE},
     {"archive import", "[PATH]", 0, 1, "make archives known again after a lost data folder",
      "Copies the archives at PATH into the data folder, so that their operations can be rolled "
@@ -701,7 +701,7 @@ static struct dr_command command_of(const struct dr_kind *kind)
         .options = form->options,
         .action = dr_cli_short_form,
         .kind = kind,
-        .last.uses = dr_form_takes_match(form) ? DR_USES_ROWS : DR_USES_ANY,
+        .last.uses = dr_form_takes_match(form) ? DR_USES_ARCHIVE : DR_USES_ANY,
         .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true},
     };
 }
