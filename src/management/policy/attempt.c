@@ -329,6 +329,8 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     o->empties = json_array_size(p->plan->emptied) > 0;
     if (o->is_nothing_due || o->empties) {
         keep_warnings(summary, o);
+    }
+    if (o->is_nothing_due) {
         DR_TRY(dr_supersede_by_plan(c->queue, p, NULL, err));
     }
     return DR_OK;

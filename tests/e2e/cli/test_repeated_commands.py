@@ -207,6 +207,15 @@ def updates_and_files_of_statements_refuse_their_repeat(db):
 
 
 @case("sqlite")
+def a_policy_supersedes_nothing_before_it_has_done_the_work(db):
+    db.write("policies.yaml", {"policies": {"old": {**db.job_of(max_items=1000), "schedule": "@daily"}}})
+    db.kill()
+    db.sql("UPDATE t SET at = '2001-01-01'")
+    db.drover("policy", "run", "old", fault="worker.leased=kill", code=KILLED)
+    assert not db.is_superseded(1)
+
+
+@case("sqlite")
 def a_policy_and_a_command_supersede_each_other(db):
     db.write("policies.yaml", {"policies": {"old": {**db.job_of(max_items=1000), "schedule": "@daily"}}})
     db.kill()
