@@ -64,6 +64,13 @@ const char *dr_named_name_of(const char *url, char name_out[DR_NAMED_NAME_BYTES]
     return name_out;
 }
 
+bool dr_named_is_same(const char *a, const char *b)
+{
+    char x[DR_NAMED_NAME_BYTES];
+    char y[DR_NAMED_NAME_BYTES];
+    return dr_named_name_of(a, x) != NULL && dr_named_name_of(b, y) != NULL && strcmp(x, y) == 0;
+}
+
 char *dr_named_show(const char *url, char *buf, size_t buf_bytes)
 {
     char name[DR_NAMED_NAME_BYTES];

@@ -33,6 +33,8 @@ json_t *dr_named_list(void);
 bool dr_named_is_name(const char *text);
 /* The name that a record carries. Returns `name_out`, or NULL for any other URL. Pure. */
 const char *dr_named_name_of(const char *url, char name_out[DR_NAMED_NAME_BYTES]);
+/* Whether both are records of one name. Pure. */
+bool dr_named_is_same(const char *a, const char *b);
 /* For people: "NAME (URL)" for a record, and any other URL as it is, without passwords. Returns
  * `buf`. Pure. */
 char *dr_named_show(const char *url, char *buf, size_t buf_bytes);

@@ -24,7 +24,7 @@
 static bool defines_work(const char *key)
 {
     static const char others[] = "store tuning drift max_items archive_days irreversible replicas "
-                                 "whole_collection temp_index stop_balancer again status_database "
+                                 "whole_collection again status_database "
                                  "hold_days hold_until";
     static const char consent[] = "allow_";
     return !dr_is_listed(key, others) && strncmp(key, consent, sizeof consent - 1) != 0 &&
@@ -120,9 +120,7 @@ static bool is_same_known(const char *a, const char *b)
 /* Not by identity, which a copy of a database shares with its original. */
 static bool is_same_store(const char *a, const char *b)
 {
-    char a_name[DR_NAMED_NAME_BYTES], b_name[DR_NAMED_NAME_BYTES];
-    return strcmp(a, b) == 0 || dr_url_is_same_location(a, b) ||
-           is_same_known(dr_named_name_of(a, a_name), dr_named_name_of(b, b_name));
+    return strcmp(a, b) == 0 || dr_url_is_same_location(a, b) || dr_named_is_same(a, b);
 }
 
 static bool has_same_list(const json_t *a, const json_t *b)

@@ -32,13 +32,6 @@ bool legal_is_same_kind(const char *hold_url, const char *url)
                             (legal_rules(url)->spans_sql_stores && held->sql != NULL));
 }
 
-static bool is_same_name(const char *a, const char *b)
-{
-    char x[DR_NAMED_NAME_BYTES];
-    char y[DR_NAMED_NAME_BYTES];
-    return dr_named_name_of(a, x) != NULL && dr_named_name_of(b, y) != NULL && strcmp(x, y) == 0;
-}
-
 enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *url,
                                    const char *identity)
 {
@@ -49,8 +42,8 @@ enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *
     if (rules->spans_sql_stores || legal_rules(hold->store_url)->spans_sql_stores) {
         return LEGAL_PERHAPS;
     }
-    if (dr_identity_shares_word(hold->identity, identity) || is_same_name(hold->store_url, url) ||
-        dr_url_is_same_location(hold->store_url, url) ||
+    if (dr_identity_shares_word(hold->identity, identity) ||
+        dr_named_is_same(hold->store_url, url) || dr_url_is_same_location(hold->store_url, url) ||
         (rules->is_same != NULL && rules->is_same(hold->identity, identity))) {
         return LEGAL_SAME;
     }
