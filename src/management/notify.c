@@ -9,8 +9,10 @@
 #include "base/bell.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "engine/encryption/encryption.h"
 #include "engine/expiry/erasures.h"
+#include "engine/operation/emptied.h"
 #include "engine/operation/show.h"
 #include "engine/outside/hook.h"
 #include "engine/queue/daemons.h"
@@ -151,18 +153,23 @@ static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const
 {
     char at[32];
     char host[DR_NAME_BYTES] = "";
-    char text[2 * DR_REASON_BYTES];
+    DR_AUTO(str) struct dr_str text = {0};
+    json_t *operation = dr_show_op_brief_json(n->queue, op);
+    json_t *emptied = dr_emptied_json(n->queue, op);
     (void)gethostname(host, sizeof host - 1);
-    (void)snprintf(text, sizeof text, "Operation %lld (%s of %s) is %s%s%s", (long long)op->id,
-                   op->kind, op->target,
-                   op->status == DR_O_PLANNED ? "waiting for approval"
-                                              : dr_op_status_name(op->status),
-                   reason[0] != '\0' ? ": " : "", reason);
+    dr_str_addf(&text, "Operation %lld (%s of %s) is %s%s%s", (long long)op->id, op->kind,
+                op->target,
+                op->status == DR_O_PLANNED ? "waiting for approval" : dr_op_status_name(op->status),
+                reason[0] != '\0' ? ": " : "", reason);
+    DR_JSON_EACH (name, emptied) {
+        dr_str_addf(&text, "; it left %s empty, which is unusual", json_string_value(name));
+    }
+    dr_json_put(&operation, "emptied", emptied);
     return json_pack("{s:s, s:s, s:o, s:s, s:o, s:o, s:o?}", "event", event, "id", id, "text",
-                     dr_show_text_json(text), "at", dr_wall_text(dr_wall_now(), at, sizeof at),
-                     "host", dr_show_text_json(host), "data",
-                     dr_show_text_json(dr_queue_data_dir(n->queue)), "operation",
-                     dr_show_op_brief_json(n->queue, op));
+                     dr_show_text_json(dr_str_text(&text)), "at",
+                     dr_wall_text(dr_wall_now(), at, sizeof at), "host", dr_show_text_json(host),
+                     "data", dr_show_text_json(dr_queue_data_dir(n->queue)), "operation",
+                     operation);
 }
 
 static enum dr_code enqueue(struct dr_notifier *n, json_t *payload, struct dr_err *err)

@@ -5,11 +5,12 @@
  * that the table is small, does not tell this from an ordinary night. Only two things do:
  *
  * - The job selects only by time. All of a table falls due when its writers pause.
- * - Most of the job's latest runs took most of what the table then had, as in a queue.
+ * - Most of the job's latest runs took most of what the table then had, as in a queue. For a large
+ *   table one such run is too few, because a first run often clears a backlog.
  *
  * Both have a limit in size, because a migration may have changed what a column or a table is for,
  * and both need an archive. Any other job needs "whole_collection". Whatever lets a job pass, it
- * warns unless the table is such a queue. */
+ * warns unless the table is a queue that its runs usually leave empty. */
 #include "engine/plan/whole.h"
 
 #include <string.h>
@@ -26,6 +27,7 @@ enum {
     FEW_ITEMS = 100,
     GROWTH_MAX = 2,        /* of what falls due by time, since the last run */
     QUEUE_GROWTH_MAX = 10, /* of a queue, since its fullest night */
+    LARGE_QUEUE_RUNS_MIN = 2,
 };
 
 /* ---- earlier runs ---- */
@@ -35,7 +37,7 @@ struct share {
 };
 
 struct past {
-    size_t runs, runs_taking_most;
+    size_t runs, runs_taking_most, runs_taking_all;
     uint64_t items_max; /* of those that took most */
 };
 
@@ -52,7 +54,7 @@ static bool has_warned_of_all(const json_t *summary)
 }
 
 /* Up to 0.5.0, only the parts had these numbers. A purge with children has no parts, so today's
- * size stands in for that of its table, unless it has warned of taking all. */
+ * rows stand in for those that it left, unless it has warned of taking all. */
 static struct share read_share(const json_t *summary, const struct dr_collection *c)
 {
     const char *name = c->name;
@@ -68,7 +70,8 @@ static struct share read_share(const json_t *summary, const struct dr_collection
     }
     if (dr_json_get_length(summary, "parts") == 0) {
         const uint64_t chosen = dr_json_get_count(json_object_get(summary, "layout"), "chosen");
-        return (struct share){chosen, has_warned_of_all(summary) ? chosen : c->rows_total};
+        const uint64_t left = has_warned_of_all(summary) ? 0 : c->rows_total;
+        return (struct share){chosen, chosen + left};
     }
     const bool is_whole_job = dr_json_has_text(summary, "target", name);
     return (struct share){is_whole_job ? dr_json_get_count(summary, "estimated") : 0,
@@ -87,17 +90,29 @@ static struct past read_past(const struct dr_plan *p, const struct dr_collection
         }
         if (share.total > 0 && share.items > share.total / 2) {
             past.runs_taking_most++;
+            past.runs_taking_all += share.items >= share.total;
             past.items_max = share.items > past.items_max ? share.items : past.items_max;
         }
     }
     return past;
 }
 
+static bool is_small(const struct dr_collection *c)
+{
+    return c->rows_total <= DR_SMALL_ITEMS_MAX;
+}
+
 static bool is_queue(const struct dr_collection *c, struct past past)
 {
     const bool has_usual_size =
         c->rows_total <= FEW_ITEMS || c->rows_total <= past.items_max * QUEUE_GROWTH_MAX;
-    return past.runs_taking_most > past.runs / 2 && has_usual_size;
+    const bool is_proven = is_small(c) || past.runs_taking_most >= LARGE_QUEUE_RUNS_MIN;
+    return past.runs_taking_most > past.runs / 2 && has_usual_size && is_proven;
+}
+
+static bool is_usually_emptied(struct past past)
+{
+    return past.runs_taking_all > 0 && past.runs_taking_all * 2 >= past.runs;
 }
 
 const char *dr_plan_earlier_shares_text(const struct dr_plan *p, const struct dr_collection *c)
@@ -106,7 +121,7 @@ const char *dr_plan_earlier_shares_text(const struct dr_plan *p, const struct dr
     if (past.runs == 0 || is_queue(c, past)) {
         return "";
     }
-    return ". Earlier runs of this job took far less, so first check the data and the condition";
+    return ". This is unusual for the job, so first check the data and the condition";
 }
 
 /* ---- the rule ---- */
@@ -114,11 +129,6 @@ const char *dr_plan_earlier_shares_text(const struct dr_plan *p, const struct dr
 static bool has_age(const struct dr_request *r)
 {
     return r->age != NULL && r->age->has_limit;
-}
-
-static bool is_small(const struct dr_collection *c)
-{
-    return c->rows_total <= DR_SMALL_ITEMS_MAX;
 }
 
 /* A mistake in a written time would have shown in an earlier run. */
@@ -191,7 +201,9 @@ static void warn_of_all(const struct dr_plan *p, const struct dr_collection *c, 
                              json_object_get(r->json, "expire") != NULL;
     const bool do_some_stay =
         c->rows_held > 0 || count_referenced(p, c) > 0 || c->sight != DR_SEES_ALL;
-    const bool is_expected = is_queue(c, past) || takes_nothing(p, c);
+    const bool is_emptied_queue =
+        is_usually_emptied(past) && (r->whole_collection || is_queue(c, past));
+    const bool is_expected = is_emptied_queue || takes_nothing(p, c);
     if (r->is_erasing || (is_expected && r->whole_collection)) {
         return;
     }

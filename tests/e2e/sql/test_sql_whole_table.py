@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: asan long
 """A job takes every row only with consent, by time alone, or from a queue; and says so if that is unusual:
 test_sql_whole_table.py BUILD [--long] [SERVER...] [CASE...]"""
 import contextlib
@@ -76,6 +76,16 @@ def a_queue_is_emptied_every_night_in_silence(site):
 
 
 @case("sqlite")
+def one_run_makes_no_large_queue(site):
+    for first, others, options in (3000, 2000, ()), (2000, 0, ("--allow-all",)):
+        start_over(site)
+        night(site, (*purge(site), *options), first, others)
+        night(site, purge(site), 2000, code=REFUSED)
+        night(site, (*purge(site), *options), first, others)
+        same(says_emptied(night(site, purge(site), 2000)), others > 0)
+
+
+@case("sqlite")
 def runs_of_earlier_releases_count(site):
     for options in (), ("--with-children",):
         for others, code in (1, 0), (20, REFUSED):
@@ -83,7 +93,7 @@ def runs_of_earlier_releases_count(site):
             night(site, (*purge(site), *options), 9, others)
             with contextlib.closing(sqlite3.connect(pathlib.Path(site.data, "queue.db"))) as queue, queue:
                 queue.execute("UPDATE texts SET summary_json = json_remove(summary_json, '$.shares')")
-            night(site, (*purge(site), *options), others + 8, code=code)
+            night(site, (*purge(site), *options), others + 7, code=code)
 
 
 @case("sqlite")
@@ -129,6 +139,16 @@ def a_policy_is_guarded_and_hides_no_emptied_table(site):
         night(site, ("policy", "run", name), 2, 8)
         run = night(site, ("policy", "run", name), 10, code=code)
     assert "main.t" in run.stderr and "main.t" in json.loads(run.stdout)["runs"][0]["reason"], run
+
+
+@case("sqlite")
+def a_notification_names_an_emptied_table(site):
+    heard, config = pathlib.Path(f"{site.folder}-heard"), pathlib.Path(f"{site.folder}-config.json")
+    config.write_text(json.dumps({"notify": {"command": f"tee {heard}"}}))
+    for others, emptied in (8, []), (0, ["main.t"]):
+        night(site, (*purge(site), "--allow-all", "--config", config), 2, others)
+        notification = json.loads(heard.read_text())
+        same((notification["operation"]["emptied"], "empty" in notification["text"]), (emptied, bool(emptied)))
 
 
 @case("sqlite")
