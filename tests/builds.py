@@ -13,6 +13,7 @@ from pathlib import Path
 from runner import Task
 
 CORES = len(os.sched_getaffinity(0))
+QUICK_PROGRAMS = "build/programs"  # first on the tests' PATH
 FEWER_PAGE_FAULTS = "GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216"
 
 # Name: folder, compiler's options, CMake's options. At -Og the sanitizers see the same and compile faster.
@@ -32,11 +33,14 @@ def link(name, target):
 
 
 def prepare_programs():
-    """Start-up is much of the tests' time. A version manager's Python takes several times as long as the system's."""
+    """Start-up is much of the tests' time. A version manager's Python takes several times as long as the system's, and
+    so does the Perl script that Debian puts in front of psql."""
     for folder, _, _ in VARIANTS.values():
         link(f"{folder}/as-installed/drover", "../installed/bin/drover")
         link(f"{folder}/as-installed/drover-sample", "../drover-sample")
-    link("build/python/python3", shutil.which("python3", path=os.defpath) or sys.executable)
+    link(f"{QUICK_PROGRAMS}/python3", shutil.which("python3", path=os.defpath) or sys.executable)
+    for psql in sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1:]:
+        link(f"{QUICK_PROGRAMS}/psql", psql)
     compileall.compile_dir("tests", quiet=1)
 
 
@@ -47,7 +51,7 @@ def set_environment(templates):
         CMAKE_BUILD_PARALLEL_LEVEL="1",  # for tests that build something themselves
         GCOV_ERROR_FILE=os.devnull,  # programs that run as another user cannot write their counts
         MONGOC_DISABLE_SHM="1",  # killed programs would leave libmongoc's segments in /dev/shm
-        PATH=f"{os.path.abspath('build/python')}:{os.environ['PATH']}",
+        PATH=f"{os.path.abspath(QUICK_PROGRAMS)}:{os.environ['PATH']}",
         SQL_SERVER_QUICK_LOGIN="1",
         SQL_SERVER_TEMPLATES=os.path.abspath(templates))
     if shutil.which("ccache"):
