@@ -247,7 +247,7 @@ def a_pattern_that_suddenly_matches_every_key_is_refused(site, data):
     server.many(("SET", f"{'tmp' if n < 2 else 'user'}:{n}", "x") for n in range(10))
     same(json.loads(run_drover(data, *job).stdout)["emptied"], [])
     server.many(("RENAME", f"user:{n}", f"tmp:{n}") for n in range(2, 10))
-    assert "whole_collection" in run_drover(data, *job, code=REFUSED).stdout
+    assert "whole_collection" in run_drover(data, *job, code=REFUSED).stderr
     same(len(server.contents()), 8)
     run = run_drover(data, *job, "--allow-all")
     assert json.loads(run.stdout)["emptied"] and "warning" in run.stderr and not server.contents(), run
