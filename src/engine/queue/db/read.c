@@ -22,12 +22,12 @@ static uint64_t get_u64(struct queue_statement *st, int column)
 static void fill_causes(struct queue_statement *st, struct dr_op *op)
 {
     const enum dr_cause limit = dr_cause_of_name(dr_q_text(st, CAUSES_AT));
+    /* This cause makes a stop a success. */
+    const bool is_out_of_time = limit == DR_CAUSE_RUN_TIME && op->count[DR_S_FAILED] == 0;
+    const bool explains_stop = is_out_of_time || limit == DR_CAUSE_SUPERSEDED;
     if (op->desired_state == DR_DESIRED_PAUSE) {
         op->pause_cause = limit == DR_CAUSE_NONE ? DR_CAUSE_USER : limit;
-    } else if (op->desired_state == DR_DESIRED_STOP && limit == DR_CAUSE_RUN_TIME &&
-               op->count[DR_S_FAILED] == 0) {
-        op->pause_cause = limit; /* this makes the stop a success */
-    } else if (op->desired_state == DR_DESIRED_STOP && limit == DR_CAUSE_SUPERSEDED) {
+    } else if (op->desired_state == DR_DESIRED_STOP && explains_stop) {
         op->pause_cause = limit;
     }
     op->waiting_cause = dr_cause_of_name(dr_q_text(st, CAUSES_AT + 1));
