@@ -333,9 +333,9 @@ def without_a_count_one_row_that_stays_is_enough(db):
         assert "--max-items" in db.drover(*whole, "--max-items", "5000", code=REFUSED)
         # All of a small table may fall due. Its statistics are no proof that it is small.
         aged = "--older-than", "1d", "--field", "at", "--dry-run"
-        db.purge("big", "id > 0", *aged, url=url)
+        db.purge("big", "at < now()", *aged, url=url)
         db.sql("INSERT INTO big SELECT id + 900, v, at FROM big WHERE id <= 101;")
-        db.purge("big", "id > 0", *aged, url=url, code=REFUSED)
+        db.purge("big", "at < now()", *aged, url=url, code=REFUSED)
     with db.losing(UNBOUNDED_COUNT, PROBE) as url:
         for command in FILTER, PLAIN:
             assert "read_timeout" in db.ask(command, "big", url=url, code=REFUSED)
