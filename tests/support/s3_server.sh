@@ -56,8 +56,7 @@ is_writable() { # BUCKET
     request "/$1/ready" -X PUT --data x && request "/$1/ready" -X PUT --data y && request "/$1/ready" -X DELETE
 }
 
-start() { # BUCKET...
-    launch
+wait_until_writable() { # BUCKET...
     deadline=$(($(date +%s) + 180))
     for bucket in "$@"; do
         until is_writable "$bucket" >/dev/null; do
@@ -69,6 +68,26 @@ start() { # BUCKET...
             fi
             sleep 0.2
         done
+    done
+}
+
+# In SeaweedFS 4.12 to 4.20, each service connects to the master twice at its start. If the second connection is
+# registered before the first is removed, the server keeps a core busy from then on (seaweedfs/seaweedfs#9045).
+is_spinning() {
+    awk '$5 == "client" { events[$6] = events[$6] $4; found += events[$6] ~ /[+][+]/ } END { exit !found }' "$dir/log"
+}
+
+# Only a new server is replaced if it spins, because that loses nothing.
+start() { # BUCKET...
+    if [ -d "$dir/data" ]; then replacements=0; else replacements=3; fi
+    launch
+    wait_until_writable "$@"
+    while [ "$replacements" -gt 0 ] && is_spinning; do
+        replacements=$((replacements - 1))
+        stop
+        rm -r "$dir/data"
+        launch
+        wait_until_writable "$@"
     done
     cat "$dir/env"
 }
