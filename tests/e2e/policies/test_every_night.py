@@ -228,7 +228,10 @@ def a_filter_takes_every_item_only_of_a_queue(make_place, selection, server, dat
             same(len(place.ids()), 8)
             run = run_drover(data, *job, "--allow-all")
         same(place.ids(), set())
-        same([bool(json.loads(run.stdout)["emptied"]), name in run.stderr], [code == REFUSED] * 2, run)
+        assert json.loads(run.stdout)["emptied"] and name in run.stderr, run  # no run has left it empty before
+    place.put(dict.fromkeys(range(11, 15), OLD))
+    run = run_drover(data, *job)
+    same([place.ids(), json.loads(run.stdout)["emptied"], name in run.stderr], [set(), [], False], run)
 
 
 def documents_are_guarded(server, data):
