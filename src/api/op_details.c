@@ -11,6 +11,7 @@
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
+#include "engine/rollback/effects.h"
 #include "engine/undo/conflicts.h"
 
 enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
@@ -55,6 +56,7 @@ enum dr_code dr_api_op_question(struct dr_call *c, struct dr_err *err)
     } else {
         question = dr_question_of_rollback(&op, summary, 0);
         c->reply = dr_question_show(question, "");
+        dr_json_put(&c->reply, "warnings", dr_rollback_effects(q, &op));
     }
     return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -14,6 +14,7 @@
 #include "engine/plan/columns.h"
 #include "engine/plan/mask.h"
 #include "engine/plan/warnings.h"
+#include "engine/rollback/effects.h"
 
 enum { ANSWER_BYTES = 512, STEPS_SHOWN = 6 };
 
@@ -253,5 +254,8 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
         (void)fprintf(stderr, "Operation %lld was planned as:\n", (long long)op->id);
         print_scope(scope, DR_WARNINGS_OF_UNDO);
     }
+    DR_AUTO(json)
+    json_t *effects = json_pack("{s:o}", "warnings", dr_rollback_effects(c->queue, op));
+    dr_cli_warn_of_plan(c, effects, "");
     return dr_cli_ask(c, question, err);
 }

@@ -581,14 +581,11 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
 
 static void warn_if_suspended(struct dr_cli *c, int64_t op_id)
 {
-    struct dr_policy_run_list runs = {0};
     struct dr_policy_rows rows = {0};
     struct dr_err ignored = {0};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(POLICY_BLOCK_BYTES);
-    if (dr_queue_policy_run_of_op(c->queue, op_id, arena, &runs, &ignored) == DR_OK &&
-        runs.count > 0 &&
-        dr_queue_policy_of_run(c->queue, runs.at->id, arena, &rows, &ignored) == DR_OK &&
-        rows.count > 0 && !rows.at->is_removed && strcmp(rows.at->halt, DR_HALT_ROLLBACK) == 0) {
+    if (dr_queue_policy_of_op(c->queue, op_id, arena, &rows, &ignored) == DR_OK && rows.count > 0 &&
+        !rows.at->is_removed && strcmp(rows.at->halt, DR_HALT_ROLLBACK) == 0) {
         dr_cli_warn("policy %s is suspended, in case it deletes items that you need; "
                     "check it, and then: drover policy resume %s",
                     rows.at->name, dr_shell_quote(rows.at->name).text);

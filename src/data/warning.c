@@ -73,7 +73,8 @@ void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w)
                                         .is_hint = w->is_hint || types[w->code].is_hint,
                                         .text = keep(list->arena, w->text),
                                         .collection = keep(list->arena, w->collection),
-                                        .accept = keep(list->arena, w->accept)};
+                                        .accept = keep(list->arena, w->accept),
+                                        .policy = keep(list->arena, w->policy)};
         append(list, dr_arena_memdup(list->arena, &copy, sizeof copy));
     }
 }
@@ -145,9 +146,10 @@ static json_t *record_json(const struct dr_warning *w)
     static const char *const risks[] = {"loss", "leftover", "service", "none"};
     static const char *const lifetimes[] = {"job", "plan", "run", "undo"};
     const struct dr_warning_type *type = &types[w->code];
-    return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:b, s:s*}", "code", type->name, "message",
+    return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:b, s:s*, s:s*}", "code", type->name, "message",
                      w->text, "collection", w->collection, "risk", risks[type->risk], "lifetime",
-                     lifetimes[type->lifetime], "hint", w->is_hint, "accept", w->accept);
+                     lifetimes[type->lifetime], "hint", w->is_hint, "accept", w->accept, "policy",
+                     w->policy);
 }
 
 json_t *dr_warning_json(enum dr_warning_code code, json_t *text)
@@ -182,7 +184,8 @@ void dr_warnings_add_json(struct dr_warnings *list, const json_t *records)
                                      .is_hint = dr_json_get_flag(record, "hint"),
                                      .text = dr_json_get_string(record, "message"),
                                      .collection = dr_json_get_text(record, "collection"),
-                                     .accept = dr_json_get_text(record, "accept")};
+                                     .accept = dr_json_get_text(record, "accept"),
+                                     .policy = dr_json_get_text(record, "policy")};
         dr_warnings_add(list, &w);
     }
 }

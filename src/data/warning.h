@@ -48,6 +48,9 @@ enum dr_lifetime {
     X(NOT_REVIEWED, "not_reviewed", LEFTOVER, JOB, false)                                          \
     X(NOT_FOUND, "not_found", LEFTOVER, PLAN, false)                                               \
     X(INCOMPLETE_RESTORE, "incomplete_restore", LEFTOVER, PLAN, false)                             \
+    X(SUSPENDS_POLICY, "suspends_policy", LEFTOVER, PLAN, false)                                   \
+    X(REVOKES_ERASURE, "revokes_erasure", LEFTOVER, PLAN, false)                                   \
+    X(OUTSIDE_PARTIES, "outside_parties", LEFTOVER, PLAN, false)                                   \
     X(LIKELY_CHILDREN, "likely_children", LEFTOVER, JOB, true)                                     \
     X(NOT_YET_FOUND, "not_yet_found", LEFTOVER, PLAN, true)                                        \
     X(KEPT_AS_ASKED, "kept_as_asked", LEFTOVER, PLAN, true)                                        \
@@ -64,6 +67,7 @@ enum dr_lifetime {
     X(STORED_PASSWORD, "stored_password", SERVICE, JOB, true)                                      \
     X(ONLY_THIS_HOST, "only_this_host", SERVICE, JOB, true)                                        \
     X(HEALTH_UNWATCHED, "health_unwatched", SERVICE, RUN, true)                                    \
+    X(CHANGES_CERTIFICATE, "changes_certificate", NONE, PLAN, true)                                \
     X(SKIPPED, "skipped", NONE, PLAN, true)                                                        \
     X(ESTIMATED, "estimated", NONE, PLAN, true)                                                    \
     X(REMARK, "remark", NONE, PLAN, true)
@@ -90,6 +94,7 @@ struct dr_warning {
     const char *text;       /* valid UTF-8, without passwords */
     const char *collection; /* NULL: it is about the whole job */
     const char *accept;     /* the name by which a person must accept it first, or NULL */
+    const char *policy;     /* the policy that it is about, or NULL */
 };
 
 /* A list lives as long as its arena. A NULL list is empty, and discards what is added. */
@@ -109,7 +114,8 @@ void dr_warnings_sort(struct dr_warnings *list);
 /* "one; two" in the list's arena, or NULL if the list is empty. */
 const char *dr_warnings_join(const struct dr_warnings *list);
 
-/* [{"code", "message", "collection", "risk", "lifetime", "hint"}], some with "accept". */
+/* [{"code", "message", "collection", "risk", "lifetime", "hint"}], some with "accept" or
+ * "policy". */
 json_t *dr_warnings_to_json(const struct dr_warnings *list);
 /* One such record, for a survey that reports in JSON. Releases `text`; NULL if that is NULL. */
 json_t *dr_warning_json(enum dr_warning_code code, json_t *text);

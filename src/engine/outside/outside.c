@@ -134,6 +134,66 @@ static bool may_be_back(struct dr_queue *q, const json_t *facts)
     return may;
 }
 
+static void warn_of_tasks(int64_t op_id, const json_t *facts, struct dr_warnings *list)
+{
+    if (find_row(json_object_get(facts, "outside"), "status", "pending") != NULL) {
+        (void)dr_warn(list, DR_WARN_OUTSIDE_PARTIES,
+                      "the pending outside places of erasure %" PRId64
+                      " will not be called; they become tasks for a person",
+                      op_id);
+    }
+}
+
+enum dr_code dr_outside_warn_of_own(struct dr_queue *q, int64_t op_id, bool is_restore,
+                                    struct dr_warnings *list, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_TRY(dr_certificate_read(q, op_id, &facts, err));
+    if (is_restore) {
+        warn_of_tasks(op_id, facts, list);
+    }
+    DR_JSON_EACH (row, json_object_get(facts, "outside")) {
+        if (dr_json_has_text(row, "status", "confirmed")) {
+            (void)dr_warn(list, DR_WARN_OUTSIDE_PARTIES,
+                          "the outside place %s has erased its data, which does not come back",
+                          dr_json_get_string(row, "place"));
+        }
+    }
+    return DR_OK;
+}
+
+struct undone_erasure {
+    struct dr_queue *queue;
+    int64_t op_id;
+    struct dr_warnings *warnings;
+};
+
+/* The counterpart of may_be_back. */
+static enum dr_code warn_if_reliant(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct undone_erasure *undone = arg;
+    DR_AUTO(json) json_t *facts = NULL;
+    if (e->state != DR_ERASURE_DONE) {
+        return DR_OK;
+    }
+    DR_TRY(dr_certificate_read(undone->queue, e->op_id, &facts, err));
+    bool is_reliant = dr_json_get_integer(facts, "finished_by") == undone->op_id;
+    DR_JSON_EACH (row, json_object_get(facts, "repeats")) {
+        is_reliant |= dr_json_get_integer(row, "operation") == undone->op_id;
+    }
+    if (is_reliant) {
+        warn_of_tasks(e->op_id, facts, undone->warnings);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_outside_warn_of_others(struct dr_queue *q, int64_t op_id, struct dr_warnings *list,
+                                       struct dr_err *err)
+{
+    struct undone_erasure undone = {q, op_id, list};
+    return dr_queue_each_erasure(q, dr_queue_now(q), warn_if_reliant, &undone, err);
+}
+
 static bool edit_row(void *change, json_t *facts)
 {
     const json_t *rows = json_object_get(facts, "outside");

@@ -2,6 +2,7 @@
 /* The parties outside our stores that an erasure must reach (README.md). Blocks; any thread. */
 #pragma once
 
+#include "data/warning.h"
 #include "engine/queue/erasures.h"
 
 /* Checks the section "outside" (may be NULL) of a configuration, and completes its paths. */
@@ -25,3 +26,10 @@ DR_MUST enum dr_code dr_outside_call(struct dr_queue *q, const struct dr_erasure
 /* Records that `by` has done a due place. Repeating it changes nothing. Durable and audited. */
 DR_MUST enum dr_code dr_outside_confirm(struct dr_queue *q, const struct dr_erasure *e,
                                         const char *place, const char *by, struct dr_err *err);
+
+/* Both warn of what bringing back items of an erasure means: for its own parties, and for those of
+ * the erasures that rely on it. */
+DR_MUST enum dr_code dr_outside_warn_of_own(struct dr_queue *q, int64_t op_id, bool is_restore,
+                                            struct dr_warnings *list, struct dr_err *err);
+DR_MUST enum dr_code dr_outside_warn_of_others(struct dr_queue *q, int64_t op_id,
+                                               struct dr_warnings *list, struct dr_err *err);

@@ -76,6 +76,9 @@ DR_MUST enum dr_code dr_queue_policies(struct dr_queue *q, const char *name, int
                                        struct dr_err *err);
 DR_MUST enum dr_code dr_queue_policy_of_run(struct dr_queue *q, int64_t run_id, struct dr_arena *a,
                                             struct dr_policy_rows *out, struct dr_err *err);
+/* The policy that a rollback of the operation, or a restore from it, suspends. */
+DR_MUST enum dr_code dr_queue_policy_of_op(struct dr_queue *q, int64_t op_id, struct dr_arena *a,
+                                           struct dr_policy_rows *out, struct dr_err *err);
 struct dr_policy_run_filter {
     int64_t lineage; /* 0: any */
     dr_wall_ms since;

@@ -234,6 +234,7 @@ struct dr_put {
     /* The operation whose archive it reads, or 0. That archive cannot expire until this one has
      * ended. DR_REFUSED if it has expired already. */
     int64_t source_op;
+    bool spares_policy;          /* the items go where the policy of source_op cannot reach them */
     const char *by;              /* user@host */
     const char *idempotency_key; /* or NULL: a second put with the same key gives the first's id */
     const struct dr_spool *slices; /* engine/request/slices.h; or NULL */

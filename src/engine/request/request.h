@@ -48,7 +48,8 @@ struct dr_request {
     struct dr_age *age;             /* age.h; NULL: the job has no ages */
     bool has_grace_period;          /* replaced tables are kept for `grace_s`, then dropped */
     uint32_t grace_s;
-    int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */
+    int64_t source_op;  /* the operation whose archive it restores from; it has no undo itself */
+    bool spares_policy; /* set by `resolve`; see struct dr_put */
     /* Set by `resolve`: why an unfinished operation on the same target must end first, or NULL. */
     const char *why_alone;
     /* Selecting everything is an ordinary use, as in a backfill. Such a job needs consent for that

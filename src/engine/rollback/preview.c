@@ -12,6 +12,7 @@
 #include "engine/plan/reclaim.h"
 #include "engine/plan/walk.h"
 #include "engine/privacy/erasure/sieve.h"
+#include "engine/rollback/effects.h"
 #include "engine/rollback/rollback.h"
 #include "engine/step/step.h"
 #include "engine/undo/conflicts.h"
@@ -330,6 +331,9 @@ static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_sourc
     *error_source_out = DR_AT_STORE;
     DR_TRY(r->op.has_children ? try_children(p, err) : try_steps(p, err));
     *out = result_of(p);
+    if (r->choice == NULL) { /* a restore has them in its plan */
+        dr_json_put(out, "warnings", dr_rollback_effects(r->queue, &r->op));
+    }
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 

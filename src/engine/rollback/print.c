@@ -4,6 +4,7 @@
 
 #include "base/shell.h"
 #include "engine/plan/columns.h"
+#include "engine/plan/warnings.h"
 #include "engine/rollback/rollback.h"
 #include "engine/undo/conflicts.h"
 
@@ -153,6 +154,7 @@ void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
     dr_str_addf(out, "dry run of the rollback of operation %lld; nothing was written\n",
                 dr_json_get_integer(preview, "operation"));
     dr_rollback_print_differences(preview, true, out);
+    dr_plan_print_warnings(preview, DR_WARNINGS_ALL, "", out);
     dr_str_addf(out, "steps:     %s to undo\n", count_of(preview, "steps", steps));
     dr_rollback_print_counts(preview, out);
     dr_rollback_print_later(json_object_get(preview, "causes"),

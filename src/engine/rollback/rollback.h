@@ -48,7 +48,8 @@ DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by
 /* Goes through the archive as the rollback would, and leaves store and data folder as they are:
  *   {"operation", "dry_run": true, "complete", "steps",
  *    "items": {"done", "undone", "missing", "conflicts", "misfits", "damaged"},
- *    "differences": [...], "causes": {CAUSE: ITEMS}, "not_restored": [the first lines of the list]}
+ *    "differences": [...], "causes": {CAUSE: ITEMS}, "not_restored": [the first lines of the list],
+ *    "warnings": [see effects.h]}
  * With DR_RESTORE_COMPARE it is quick, and only "differences" is filled. */
 DR_MUST enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
                                          json_t **out, enum dr_error_source *error_source_out,

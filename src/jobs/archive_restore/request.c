@@ -157,6 +157,8 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
 
 enum dr_code restore_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
+    const struct restore_job *job = r->details;
     r->target = dr_arena_strdup(r->arena, s->database);
+    r->spares_policy = job->spares_policy;
     return DR_OK;
 }

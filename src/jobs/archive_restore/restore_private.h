@@ -20,6 +20,7 @@ struct restore_job {
     bool is_same_database; /* the operator vouches for it */
     /* Set while planning. */
     const struct dr_context *context;
+    bool spares_policy;
     const char *preview; /* JSON text; keys in it may have zero bytes, unlike a survey's extra */
 };
 

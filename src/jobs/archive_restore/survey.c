@@ -13,6 +13,7 @@
 
 #include "base/json_build.h"
 #include "data/warning.h"
+#include "engine/rollback/effects.h"
 #include "engine/rollback/rollback.h"
 
 enum { BLOCK_BYTES = 4096 };
@@ -156,6 +157,36 @@ static enum dr_code predict(struct surveyor *v, struct dr_err *err)
     return has_compared ? DR_OK : preview(v, DR_RESTORE_COMPARE, err);
 }
 
+/* A job for a whole database or a pattern may select the new table too. */
+static bool is_beyond_source_job(const struct surveyor *v)
+{
+    const struct restore_selection *s = &v->selection;
+    const char *into = v->job->into;
+    bool names_table = false;
+    if (v->target.is_other || into == NULL) {
+        return v->target.is_other;
+    }
+    const char *to = dr_json_get_string(json_array_get(v->tables, 0), "to");
+    for (uint32_t i = 0; i < dr_rows_table_count(s->rows); i++) {
+        const struct dr_archived_table *t = dr_rows_table_at(s->rows, i);
+        if (restore_is_named(t, to)) {
+            return false;
+        }
+        names_table |= restore_is_named(t, s->source.target);
+    }
+    return names_table;
+}
+
+static enum dr_code announce_effects(struct surveyor *v, struct dr_err *err)
+{
+    v->job->spares_policy = is_beyond_source_job(v);
+    const struct dr_return how = {.is_restore = true,
+                                  .is_copy = v->selection.choice.aim.is_copy,
+                                  .spares_policy = v->job->spares_policy};
+    return dr_rollback_warn_of_effects(v->job->context->queue, &v->selection.source, how,
+                                       v->request->warnings, err);
+}
+
 static json_t *nodes_json(const struct surveyor *v)
 {
     const struct restore_selection *s = &v->selection;
@@ -228,7 +259,7 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
                             struct dr_survey **out, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct surveyor *, struct dr_err *) = {
-        select_items, compare, list_tables, find_dropped, check_limit, predict};
+        select_items, compare, list_tables, find_dropped, check_limit, predict, announce_effects};
     struct surveyor v = {.request = r,
                          .job = r->details,
                          .target = {.store = store, .warnings = r->warnings},

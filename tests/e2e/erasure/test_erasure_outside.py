@@ -127,12 +127,20 @@ def a_task_outlives_the_archives_until_a_person_confirms_it(site):
     assert shop.verdict()[0] and not shop.tasks() and not shop.vault.leaks()
 
 
+def announced(shop, *words):
+    return {warning["code"] for warning in shop.json(*words, "--dry-run")["warnings"]}
+
+
 @case("sqlite")
 def nobody_is_told_about_a_person_who_is_back(site):
     shop = Outside(site)
     first, repeated = shop.erase(), shop.erase()
+    effects = {"revokes_erasure", "outside_parties", "changes_certificate"}
+    assert announced(shop, "rollback", first) == effects
     shop.json("rollback", first, "--yes")
     restored, lost = shop.erase(who="bob@x"), shop.erase(who="eve@x")
+    assert announced(shop, "restore", restored + 1) >= effects
+    assert announced(shop, "restore", restored + 1, "--into", "copy") & effects == {"changes_certificate"}
     shop.json("restore", restored + 1, "--yes")
     (shop.vault.data / f"certificates/op-{lost}.json").unlink()
     shop.finalize(**later(31))

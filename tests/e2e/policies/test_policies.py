@@ -401,11 +401,30 @@ def a_run_that_could_not_be_counted_pauses_at_the_limit(site):
     assert site.left() == 100 + 400 - 50
 
 
+def announced(site, *words):
+    """The policies that the dry run of a command says it will suspend."""
+    plan = json.loads(run_drover(site.data, *words, "--dry-run", "--json").stdout)
+    return [warning["policy"] for warning in plan["warnings"] if warning["code"] == "suspends_policy"]
+
+
+@case("sqlite")
+def a_copy_suspends_only_a_policy_that_reaches_it(site):
+    site.write(p={})
+    operation = str(site.run()["operation"])
+    other = site.home / "other.db"
+    other.touch()
+    for target, suspended in ((("--into", "copy"), []), (("--url", f"sqlite:{other}"), []), (("--into", "t"), ["p"])):
+        assert announced(site, "restore", operation, *target) == suspended
+        site.drover("restore", operation, *target, "--yes")
+        assert site.listed()["state"] == ("suspended" if suspended else "active")
+
+
 @case("sqlite")
 def a_rollback_or_a_restore_suspends_its_policy(site):
     site.write(p={}, q={"where": "id > 95"})
     for undo in (("rollback",), ("restore",)):
         operation = str(site.run()["operation"])
+        assert announced(site, *undo, operation) == ["p"] and site.listed()["state"] == "active"
         site.drover(*undo, operation, "--yes")
         assert (site.listed()["cause"], site.listed("q")["state"]) == ("rollback", "active")
         site.policy("run", "p", code=REFUSED)

@@ -301,10 +301,18 @@ enum dr_code dr_queue_change_policies(struct dr_queue *q, struct dr_policy_chang
     return dr_q_commit(q, run_changes, changes, err);
 }
 
+#define OF_OP "lineage IN (SELECT lineage FROM policy_runs WHERE op_id=?1)"
+
+enum dr_code dr_queue_policy_of_op(struct dr_queue *q, int64_t op_id, struct dr_arena *a,
+                                   struct dr_policy_rows *out, struct dr_err *err)
+{
+    struct reading r = {.arena = a, .rows = out};
+    return dr_q_each(&q->r, take_policy, &r, err, SELECT_POLICY "WHERE " OF_OP, "i", op_id);
+}
+
 enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, const char *by,
                                  const char *what, struct dr_err *err)
 {
-#define OF_OP "lineage IN (SELECT lineage FROM policy_runs WHERE op_id=?1)"
     static const char suspend[] =
         "UPDATE policies SET halt='" DR_HALT_ROLLBACK "', halt_by=?2, halt_reason=?3, halt_at=?4,"
         /* What is put back was not left over by a run. */
@@ -312,7 +320,6 @@ enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, const char *
         " version=" NEXT_VERSION " WHERE " OF_OP;
     static const char audit[] = "INSERT INTO audit(op_id, at, by, what) SELECT 0, ?4, ?2, 'policy '"
                                 " || name || ' suspended: ' || ?3 FROM policies WHERE " OF_OP;
-#undef OF_OP
     static const char reopen[] = "UPDATE policy_runs SET ended_at=0 WHERE op_id=?";
     char reason[DR_NAME_BYTES];
     const dr_wall_ms now = dr_queue_now(q);

@@ -130,7 +130,9 @@ static enum dr_code pin_source(struct dr_queue *q, const struct put_work *w, str
         return dr_fail(err, DR_REFUSED, "the archive of operation %" PRId64 " has expired",
                        w->put->source_op);
     }
-    DR_TRY(dr_q_suspend_policy(q, w->put->source_op, w->put->by, "restore", err));
+    if (!w->put->spares_policy) {
+        DR_TRY(dr_q_suspend_policy(q, w->put->source_op, w->put->by, "restore", err));
+    }
     return dr_q_run(&q->w, err, pin_sql, "ii", w->put->source_op, w->op_id);
 }
 
