@@ -21,6 +21,7 @@
 #include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
 #include "engine/queue/reclaimed.h"
+#include "engine/undo/conflicts.h"
 #include "engine/worker/worker.h"
 #include "management/health.h"
 #include "management/mirror.h"
@@ -629,6 +630,18 @@ static void supersede_now(struct dr_cli *c, const struct dr_op *op)
     }
 }
 
+/* Also with --quiet, since a script would otherwise take these items to be back. */
+static void say_held(struct dr_cli *c, const struct dr_op *op)
+{
+    DR_AUTO(json) json_t *holds = NULL;
+    DR_AUTO(str) struct dr_str lines = {0};
+    struct dr_err ignored = {0};
+    if (dr_conflicts_read_held(c->queue, op, &holds, &ignored) == DR_OK) {
+        dr_conflicts_print_held(holds, op->source_op != 0, &lines);
+        dr_cli_write(dr_str_text(&lines), stderr);
+    }
+}
+
 enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked, int *exit_out,
                              struct dr_err *err)
 {
@@ -641,6 +654,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     say_ending(c, &op);
     if (is_undo_asked || op.source_op != 0) {
         warn_if_suspended(c, op.source_op != 0 ? op.source_op : op_id);
+        say_held(c, &op);
     }
     if (!dr_op_status_is_resting(op.status) && *exit_out == DR_EXIT_FAILED) {
         dr_cli_print_error("work ended while operation %lld is %s; go on with: drover %s %lld",

@@ -30,11 +30,6 @@ struct dr_legal_holds *dr_store_legal_holds(struct dr_store *s)
     return &s->holds;
 }
 
-bool dr_store_restore_needs_holds(const struct dr_store *s)
-{
-    return s->ops->legal != NULL && s->ops->legal->restore_can_replace;
-}
-
 enum dr_code dr_store_guard_legal(const struct dr_store *s, struct dr_err *err)
 {
     return s->holds.first == NULL || s->ops->legal != NULL

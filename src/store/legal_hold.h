@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Legal holds in a store. The engine gives a handle the holds on its database (engine/legal). From
- * then on its surveys, counts, scans and erases leave out what is held. A store whose adapter has
- * no `legal` functions refuses them instead. One thread per handle. */
+ * then on its surveys, counts, scans and erases leave out what is held, and its restores write over
+ * nothing that is held. A store whose adapter has no `legal` functions refuses to erase instead.
+ * One thread per handle. */
 #pragma once
 
 #include "base/set.h"
@@ -69,7 +70,6 @@ struct dr_store_holds {
 };
 
 struct dr_legal_ops {
-    bool restore_can_replace; /* so a rollback must know the holds too */
     /* Checks a new hold's selection against the server, completes its names, and counts. */
     enum dr_code (*examine)(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err);
@@ -95,7 +95,6 @@ void dr_legal_holds_read(struct dr_legal_holds *holds, json_t *list);
 /* `list` has stored selections with "name", "added_at" and "certain". It may be NULL or empty. */
 void dr_store_set_legal_holds(struct dr_store *s, json_t *list);
 struct dr_legal_holds *dr_store_legal_holds(struct dr_store *s); /* never NULL */
-bool dr_store_restore_needs_holds(const struct dr_store *s);
 /* DR_REFUSED if there are holds that the adapter cannot honour. */
 DR_MUST enum dr_code dr_store_guard_legal(const struct dr_store *s, struct dr_err *err);
 /* DR_REFUSED if a hold concerns any item of the table; `table` NULL: of the database. */

@@ -30,6 +30,19 @@ const char *dr_disposition_name(enum dr_disposition disposition)
     return names[disposition];
 }
 
+struct dr_reject dr_reject_held(const char *hold, const char *doubt, struct dr_arena *a)
+{
+    const char *name = dr_arena_printf(a, "%.*s", (int)strcspn(hold, "/"), hold);
+    struct dr_reject reject = {DR_REJECT_HELD, .hold = name};
+    if (doubt != NULL) {
+        reject.reason = dr_arena_printf(a, "it may be under legal hold %s: %s", name, doubt);
+    } else {
+        reject.reason = dr_arena_printf(
+            a, "it is under legal hold %s, and can be put back after the release", name);
+    }
+    return reject;
+}
+
 const char *dr_difference_name(enum dr_difference_kind kind)
 {
     static const char *const names[] = {"column_added",   "column_dropped", "column_renamed",

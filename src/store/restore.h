@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "base/json.h"
+#include "base/mem.h"
 
 /* clang-format off */
 #define DR_REJECT_MAP(X)                                                                           \
@@ -25,7 +26,8 @@
     X(DAMAGED, "damaged", DAMAGED)                  /* its archived bytes cannot be read */        \
     X(LATER, "later_operation", CONFLICT)           /* see engine/undo/later.h */                  \
     X(LATER_UNKNOWN, "later_unknown", MISFIT)       /* the same, if it may never have been back */ \
-    X(TRIGGERED, "trigger_changed", CONFLICT)       /* it is there, but a trigger changed it */
+    X(TRIGGERED, "trigger_changed", CONFLICT)       /* it is there, but a trigger changed it */    \
+    X(HELD, "held", CONFLICT)                       /* it is there, and under a legal hold */
 /* clang-format on */
 enum dr_reject_cause {
 #define X(name, text, disposition) DR_REJECT_##name,
@@ -44,7 +46,11 @@ struct dr_reject {
     const char *reason; /* for people; quotes no value of the item */
     /* NULL, or JSON text: the names of the columns in which the SQL row with its key may differ. */
     const char *differs;
+    const char *hold; /* the name of the legal hold, if the cause is HELD */
 };
+/* For an item that an undo must not write over. `hold` may name a part of a person's hold. `doubt`
+ * says why the item only may be held, or is NULL. The texts are in the arena. */
+struct dr_reject dr_reject_held(const char *hold, const char *doubt, struct dr_arena *a);
 
 enum dr_restore_mode {
     DR_RESTORE_WRITE,

@@ -211,8 +211,8 @@ static enum dr_code add_hold(struct target *t, const struct dr_legal_hold *hold,
 }
 
 /* The caller destroys t->held. */
-static enum dr_code find_holds(struct mongodb_store *s, const char *ns, struct target *t,
-                               struct dr_err *err)
+static enum dr_code begin_target(struct mongodb_store *s, const char *ns, struct target *t,
+                                 struct dr_err *err)
 {
     const size_t dot = strcspn(ns, ".");
     *t = (struct target){.s = s, .name = ns + dot + (ns[dot] == '.')};
@@ -224,8 +224,16 @@ static enum dr_code find_holds(struct mongodb_store *s, const char *ns, struct t
     if (!mongodb_gridfs_sibling(ns, ".chunks", ".files", t->files)) {
         t->files[0] = '\0';
     }
-    DR_TRY(look_up(s, t->database, t->name, &t->entry, err));
-    for (const struct dr_legal_hold *hold = s->holds->first; hold != NULL; hold = hold->next) {
+    return look_up(s, t->database, t->name, &t->entry, err);
+}
+
+/* The caller destroys t->held. */
+static enum dr_code find_holds(struct mongodb_store *s, const char *ns, struct target *t,
+                               struct dr_err *err)
+{
+    const struct dr_legal_hold *first = s->holds != NULL ? s->holds->first : NULL;
+    DR_TRY(begin_target(s, ns, t, err));
+    for (const struct dr_legal_hold *hold = first; hold != NULL; hold = hold->next) {
         DR_TRY(add_hold(t, hold, err));
     }
     return DR_OK;
@@ -258,6 +266,23 @@ enum dr_code mongodb_legal_concerns(struct mongodb_store *s, const char *ns, boo
     struct target t;
     enum dr_code rc = find_holds(s, ns, &t, err);
     *out = !bson_empty(&t.held);
+    bson_destroy(&t.held);
+    return rc;
+}
+
+enum dr_code mongodb_legal_query(struct mongodb_store *s, const struct dr_legal_hold *hold,
+                                 bson_t **out, struct dr_err *err)
+{
+    struct target t;
+    *out = NULL;
+    enum dr_code rc = begin_target(s, s->coll.ns, &t, err);
+    if (rc == DR_OK) {
+        rc = add_hold(&t, hold, err);
+    }
+    if (rc == DR_OK && !bson_empty(&t.held)) {
+        *out = join(NULL, "$or", &t.held);
+        rc = check_collation(s, &t.entry, *out, DR_REFUSED, err);
+    }
     bson_destroy(&t.held);
     return rc;
 }

@@ -268,6 +268,10 @@ DR_MUST enum dr_code mongodb_legal_narrow(struct mongodb_store *s, const char *n
                                           struct dr_err *err);
 DR_MUST enum dr_code mongodb_legal_concerns(struct mongodb_store *s, const char *ns, bool *out,
                                             struct dr_err *err);
+/* The query for what one hold has in s->coll; NULL if it has nothing there. DR_REFUSED if that
+ * cannot be told. */
+DR_MUST enum dr_code mongodb_legal_query(struct mongodb_store *s, const struct dr_legal_hold *hold,
+                                         bson_t **out, struct dr_err *err);
 /* Sets c->rows_held for a query (NULL: everything) on s->coll. */
 DR_MUST enum dr_code mongodb_legal_survey(struct mongodb_store *s, const bson_t *query,
                                           struct dr_collection *c, struct dr_err *err);

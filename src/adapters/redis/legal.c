@@ -171,5 +171,4 @@ static void use(void *impl, struct dr_legal_holds *holds)
     ((struct redis_store *)impl)->holds = holds;
 }
 
-const struct dr_legal_ops redis_legal_ops = {
-    .restore_can_replace = true, .examine = examine, .count = count, .use = use};
+const struct dr_legal_ops redis_legal_ops = {.examine = examine, .count = count, .use = use};

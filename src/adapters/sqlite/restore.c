@@ -13,6 +13,7 @@ static enum dr_code decode_batch(struct dr_sql_batch *b, struct sqlite_store *s,
 {
     const char *name = NULL;
     n->loader = n->loader != NULL ? n->loader : dr_sql_loader_create(n->db);
+    dr_sql_loader_obey(n->loader, dr_sql_legal_gate(n->holds));
     *b = dr_sql_batch(n->loader, r, batch);
     DR_TRY(sqlite_table_name(s, r->collection, &name, err));
     DR_TRY(dr_sql_batch_decode(b, "main", name, err));

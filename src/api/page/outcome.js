@@ -28,7 +28,7 @@ export const selectionCard = ({selection, kind, note}) =>
   (Object.keys(selection ?? {}).length > 0 || note) && card('Selection', facts([...selectionFacts(selection, kind), ['Note', note]]));
 
 export const troubleFigures = ({conflicts, misfits, damaged}) => [
-  figure('Conflicts', count(conflicts), 'their key is taken'),
+  figure('Conflicts', count(conflicts), 'changed, taken or held'),
   figure('Misfits', count(misfits), 'the store does not take them'),
   figure('Damaged', count(damaged), 'unreadable in the archive'),
 ];

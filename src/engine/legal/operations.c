@@ -10,6 +10,7 @@
 #include "engine/plan/builder.h"
 #include "engine/plan/reclaim.h"
 #include "engine/runner.h"
+#include "engine/undo/conflicts.h"
 
 /* ---- plans ---- */
 
@@ -204,6 +205,7 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
     struct dr_undo_facts facts = {0};
     DR_AUTO(holds) struct dr_legal_holds holds = {0};
     DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *awaited = NULL; /* the holds that have kept items from its rollback */
     int64_t version = 0;
     if (op->is_archive_expired || op->is_irreversible || op->source_op != 0) {
         return DR_OK;
@@ -218,8 +220,11 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
     if (holds.first != NULL && dr_job_read_summary(q, op->id, &summary, NULL) != DR_OK) {
         summary = NULL;
     }
+    DR_TRY(holds.first == NULL ? DR_OK : dr_conflicts_read_held(q, op, &awaited, err));
     for (const struct dr_legal_hold *hold = holds.first; hold != NULL; hold = hold->next) {
-        if (may_contain(summary, hold)) {
+        const bool is_awaited =
+            json_object_getn(awaited, hold->name, strcspn(hold->name, "/")) != NULL;
+        if (is_awaited || may_contain(summary, hold)) {
             return dr_fail(
                 err, DR_REFUSED,
                 "the archive of operation %lld may contain items under legal hold %s, and "

@@ -31,7 +31,7 @@ struct preview {
     uint64_t steps;
     dr_mono_ms healthy_until;
     struct dr_set compared; /* the names of collections */
-    json_t *causes, *lines;
+    json_t *causes, *holds, *lines;
     json_t *lost; /* with parts: like dr_undo.lost, but also of the part at hand */
 };
 
@@ -63,6 +63,7 @@ static void take_lines(void *arg, const struct dr_str *lines)
         json_int_t items =
             dr_json_get_integer(line, "items") + dr_json_get_integer(p->causes, cause);
         dr_json_put(&p->causes, cause, json_integer(items));
+        dr_conflicts_count_held(p->holds, line);
         if (p->lost != NULL) {
             dr_lost_add(p->lost, &p->rollback->op, line);
         }
@@ -228,14 +229,15 @@ static json_t *result_of(const struct preview *p)
         forget_missing_tables(p->undo.restore.differences,
                               p->undo.choice != NULL && p->undo.choice->aim.is_copy);
     }
-    return json_pack("{s:I, s:b, s:b, s:I, s:{s:I, s:I, s:I, s:I, s:I, s:I, s:I}, s:O, s:O, s:O}",
-                     "operation", (json_int_t)p->rollback->op.id, "dry_run", true, "complete",
-                     m->misfits + m->damaged == 0, "steps", (json_int_t)p->steps, "items", "done",
-                     (json_int_t)m->done, "undone", (json_int_t)m->undone, "missing",
-                     (json_int_t)missing, "conflicts", (json_int_t)m->conflicts, "misfits",
-                     (json_int_t)m->misfits, "damaged", (json_int_t)m->damaged, "left_out",
-                     (json_int_t)p->undo.left_out, "differences", p->undo.restore.differences,
-                     "causes", p->causes, "not_restored", p->lines);
+    return json_pack(
+        "{s:I, s:b, s:b, s:I, s:{s:I, s:I, s:I, s:I, s:I, s:I, s:I}, s:O, s:O, s:O, s:O*}",
+        "operation", (json_int_t)p->rollback->op.id, "dry_run", true, "complete",
+        m->misfits + m->damaged == 0, "steps", (json_int_t)p->steps, "items", "done",
+        (json_int_t)m->done, "undone", (json_int_t)m->undone, "missing", (json_int_t)missing,
+        "conflicts", (json_int_t)m->conflicts, "misfits", (json_int_t)m->misfits, "damaged",
+        (json_int_t)m->damaged, "left_out", (json_int_t)p->undo.left_out, "differences",
+        p->undo.restore.differences, "causes", p->causes, "not_restored", p->lines, "legal_holds",
+        json_object_size(p->holds) > 0 ? p->holds : NULL);
 }
 
 static void fini(struct preview *p)
@@ -249,6 +251,7 @@ static void fini(struct preview *p)
     json_decref(p->undo.restore.parents);
     dr_set_fini(&p->compared);
     json_decref(p->causes);
+    json_decref(p->holds);
     json_decref(p->lines);
     json_decref(p->lost);
 }
@@ -341,7 +344,8 @@ enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mo
                                  json_t **out, enum dr_error_source *error_source_out,
                                  struct dr_err *err)
 {
-    struct preview p = {.rollback = r, .causes = json_object(), .lines = json_array()};
+    struct preview p = {
+        .rollback = r, .causes = json_object(), .holds = json_object(), .lines = json_array()};
     p.undo = (struct dr_undo){.restore = {.mode = mode, .fit = r->fit, .differences = json_array()},
                               .choice = r->choice,
                               .data_dir = dr_queue_data_dir(r->queue),

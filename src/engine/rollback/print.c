@@ -159,4 +159,5 @@ void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
     dr_rollback_print_counts(preview, out);
     dr_rollback_print_later(json_object_get(preview, "causes"),
                             dr_json_get_integer(preview, "operation"), out);
+    dr_conflicts_print_held(json_object_get(preview, "legal_holds"), false, out);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps a step to the legal holds. It reads them when it begins, and is given back when they
- * change, so that nothing it has read or cached outlives them. Runs on the step's thread. */
+/* Keeps a step and its undo to the legal holds. Each reads them when it begins, and is given back
+ * when they change, so that nothing it has read or cached outlives them. Runs on the step's thread.
+ */
 #include <string.h>
 
 #include "archive/keys/keys.h"
@@ -8,10 +9,17 @@
 #include "engine/queue/legal_holds.h"
 #include "engine/step/step_private.h"
 
-static bool can_destroy(const struct dr_step_run *run)
+static bool is_preview(const struct dr_step_run *run)
 {
-    const struct dr_store *store = run->env->session.store;
-    return !run->lease->is_undo || (store != NULL && dr_store_restore_needs_holds(store));
+    return run->lease->is_undo && run->env->undo != NULL &&
+           run->env->undo->restore.mode != DR_RESTORE_WRITE;
+}
+
+/* A preview and a restore of chosen items undo a step on a copy of its last lease. */
+static bool is_leased(const struct dr_step_run *run)
+{
+    const struct dr_undo *undo = run->env->undo;
+    return !is_preview(run) && !(run->lease->is_undo && undo != NULL && undo->choice != NULL);
 }
 
 /* A hold may have come between the lease and its reading of the holds. The step then obeys it, but
@@ -19,7 +27,7 @@ static bool can_destroy(const struct dr_step_run *run)
 static enum dr_code yield_to_add(struct dr_step_run *run, struct dr_err *err)
 {
     bool is_awaited = false;
-    if (run->legal_version > 0) {
+    if (run->legal_version > 0 && is_leased(run)) {
         DR_TRY(dr_queue_is_awaited(run->env->queue, run->lease, &is_awaited, err));
     }
     run->legal_version = is_awaited ? -1 : run->legal_version; /* given back before a batch */
@@ -29,7 +37,7 @@ static enum dr_code yield_to_add(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_session *s = &run->env->session;
-    struct dr_queue *q = can_destroy(run) ? run->env->queue : NULL;
+    struct dr_queue *q = run->env->queue;
     if (s->store == NULL) {
         DR_TRY(dr_legal_hold_version(q, &run->legal_version, err));
         return yield_to_add(run, err);
@@ -39,6 +47,9 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
     run->legal_version = dr_store_legal_holds(s->store)->version;
     DR_TRY(rc);
     DR_TRY(yield_to_add(run, err));
+    if (run->lease->is_undo) {
+        return DR_OK; /* what is missing may always come back */
+    }
     DR_TRY(dr_legal_hold_guard_session(s, err));
     return dr_legal_count_before(q, run->lease, s->store, err);
 }
@@ -46,8 +57,10 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *err)
 {
     int64_t version = 0;
-    const bool is_harmless = !can_destroy(run) && run->move == NULL;
-    DR_TRY(dr_legal_hold_version(is_harmless ? NULL : run->env->queue, &version, err));
+    if (is_preview(run)) {
+        return DR_OK;
+    }
+    DR_TRY(dr_legal_hold_version(run->env->queue, &version, err));
     return version == run->legal_version ? DR_OK
                                          : dr_fail(err, DR_STOPPED, "the legal holds have changed");
 }
@@ -77,7 +90,6 @@ enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err)
     if (job == NULL) {
         return dr_fail_text(err);
     }
-    DR_TRY(dr_legal_hold_version(run->env->queue, &run->legal_version, err));
     return dr_legal_hold_guard_sql_table(run->env->queue, dr_json_get_text(job, "dest"),
                                          dr_json_get_text(job, "dest_database"),
                                          dr_json_get_text(job, "dest_table"), err);

@@ -19,7 +19,7 @@
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
 
-enum { HEAD_BYTES = 256 * 1024, KEY_WIDTH_MAX = 60 };
+enum { HEAD_BYTES = 256 * 1024, KEY_WIDTH_MAX = 60, COUNT_BYTES = 32 };
 
 static const char file_name[] = "conflicts.jsonl";
 static const char line_label[] = "conflict";
@@ -269,6 +269,38 @@ enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
     struct list_walk f = {.queue = q, .visit = {.visit = visit, .arg = arg}};
     DR_TRY(walk_own(&f, op_id, err));
     return dr_each_child(q, op_id, walk_child, &f, err);
+}
+
+void dr_conflicts_count_held(void *holds, const json_t *line)
+{
+    const char *name = dr_json_get_text(line, "hold");
+    if (name != NULL) {
+        const json_int_t items =
+            dr_json_get_integer(holds, name) + dr_json_get_integer(line, "items");
+        (void)json_object_set_new(holds, name, json_integer(items));
+    }
+}
+
+enum dr_code dr_conflicts_read_held(struct dr_queue *q, const struct dr_op *op, json_t **out,
+                                    struct dr_err *err)
+{
+    *out = json_object();
+    return op->items_conflict == 0
+               ? DR_OK
+               : dr_conflicts_each(q, op->id, dr_conflicts_count_held, *out, err);
+}
+
+void dr_conflicts_print_held(const json_t *holds, bool is_restore, struct dr_str *out)
+{
+    char count[COUNT_BYTES];
+    DR_JSON_MEMBERS (name, items, holds) {
+        const bool is_one = json_integer_value(items) == 1;
+        dr_str_addf(out, "%s %s under legal hold %s and %s; repeat the %s after the release\n",
+                    dr_human_count((uint64_t)json_integer_value(items), count, sizeof count),
+                    is_one ? "item is" : "items are", name,
+                    is_one ? "stays unchanged" : "stay unchanged",
+                    is_restore ? "restore" : "rollback");
+    }
 }
 
 static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)

@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/str.h"
 
+struct dr_op;
 struct dr_queue;
 
 enum { DR_CONFLICTS_SHOWN_MAX = 100 };
@@ -37,6 +38,13 @@ DR_MUST enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
  * Release it with json_decref. */
 DR_MUST enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out,
                                        struct dr_err *err);
+/* Adds the items of a line to {NAME: items}, if a legal hold has kept them from being put back. */
+void dr_conflicts_count_held(void *holds, const json_t *line);
+/* The same for the whole list of an operation. Release *out also after a failure. */
+DR_MUST enum dr_code dr_conflicts_read_held(struct dr_queue *q, const struct dr_op *op,
+                                            json_t **out, struct dr_err *err);
+/* A line for each of those holds. `holds` may be NULL. */
+void dr_conflicts_print_held(const json_t *holds, bool is_restore, struct dr_str *out);
 /* An array of lines, as a table for a terminal. */
 void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out);
 /* Appends the whole lines of `text` to an array, until it has `count_max` members. */

@@ -101,6 +101,9 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
     if (reject->differs != NULL) {
         dr_json_put(&line, "differs", json_loads(reject->differs, 0, NULL));
     }
+    if (reject->hold != NULL) {
+        dr_json_put(&line, "hold", json_string(reject->hold));
+    }
     bool is_whole = line != NULL && (more == NULL || json_object_update_missing(line, more) == 0);
     DR_AUTO(free) char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : NULL;
     u->has_failed |= text == NULL;

@@ -9,6 +9,7 @@
 #include "engine/operation/selection.h"
 #include "engine/plan/builder.h"
 #include "engine/rollback/rollback.h"
+#include "engine/undo/conflicts.h"
 
 enum { NAMED_MAX = 30 };
 
@@ -73,6 +74,7 @@ static void add_findings(struct dr_plan *p)
     dr_rollback_print_differences(preview, true, &about);
     if (p->request->is_dry_run) {
         dr_rollback_print_counts(preview, &about);
+        dr_conflicts_print_held(json_object_get(preview, "legal_holds"), true, &about);
         p->is_incomplete = !dr_json_get_flag(preview, "complete");
         p->add_details = add_preview;
     }

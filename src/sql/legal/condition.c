@@ -121,9 +121,10 @@ struct reading {
     const struct dr_sql_table *table;
     struct dr_arena *arena;
     struct dr_str terms;
-    bool is_covered;    /* a hold is on the table itself */
-    bool is_named;      /* and not only because it may have been that hold's table */
-    const char *reader; /* a hold whose subquery names the table */
+    struct dr_str cases; /* " WHEN its terms THEN its name" for each hold */
+    bool is_covered;     /* a hold is on the table itself */
+    bool is_named;       /* and not only because it may have been that hold's table */
+    const char *reader;  /* a hold whose subquery names the table */
     struct dr_sql_legal *out;
 };
 
@@ -320,11 +321,42 @@ static enum dr_code add_related(struct reading *g, const struct dr_legal_hold *h
     return DR_OK;
 }
 
+static const char *quote_hold(const struct reading *g, const char *name)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(g->db, g->arena, NULL);
+    return dr_sql_literal(&x, name);
+}
+
+/* For the terms from that offset on. */
+static void add_case(struct reading *g, const struct dr_legal_hold *hold, size_t from)
+{
+    if (g->terms.len > from) {
+        const size_t joint = from > 0 ? strlen(" OR ") : 0;
+        dr_str_addf(&g->cases, " WHEN %s THEN %s", g->terms.data + from + joint,
+                    quote_hold(g, hold->name));
+    }
+}
+
+static struct dr_sql_held held_for_undo(const struct reading *g)
+{
+    if (g->out->refusal != NULL) {
+        return (struct dr_sql_held){quote_hold(g, g->out->name), g->out->refusal};
+    }
+    if (!g->is_covered && g->reader != NULL) {
+        return (struct dr_sql_held){.name = quote_hold(g, g->reader)};
+    }
+    if (g->cases.len > 0) {
+        return (struct dr_sql_held){.name = dr_arena_printf(g->arena, "CASE%s END", g->cases.data)};
+    }
+    return (struct dr_sql_held){0};
+}
+
 static enum dr_code add_holds(struct reading *g, struct dr_legal_hold *first, struct dr_err *err)
 {
     const struct dr_sql_table *t = g->table;
     const char *near = NULL;
     for (struct dr_legal_hold *hold = first; hold != NULL; hold = hold->next) {
+        const size_t from = g->terms.len;
         DR_TRY(hold_refresh_children(g->db, hold, err));
         for (const struct dr_legal_hold *e = hold; e != NULL && g->out->refusal == NULL;
              e = e->next_child) {
@@ -334,7 +366,9 @@ static enum dr_code add_holds(struct reading *g, struct dr_legal_hold *first, st
             DR_TRY(relate(g->db, e, t, &r, err));
             DR_TRY(add_related(g, e, &r, err));
         }
+        add_case(g, hold, from);
     }
+    g->out->for_undo = held_for_undo(g);
     if (g->out->refusal != NULL || near == NULL || !dr_sql_table_fires_users(t, DR_SQL_ON_DELETE)) {
         return DR_OK;
     }
@@ -375,6 +409,7 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
         out->held = dr_arena_printf(a, "(%s)", is_all ? "1 = 1" : dr_str_text(&g.terms));
     }
     dr_str_fini(&g.terms);
+    dr_str_fini(&g.cases);
     return rc;
 }
 

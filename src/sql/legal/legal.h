@@ -4,6 +4,7 @@
 #pragma once
 
 #include "sql/db/sqldb_fence.h"
+#include "sql/rows/rows.h"
 #include "sql/table/table.h"
 #include "store/legal_hold.h"
 
@@ -19,6 +20,8 @@ struct dr_sql_legal {
     const char *at_risk; /* the holds for which `held` is not enough, between spaces; or NULL */
     bool is_guessed;     /* `held` only because it may have been a held table */
     bool may_miss_triggers;
+    struct dr_sql_held
+        for_undo; /* like `held`, but it names the hold, and ignores DELETE triggers */
 };
 
 /* `t` must have been read with DR_SQL_FOR_GUARDS. `holds` may be NULL. Texts are in the arena. */
@@ -34,6 +37,9 @@ DR_MUST enum dr_code dr_sql_legal_guard(const struct dr_sql_legal *l, struct dr_
 DR_MUST enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql_legal *l,
                                         const struct dr_sql_table *t, unsigned events,
                                         struct dr_err *err);
+
+/* For dr_sql_loader_obey. `holds` may be NULL, and is borrowed. */
+struct dr_sql_gate dr_sql_legal_gate(const struct dr_legal_holds *holds);
 
 /* For a shard: records in a new hold what its condition means, as far as that is the same on every
  * node; and adds the rows that a hold has there. */

@@ -187,7 +187,8 @@ static enum dr_code pass_reject(const struct dr_sql_batch *b, uint64_t i, struct
         .key = row->reject.key != NULL ? dr_arena_strdup(a, row->reject.key)
                                        : dr_sql_row_key(&b->shape, row->value, a),
         .reason = dr_arena_strdup(a, row->reject.reason),
-        .differs = row->reject.differs != NULL ? dr_arena_strdup(a, row->reject.differs) : NULL};
+        .differs = row->reject.differs != NULL ? dr_arena_strdup(a, row->reject.differs) : NULL,
+        .hold = row->reject.hold != NULL ? dr_arena_strdup(a, row->reject.hold) : NULL};
     b->batch->item[i].reject =
         reject.key == NULL ? NULL : dr_arena_memdup(a, &reject, sizeof reject);
     return b->batch->item[i].reject == NULL ? dr_fail_text(err) : DR_OK;
@@ -354,6 +355,8 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
 {
     const struct dr_batch *batch = b->batch;
     uint64_t equal = 0;
+    /* It undoes only its own changes, by which a row may have become held. */
+    dr_sql_loader_obey(b->loader, (struct dr_sql_gate){0});
     (void)json_array_clear(check->examples); /* those of a SELECT are less exact */
     for (uint64_t i = 0; i < batch->count; i++) {
         if (b->range->updated != NULL) {

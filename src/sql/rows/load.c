@@ -299,6 +299,26 @@ static void remove_all(struct sql_run *r)
     }
 }
 
+static bool can_mend(const struct sql_run *r, const struct sql_target *t)
+{
+    return t->obstacle == NULL && t->key.count > 0 &&
+           (t->table->is_transactional || mode_of(r) == DR_RESTORE_WRITE);
+}
+
+/* Rejects the held rows that mending would change. */
+static void spare_held(struct sql_run *r, const struct sql_target *t)
+{
+    struct sql_list items = sql_rows_select(r, t, SQL_TODO);
+    struct sql_list due = {items.at, 0};
+    sql_rows_scan(r, t, items);
+    for (size_t i = 0; i < items.count; i++) {
+        if (items.at[i]->differs != NULL && !items.at[i]->row->is_new) {
+            due.at[due.count++] = items.at[i];
+        }
+    }
+    sql_rows_reject_held(r, due);
+}
+
 /* An UPDATE may fire a trigger that changes a row which was mended before it. */
 static void mend_all(struct sql_run *r)
 {
@@ -306,8 +326,10 @@ static void mend_all(struct sql_run *r)
     for (int pass = 0; pass < 2; pass++) {
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             t->fires = true;
-            if (t->obstacle == NULL && t->key.count > 0 &&
-                (t->table->is_transactional || mode_of(r) == DR_RESTORE_WRITE)) {
+            if (can_mend(r, t) && r->loader->gate.holds != NULL) {
+                spare_held(r, t);
+            }
+            if (can_mend(r, t)) {
                 sql_rows_mend(r, t, pass > 0);
             }
         }
@@ -387,7 +409,10 @@ static void give_results(struct sql_run *r, const struct sql_target *t, bool tri
                 reason = dr_arena_strdup(r->load->arena, item->reason);
             }
             row->reject = (struct dr_reject){item->cause, show_key(r, item), reason,
-                                             show_differences(r, item)};
+                                             show_differences(r, item), NULL};
+            if (item->hold != NULL) {
+                row->reject.hold = dr_arena_strdup(r->load->arena, item->hold);
+            }
             (void)sql_rows_have(r, row->reject.key != NULL);
         }
     }

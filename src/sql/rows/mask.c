@@ -179,6 +179,9 @@ static enum dr_code finish(struct masking *m, struct dr_err *err)
             item->row->outcome = DR_ROW_REJECTED;
             item->row->reject = (struct dr_reject){
                 .cause = item->cause, .reason = dr_arena_strdup(m->batch->arena, item->reason)};
+            if (item->hold != NULL) {
+                item->row->reject.hold = dr_arena_strdup(m->batch->arena, item->hold);
+            }
         } else if (item->state == SQL_SAME || item->state == SQL_WRITTEN ||
                    item->state == SQL_ASSUMED) {
             item->row->outcome = item->state == SQL_SAME ? DR_ROW_SAME : DR_ROW_RESTORED;
@@ -596,6 +599,30 @@ static bool plan_undo(struct masking *m, struct sql_item *item)
     return is_masked && (row->overwritten == NULL || is_same_row);
 }
 
+/* Rejects the held rows that are not back, and returns the rest of `due`. A held row that differs
+ * in another way counts too, since it may only wait for the undo of a later statement. */
+static struct sql_list spare_held(struct masking *m, struct sql_list items, struct sql_list due)
+{
+    struct sql_list asked = {sql_rows_alloc(&m->run, items.count, sizeof(struct sql_item *)), 0};
+    struct sql_list left = {due.at, 0};
+    for (size_t n = 0; sql_rows_ok(&m->run) && n < items.count; n++) {
+        const struct masked_row *row = sql_mask_row(items.at[n]);
+        const bool is_changed =
+            row->overwritten != NULL ||
+            (row->item.state == SQL_REJECTED && row->item.cause == DR_REJECT_MASK_CHANGED);
+        if (row->is_due || is_changed) {
+            asked.at[asked.count++] = items.at[n];
+        }
+    }
+    sql_rows_reject_held(&m->run, asked);
+    for (size_t n = 0; sql_rows_ok(&m->run) && n < due.count; n++) {
+        if (due.at[n]->state != SQL_REJECTED) {
+            left.at[left.count++] = due.at[n];
+        }
+    }
+    return left;
+}
+
 static enum dr_code undo_keyless(struct dr_sql_batch *b, struct dr_err *err)
 {
     struct masking m;
@@ -636,10 +663,13 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
         /* A later row of an update may have taken the unique value of an earlier one. */
         struct sql_item *item = items.at[m.is_update ? items.count - 1 - n : n];
-        if (m.is_update ? plan_update_undo(&m, item) : plan_undo(&m, item)) {
+        struct masked_row *row = sql_mask_row(item);
+        row->is_due = m.is_update ? plan_update_undo(&m, item) : plan_undo(&m, item);
+        if (row->is_due) {
             masked.at[masked.count++] = item;
         }
     }
+    masked = spare_held(&m, items, masked);
     if (masked.count > 0) {
         sql_mask_write(&m, masked);
     }

@@ -65,9 +65,17 @@ static void add_match(struct masking *m, struct sql_item *item)
     dr_str_add(&r->x.text, r->x.dialect == DR_SQL_MARIADB ? " LIMIT 1" : "");
 }
 
-static void update_one(struct masking *m, struct sql_item *item)
+static void update_one(struct masking *m, const struct dr_sql_held *held, struct sql_item *item)
 {
     struct sql_run *r = &m->run;
+    if (held->name != NULL) {
+        dr_str_addf(&r->x.text, "SELECT %s FROM %s", held->name, m->target.from);
+        add_match(m, item);
+        sql_rows_reject_if_held(r, held, item);
+    }
+    if (item->state == SQL_REJECTED) {
+        return;
+    }
     sql_rows_try(r);
     sql_mask_add_update(m, (struct sql_list){&item, 1});
     add_match(m, item);
@@ -91,6 +99,10 @@ void sql_mask_write_keyless(struct masking *m, struct sql_list items)
         p->is_loose = p->is_loose || m->column[i].mask->kind != DR_MASK_NULL;
         p->ignores_zeros = p->is_loose && p->to->logical != DR_LOGICAL_TEXT;
     }
+    struct dr_sql_held held = {0}; /* when masking, the selection has left those out */
+    if (m->is_undo) {
+        held = sql_rows_read_held(r, t->table);
+    }
     sql_rows_choose_locator(r, t->table);
     find_rows(m, items, false);
     if (sql_rows_ok(r)) {
@@ -98,7 +110,7 @@ void sql_mask_write_keyless(struct masking *m, struct sql_list items)
     }
     for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
         if (items.at[n]->copy != NULL) {
-            update_one(m, items.at[n]);
+            update_one(m, &held, items.at[n]);
         }
     }
     r->locator = r->scan_end = NULL;

@@ -347,6 +347,7 @@ void sql_mask_write(struct masking *m, struct sql_list items)
         if (items.count == 0) {
             return;
         }
+        sql_rows_watch_held(&m->run, m->target.table);
     }
     if (m->target.table->has_deferrable) {
         dr_sql_command(&m->run.x, "SET CONSTRAINTS ALL IMMEDIATE");

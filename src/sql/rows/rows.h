@@ -8,6 +8,7 @@
  * SQLite's hidden rowid is a last column with "rowid": true. */
 #pragma once
 
+#include "sql/db/script.h"
 #include "sql/table/table.h"
 #include "store/restore.h"
 
@@ -65,7 +66,8 @@ struct dr_sql_row {
      * them in a load, rows are written until the table has twins + n, and at most n. So frames
      * must be loaded newest first, and a frame's rows of one table in one call. */
     int64_t twins;
-    bool is_held;   /* never written: it stays PENDING if it is missing, and so do its children */
+    bool is_held; /* never written: it stays PENDING if it is missing, and so do its children */
+    bool is_new;  /* for dr_sql_mend: this transaction has inserted it, so no legal hold applies */
     int64_t copies; /* set for a row without a key: the identical rows that were found */
     /* The loader takes only PENDING rows. A row that the caller has set to REJECTED, with a cause,
      * counts as a parent that did not come back. */
@@ -88,6 +90,32 @@ const char *dr_sql_row_key(const struct dr_sql_shape *shape, const struct dr_val
 struct dr_sql_loader;
 struct dr_sql_loader *dr_sql_loader_create(struct dr_sqldb *db);
 void dr_sql_loader_destroy(struct dr_sql_loader *loader); /* accepts NULL */
+
+/* Which rows of a table are under a legal hold. Zeroed: none. */
+struct dr_sql_held {
+    const char *name;  /* SQL that gives the name of a row's hold, or NULL for a free row */
+    const char *doubt; /* why all rows count as held, although they may not be; or NULL */
+};
+struct dr_legal_holds;
+/* How a loader learns of legal holds; see dr_sql_legal_gate. Zeroed: there are none. */
+struct dr_sql_gate {
+    const struct dr_legal_holds *holds;
+    enum dr_code (*read)(struct dr_sqldb *db, const struct dr_legal_holds *holds,
+                         const struct dr_sql_table *t, struct dr_arena *a, struct dr_sql_held *out,
+                         struct dr_err *err);
+    /* Before a transaction's first write: its commit fails if updating `t` reaches held rows. */
+    enum dr_code (*watch)(struct dr_sqldb *db, const struct dr_legal_holds *holds,
+                          const struct dr_sql_table *t, struct dr_err *err);
+};
+/* From now on, an undo leaves held rows as they are, and rejects their items as HELD. */
+void dr_sql_loader_obey(struct dr_sql_loader *loader, struct dr_sql_gate gate);
+/* These two are for the caller's own UPDATE, inside its transaction. */
+DR_MUST enum dr_code dr_sql_loader_read_held(struct dr_sql_loader *loader,
+                                             const struct dr_sql_table *t, struct dr_arena *a,
+                                             struct dr_sql_held *out, struct dr_err *err);
+/* Locks `rows` ("TABLE WHERE ..."). If one is held, sets *reject_out in the script's arena. */
+bool dr_sql_is_any_held(struct dr_sql_script *x, const struct dr_sql_held *held, const char *rows,
+                        struct dr_reject *reject_out);
 
 /* The rows of one table. */
 struct dr_sql_part {
@@ -157,7 +185,7 @@ DR_MUST enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_s
                                  struct dr_err *err);
 
 /* Gives each PENDING row's values to the row with its key, inside the caller's transaction. Rejects
- * it as TRIGGERED if it still differs. The shapes may have only some of the columns. */
+ * it as TRIGGERED if it still differs, or as HELD. The shapes may have only some of the columns. */
 DR_MUST enum dr_code dr_sql_mend(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                  struct dr_err *err);
 

@@ -117,6 +117,7 @@ struct sql_item {
     bool continues_ring; /* it must be written together with the item before it */
     enum dr_reject_cause cause;
     const char *reason;
+    const char *hold;         /* see dr_reject */
     struct sql_item **parent; /* for each foreign key of its table: in this load, or NULL */
     size_t position;          /* on the stack of order.c; 0: not visited */
     struct sql_item *first;   /* the first item of the last scan that has its identity */
@@ -296,6 +297,7 @@ struct dr_sql_loader {
     size_t known_count;
     uint64_t call;
     bool is_muted; /* by dr_sql_loader_mute */
+    struct dr_sql_gate gate;
 };
 
 void sql_rows_begin_call(struct dr_sql_loader *loader);
@@ -306,6 +308,16 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
 void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t);
 bool sql_rows_can_mute(struct sql_run *r);
 void sql_rows_mute(struct sql_run *r, bool is_muted); /* only if it can */
+
+/* ---- held.c ---- */
+
+struct dr_sql_held sql_rows_read_held(struct sql_run *r, const struct dr_sql_table *t);
+void sql_rows_watch_held(struct sql_run *r, const struct dr_sql_table *t); /* see dr_sql_gate */
+/* Locks the rows with the keys of these items of one target, and rejects the held ones. */
+void sql_rows_reject_held(struct sql_run *r, struct sql_list items);
+/* The same for the one row of which r->x.text selects held->name. */
+void sql_rows_reject_if_held(struct sql_run *r, const struct dr_sql_held *held,
+                             struct sql_item *item);
 
 /* ---- fit.c ---- */
 

@@ -59,6 +59,19 @@ def a_hold_in_mid_run_and_a_renamed_collection(s):
     same(s.drover.json(*s.words(*by_age("renamed")))["held"], len(there) - 10)
 
 
+def masks_stay_on_held_documents_until_the_release(s):
+    s.fill("orders", ({**order, "name": "somebody"} for order in orders(20)))
+    s.purge("--collection", "orders", "--filter", "{_id: {$gt: 0}}", "--mask", "name=null", command="mask")
+    hold(s, "four", "--collection", "orders", "--filter", "{account: 4}")
+    same(s.drover.json("rollback", "1", "--dry-run")["legal_holds"], {"four": 2})
+    same(s.drover.json("rollback", "1", "--yes")["items"]["conflicts"], 2)
+    same(s.run(count="orders", query={"name": None, "account": 4})["n"], 2)
+    same(s.run(count="orders", query={"name": "somebody"})["n"], 18)
+    s.drover.run("legal-hold", "release", "four")
+    same(s.drover.json("rollback", "1", "--yes")["items"]["conflicts"], 0)
+    same(s.run(count="orders", query={"name": "somebody"})["n"], 20)
+
+
 def an_archive_from_before_a_renaming_stays(s):
     s.fill("orders", orders(20), "at")
     same(s.purge(*by_age("orders")), 10)
@@ -150,4 +163,4 @@ if __name__ == "__main__":
                         an_archive_from_before_a_renaming_stays, held_files_keep_their_chunks, held_measurements_stay,
                         a_count_follows_a_renaming_and_sees_every_loss,
                         what_the_server_removes_is_warned_of_and_left_to_health, an_id_is_held_in_each_of_its_types,
-                        a_hold_means_the_same_to_every_job]))
+                        a_hold_means_the_same_to_every_job, masks_stay_on_held_documents_until_the_release]))

@@ -22,6 +22,7 @@ struct masking {
     bson_t *now[MONGODB_STATEMENT_ITEMS];     /* NULL: it is gone */
     int32_t refusal[MONGODB_STATEMENT_ITEMS]; /* the server's code for its update, or 0 */
     bool is_sent[MONGODB_STATEMENT_ITEMS];
+    struct dr_reject held[MONGODB_STATEMENT_ITEMS]; /* in an undo; without `hold` if it is free */
     /* The statements that wait to be sent, and their items. */
     bson_t *updates;
     uint32_t waiting[MONGODB_STATEMENT_ITEMS], waiting_count;
@@ -315,12 +316,64 @@ static enum dr_code settle(struct masking *m, struct mongodb_restorer *r, uint32
     return mongodb_restorer_reject(r, m->from + k, DR_REJECT_MASK_CHANGED, reason, err);
 }
 
-/* Reads the documents, and updates those that are masked. The round after the last update has
- * read everything back. */
-static enum dr_code undo_round(struct masking *m, bool is_dry, const char **overwritten,
-                               bool *is_done_out, struct dr_err *err)
+/* Notes the documents of one hold. If those cannot be told, all count as held. */
+static enum dr_code find_held_by(struct masking *m, const struct dr_legal_hold *hold,
+                                 const struct dr_batch *keys, struct dr_err *err)
 {
+    DR_AUTO(bson) bson_t *query = NULL;
+    uint8_t seen[MONGODB_STATEMENT_ITEMS];
+    const enum dr_code rc = mongodb_legal_query(m->s, hold, &query, err);
+    const bool is_unknown = rc == DR_REFUSED;
+    if (!is_unknown && (rc != DR_OK || query == NULL)) {
+        return rc;
+    }
+    const struct dr_reject reject =
+        dr_reject_held(hold->name, is_unknown ? err->msg : NULL, m->batch->arena);
+    dr_err_clear(err);
+    DR_TRY(is_unknown ? DR_OK : mongodb_look(m->s, keys, 0, keys->count, query, seen, err));
+    for (uint32_t k = 0; k < m->count; k++) {
+        if (is_unknown || seen[k] == MONGODB_SEEN_SAME) {
+            m->held[k] = reject;
+        }
+    }
+    return DR_OK;
+}
+
+/* After fetch. An update names the whole document, so it misses one that becomes held later. */
+static enum dr_code find_held(struct masking *m, struct dr_err *err)
+{
+    memset(m->held, 0, sizeof m->held);
+    if (!dr_legal_has_holds(m->s->holds)) {
+        return DR_OK;
+    }
+    struct dr_batch keys = {.item = dr_arena_alloc(m->arena, m->count * sizeof *keys.item),
+                            .count = m->count};
+    for (uint32_t k = 0; k < m->count; k++) {
+        keys.item[k] = (struct dr_item){item_at(m, k)->key, .key_len = item_at(m, k)->key_len};
+    }
+    for (const struct dr_legal_hold *hold = m->s->holds->first; hold != NULL; hold = hold->next) {
+        DR_TRY(find_held_by(m, hold, &keys, err));
+    }
+    return DR_OK;
+}
+
+static enum dr_code reject_held(struct masking *m, struct mongodb_restorer *r, uint32_t k,
+                                struct dr_err *err)
+{
+    DR_TRY(mongodb_restorer_reject(r, m->from + k, DR_REJECT_HELD, m->held[k].reason, err));
+    m->held[k].key = item_at(m, k)->reject->key;
+    item_at(m, k)->reject = dr_arena_memdup(m->batch->arena, &m->held[k], sizeof m->held[k]);
+    return DR_OK;
+}
+
+/* Reads the documents, and updates those that are masked and not held. The round after the last
+ * update has read everything back. */
+static enum dr_code undo_round(struct masking *m, struct mongodb_restorer *r,
+                               const char **overwritten, bool *is_done_out, struct dr_err *err)
+{
+    const bool is_dry = r->is_dry;
     DR_TRY(fetch(m, err));
+    DR_TRY(find_held(m, err));
     *is_done_out = true;
     for (uint32_t k = 0; k < m->count; k++) {
         DR_AUTO(document) bson_t set = BSON_INITIALIZER;
@@ -328,7 +381,11 @@ static enum dr_code undo_round(struct masking *m, bool is_dry, const char **over
             const struct mongodb_mask_state state =
                 mongodb_mask_compare(&m->masker, item_at(m, k), m->now[k], &set);
             overwritten[k] = state.overwritten;
-            if (state.masked > 0 && state.is_same_document) {
+            const bool is_due = state.masked > 0 && state.is_same_document;
+            const bool is_changed = state.overwritten != NULL && !m->is_sent[k];
+            if (m->held[k].hold != NULL && (is_due || is_changed)) {
+                DR_TRY(reject_held(m, r, k, err));
+            } else if (is_due) {
                 m->is_sent[k] = true;
                 *is_done_out = is_dry;
                 DR_TRY(is_dry ? DR_OK : add_update(m, k, m->now[k], &set, err));
@@ -353,7 +410,7 @@ static enum dr_code undo_slice(struct masking *m, struct mongodb_restorer *r, st
         if (!(round < ROUNDS_MAX)) {
             return dr_fail(err, DR_BUSY, "%s: masked documents change all the time", m->s->coll.ns);
         }
-        DR_TRY(undo_round(m, r->is_dry, overwritten, &is_done, err));
+        DR_TRY(undo_round(m, r, overwritten, &is_done, err));
     }
     for (uint32_t k = 0; k < m->count; k++) {
         DR_TRY(item_at(m, k)->reject != NULL ? DR_OK : settle(m, r, k, overwritten[k], err));

@@ -311,10 +311,12 @@ enum dr_code mongodb_probe(void *impl, const struct dr_range *range, const struc
     }
     DR_TRY(mongodb_node_use(s, range->node, err));
     DR_TRY(mongodb_coll_use(s, range->collection, err));
-    DR_TRY(mongodb_filter_use(s, range, &query, err));
-    /* Without an archive the step has waited as long as it can, and must count the batch now. */
+    /* Without an archive the step has waited as long as it can, and must count the batch now. Only
+     * the filter then shows whether a document has changed. */
     if (batch->count > 0 && batch->item[0].value != NULL) {
         DR_TRY(mongodb_confirm_writes(s, err));
+    } else {
+        DR_TRY(mongodb_filter_use(s, range, &query, err));
     }
     if (range->mask != NULL) {
         return mongodb_mask_probe(s, range, batch, tally, err);

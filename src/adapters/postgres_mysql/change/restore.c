@@ -79,6 +79,7 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
     const char *schema = NULL;
     const char *table = NULL;
     s->loader = s->loader != NULL ? s->loader : dr_sql_loader_create(s->db);
+    dr_sql_loader_obey(s->loader, dr_sql_legal_gate(s->holds));
     *b = dr_sql_batch(s->loader, range, batch);
     DR_TRY(sql_store_find_node(range->node, err));
     DR_TRY(sql_store_split_name(range->collection, b->arena, &schema, &table, err));

@@ -14,7 +14,7 @@ struct hold_work {
 
 #define DELETING_STEPS                                                                             \
     " FROM operations o JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps WHERE"    \
-    " o.steps_leased>0 AND s.status={leased} AND s.is_undo=0 AND s.kind<>{kind_verify}"
+    " o.steps_leased>0 AND s.status={leased} AND s.kind<>{kind_verify}"
 
 /* A later lease reads the hold, so only those that exist in this transaction can lack it. */
 static enum dr_code note_leases(struct dr_queue *q, const struct dr_legal_row *r,

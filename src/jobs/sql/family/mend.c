@@ -279,6 +279,14 @@ static bool may_name_erased(const struct family_restorer *x, const struct family
     return may;
 }
 
+/* Only the transaction that writes a frame mends it, so a later rollback would not help. */
+static struct dr_reject explain_held(struct family_restorer *x, const struct dr_reject *held)
+{
+    const char *reason = dr_sql_format(
+        &x->db->x, "a trigger has changed it, and it stays so under legal hold %s", held->hold);
+    return (struct dr_reject){DR_REJECT_TRIGGERED, .key = held->key, .reason = reason};
+}
+
 void family_mend(struct family_restorer *x, const struct family_sections *all, const char *personal)
 {
     DR_AUTO(set) struct dr_set flags = {0};
@@ -293,13 +301,17 @@ void family_mend(struct family_restorer *x, const struct family_sections *all, c
         const bool is_safe = !may_name_erased(x, p, personal);
         for (size_t i = 0; i < s->count; i++) {
             s->row[i].outcome = is_safe && is_due(x, p, i, &flags) ? DR_ROW_PENDING : DR_ROW_SAME;
+            s->row[i].is_new = p->item[i] != NULL;
         }
         part[p - x->patch] = (struct dr_sql_part){&s->shape, s->row, s->count};
     }
     family_call_loader(x, part, x->patch_count, true);
     for (const struct family_patch *p = x->patch; p < x->patch + x->patch_count; p++) {
         for (size_t i = 0; family_ok(x->db) && i < p->section.count; i++) {
-            const struct dr_sql_row *row = &p->section.row[i];
+            struct dr_sql_row *row = &p->section.row[i];
+            if (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_HELD) {
+                row->reject = explain_held(x, &row->reject);
+            }
             if (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED) {
                 x->list(x->arg, &p->section, &row->reject, NULL);
                 x->undone -= p->item[i] != NULL;

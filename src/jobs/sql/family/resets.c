@@ -14,6 +14,7 @@ struct undoing {
     const struct family_section *section;
     struct dr_sql_location location;
     const json_t *reset;
+    struct dr_sql_held held;
 };
 
 /* A table that inherits may have rows with the same keys. */
@@ -89,6 +90,13 @@ static const char *locate(const struct undoing *u, struct dr_sql_row *const *row
 struct texts {
     struct dr_str set, is_unchanged, is_back;
 };
+
+static void texts_fini(struct texts *t)
+{
+    dr_str_fini(&t->set);
+    dr_str_fini(&t->is_unchanged);
+    dr_str_fini(&t->is_back);
+}
 
 static bool has_same_parent(const struct undoing *u, const struct dr_sql_row *a,
                             const struct dr_sql_row *b)
@@ -189,6 +197,23 @@ static bool excuse_orphan(const struct undoing *u)
     return true;
 }
 
+/* Whether one of the rows would be changed, and is under a legal hold. If so, sets the first one's
+ * reject. A row that this run has inserted is still on its way back. */
+static bool is_any_held(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
+{
+    const uint64_t identity = family_row_identity(u->section, row[0]);
+    if (u->held.name == NULL ||
+        (count == 1 && family_counts_get(&u->restorer->inserted, identity) > 0)) {
+        return false;
+    }
+    struct texts t = {0};
+    write_texts(u, row, count, &t);
+    const char *rows = dr_sql_format(&u->db->x, "%s WHERE (%s) AND (1 = 1%s) IS NOT TRUE",
+                                     own_rows(u), locate(u, row, count), dr_str_text(&t.is_back));
+    texts_fini(&t);
+    return dr_sql_is_any_held(&u->db->x, &u->held, rows, &row[0]->reject);
+}
+
 /* Gives all rows their old values, or changes none and sets the first one's reject. A
  * dry run cannot write a reference to a parent that it has not kept. */
 static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
@@ -197,6 +222,9 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     struct texts t = {0};
     uint64_t updated = 0;
     uint64_t back = 0;
+    if (is_any_held(u, row, count) || !family_ok(db)) {
+        return false;
+    }
     dr_sql_exec(&db->x, "SAVEPOINT reset");
     const char *rows = locate(u, row, count);
     write_texts(u, row, count, &t);
@@ -222,9 +250,7 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
         row[i]->outcome = updated == count ? DR_ROW_RESTORED : DR_ROW_SAME;
     }
     dr_sql_exec(&db->x, "RELEASE SAVEPOINT reset");
-    dr_str_fini(&t.set);
-    dr_str_fini(&t.is_unchanged);
-    dr_str_fini(&t.is_back);
+    texts_fini(&t);
     return is_done;
 }
 
@@ -233,9 +259,7 @@ static bool is_back(const struct undoing *u, struct dr_sql_row *row)
     struct texts t = {0};
     write_texts(u, &row, 1, &t);
     bool is_equal = count_where(u, locate(u, &row, 1), dr_str_text(&t.is_back)) == 1;
-    dr_str_fini(&t.set);
-    dr_str_fini(&t.is_unchanged);
-    dr_str_fini(&t.is_back);
+    texts_fini(&t);
     return is_equal;
 }
 
@@ -341,7 +365,7 @@ static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
 static struct undoing undoing_of(struct family_restorer *x, const struct family_section *s,
                                  const json_t *reset)
 {
-    return (struct undoing){x, x->db, s, family_location(x, &s->shape), reset};
+    return (struct undoing){x, x->db, s, family_location(x, &s->shape), .reset = reset};
 }
 
 void family_resets_compare(struct family_restorer *x, const struct family_section *s)
@@ -362,7 +386,7 @@ static void undo_section(struct family_restorer *x, struct family_section *s)
 {
     bool has_work = false;
     family_find_parents(x, s, x->follows_damage); /* without triggers, PostgreSQL does not check */
-    const struct undoing u = undoing_of(x, s, s->reset);
+    struct undoing u = undoing_of(x, s, s->reset);
     const struct dr_reject reject = compare(&u, &has_work);
     for (size_t i = 0; family_ok(x->db) && reject.reason != NULL && i < s->count; i++) {
         s->row[i].reject = reject;
@@ -370,7 +394,9 @@ static void undo_section(struct family_restorer *x, struct family_section *s)
             family_restore_list(x, s, &s->row[i]);
         }
     }
-    if (reject.reason == NULL && has_work) {
+    if (reject.reason == NULL && has_work && family_is_connected(x->db)) {
+        x->db->x.rc = dr_sql_loader_read_held(x->loader, u.location.table, x->db->x.arena, &u.held,
+                                              &x->db->err);
         update_section(&u);
     }
 }

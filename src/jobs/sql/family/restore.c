@@ -15,9 +15,9 @@ void family_restorer_init(struct family_restorer *x, struct family_db *db,
 
 void family_restorer_fini(struct family_restorer *x)
 {
-    struct dr_set *const sets[] = {&x->lost,         &x->present,    &x->missing,
-                                   &x->assumed,      &x->reset_rows, &x->twins,
-                                   &x->family_twins, &x->awaited,    &x->studied};
+    struct dr_set *const sets[] = {&x->lost,       &x->present, &x->missing,      &x->assumed,
+                                   &x->reset_rows, &x->twins,   &x->family_twins, &x->awaited,
+                                   &x->studied,    &x->inserted};
     for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
         dr_set_fini(sets[i]);
     }
@@ -236,6 +236,9 @@ static void count_rows(struct family_restorer *x, struct family_section *s, bool
         }
         x->undone += !x->is_void;
         x->written += row->outcome == DR_ROW_RESTORED;
+        if (row->outcome == DR_ROW_RESTORED && may_be_reset) {
+            family_counts_set(x->db, &x->inserted, family_row_identity(s, row), 1);
+        }
         if (row->outcome != DR_ROW_RESTORED || x->restore.mode != DR_RESTORE_DRY_RUN) {
             continue;
         }

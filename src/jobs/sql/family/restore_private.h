@@ -70,6 +70,8 @@ struct family_restorer {
     /* Rows that were reset, and their columns as {TABLE: {COLUMN: SQL}}; see resets.c. */
     struct dr_set reset_rows;
     json_t *reset_columns;
+    struct dr_set
+        inserted; /* those of them that were deleted too, and that this run has put back */
     /* Rows without a key that must be there beside those of the frame at hand; see twins.c. */
     struct dr_set twins, family_twins, piece_twins;
     /* The original values in the frame at hand, and its missing rows by parent; see mend.c. */

@@ -551,6 +551,9 @@ void family_undo_open(struct family_run *r)
     const bool is_restore = r->env->undo->choice != NULL;
     const bool is_comparing = r->env->undo->restore.mode == DR_RESTORE_COMPARE;
     family_restorer_init(&r->restorer, db, &r->env->undo->restore);
+    if (family_ok(db)) {
+        dr_sql_loader_obey(r->restorer.loader, dr_sql_legal_gate(db->holds));
+    }
     r->restorer.list = list_row;
     r->restorer.arg = r;
     r->restorer.earlier = json_object();
