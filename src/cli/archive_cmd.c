@@ -404,10 +404,16 @@ static enum dr_code count_expiry(void *arg, const struct dr_op *op, uint64_t byt
     return DR_OK;
 }
 
+static void say_kept(void *arg, const struct dr_op *op, const char *cause, const char *why)
+{
+    const struct expiry *x = arg;
+    dr_cli_say(x->c, "the expired archive of operation %lld stays: %s", (long long)op->id, why);
+}
+
 static enum dr_code expire_due(struct expiry *x, struct dr_err *err)
 {
     const struct dr_expiry expiry = {
-        .now = x->now, .by = x->c->who, .tell = count_expiry, .arg = x};
+        .now = x->now, .by = x->c->who, .tell = count_expiry, .tell_kept = say_kept, .arg = x};
     DR_TRY(dr_cli_queue(x->c, true, err));
     enum dr_code rc = dr_registry_expire_due(x->c->queue, &expiry, err);
     dr_cli_notify_final(x->c);

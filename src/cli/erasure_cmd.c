@@ -161,20 +161,29 @@ static enum dr_code note_closed(void *arg, const struct dr_op *op, uint64_t byte
     if (failure != NULL && x->failure.code == DR_OK) {
         x->failure = *failure;
     }
-    return failure != NULL || x->list == NULL ? DR_OK : add_record(x->queue, op->id, x->list, err);
+    return failure != NULL ? DR_OK : add_record(x->queue, op->id, x->list, err);
 }
 
-enum dr_code dr_cli_finalize_due(struct dr_cli *c, json_t *list, struct dr_err *err)
+enum dr_code dr_cli_close_erasures(struct dr_cli *c, const struct dr_expiry *expiry,
+                                   struct dr_err *err)
 {
-    struct closing x = {.queue = c->queue, .list = list};
-    const struct dr_expiry expiry = {
-        .now = dr_queue_now(c->queue), .by = c->who, .tell = note_closed, .arg = &x};
-    enum dr_code rc = dr_erasure_close_due(c->queue, &expiry, err);
+    enum dr_code rc = dr_erasure_close_due(c->queue, expiry, err);
+    if (expiry->is_dry_run) {
+        return rc;
+    }
     if (rc == DR_OK) {
         rc = dr_erasure_redact(c->queue, err);
     }
     dr_cli_notify_final(c);
-    DR_TRY(rc);
+    return rc;
+}
+
+static enum dr_code finalize_due(struct dr_cli *c, json_t *list, struct dr_err *err)
+{
+    struct closing x = {.queue = c->queue, .list = list};
+    const struct dr_expiry expiry = {
+        .now = dr_queue_now(c->queue), .by = c->who, .tell = note_closed, .arg = &x};
+    DR_TRY(dr_cli_close_erasures(c, &expiry, err));
     if (x.failure.code != DR_OK) {
         *err = x.failure;
     }
@@ -220,7 +229,7 @@ enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_
     }
     DR_AUTO(json) json_t *list = json_array();
     DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(is_due ? dr_cli_finalize_due(c, list, err) : finalize_one(c, list, err));
+    DR_TRY(is_due ? finalize_due(c, list, err) : finalize_one(c, list, err));
     return put_list(c, json_incref(list), "no erasure can become final now", err);
 }
 

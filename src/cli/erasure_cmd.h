@@ -14,8 +14,9 @@ DR_MUST enum dr_code dr_cli_subject_replay(struct dr_cli *c, int *exit_out, stru
 DR_MUST enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_err *err);
 
-/* Makes the erasures final whose undo period has ended. Appends their records to `list`, unless it
- * is NULL. A failure does not hold up the others. */
-DR_MUST enum dr_code dr_cli_finalize_due(struct dr_cli *c, json_t *list, struct dr_err *err);
+struct dr_expiry;
+/* Makes the erasures final that are due, and sends the notifications. */
+DR_MUST enum dr_code dr_cli_close_erasures(struct dr_cli *c, const struct dr_expiry *expiry,
+                                           struct dr_err *err);
 /* Sends the notifications of erasures that have become final, unless a daemon will. */
 void dr_cli_notify_final(struct dr_cli *c);

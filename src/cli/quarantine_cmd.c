@@ -3,8 +3,9 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/json_build.h"
 #include "base/mem.h"
-#include "cli/erasure_cmd.h"
+#include "cli/cleanup_archives.h"
 #include "engine/address/address.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/outcome.h"
@@ -187,6 +188,7 @@ static enum dr_code accept_database(struct dr_cli *c, struct dr_err *err)
 enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct tally t = {0};
+    DR_AUTO(cli_expired) struct dr_cli_expired expired = {0};
     bool may = false;
     bool is_dry_run = dr_args_has(c->args, "dry-run");
     uint64_t ops = 0;
@@ -205,23 +207,28 @@ enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (may) {
         DR_TRY(do_cleanups(c, is_dry_run, &t, err));
     }
-    if (!is_dry_run) {
-        DR_TRY(dr_cli_finalize_due(c, NULL, err));
-    }
+    DR_TRY(dr_cli_cleanup_erasures(c, &expired, err));
     dr_wall_ms before = age_ms > (uint64_t)now ? 0 : now - (dr_wall_ms)age_ms;
     DR_TRY(dr_queue_retain(c->queue, before, is_dry_run, &ops, &steps, err));
+    /* Last, so that a dry run counts the same operations. */
+    DR_TRY(dr_cli_cleanup_archives(c, &expired, err));
     if (t.failed > 0) {
         *exit_out = (int)dr_exit_of(t.first_code, DR_AT_STORE);
+    } else if (expired.failure.code != DR_OK) {
+        *exit_out = (int)dr_exit_of(expired.failure.code, DR_AT_DATA);
     }
     if (c->is_json) {
-        return dr_cli_put_json(json_pack("{s:b, s:I, s:I, s:I, s:I}", "dry_run", is_dry_run ? 1 : 0,
-                                         "leftovers", (json_int_t)t.done, "failed",
-                                         (json_int_t)t.failed, "operations", (json_int_t)ops,
-                                         "steps", (json_int_t)steps),
-                               err);
+        json_t *result = json_pack("{s:b, s:I, s:I, s:I, s:I}", "dry_run", is_dry_run ? 1 : 0,
+                                   "leftovers", (json_int_t)t.done, "failed", (json_int_t)t.failed,
+                                   "operations", (json_int_t)ops, "steps", (json_int_t)steps);
+        dr_cli_expired_add_json(&expired, &result);
+        return dr_cli_put_json(result, err);
     }
-    (void)printf("%s: %llu leftovers in databases, %llu old operations with %llu steps\n",
+    (void)printf("%s: %llu leftovers in databases, %llu old operations with %llu steps, %zu "
+                 "expired archives\n",
                  is_dry_run ? "would remove" : "removed", (unsigned long long)t.done,
-                 (unsigned long long)ops, (unsigned long long)steps);
+                 (unsigned long long)ops, (unsigned long long)steps,
+                 json_object_size(expired.removed));
+    dr_cli_expired_print_kept(&expired);
     return DR_OK;
 }

@@ -266,10 +266,22 @@ static enum dr_code tell_expiry(void *arg, const struct dr_op *op, uint64_t byte
                              err);
 }
 
+static void tell_kept(void *arg, const struct dr_op *op, const char *cause, const char *why)
+{
+    struct sweep *w = arg;
+    (void)json_array_append_new(w->left,
+                                json_pack("{s:s, s:s, s:I, s:s}", "what", op->group, "error", why,
+                                          "operation", (json_int_t)op->id, "cause", cause));
+}
+
 static enum dr_code clean_archives(struct sweep *w, struct dr_err *err)
 {
-    const struct dr_expiry expiry = {
-        .now = w->now, .by = w->by, .is_dry_run = w->is_dry_run, .tell = tell_expiry, .arg = w};
+    const struct dr_expiry expiry = {.now = w->now,
+                                     .by = w->by,
+                                     .is_dry_run = w->is_dry_run,
+                                     .tell = tell_expiry,
+                                     .tell_kept = tell_kept,
+                                     .arg = w};
     return dr_registry_expire_due(w->queue, &expiry, err);
 }
 

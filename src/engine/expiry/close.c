@@ -328,6 +328,9 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
         return DR_OK;
     }
     DR_TRY(dr_queue_op(s->queue, e->op_id, &op, err));
+    if (e->state == DR_ERASURE_OPEN) {
+        expiry_tell_kept(x, &op, "unfinished", "the erasure is not done; drover explain says why");
+    }
     if (!is_due && !e->is_closing) { /* only early parties are due */
         if (x->is_dry_run ||
             dr_erasure_call_parties(s->queue, e->op_id, r.sweep_at, &failure) == DR_OK) {
@@ -337,7 +340,9 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
     }
     if (dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED ||
         (!e->is_closing && dr_erasure_is_open(s->queue, e))) {
-        return DR_OK; /* the list and health say why it waits */
+        expiry_tell_kept(x, &op, "erasure",
+                         "the erasure cannot become final yet; drover subject list says why");
+        return DR_OK;
     }
     enum dr_code rc = x->is_dry_run ? DR_OK : close_erasure(s->queue, e, &r, &failure);
     if (rc == DR_OK && r.kept_op != 0) {

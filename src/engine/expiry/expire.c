@@ -6,7 +6,7 @@
 #include "base/fault.h"
 #include "engine/archive_registry/generation.h"
 #include "engine/archive_registry/inventory.h"
-#include "engine/expiry/erasures.h"
+#include "engine/expiry/expiry_private.h"
 #include "engine/expiry/keys.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
@@ -103,21 +103,80 @@ struct sweep {
     const struct dr_expiry *expiry;
     struct dr_archive_objects folders;
     bool is_bucket_away;     /* so each further archive there would only cost another timeout */
+    bool is_postponed;       /* nothing may be removed now */
     bool has_freed_children; /* which are newer, and so were passed before */
 };
 
+void expiry_tell_kept(const struct dr_expiry *x, const struct dr_op *op, const char *cause,
+                      const char *why)
+{
+    if (x->tell_kept != NULL && !op->is_archive_expired && op->archive_until > 0 &&
+        op->archive_until <= x->now) {
+        x->tell_kept(x->arg, op, cause, why);
+    }
+}
+
+/* Returns true. */
+static bool keep(const struct sweep *s, const struct dr_op *op, const char *cause, const char *why)
+{
+    expiry_tell_kept(s->expiry, op, cause, why);
+    return true;
+}
+
+/* Tells the reason. */
+static bool is_needed(const struct sweep *s, const struct dr_op *op)
+{
+    if (!dr_registry_has_ended(op)) {
+        return keep(s, op, "unfinished", "the operation has not ended; finish it or stop it");
+    }
+    if (op->needed_by != 0 && op->needed_by != op->parent_id) {
+        DR_AUTO(free)
+        char *why = dr_asprintf("operation %" PRId64 " still reads it", op->needed_by);
+        return keep(s, op, "in_use", why);
+    }
+    return op->needed_by != 0; /* it goes with its parent's */
+}
+
+#define BY_HAND "; to remove it: drover cleanup --archives"
+
+/* Whether an automatic expiry leaves an archive that is due. Tells the reason. */
+static bool is_left_for_later(const struct sweep *s, const struct dr_op *op)
+{
+    if (s->expiry->is_switched_off) {
+        return keep(s, op, "switched_off", "maintenance.expire_archives is off" BY_HAND);
+    }
+    if (s->expiry->now - op->archive_until > DR_REGISTRY_OVERDUE_MS_MAX) {
+        return keep(s, op, "clock", "it is over a year late, so the clock may be wrong" BY_HAND);
+    }
+    if (op->is_atomic && op->status == DR_O_STOPPED) {
+        return keep(s, op, "half_done",
+                    "the change was stopped, and may need its rollback" BY_HAND);
+    }
+    if (s->is_postponed || dr_queue_is_neighbours(s->queue, op->id, NULL)) {
+        return keep(s, op, "busy", "another drover may be using it; try again later");
+    }
+    return false;
+}
+
+/* If not, it tells the reason. */
 static bool is_chosen(const struct sweep *s, const struct dr_op *op)
 {
     const struct dr_expiry *x = s->expiry;
     if (op->is_archive_expired) {
-        return op->origin.archive_url[0] != '\0' ||
-               dr_archive_objects_find(&s->folders, op->id) != NULL;
+        return !s->is_postponed && (op->origin.archive_url[0] != '\0' ||
+                                    dr_archive_objects_find(&s->folders, op->id) != NULL);
     }
-    /* A change that was stopped half way still needs its rollback. */
-    const bool needs_person = x->now - op->archive_until > DR_REGISTRY_OVERDUE_MS_MAX ||
-                              (op->is_atomic && op->status == DR_O_STOPPED);
-    return dr_registry_is_due(op, x->now) && op->id != x->spared_op &&
-           !(x->is_automatic && (needs_person || dr_queue_is_neighbours(s->queue, op->id, NULL)));
+    if (op->id == x->spared_op || is_needed(s, op) || !dr_registry_is_due(op, x->now)) {
+        return false;
+    }
+    return !(x->is_automatic && is_left_for_later(s, op));
+}
+
+static bool is_held(const struct sweep *s, const struct dr_op *op)
+{
+    struct dr_err why = {0};
+    return dr_legal_hold_guard_archive(s->queue, op, &why) == DR_REFUSED &&
+           keep(s, op, "legal_hold", why.msg);
 }
 
 /* A queue from a backup may have an expiry that was put off since. */
@@ -164,20 +223,27 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
     struct dr_op op;
     uint64_t bytes = 0;
     int64_t erasure = 0;
-    if ((s->is_bucket_away && listed->origin.archive_url[0] != '\0') ||
-        dr_erasure_keeps(s->queue, listed, &erasure, NULL) != DR_OK || erasure != 0) {
+    if (s->is_bucket_away && listed->origin.archive_url[0] != '\0') {
+        expiry_tell_kept(x, listed, "failed", "the bucket cannot be reached");
         return DR_OK;
     }
-    if (!x->is_dry_run && has_spent_key(s, listed)) {
+    /* dr_erasure_close_due removes those of an erasure, or tells why they stay. */
+    if (dr_erasure_keeps(s->queue, listed, &erasure, NULL) != DR_OK || erasure != 0) {
+        return DR_OK;
+    }
+    if (!x->is_dry_run && !s->is_postponed && has_spent_key(s, listed)) {
         return remove_spent_key(s, listed, err);
     }
     /* Read again: removing the archives before it may have taken long. */
     if (!is_chosen(s, listed) || dr_queue_op(s->queue, listed->id, &op, NULL) != DR_OK ||
-        !is_chosen(s, &op) || dr_legal_hold_guard_archive(s->queue, &op, NULL) == DR_REFUSED) {
+        !is_chosen(s, &op) || is_held(s, &op)) {
         return DR_OK;
     }
     enum dr_code rc = dr_inventory_take(s->queue, &op, &v, &failure);
     const bool is_kept = rc == DR_OK && !op.is_archive_expired && is_put_off(s, &v);
+    if (is_kept) {
+        expiry_tell_kept(x, &op, "put_off", "its manifest has a later date than the state");
+    }
     const bool is_news = !op.is_archive_expired || v.found.count > v.unknown_segments;
     if (rc == DR_OK && !is_kept && !x->is_dry_run) {
         rc = expire(s->queue, &op, &v, x->by, &bytes, &failure);
@@ -201,7 +267,9 @@ enum dr_code dr_registry_expire_due(struct dr_queue *q, const struct dr_expiry *
 {
     const struct dr_repository repository = dr_registry_repository(q);
     struct sweep s = {.queue = q, .expiry = expiry};
-    DR_TRY(dr_erasure_close_due(q, expiry, err));
+    if (!expiry->skips_erasures) {
+        DR_TRY(dr_erasure_close_due(q, expiry, err));
+    }
     const enum dr_code rc = dr_archive_list_folders(&repository, &s.folders, err);
     DR_AUTO(free) struct dr_archive_object *folders = s.folders.at;
     DR_TRY(rc);
@@ -248,27 +316,43 @@ static enum dr_code refuse_beside_rollback(void *q, const struct dr_op *op, stru
                : DR_OK;
 }
 
+static enum dr_code tell_postponed(struct dr_queue *q, const struct dr_expiry *expiry,
+                                   struct dr_err *err)
+{
+    struct sweep s = {.queue = q, .expiry = expiry, .is_postponed = true};
+    return expiry->tell_kept == NULL ? DR_OK : dr_each_op(q, sweep_op, &s, err);
+}
+
+enum dr_code dr_registry_expire_automatically(struct dr_queue *q, struct dr_expiry expiry,
+                                              struct dr_err *err)
+{
+    const bool takes_turns = dr_queue_shares_folder(q) && !expiry.is_dry_run;
+    const bool is_beside_rollback =
+        !dr_queue_is_shared(q) &&
+        dr_each_unsettled_op(q, refuse_beside_rollback, q, &(struct dr_err){0}) == DR_BUSY;
+    expiry.is_automatic = true;
+    if (expiry.is_switched_off || is_beside_rollback) {
+        return tell_postponed(q, &expiry, err);
+    }
+    if (takes_turns && dr_queue_begin_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE, false) == 0) {
+        return tell_postponed(q, &expiry, err);
+    }
+    const enum dr_code rc = dr_registry_expire_due(q, &expiry, err);
+    if (takes_turns) {
+        dr_queue_end_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE);
+    }
+    return rc;
+}
+
 void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log)
 {
     struct dr_err err = {0};
     const struct dr_expiry expiry = {.now = dr_wall_now(),
                                      .by = DR_BY_GUARD,
-                                     .is_automatic = true,
                                      .spared_op = spared_op,
                                      .tell = log_expiry,
                                      .arg = log};
-    const bool takes_turns = dr_queue_shares_folder(q);
-    if (!dr_queue_is_shared(q) &&
-        dr_each_unsettled_op(q, refuse_beside_rollback, q, &err) == DR_BUSY) {
-        return;
-    }
-    if (takes_turns && dr_queue_begin_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE, false) == 0) {
-        return;
-    }
-    if (dr_registry_expire_due(q, &expiry, &err) != DR_OK) {
+    if (dr_registry_expire_automatically(q, expiry, &err) != DR_OK) {
         dr_log_err(log, DR_LOG_WARN, "expired archives could not be removed", &err);
-    }
-    if (takes_turns) {
-        dr_queue_end_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE);
     }
 }

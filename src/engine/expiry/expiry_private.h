@@ -8,6 +8,10 @@
 /* The number of identities in `other` if `m` has them all, and otherwise -1. */
 int64_t erasure_count_common(const struct tombstones *m, const struct tombstones *other);
 
+/* expire.c. Calls tell_kept, if the operation still has an archive whose date has passed. */
+void expiry_tell_kept(const struct dr_expiry *x, const struct dr_op *op, const char *cause,
+                      const char *why);
+
 /* ---- emptied.c ---- */
 
 DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstones *tombstones,

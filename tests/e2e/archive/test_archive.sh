@@ -112,6 +112,30 @@ found 13 "and later ones remember" damaged_archives 1
 flip "$file" "$offset"
 healthy "until it is whole"
 
+# --- a plain cleanup ------------------------------------------------------------------------------------
+begin
+for n in 1 2 3 4; do
+    expect 0 "purge $n" -- purge "${n}00"
+done
+expect 137 "an unfinished purge" -- killed_at erase.archived@2 purge 900
+overdue 1 1
+overdue 2 400
+overdue 5 1
+causes='(.kept_archives | map([.operation, .cause]) | sort)'
+echo '{"maintenance": {"expire_archives": false}}' >off.json
+expect_json 0 "a cleanup obeys the configuration" \
+    ".archives == [] and $causes"' == [[1, "switched_off"], [2, "switched_off"], [5, "unfinished"]]' \
+    -- d --config off.json cleanup
+expect 0 "a hold" -- d legal-hold add case --url "sqlite:$top/app.db" --table s --note x
+expect_json 0 "and holds" ".archives == [] and ${causes}[0]"' == [1, "legal_hold"]' -- d cleanup
+expect_json 0 "also with --archives" '.actions_taken[0].left | any(.cause == "legal_hold")' -- d cleanup --archives
+expect 0 "its release" -- d legal-hold release case --yes
+result=".archives == [1] and $causes"' == [[2, "clock"], [5, "unfinished"]]'
+expect_json 0 "a dry run says what goes and what stays" "$result" -- d cleanup --dry-run
+truth "and removes nothing" test -d "$archives/op-1"
+expect_json 0 "the cleanup does that" "$result" -- d cleanup
+same "and keeps the others" "$(cd "$archives" && echo op-*)" "op-2 op-3 op-4 op-5"
+
 # --- a queue from a backup ------------------------------------------------------------------------------
 begin
 expect 0 "a first purge" -- purge 100
