@@ -9,6 +9,7 @@
 #include "archive/export/export.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "engine/archive_view/returns.h"
 #include "engine/operation/show.h"
 
 enum {
@@ -158,6 +159,17 @@ static void note_warning(void *arg, const char *message)
     }
 }
 
+static enum dr_code warn_of_returns(struct download *d, struct dr_err *err)
+{
+    struct dr_op op;
+    DR_TRY(dr_queue_op(d->api->serve->queue, d->op_id, &op, err));
+    DR_AUTO(free) char *warning = dr_returns_warning(d->api->serve->queue, &op);
+    if (warning != NULL) {
+        note_warning(d, warning);
+    }
+    return DR_OK;
+}
+
 /* Selects the rows, makes the head, and writes the audit. */
 static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_archive_view look,
                           struct dr_export_options options, struct dr_err *err)
@@ -169,6 +181,7 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_archi
     DR_TRY(dr_api_open_archive(c, &d->rows, err));
     DR_TRY(dr_archive_view_query(d->rows, &look, &query, err));
     DR_TRY(dr_export_open(d->rows, &query, &options, &d->export, err));
+    DR_TRY(warn_of_returns(d, err));
     DR_TRY(make_head(d, err));
     if (look.table == NULL && dr_rows_table_count(d->rows) == 1) {
         look.table = dr_rows_table_at(d->rows, 0)->shown;
@@ -223,6 +236,10 @@ static enum dr_code answer(struct dr_call *c, const struct dr_archive_view *look
     c->policy = "default-src 'none'; sandbox";
     add_disposition(c->stream, dr_export_file_name(d->export));
     add_gaps(c->stream, d->rows);
+    if (dr_rows_table_count(d->rows) > 0) {
+        (void)MHD_add_response_header(c->stream, "Drover-Action",
+                                      dr_rows_action(dr_rows_table_at(d->rows, 0)));
+    }
     if (d->warnings.len > 0) {
         (void)MHD_add_response_header(c->stream, "Drover-Warning", dr_str_text(&d->warnings));
     }

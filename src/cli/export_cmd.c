@@ -64,6 +64,9 @@ static void warn(void *arg, const char *message)
 {
     struct job *job = arg;
     DR_AUTO(str) struct dr_str line = {0};
+    if (job->c->server != NULL && dr_json_lists(job->warnings, message)) {
+        return; /* the list and each download of an operation repeat it */
+    }
     add_printable(message, strlen(message), &line);
     dr_cli_warn("%s", dr_str_text(&line));
     dr_json_push(&job->warnings, dr_show_text_json(message));
@@ -400,9 +403,11 @@ static enum dr_code export_file(struct job *job, const json_t *file, const char 
     }
     job->rows += sink.rows;
     dr_json_push(&job->files,
-                 json_pack("{s:s, s:o, s:I, s:I, s:O*}", "table", dr_json_get_string(file, "table"),
-                           "path", dr_show_text_json(path), "rows", (json_int_t)sink.rows, "bytes",
-                           (json_int_t)sink.bytes, "operations", job->has_several ? ids : NULL));
+                 json_pack("{s:s, s:s, s:o, s:I, s:I, s:O*}", "table",
+                           dr_json_get_string(file, "table"), "action",
+                           dr_json_get_string(file, "action"), "path", dr_show_text_json(path),
+                           "rows", (json_int_t)sink.rows, "bytes", (json_int_t)sink.bytes,
+                           "operations", job->has_several ? ids : NULL));
     if (!job->c->is_json) {
         (void)printf("%s: %s row%s, %s", path, dr_human_count(sink.rows, rows, sizeof rows),
                      sink.rows == 1 ? "" : "s", dr_human_bytes(sink.bytes, bytes, sizeof bytes));
@@ -493,18 +498,63 @@ static enum dr_code fetch_list(struct job *job, struct dr_err *err)
     return DR_OK;
 }
 
-/* Binary files cannot be joined, so each operation has its own, as in a bucket. */
+static bool has_several_actions(const json_t *archives)
+{
+    const char *first = NULL;
+    DR_JSON_EACH (archive, archives) {
+        if (dr_json_get_length(archive, "tables") == 0) {
+            continue;
+        }
+        if (first != NULL && strcmp(first, dr_cli_export_action(archive)) != 0) {
+            return true;
+        }
+        first = dr_cli_export_action(archive);
+    }
+    return false;
+}
+
+/* In one stream, nothing would tell rows that still exist from deleted ones. */
+static enum dr_code leave_out_changes(struct job *job, struct dr_err *err)
+{
+    if (job->c->word_count > 0) {
+        return dr_fail(err, DR_INPUT,
+                       "deleted, masked and updated rows each need their own file; choose "
+                       "--output FOLDER");
+    }
+    for (size_t i = json_array_size(job->archives); i-- > 0;) {
+        const json_t *archive = json_array_get(job->archives, i);
+        const char *action = dr_cli_export_action(archive);
+        if (strcmp(action, "deleted") != 0) {
+            DR_AUTO(free)
+            char *message =
+                dr_asprintf("operation %lld is left out: its rows were %s, not deleted; "
+                            "give its number, or choose --output FOLDER",
+                            dr_json_get_integer(archive, "id"), action);
+            warn(job, message);
+            (void)json_array_remove(job->archives, i);
+        }
+    }
+    return DR_OK;
+}
+
+/* Binary files cannot be joined, so each operation has its own, as in a bucket. Changed rows take
+ * the place of deleted ones only if the user has named their operations and no others. A bucket
+ * collects the files of many exports. */
 static enum dr_code lay_out(struct job *job, bool is_binary, struct dr_err *err)
 {
-    const bool is_by_day =
-        job->folder != NULL && (dr_remote_is_url(job->folder) || (job->has_several && is_binary));
+    const bool is_bucket = job->folder != NULL && dr_remote_is_url(job->folder);
     DR_TRY(job->c->server != NULL ? fetch_list(job, err) : list_archives(job, err));
+    const struct dr_export_layout layout = {
+        .is_by_day = is_bucket || (job->folder != NULL && job->has_several && is_binary),
+        .sets_changes_apart =
+            is_bucket || job->c->word_count == 0 || has_several_actions(job->archives)};
+    if (job->folder == NULL && layout.sets_changes_apart) {
+        DR_TRY(leave_out_changes(job, err));
+    }
     DR_JSON_EACH (archive, job->folder == NULL ? job->archives : NULL) {
         (void)json_object_del(archive, "companions");
     }
-    return dr_cli_export_lay_out(job->archives, job->options.format,
-                                 is_by_day ? DR_EXPORT_BY_DAY : DR_EXPORT_BY_TABLE, &job->layout,
-                                 err);
+    return dr_cli_export_lay_out(job->archives, job->options.format, layout, &job->layout, err);
 }
 
 /* ---- the command ---- */
@@ -535,6 +585,16 @@ static enum dr_code check_options(struct job *job, bool *is_binary_out, struct d
     return DR_OK;
 }
 
+/* An archive that was opened by its folder has no record of rollbacks. */
+static void warn_of_returns(struct job *job)
+{
+    struct dr_op op;
+    const int64_t op_id = dr_json_get_integer(job->archive.about, "operation");
+    if (job->archive.bare.count == 0 && dr_queue_op(job->c->queue, op_id, &op, NULL) == DR_OK) {
+        dr_cli_export_warn_of_returns(job->c, &op, &job->options);
+    }
+}
+
 static enum dr_code run_job(struct job *job, struct dr_err *err)
 {
     struct dr_cli *c = job->c;
@@ -545,6 +605,7 @@ static enum dr_code run_job(struct job *job, struct dr_err *err)
     } else if (!job->has_several) {
         DR_TRY(dr_cli_open_rows(c, &job->archive, err));
         DR_TRY(read_query(job, err));
+        warn_of_returns(job);
     }
     if (c->served != NULL) {
         return list_for_client(job, err);

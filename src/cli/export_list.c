@@ -12,6 +12,7 @@
 #include "base/instant.h"
 #include "base/json_build.h"
 #include "base/words.h"
+#include "engine/archive_view/returns.h"
 
 enum { DAY_BYTES = sizeof "2026-01-01" - 1 };
 
@@ -56,7 +57,8 @@ static json_t *group_of(const struct dr_rows *rows, const struct dr_archived_tab
     for (uint32_t i = 0; strcmp(format, "jsonl") != 0 && i < shape->column_count; i++) {
         hash = dr_fnv1a(hash, shape->column[i].name, strlen(shape->column[i].name) + 1);
     }
-    return json_sprintf("%" PRIx64 " %s.%s", hash, shape->schema, shape->table);
+    return json_sprintf("%" PRIx64 " %s %s.%s", hash, dr_rows_action(table), shape->schema,
+                        shape->table);
 }
 
 enum dr_code dr_cli_export_describe(struct dr_rows *rows, const struct dr_rows_query *query,
@@ -76,14 +78,24 @@ enum dr_code dr_cli_export_describe(struct dr_rows *rows, const struct dr_rows_q
         if (dr_export_has_table(query, table)) {
             dr_str_clear(&name);
             dr_export_add_path(rows, table, options->format, &name);
-            dr_json_push(&tables, json_pack("{s:I, s:s, s:s, s:o}", "index", (json_int_t)i, "table",
-                                            table->shown, "name", dr_str_text(&name), "group",
-                                            group_of(rows, table, options->format)));
+            dr_json_push(&tables, json_pack("{s:I, s:s, s:s, s:o, s:s}", "index", (json_int_t)i,
+                                            "table", table->shown, "name", dr_str_text(&name),
+                                            "group", group_of(rows, table, options->format),
+                                            "action", dr_rows_action(table)));
         }
     }
     dr_json_put(out, "tables", json_incref(tables));
     dr_json_put(out, "companions", json_incref(companions));
     return *out == NULL ? dr_fail_text(err) : DR_OK;
+}
+
+void dr_cli_export_warn_of_returns(struct dr_cli *c, const struct dr_op *op,
+                                   const struct dr_export_options *options)
+{
+    DR_AUTO(free) char *warning = dr_returns_warning(c->queue, op);
+    if (warning != NULL) {
+        options->warn(options->warn_arg, warning);
+    }
 }
 
 /* ---- several operations ---- */
@@ -175,7 +187,6 @@ static enum dr_code describe_op(struct choice *x, const struct dr_op *op, struct
 /* A column may be missing in some archives, as in those of other tables. */
 static enum dr_code add_op(struct choice *x, const struct dr_op *op, struct dr_err *err)
 {
-    char counts[DR_SHOW_COUNTS_BYTES];
     struct dr_cli_rows r = {0};
     DR_AUTO(json) json_t *archive = NULL;
     const enum dr_code rc = describe_op(x, op, &r, &archive, err);
@@ -191,10 +202,7 @@ static enum dr_code add_op(struct choice *x, const struct dr_op *op, struct dr_e
         return DR_OK;
     }
     DR_TRY(rc);
-    if (op->items_undone > 0) {
-        warn(x, "operation %" PRId64 " is exported although it was rolled back%s", op->id,
-             dr_show_undo_counts(op, counts));
-    }
+    dr_cli_export_warn_of_returns(x->c, op, x->options);
     return json_array_insert(x->archives, 0, archive) == 0 ? DR_OK : dr_fail_text(err);
 }
 
@@ -251,9 +259,15 @@ enum dr_code dr_cli_export_choose(struct dr_cli *c, const struct dr_op_filter *f
 
 /* ---- files ---- */
 
+const char *dr_cli_export_action(const json_t *archive)
+{
+    const json_t *first = json_array_get(json_object_get(archive, "tables"), 0);
+    return dr_json_get_text_or(first, "action", "deleted");
+}
+
 struct layout {
     const char *format;
-    bool is_by_day;
+    bool is_by_day, sets_changes_apart;
     json_t *files;
     json_t *by_group;
     struct dr_set paths; /* in lower case, for file systems that ignore it */
@@ -282,6 +296,17 @@ static char *path_of(const struct layout *l, const json_t *archive, const char *
                        operation, l->format);
 }
 
+/* No table's file or folder has such a name, because "=" is encoded in those. */
+static char *full_path_of(const struct layout *l, const json_t *archive, const char *name)
+{
+    const char *action = dr_cli_export_action(archive);
+    DR_AUTO(free) char *path = path_of(l, archive, name);
+    if (!l->sets_changes_apart || strcmp(action, "deleted") == 0) {
+        return dr_strdup(path);
+    }
+    return dr_asprintf("action=%s/%s", action, path);
+}
+
 static bool take_path(struct layout *l, const char *path)
 {
     DR_AUTO(free) char *lower = dr_strdup(path);
@@ -294,7 +319,7 @@ static bool take_path(struct layout *l, const char *path)
 /* The daemon chooses the names, but not where they lie on this machine. */
 static json_t *add_file(struct layout *l, const json_t *archive, const char *name, bool has_rows)
 {
-    DR_AUTO(free) char *first = path_of(l, archive, name);
+    DR_AUTO(free) char *first = full_path_of(l, archive, name);
     DR_AUTO(free) char *path = dr_strdup(first);
     for (unsigned n = 2; has_rows && !take_path(l, path); n++) {
         dr_free(path);
@@ -316,6 +341,7 @@ static void add_table(struct layout *l, const json_t *archive, const json_t *tab
     if (file == NULL && l->is_inside) {
         file = add_file(l, archive, name, true);
         (void)json_object_set(file, "table", json_object_get(table, "table"));
+        (void)json_object_set_new(file, "action", json_string(dr_cli_export_action(archive)));
         (void)json_object_set_new(file, "parts", json_array());
         (void)json_object_set(l->by_group, group, file);
     }
@@ -327,10 +353,14 @@ static void add_table(struct layout *l, const json_t *archive, const json_t *tab
 }
 
 enum dr_code dr_cli_export_lay_out(const json_t *archives, const char *format,
-                                   enum dr_export_layout layout, json_t **out, struct dr_err *err)
+                                   struct dr_export_layout layout, json_t **out, struct dr_err *err)
 {
     DR_AUTO(layout)
-    struct layout l = {format, layout == DR_EXPORT_BY_DAY, *out = json_array(), json_object(),
+    struct layout l = {format,
+                       layout.is_by_day,
+                       layout.sets_changes_apart,
+                       *out = json_array(),
+                       json_object(),
                        .is_inside = archives != NULL};
     DR_JSON_EACH (archive, archives) {
         l.is_inside = l.is_inside && json_is_array(json_object_get(archive, "tables"));

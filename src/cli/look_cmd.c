@@ -336,10 +336,8 @@ static void add_hit(const json_t *hit, struct dr_str *out)
     dr_cli_add_visible(json_object_get(hit, "table"), out);
     dr_str_add(out, json_is_string(json_object_get(hit, "key")) ? " " : "");
     dr_cli_add_visible(json_object_get(hit, "key"), out);
-    const char *kind = dr_json_get_text(hit, "kind");
-    const char *done = kind != NULL ? dr_kinds_words(kind)->done : "";
     dr_str_addf(out, ": %s%s ", dr_json_get_flag(hit, "uncertain") ? "probably " : "",
-                strcmp(done, "masked") == 0 || strcmp(done, "updated") == 0 ? done : "deleted");
+                dr_json_get_string(hit, "action"));
     if (json_is_string(deleted_at) || json_is_string(ended_at)) {
         dr_str_add(out, json_is_string(deleted_at) ? "at " : "before ");
         dr_cli_add_visible(json_is_string(deleted_at) ? deleted_at : ended_at, out);

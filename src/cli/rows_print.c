@@ -47,7 +47,11 @@ void dr_cli_print_table(const json_t *table, struct dr_str *out)
     dr_cli_add_visible(json_object_get(table, "table"), out);
     dr_str_add(out, ": ");
     dr_print_count(out, (uint64_t)count);
-    dr_str_add(out, count == 1 ? " row, " : " rows, ");
+    dr_str_add(out, count == 1 ? " row" : " rows");
+    if (!dr_json_has_text(table, "action", "deleted")) {
+        dr_str_addf(out, " (%s, not deleted)", dr_json_get_string(table, "action"));
+    }
+    dr_str_add(out, ", ");
     dr_str_add(out, json_array_size(key) == 0 ? "no key" : "key ");
     for (size_t i = 0; i < json_array_size(key); i++) {
         dr_str_add(out, i > 0 ? ", " : "");

@@ -57,7 +57,7 @@ export function foundView({found, more, searched, gaps}) {
       handedOver = row;
       if (this.hash === location.hash) dispatchEvent(new Event('hashchange'));
     }}, h('bdi', `${row.table} ${row.key ?? ''}`));
-  const lead = row => [[link(row), h('small', when(row.deleted_at ?? row.ended_at)),
+  const lead = row => [[link(row), h('small', `${row.action} `, when(row.deleted_at ?? row.ended_at)),
     h('small', operationLink(row.operation), row.started_by && [' by ', h('bdi', who(row.started_by))]), returnOf(row)]];
   // A table's columns may differ from one operation to the next.
   const groups = Map.groupBy(found, row => JSON.stringify([row.table, row.columns]));

@@ -40,13 +40,14 @@ async function chooseOperations(filter) {
   return [kept, left];
 }
 
-/** Saves one table's rows of all operations in the filter as CSV, with a further file for each change of its columns. */
+/** Saves one table's rows of all operations in the filter as CSV, with further files for masked rows, updated rows and other columns. */
 export function askForPeriod(filter) {
   const progress = h('p.muted');
   const visit = new AbortController();
   async function save() {
     const [ids, left] = await chooseOperations(filter);
-    const files = new Map(); // by their header
+    const files = new Map(); // by their action and header
+    const warnings = [];
     const gaps = new Set();
     for (const [i, id] of ids.entries()) {
       progress.textContent = `Operation ${count(i + 1)} of ${count(ids.length)}`;
@@ -59,17 +60,25 @@ export function askForPeriod(filter) {
       const blob = await receive(response, () => {});
       const start = new TextDecoder('utf-8', {ignoreBOM: true}).decode(await blob.slice(0, HEADER_BYTES_MAX).arrayBuffer());
       const [header] = start.match(/^(?:"[^"]*"|[^"\n])*\n/) ?? [''];
-      files.set(header, [...files.get(header) ?? [header], blob.slice(new Blob([header]).size)]);
+      const action = response.headers.get('Drover-Action') ?? 'deleted';
+      const file = files.get(action + header) ?? {action, pieces: [header]};
+      file.pieces.push(blob.slice(new Blob([header]).size));
+      files.set(action + header, file);
+      if (response.headers.has('Drover-Warning')) warnings.push(capital(response.headers.get('Drover-Warning')));
     }
     const name = filter.table.replace(/[^\p{L}\p{N}._-]/gu, '_');
-    [...files.values()].forEach((pieces, i) => saveBlob(new Blob(pieces), `${name}${i > 0 ? `~${i + 1}` : ''}.csv`));
+    for (const [action, group] of Map.groupBy(files.values(), file => file.action)) {
+      const stem = action === 'deleted' ? name : `${action} ${name}`;
+      group.forEach(({pieces}, i) => saveBlob(new Blob(pieces), `${stem}${i > 0 ? `~${i + 1}` : ''}.csv`));
+    }
     const notes = [
+      ...warnings.slice(0, 20),
       files.size === 0 && 'No archive has such rows.',
       left.length > 0 && `Left out, as erasures or without an archive: ${counted(left.length, 'operation')} (${left.slice(0, 20).join(', ')}).`,
       gaps.size > 0 && `Some archives have gaps: ${[...gaps].join(', ')}.`].filter(Boolean);
     if (notes.length > 0) dialog(files.size > 0 ? 'Saved' : 'Nothing was saved', notes.map(text => h('p.note.warn', text)));
   }
-  const text = `This saves the archived rows of ${filter.table} as a spreadsheet, also those that were put back.`;
+  const text = `This saves the archived rows of ${filter.table} as a spreadsheet, also those that were put back. Masked and updated rows get their own files.`;
   dialog('Download', [h('p', text), progress], 'Save', save).addEventListener('close', () => visit.abort());
 }
 
@@ -102,6 +111,6 @@ export function askForDownload(id, table, selection, isDamaged) {
       progress.textContent = '';
     }
   }
-  const content = [h('p', `This saves ${selection.words}.`), field('Format', format), exactField, partialField, progress];
+  const content = [h('p', `This saves ${selection.words}.`, table.action !== 'deleted' && ` These rows were ${table.action}, not deleted.`), field('Format', format), exactField, partialField, progress];
   dialog('Download', content, 'Save', save).addEventListener('close', () => visit.abort());
 }

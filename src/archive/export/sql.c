@@ -181,6 +181,9 @@ static enum dr_code head(const struct dr_archived_table *const *table, uint32_t 
     if (dialect == NULL) {
         return DR_OK;
     }
+    if (table[0]->is_changed) {
+        dr_str_addf(out, "-- These rows were %s, not deleted.\n", dr_rows_action(table[0]));
+    }
     dr_str_add(out, dialect->settings);
     for (uint32_t i = 0; i < count; i++) {
         const char *schema = schema_of(table[i], rows);

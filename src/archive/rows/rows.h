@@ -35,9 +35,12 @@ struct dr_archived_table {
     /* Names, columns and key; SQLite's hidden rowid is left out. A column's `type` is NULL and its
      * `logical` is OTHER where format 1 does not say. */
     struct dr_sql_shape shape;
-    bool is_root;   /* the job selected from it; false for a child, or the chunks of files */
-    bool is_update; /* its rows are changes, with old and new values of some columns */
+    bool is_root;    /* the job selected from it; false for a child, or the chunks of files */
+    bool is_update;  /* its rows are changes, with old and new values of some columns */
+    bool is_changed; /* they were masked or updated, and not deleted */
 };
+/* "deleted", "masked" or "updated". */
+const char *dr_rows_action(const struct dr_archived_table *table);
 
 /* Where a row lies. All zero: before the first. */
 struct dr_archived_position {

@@ -118,6 +118,7 @@ void rows_tables_learn(struct rows_tables *t, const struct rows_contents *c, con
             continue;
         }
         struct rows_form *form = copy_form(t->arena, found, collection);
+        form->archived.is_changed = json_object_get(c->schema, "mask") != NULL;
         join_table(t, form);
         add_links(t, form->table, json_object_get(c->schema, "links"));
         form->table->is_in_family = c->is_family;
@@ -195,6 +196,14 @@ static void find_root(struct rows_tables *t, const char *root)
             }
         }
     }
+}
+
+const char *dr_rows_action(const struct dr_archived_table *table)
+{
+    if (table->is_update) {
+        return "updated";
+    }
+    return table->is_changed ? "masked" : "deleted";
 }
 
 bool dr_rows_is_attached(const struct dr_archived_table *table)

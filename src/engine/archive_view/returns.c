@@ -19,6 +19,7 @@
 #include "base/words.h"
 #include "engine/encryption/encryption.h"
 #include "engine/history/history.h"
+#include "engine/operation/show.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/history.h"
 #include "engine/undo/conflicts.h"
@@ -330,4 +331,28 @@ enum dr_code dr_returns_add(struct dr_queue *q, const struct dr_op *op, const js
     }
     dr_rows_close(rows);
     return rc;
+}
+
+char *dr_returns_warning(struct dr_queue *q, const struct dr_op *op)
+{
+    char counts[DR_SHOW_COUNTS_BYTES];
+    struct dr_op restore;
+    DR_AUTO(json) json_t *restores = NULL;
+    if (op->items_undone > 0) {
+        return dr_asprintf("operation %" PRId64 " is exported although it was rolled back%s",
+                           op->id, dr_show_undo_counts(op, counts));
+    }
+    if (dr_queue_restores(q, &restores, NULL) != DR_OK) {
+        return dr_asprintf("cannot tell whether rows of operation %" PRId64 " were put back",
+                           op->id);
+    }
+    DR_JSON_EACH (id, dr_queue_member(restores, op->id)) {
+        if (dr_queue_op(q, json_integer_value(id), &restore, NULL) == DR_OK &&
+            restore.items_done > 0 && !dr_history_is_copy(q, &restore)) {
+            return dr_asprintf("operation %" PRId64 " is exported although restore %" PRId64
+                               " has put rows back; drover archive find tells which",
+                               op->id, restore.id);
+        }
+    }
+    return NULL;
 }

@@ -14,3 +14,6 @@ const char *dr_returns_key(const struct dr_archived_row *row, char buf[DR_RETURN
  * `restores` is from dr_queue_restores. */
 DR_MUST enum dr_code dr_returns_add(struct dr_queue *q, const struct dr_op *op,
                                     const json_t *restores, json_t *hits, struct dr_err *err);
+/* The warning for an export of the operation, or NULL if none of its rows were put back. Free it
+ * with dr_free. */
+char *dr_returns_warning(struct dr_queue *q, const struct dr_op *op);

@@ -138,9 +138,10 @@ json_t *dr_archive_view_table_json(const struct dr_archived_table *table, uint64
                      json_pack("{s:o, s:o, s:s}", "name", dr_show_text_json(c->name), "type",
                                dr_show_text_json(c->type), "logical", logical[c->logical]));
     }
-    return json_pack("{s:o, s:o, s:b, s:o, s:o, s:I}", "table", dr_show_text_json(table->shown),
-                     "engine", dr_show_text_json(table->engine), "root", table->is_root, "key", key,
-                     "columns", columns, "rows", (json_int_t)rows);
+    return json_pack("{s:o, s:o, s:b, s:o, s:o, s:I, s:s}", "table",
+                     dr_show_text_json(table->shown), "engine", dr_show_text_json(table->engine),
+                     "root", table->is_root, "key", key, "columns", columns, "rows",
+                     (json_int_t)rows, "action", dr_rows_action(table));
 }
 
 enum dr_code dr_archive_view_tables(struct dr_rows *rows, json_t **out, struct dr_err *err)
@@ -208,6 +209,7 @@ static json_t *row_json(const struct dr_archived_row *row, bool wants_cells, boo
     json_t *j = json_pack("{s:o, s:o, s:o, s:b}", "table", dr_show_text_json(row->table->shown),
                           "key", key_json(row, &text), "deleted_at", dr_json_time(row->archived_at),
                           "uncertain", row->is_uncertain);
+    dr_json_put(&j, "action", json_string(dr_rows_action(row->table)));
     dr_json_put(&j, wants_cells ? "cells" : "row",
                 wants_cells  ? cells_json(row, &text)
                 : wants_text ? row_text_json(row, &text)

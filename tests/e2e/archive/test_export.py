@@ -343,7 +343,8 @@ def files_are_private_and_never_replaced(site):
     folder = scratch(site, "new") / "out"
     summary = json.loads(export(site, "--format", "csv", "--output", folder, "--json"))
     path = folder / "people.csv"
-    assert summary["files"] == [{"table": "people", "path": str(path), "rows": 600, "bytes": path.stat().st_size}]
+    assert summary["files"] == [{"table": "people", "action": "deleted", "path": str(path), "rows": 600,
+                                 "bytes": path.stat().st_size}]
     assert (summary["rows"], summary["gaps"]) == (600, [])
     assert (folder.stat().st_mode & 0o777, path.stat().st_mode & 0o777) == (0o700, 0o600)
     assert path.read_bytes() == export(site, "--format", "csv")

@@ -14,6 +14,7 @@ import re
 import sqlite3
 import sys
 import time
+import urllib.request
 
 import paths  # noqa: F401
 from sql_site import open_site
@@ -270,6 +271,47 @@ def last_is_the_latest_that_a_reading_command_can_use(db):
     purge(db, "logs", "id = 30", "--irreversible")
     assert (last("archive", "show", "last"), last("rollback", "last", "-y", code=REFUSED)) == (5, 6)
     assert len(db.rows("logs")) == 50 - 8 - 1
+
+
+@case("sqlite")
+def an_export_sets_rows_that_still_exist_apart(db):
+    db.fill("t", "id int PRIMARY KEY, v varchar(9)", "n, 'old'", 5)
+    db.fill("notes", "id int PRIMARY KEY, t_id int REFERENCES t (id) ON DELETE SET NULL", "n, n", 1)
+    purge(db, "t", "id = 1", "--with-children")
+    for number, change in (2, ("mask", "--mask", "v=null")), (3, ("update", "--set", "v='new'")):
+        run(db, "sql", *change, "--url", db.url, "--table", "t", "--where", f"id = {number}", "-y")
+    actions = {1: "deleted", 2: "masked", 3: "updated"}
+    folders = {1: "", 2: "action=masked/", 3: "action=updated/"}
+    with serving("--data", db.data, "--allow-rows") as daemon:
+        for side, place in ("here", ("--data", db.data)), ("there", ("--server", daemon.url)):
+            def export(*words, code=0, place=place):
+                return run_command([DROVER, *map(str, (*place, "archive", "export", *words))], code=code)
+
+            for form in "jsonl", "csv", "sql", "parquet":
+                out = f"{db.folder}-{side}-{form}"
+                files = json.loads(export("--since", "1h", "--format", form, "--output", out, "--json").stdout)["files"]
+                assert [(file["operations"], file["action"]) for file in files] == [([n], actions[n]) for n in actions]
+                assert all(file["path"].startswith(f"{out}/{folders[n]}t") for n, file in zip(folders, files)), files
+            stream = export("--since", "1h")
+            assert [json.loads(line)["id"] for line in stream.stdout.splitlines()] == [1]
+            assert "operation 2" in stream.stderr and "operation 3" in stream.stderr
+            assert export(1, 2, code=INPUT).stdout == ""
+            export(2, "--output", f"{db.folder}-{side}-named")
+            assert os.listdir(f"{db.folder}-{side}-named") == ["t.jsonl"]
+        for number, action in actions.items():
+            assert [table["action"] for table in answer(db, "archive", "show", number)["tables"]] == [action]
+            assert [hit["action"] for hit in answer(db, "archive", "find", f"id={number}")["found"]] == [action]
+            with urllib.request.urlopen(urllib.request.Request(
+                    f"{daemon.url}/operations/{number}/archive/export", b"{}",
+                    {"Content-Type": "application/json"})) as reply:
+                assert (reply.headers["Drover-Action"], reply.headers["Drover-Warning"]) == (action, None)
+        run(db, "restore", 1, "-y")
+        run(db, "rollback", 2, "-y")
+        for n, place in enumerate((("--data", db.data), ("--server", daemon.url))):
+            for chosen, count in (["1"], 1), (["2"], 1), (["3"], 0), (["--since", "1h"], 2):
+                out = f"{db.folder}-back-{n}{chosen[0]}"
+                done = run_command([DROVER, *place, "archive", "export", *chosen, "--output", out, "--json"])
+                assert len(json.loads(done.stdout)["warnings"]) == count, done.stdout
 
 
 @case("sqlite")
