@@ -688,7 +688,7 @@ def a_restore_does_not_hide_a_row_that_runs_leave_behind(s):
         s.run("policy run old")
         s.sql("INSERT INTO events (id, at) VALUES (1, '2000-01-01 00:00:00')")
     same(s.json("policy runs")["runs"][0]["cause"], "left_over")
-    s.run("restore 1 id=2 --into copy -y")
+    s.run("restore 1 id=2 -y")
     [policy] = s.json("policy list")["policies"]
     same((policy["state"], policy["oldest_overdue"]), ("suspended", "2000-01-01T00:00:00.000Z"))
     s.run("policy resume old")

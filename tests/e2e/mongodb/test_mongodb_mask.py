@@ -50,7 +50,7 @@ def masks_repeats_and_rolls_back(site):
     site.fill("people", [{"_id": -1 - i, "n": -1, **one} for i, one in enumerate(odd)])
     before, exact = documents(site), site.contents("people")
     same(site.purge(*words(PEOPLE), command="mask"), 207)
-    same([table["action"] for table in json.loads(site.drover("archive", "show", "last", "--json"))["tables"]], ["masked"])
+    same([table["action"] for table in site.drover.json("archive", "show", "last")["tables"]], ["masked"])
     after = documents(site)
     same([key for key in after if after[key] == before[key] and key not in range(200, 250)], ["other", -1, -2])
     assert all(re.fullmatch(TOKEN + "@example.invalid", after[i]["email"]) for i in (*range(200), -4))
