@@ -55,6 +55,22 @@ static void destroy(void *arg)
     }
 }
 
+/* Whether the erasure was done before the archive began, or began before it and is being rolled
+ * back. In the second case the archive may have the items of a person who has come back. */
+static enum dr_code is_earlier(const struct sieve *s, const struct dr_erasure *e, bool *out,
+                               struct dr_err *err)
+{
+    struct dr_op op;
+    *out = e->done_at != 0 && e->done_at < s->origin.at;
+    if (e->state != DR_ERASURE_OPEN || e->started_at >= s->origin.at) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_op(s->queue, e->op_id, &op, err));
+    const bool is_paused_rollback = op.status == DR_O_PAUSED && op.count[DR_S_UNDOING] > 0;
+    *out = op.desired_state == DR_DESIRED_ROLLBACK || is_paused_rollback;
+    return DR_OK;
+}
+
 /* An erasure's own archives are its undo. */
 static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
@@ -62,7 +78,12 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
     const bool is_own =
         s->op != NULL && e->op_id != 0 && (e->op_id == s->op->id || e->op_id == s->op->parent_id);
     s->own = is_own ? *e : s->own;
-    if (is_own || !erasure_is_in_force(e) || (e->done_at != 0 && e->done_at < s->origin.at)) {
+    if (is_own || !erasure_is_in_force(e)) {
+        return DR_OK;
+    }
+    bool is_past = false;
+    DR_TRY(is_earlier(s, e, &is_past, err));
+    if (is_past) {
         return DR_OK;
     }
     s->needs_trace |= !e->is_traced;
