@@ -44,17 +44,30 @@ static json_t *describe_new(struct updating *w, json_t *old)
     return column;
 }
 
+/* Many applications declare no foreign keys, but call the column user_id, userId or UserID. */
+static bool is_named_like_reference(const char *name)
+{
+    static const char *const endings[] = {"_id", "Id", "ID"};
+    const size_t bytes = strlen(name);
+    bool is_found = false;
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
+        const size_t ending_bytes = strlen(endings[i]);
+        is_found |= bytes > ending_bytes && strcmp(name + bytes - ending_bytes, endings[i]) == 0;
+    }
+    return is_found;
+}
+
 static bool is_reference(const struct dr_sql_table *t, uint32_t column)
 {
-    bool is_found = false;
+    bool is_found = is_named_like_reference(t->column[column].name);
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
         is_found |= dr_sql_columns_have(&t->foreign_key[i].columns, column);
     }
     return is_found;
 }
 
-/* Foreign keys tell an erasure whose row it was. A trigger may change any column, so all are
- * archived then (mask_stamps.c). */
+/* References tell an erasure whose row it was, even if the row has gone. A trigger may change any
+ * column, so all are archived then (mask_stamps.c). */
 static json_t *describe_rows(struct updating *w)
 {
     struct dr_sql_table t = *w->u->table;

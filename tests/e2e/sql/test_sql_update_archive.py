@@ -255,6 +255,33 @@ def rows_that_left_before_the_erasure_are_hidden_too(site):
 
 
 @case("sqlite", long=ALL)
+def a_deleted_row_without_a_foreign_key_is_hidden_too(site):
+    erase = people(site)
+    site.sql("CREATE TABLE notes (id int PRIMARY KEY, user_id int, secret text);"
+             " INSERT INTO notes VALUES (1, 1, 'ann'), (2, 2, 'bob');")
+    subject_map = json.loads(erase[3].read_text())
+    subject_map["places"]["notes"] = {"store": "shop", "find": {"user_id": "users.id"}}
+    erase[3].write_text(json.dumps(subject_map))
+    update(site, "notes", "secret IS NOT NULL", "secret = upper(secret)")
+    site.sql("DELETE FROM notes WHERE id = 1;")
+    site.drover(*erase)
+    same(secrets(site, 1), ["bob"])
+
+
+@case("sqlite", long=ALL)
+def an_erasure_that_is_half_rolled_back_hides_only_older_archives(site):
+    erase = people(site)
+    update(site, "users", "secret IS NOT NULL", "secret = upper(secret)")
+    site.drover(*erase)
+    site.drover("rollback", 2, "--yes", fault="child.turned_back@2=kill", code=KILLED)
+    site.drover("sql", "update", "--url", site.url, "--table", "users", "--where", "id < 3", "--set", "secret = 'x'",
+                "--yes")
+    site.drover("rollback", "last", "--yes")
+    same(site.rows("users", columns="secret"), ["ANN", "BOB", "CY"])
+    same(secrets(site, 1), ["bob", "cy"])
+
+
+@case("sqlite", long=ALL)
 def mentions_of_erased_people_are_cleared_on_both_sides(site):
     erase = people(site)
     update(site, "tasks", "id > 0", "user_id = user_id % 3 + 1")
