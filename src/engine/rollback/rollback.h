@@ -49,7 +49,7 @@ DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by
  *   {"operation", "dry_run": true, "complete", "steps",
  *    "items": {"done", "undone", "missing", "conflicts", "misfits", "damaged"},
  *    "differences": [...], "causes": {CAUSE: ITEMS}, "not_restored": [the first lines of the list],
- *    "warnings": [see effects.h]}
+ *    "warnings": [see effects.h], "legal_holds": {NAME: ITEMS} if some items are held}
  * With DR_RESTORE_COMPARE it is quick, and only "differences" is filled. */
 DR_MUST enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
                                          json_t **out, enum dr_error_source *error_source_out,

@@ -10,8 +10,9 @@ import pathlib
 import sys
 
 import paths  # noqa: F401
+from client_lib import Folder
 from legal_holds_site import open_site
-from harness import ALL, BLOCKED, DROVER, KILLED, REFUSED, case, run_cases, run_drover, running, until
+from harness import ALL, BLOCKED, DROVER, KILLED, REFUSED, ask_json, case, run_cases, run_drover, running, until
 
 QUICK = ("sqlite", "postgres")
 
@@ -97,6 +98,7 @@ def deleted_rows_come_back_and_held_references_wait(s):
     whole = [s.rows(table) for table in tables]
     s.drover(*s.job("p_accounts", "id <= 5"), "--with-children")
     s.hold("accounts", "p_accounts")
+    s.hold("family", "p_accounts", "id = 7", "--with-children")  # has no note that has lost its order
     s.hold("notes", "p_notes", "id <= 10")
     assert s.json("rollback", "1", "--dry-run")["legal_holds"] == {"notes": 5}
     s.drover("rollback", "1", "--yes")
@@ -205,6 +207,20 @@ def only_a_trigger_that_reaches_held_rows_stops_a_rollback(s):
     assert s.ids("totals", "changes = 0") == [1, 2]
     assert release_and_repeat(s, "one") == 0
     assert s.rows("orders") == whole
+
+
+@case("sqlite")
+def a_daemon_obeys_and_names_the_hold(s):
+    orders(s)
+    update(s)
+    s.hold("four", "orders", "account = 4")
+    folder = Folder(DROVER, s.data + "-client")
+    folder.env["DROVER_DATA"] = s.data
+    with folder.daemon("--no-catalog") as port:
+        assert ask_json(port, "/operations/1/rollback", {"dry_run": True})["legal_holds"] == {"four": 6}
+        assert "four" in folder.run("--server", f"http://127.0.0.1:{port}", "rollback", "1", "--yes", "--quiet").stderr
+        assert [line["hold"] for line in ask_json(port, "/operations/1/conflicts")["first"]] == ["four"] * 6
+    assert s.ids("orders", "status = 'closed'") == s.ids("orders", "account = 4")
 
 
 if __name__ == "__main__":
