@@ -78,6 +78,9 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
 /* steps.c: searches, writes the children's jobs, and plans each of them without running it. */
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err);
+/* Whether rows of `other` refer to rows of the site's family, and must be gone before them. */
+bool subject_must_follow(const struct subject_search *s, const struct subject_site *site,
+                         const struct subject_site *other);
 /* Whether `site` was found from items that the job of `other` deletes. */
 bool subject_is_found_from(const struct subject_search *s, const struct subject_site *site,
                            const struct subject_site *other);

@@ -80,7 +80,22 @@ static void add_child(struct dr_plan *p, const struct subject_erasure *e, const 
     }
 }
 
-/* {"site": NUMBER, "again": BOOL, "tables": {NAME IN ITS CERTIFICATE: NUMBER}} */
+/* The numbers of the sites whose jobs must take their rows out of the way of the head's family. */
+static json_t *blockers_json(const struct subject_search *s, const struct subject_site *head)
+{
+    json_t *numbers = json_array();
+    for (size_t i = 0; head->action == DR_SUBJECT_DELETE && i < s->site_count; i++) {
+        const struct subject_site *other = s->site[i];
+        if (subject_must_follow(s, head->root, other)) {
+            const struct subject_site *owner = other->has_own_job ? other : other->root;
+            dr_json_push(&numbers, json_integer((json_int_t)owner->index));
+        }
+    }
+    return numbers;
+}
+
+/* {"site": NUMBER, "again": BOOL, "tables": {NAME IN ITS CERTIFICATE: NUMBER},
+ *  "blockers": [NUMBER]} */
 static json_t *step_json(struct subject_search *s, const struct subject_step *step)
 {
     const struct subject_site *head = step->site;
@@ -102,8 +117,9 @@ static json_t *step_json(struct subject_search *s, const struct subject_step *st
                         json_integer((json_int_t)l->child->index));
         }
     }
-    return json_pack("{s:I, s:b, s:o}", "site", (json_int_t)head->index, "again",
-                     step->stage == SUBJECT_STAGE_LOOK_AGAIN, "tables", tables);
+    return json_pack("{s:I, s:b, s:o, s:o}", "site", (json_int_t)head->index, "again",
+                     step->stage == SUBJECT_STAGE_LOOK_AGAIN, "tables", tables, "blockers",
+                     blockers_json(s, head));
 }
 
 /* Takes the reference of `command`. */

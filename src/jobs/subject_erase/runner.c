@@ -163,11 +163,25 @@ static enum dr_code add_child(struct certifier *c, const json_t *step, const str
     return rc;
 }
 
+/* Whether a hold has kept an earlier step from masking or deleting rows that refer to this one's.
+ */
+static bool waits_for_held(const struct certifier *c, const json_t *step)
+{
+    DR_JSON_EACH (number, json_object_get(step, "blockers")) {
+        const json_t *row = json_array_get(c->places, (size_t)json_integer_value(number));
+        if (dr_json_get_integer(row, "held") > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* `last` is the step's newest child, or has the id 0. */
-static enum dr_code add_left(struct certifier *c, json_t *row, int64_t step_id,
+static enum dr_code add_left(struct certifier *c, const json_t *step, int64_t step_id,
                              const struct dr_op *last)
 {
     char name[NAME_BYTES];
+    json_t *row = json_array_get(c->places, (size_t)dr_json_get_integer(step, "site"));
     DR_AUTO(json) json_t *left = NULL;
     DR_AUTO(json) json_t *summary = NULL;
     uint64_t held = 0;
@@ -183,7 +197,9 @@ static enum dr_code add_left(struct certifier *c, json_t *row, int64_t step_id,
     const json_int_t remaining =
         dr_json_get_integer(left, "remaining") - dr_json_get_integer(left, "held");
     dr_json_increase(row, "held", dr_json_get_integer(left, "held"));
-    if (remaining > 0) {
+    if (remaining > 0 && waits_for_held(c, step)) {
+        dr_json_increase(row, "held", remaining);
+    } else if (remaining > 0) {
         c->remaining += remaining;
         (void)json_object_set(row, "verified", json_false());
     }
@@ -199,10 +215,7 @@ static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t st
            child.id != 0 && (rc = add_child(c, step, &child)) == DR_OK) {
         last = child;
     }
-    return rc == DR_OK && dr_json_get_flag(step, "again")
-               ? add_left(c, json_array_get(c->places, (size_t)dr_json_get_integer(step, "site")),
-                          step_id, &last)
-               : rc;
+    return rc == DR_OK && dr_json_get_flag(step, "again") ? add_left(c, step, step_id, &last) : rc;
 }
 
 static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_err *err)

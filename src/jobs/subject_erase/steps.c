@@ -163,9 +163,8 @@ static bool contains_identity(const struct subject_search *s, const struct subje
            (site->index == 0 || subject_is_lead(s, site) || gives_values(s, site));
 }
 
-/* Whether rows of `other` refer to rows of the site's family, and must be gone before them. */
-static bool must_follow(const struct subject_search *s, const struct subject_site *site,
-                        const struct subject_site *other)
+bool subject_must_follow(const struct subject_search *s, const struct subject_site *site,
+                         const struct subject_site *other)
 {
     for (size_t i = 0; site != other && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
@@ -250,7 +249,7 @@ static bool *find_precedence(const struct subject_search *s, struct subject_site
     DR_AUTO(free) bool *seen = dr_calloc(n, sizeof *seen);
     for (size_t i = 0; i < count * count; i++) {
         const struct subject_site *site = order[i / count], *other = order[i % count];
-        follows[site->index * n + other->index] = must_follow(s, site, other);
+        follows[site->index * n + other->index] = subject_must_follow(s, site, other);
     }
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < i; k++) {

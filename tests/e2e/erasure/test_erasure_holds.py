@@ -105,6 +105,27 @@ def held_children_that_are_not_found_again_are_not_verified(site):
         assert verdict["not_found_again"] == [{"place": "orders", "items": 1, "searched": True}], verdict
 
 
+@case("sqlite")
+def a_held_row_that_was_to_be_masked_keeps_its_parent_until_the_release(site):
+    for table, where in (("posts", "user_id = 3"), ("posts", "user_id = 1"), ("posts", "id > 0"), ("orders", "id = 3")):
+        shop = open_shop(site, ORDERS + """
+            CREATE TABLE posts (id INTEGER PRIMARY KEY, user_id INT REFERENCES users,
+                                editor INT REFERENCES users ON DELETE SET NULL);
+            INSERT INTO posts VALUES (1, 1, 3), (3, 3, 1); INSERT INTO notes VALUES (3, 3);""")
+        the_map = json.loads(shop.map.read_text())
+        the_map["places"]["users"]["children"] = {
+            "orders": "delete", "posts": {"owners": ["user_id"], "mentions": ["editor"], "mask": {"user_id": None}}}
+        shop.map.write_text(json.dumps(the_map))
+        hold(shop, "case", table, where)
+        op = erase(shop, "email=ann@x")
+        assert (ids(shop, "users"), ids(shop, "notes"), shop.states()) == ([1, 2, 3], [], ["open"]), where
+        assert certificate_of(shop, op)["remaining"] == 0
+        shop.json("legal-hold", "release", "case")
+        assert finish(shop, op)["verdict"]["verified"], where
+        assert (ids(shop, "users"), ids(shop, "posts"), shop.states()) == ([1, 2], [1, 3], ["done"] * 2), where
+        assert shop.db.number("SELECT count(*) FROM posts WHERE 3 IN (user_id, editor)") == 0
+
+
 def certificate_of(shop, op):
     return json.loads((shop.vault.data / f"certificates/op-{op}.json").read_text())
 
