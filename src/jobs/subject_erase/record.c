@@ -362,6 +362,18 @@ static void add_creations(struct recorder *r, const struct subject_site *site)
     }
 }
 
+/* A mention of one of these rows stays until the row is deleted. */
+static void add_live_keys(struct recorder *r, const struct subject_site *site)
+{
+    const char *key = subject_key_of(site);
+    if (key == NULL || !site->is_person || site->action != DR_SUBJECT_DELETE) {
+        return;
+    }
+    DR_AUTO(json) json_t *texts = json_array();
+    subject_extract(r->search, site->rows, key, texts);
+    subject_add_texts(&r->record.bound, name_identifier(r, site, key), texts);
+}
+
 static void add_row_keys(struct recorder *r, const struct subject_site *site)
 {
     const struct dr_sql_table *t = site->table;
@@ -540,6 +552,7 @@ struct dr_erasure_record subject_record(struct subject_search *s)
         if (l.child != NULL || !l.parent->is_remainder) {
             add_link(&r, &l);
         }
+        add_live_keys(&r, s->site[i]);
     }
     drop_shared(&r);
     dr_str_fini(&r.name);

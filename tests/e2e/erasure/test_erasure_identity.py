@@ -211,6 +211,58 @@ def a_row_that_went_with_the_person_comes_back_without_its_mention(site):
         assert shop.db.number("SELECT count(*) FROM edits WHERE editor = 3") == 0
 
 
+def open_with_purged_edit(site, reference="REFERENCES users ON DELETE SET NULL"):
+    """Operation 1 has archived an edit that mentions Ann."""
+    shop = open_shop(site, f"{ORDERS} CREATE TABLE edits (id INTEGER PRIMARY KEY, editor INT {reference});"
+                           "INSERT INTO edits VALUES (1, 3); INSERT INTO notes VALUES (3, 3);")
+    shop.purge("edits", "id > 0")
+    return shop
+
+
+def erase_until(shop, fault_point):
+    shop.json("subject", "erase", "--map", shop.map, "id=3", "--yes", fault=f"{fault_point}=kill", code=KILLED)
+
+
+def editor(shop):
+    return shop.db.number("SELECT coalesce(editor, 0) FROM edits")
+
+
+@case("sqlite")
+def a_mention_comes_back_until_a_killed_erasure_has_deleted_the_persons_row(site):
+    for fault_point, expected in ("worker.leased", 3), ("child.stored@2", 3), ("family.committed", 0):
+        shop = open_with_purged_edit(site)
+        erase_until(shop, fault_point)
+        assert roll_back(shop, 1) == [0]
+        assert (editor(shop), 3 in ids(shop, "users")) == (expected, expected == 3), fault_point
+        shop.json("run", 2)
+        assert editor(shop) == 0
+        roll_back(shop, 2)
+        assert editor(shop) == expected, fault_point
+
+
+@case("sqlite")
+def a_mention_of_an_archived_person_does_not_wait_for_a_killed_erasure(site):
+    shop = open_with_purged_edit(site)
+    purge(shop, "users", 3)
+    erase_until(shop, "worker.leased")
+    roll_back(shop, 1)
+    assert editor(shop) == 0
+
+
+@case("sqlite")
+def a_mention_without_a_foreign_key_comes_back_only_before_the_first_change(site):
+    for fault_point, expected in ("worker.leased", 3), ("subject.certified", 0):
+        shop = open_with_purged_edit(site, reference="")
+        written = json.loads(shop.map.read_text())
+        written["places"]["edits"] = {"store": shop.db.url, "find": {"editor": "users.id"}, "mask": {"editor": None}}
+        shop.map.write_text(json.dumps(written))
+        erase_until(shop, fault_point)
+        roll_back(shop, 1)
+        assert editor(shop) == expected, fault_point
+        shop.json("run", 2)
+        assert editor(shop) == 0, fault_point
+
+
 @case("sqlite")
 def a_copy_in_another_table_loses_its_mention_too(site):
     shop = open_shop(site, """

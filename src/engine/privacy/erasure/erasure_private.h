@@ -49,6 +49,15 @@ DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct e
                                              const struct tombstones *m, bool *has_out,
                                              struct dr_err *err);
 
+/* ---- pending.c ---- */
+
+/* Sets is_pending in the places of one open erasure. */
+DR_MUST enum dr_code erasure_mark_pending(struct dr_queue *q, struct tombstones *m,
+                                          struct dr_err *err);
+/* After a fit of a mention: whether the row that it names is still in its table. */
+bool erasure_is_mention_pending(const struct erasure_item *item, const struct tombstones *m,
+                                const struct erasure_place *place);
+
 /* ---- orphans.c ---- */
 
 /* `named` is an object that keeps lines of the conflicts by the items that they name. A line

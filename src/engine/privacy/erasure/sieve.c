@@ -87,7 +87,9 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
         return DR_OK;
     }
     s->needs_trace |= !e->is_traced;
-    return tombstones_add(s->queue, e, true, &s->list, err);
+    DR_TRY(tombstones_add(s->queue, e, true, &s->list, err));
+    const bool is_open = e->state == DR_ERASURE_OPEN && e->op_id != 0; /* so it was not merged */
+    return is_open ? erasure_mark_pending(s->queue, s->list, err) : DR_OK;
 }
 
 static bool is_erased_again(const struct tombstones *own, const struct tombstones *list)
@@ -315,7 +317,8 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
     DR_AUTO(json) json_t *paths = is_document ? json_array() : NULL;
     for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
-            const bool fits = place->action == ERASURE_CLEAR && erasure_item_fits(item, m, place);
+            const bool fits = place->action == ERASURE_CLEAR && erasure_item_fits(item, m, place) &&
+                              !erasure_is_mention_pending(item, m, place);
             has_any |= fits;
             if (fits && is_document) {
                 erasure_item_locate(item, m, place, paths);

@@ -61,6 +61,7 @@ struct erasure_place {
     const char *owner_identity;       /* by the same identity */
     bool erases_shared, keeps_shared; /* the map's decision on items with another owner */
     bool needs_parent;                /* `match` is a foreign key to a row that is deleted */
+    bool is_pending;                  /* not stored: an open erasure has yet to clear the mention */
 };
 
 // NOLINTBEGIN(bugprone-macro-parentheses): the first argument is declared

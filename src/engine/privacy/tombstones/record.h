@@ -22,7 +22,8 @@ struct dr_erasure_record {
     struct erasure_sets unowned; /* ids in archived items that no live or archived person has */
     struct erasure_sets former;  /* keys, with the time until which they were not the person's */
     /* By the name of a place: the identities in the people's live items, which do not claim an item
-     * with another key. Also what dr_erasure_add_creation gives, and "KEY\n". */
+     * with another key. Also what dr_erasure_add_creation gives, and "KEY\n". By the identifier of
+     * their key: the keys of those items. */
     struct erasure_sets bound;
 };
 void dr_erasure_record_fini(struct dr_erasure_record *r);

@@ -282,9 +282,13 @@ static bool is_subset(const struct erasure_sets *a, const struct erasure_sets *b
     return has_all;
 }
 
-/* Another owner of one person's id may be a person of the other erasure. */
+/* Another owner of one person's id may be a person of the other erasure. Open erasures differ in
+ * how far they have come. */
 static bool can_merge(const struct tombstones *a, const struct tombstones *b)
 {
+    if (a->stored.record.state == DR_ERASURE_OPEN || b->stored.record.state == DR_ERASURE_OPEN) {
+        return false;
+    }
     return a->former.first == NULL && b->former.first == NULL && a->reused.first == NULL &&
            b->reused.first == NULL && a->again.first == NULL && b->again.first == NULL &&
            is_subset(&a->unowned, &b->unowned) && is_subset(&b->unowned, &a->unowned) &&
