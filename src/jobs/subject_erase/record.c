@@ -390,6 +390,98 @@ static void add_row_keys(struct recorder *r, const struct subject_site *site)
     }
 }
 
+/* ---- accounts that only an archived address leads to ---- */
+
+/* A copy of the fields in which `path` must have a value of the identifier `name`. */
+static struct erasure_fields *match_with(struct recorder *r, const struct erasure_fields *match,
+                                         const char *path, const char *name)
+{
+    struct erasure_fields *copy = erasure_fields_create(r->arena);
+    DR_EACH_FIELD (f, match) {
+        erasure_put(r->arena, copy, f->path, f->text);
+    }
+    erasure_put(r->arena, copy, path, dr_arena_printf(r->arena, "{%s}", name));
+    return copy;
+}
+
+/* The people of whom neither the request nor the store gives a key at that site. Release it. */
+static json_t *list_keyless(struct subject_search *s, const struct subject_site *site)
+{
+    const char *identity = subject_key_lookup(site)->term[0].piece[0].text;
+    json_t *keyless = json_array();
+    for (size_t n = 0; s->known == NULL && n < json_array_size(s->people); n++) {
+        json_t *person = json_array_get(s->people, n);
+        if (site->own[n] == 0 && json_object_size(person) > 0 &&
+            json_object_get(person, identity) == NULL) {
+            subject_push(s, keyless, json_incref(person));
+        }
+    }
+    return keyless;
+}
+
+static const char *name_accounts(struct recorder *r, const struct subject_site *site)
+{
+    return dr_arena_printf(r->arena, ".accounts.%s", site->name);
+}
+
+/* `place` finds the items of a lead's source by the identity `t`. Those of people without a key
+ * give the key. For anybody else, such an item with another key is that of a former owner. */
+static void add_lead(struct recorder *r, const struct subject_site *people,
+                     const struct dr_subject_lookup *lead, const struct dr_subject_term *t,
+                     struct erasure_place place)
+{
+    const struct subject_site *source = r->search->site[lead->source->index];
+    DR_AUTO(json) json_t *keyless = list_keyless(r->search, people);
+    if (json_array_size(keyless) == 0) {
+        return;
+    }
+    dr_str_clear(&r->name);
+    dr_str_addf(&r->name, ".keyless.%s.%s", people->name, t->piece[0].text);
+    add_values(r, keyless, t->piece[0].text, t->type);
+    place.match = match_with(r, place.match, column_of(r, source, t->field), r->name.data);
+    place.distance = ERASURE_NO_DISTANCE;
+    place.shares = NULL;
+    place.leads = erasure_fields_create(r->arena);
+    erasure_put(r->arena, place.leads, column_of(r, source, lead->term[0].piece[0].text),
+                name_accounts(r, people));
+    add_giver(r, place, erasure_fields_create(r->arena));
+}
+
+static void add_leads(struct recorder *r, const struct subject_site *source,
+                      const struct dr_subject_term *t, const struct erasure_place *place)
+{
+    for (size_t i = 0; i < source->index; i++) {
+        const struct subject_site *people = r->search->site[i];
+        const struct dr_subject_place *p = people->place;
+        for (uint32_t k = p->lookup_count; k < p->lookup_count + p->lead_count; k++) {
+            if (p->lookup[k].source == source->place) {
+                add_lead(r, people, &p->lookup[k], t, *place);
+            }
+        }
+    }
+}
+
+/* `place` finds the site's items by their key. A copy of it finds those that add_lead leads to.
+ * Their key is not given as an identity, or a replay would erase its next owner. */
+static void add_accounts(struct recorder *r, const struct subject_site *site,
+                         struct erasure_place place)
+{
+    const char *key = subject_key_lookup(site)->term[0].field;
+    const char *column = column_of(r, site, key);
+    DR_AUTO(json) json_t *keyless = list_keyless(r->search, site);
+    if (json_array_size(keyless) == 0) {
+        return;
+    }
+    place.match = match_with(r, place.match, column, name_accounts(r, site));
+    place.agrees = NULL;
+    (void)erasure_places_add(r->arena, &r->search->recorded, place);
+    struct erasure_fields *gives = list_identities(r, site);
+    erasure_put(r->arena, gives, column, name_identifier(r, site, key));
+    add_giver(r, place, gives);
+}
+
+/* ---- lookups and links ---- */
+
 static void add_lookup(struct recorder *r, const struct subject_site *site,
                        const struct dr_subject_lookup *l)
 {
@@ -434,6 +526,12 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
     }
     if (source != NULL && source->is_person && subject_is_lead(r->search, site)) {
         add_giver(r, *place, list_identities(r, site)); /* the person's further addresses */
+    }
+    if (site->place->lead_count > 0 && l == subject_key_lookup(site)) {
+        add_accounts(r, site, *place);
+    }
+    if (subject_identity_term(l) != NULL) {
+        add_leads(r, site, subject_identity_term(l), place);
     }
 }
 
@@ -543,6 +641,7 @@ struct dr_erasure_record subject_record(struct subject_search *s)
         if (s->site[i]->joined != NULL) {
             add_creations(&r, s->site[i]);
         }
+        add_live_keys(&r, s->site[i]);
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         struct subject_link l = *s->link[i];
@@ -552,7 +651,6 @@ struct dr_erasure_record subject_record(struct subject_search *s)
         if (l.child != NULL || !l.parent->is_remainder) {
             add_link(&r, &l);
         }
-        add_live_keys(&r, s->site[i]);
     }
     drop_shared(&r);
     dr_str_fini(&r.name);

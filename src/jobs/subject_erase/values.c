@@ -524,6 +524,16 @@ static bool lacks_identity(const struct maker *m, const json_t *person)
     return false;
 }
 
+/* Whether an archived address has led to the key of a person, and no item has that key now. */
+static bool is_account_gone(struct maker *m)
+{
+    if (m->site->place->lead_count == 0 || m->lookup != subject_key_lookup(m->site)) {
+        return false;
+    }
+    const char *key = m->lookup->term[0].field;
+    return json_array_size(subject_recalled_values(m->search, m->site, key)) > 0;
+}
+
 static void add_people(struct maker *m)
 {
     struct subject_search *s = m->search;
@@ -538,7 +548,7 @@ static void add_people(struct maker *m)
             site->is_searched || (json_object_size(person) > 0 && !lacks_identity(m, person));
     }
     m->person = -1;
-    if (add_recalled(m, NULL)) {
+    if (add_recalled(m, NULL) || is_account_gone(m)) {
         site->is_searched = true;
         is_partial = is_partial && json_array_size(s->people) > 1;
     }

@@ -263,6 +263,78 @@ def a_mention_without_a_foreign_key_comes_back_only_before_the_first_change(site
         assert editor(shop) == 0, fault_point
 
 
+def open_with_addresses(site, identities=("id",)):
+    """Ann has two addresses in a table of their own, and a letter to each."""
+    shop = open_shop(site, ORDERS + """
+        CREATE TABLE emails (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users, email TEXT);
+        CREATE TABLE letters (id INTEGER PRIMARY KEY, email TEXT);
+        INSERT INTO emails SELECT id, id, email FROM users; INSERT INTO emails VALUES (4, 3, 'ann@work');
+        INSERT INTO letters SELECT id, email FROM emails;""", identities)
+    written = json.loads(shop.map.read_text()) | {"identities": ["email", "id"]}
+    written["places"]["users"]["find"].append({"id": "emails.user_id"})
+    written["places"]["emails"] = {"store": shop.db.url, "find": [{"email": "email"}, {"user_id": "users.id"}]}
+    written["places"]["letters"] = {"store": shop.db.url, "find": [{"email": "email"}, {"email": "emails.email"}]}
+    shop.map.write_text(json.dumps(written))
+    return shop
+
+
+@case("sqlite")
+def an_archived_address_leads_to_its_archived_account(site):
+    for identities, others in (["id"], []), (["id"], ["email=bob@x"]), (["id", "email"], ["email=bob@x"]):
+        shop = open_with_addresses(site, identities)
+        ops = [shop.purge("orders", "id > 0"), shop.purge("users", "id > 1", "--with-children")]
+        erasure = erase(shop, "email=ann@work", *others)
+        assert shop.json("status", erasure)["verdict"]["verified"]
+        shop.json("archive", "export", ops[1], "--output", shop.vault.folder / "out")
+        exported = "".join(path.read_text() for path in (shop.vault.folder / "out").glob("*.jsonl"))
+        assert "cy@x" in exported and "ann@" not in exported
+        roll_back(shop, *reversed(ops))
+        left = [2] if others else [1, 2]
+        assert [ids(shop, table) for table in ("users", "orders", "emails", "letters")] == [left] * 4
+
+
+@case("sqlite")
+def an_archived_address_does_not_lead_to_other_owners_of_the_id(site):
+    for is_dan_purged, who in (False, "ann@x"), (True, "ann@x"), (True, "dan@x"):
+        shop = open_with_addresses(site)
+        ops = [purge(shop, "users", 3)]
+        shop.db.sql(DAN + "INSERT INTO emails VALUES (8, 3, 'dan@x'); INSERT INTO letters VALUES (8, 'dan@x');")
+        ops += [purge(shop, "users", 3)] if is_dan_purged else []
+        erase(shop, f"email={who}")
+        shop.replay("--since", "2020-01-01")
+        roll_back(shop, *reversed(ops))
+        left = [1, 2, 8] if who == "ann@x" else [1, 2, 3, 4]
+        assert (ids(shop, "users"), ids(shop, "emails"), ids(shop, "letters")) == ([1, 2, 3], left, left), who
+
+
+@case("sqlite")
+def an_address_that_was_archived_alone_does_not_lead_to_the_next_owner_of_the_id(site):
+    shop = open_with_addresses(site)
+    shop.purge("emails", "user_id = 3")
+    shop.db.sql("DELETE FROM orders WHERE id = 3; DELETE FROM users WHERE id = 3;" + DAN)
+    his = purge(shop, "users", 3)
+    assert not shop.json("status", erase(shop, "email=ann@x"))["verdict"]["verified"]
+    assert roll_back(shop, his) == [0]
+
+
+@case("sqlite")
+def an_archived_account_does_not_lead_to_the_next_owner_of_its_other_address(site):
+    shop = open_with_addresses(site)
+    purge(shop, "users", 3)
+    shop.db.sql("UPDATE emails SET email = 'ann@x' WHERE id = 2;")
+    erase(shop, "email=ann@work")
+    shop.replay("--since", "2020-01-01")
+    assert [ids(shop, table) for table in ("users", "emails", "letters")] == [[1, 2], [1, 2], [1, 2, 3]]
+
+
+@case("sqlite")
+def an_archived_address_does_not_erase_a_live_account(site):
+    shop = open_with_addresses(site)
+    shop.purge("emails", "id = 4")
+    assert not shop.json("status", erase(shop, "email=ann@work"))["verdict"]["verified"]
+    assert [ids(shop, table) for table in ("users", "orders", "emails", "letters")] == [[1, 2, 3]] * 4
+
+
 @case("sqlite")
 def a_copy_in_another_table_loses_its_mention_too(site):
     shop = open_shop(site, """

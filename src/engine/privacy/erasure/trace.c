@@ -26,6 +26,7 @@ struct tracing {
     json_t *plain; /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
     struct dr_recollection noticed; /* with an unread archive, it is tried again the next time */
     bool is_live;                   /* the table's rows were only masked, or have come back */
+    bool has_people;                /* the archive has a table of people */
     const char *updated;            /* during follow_own: see dr_erasure_list_updated */
     enum pass pass;
     bool has_added;
@@ -192,6 +193,28 @@ static void note_live(struct exported_value *g, const char *name, int64_t op_id)
     }
 }
 
+/* Limits the key that an address has led to, g->name, to the time of the operation. Before and
+ * after that, it may have been somebody else's. Changes former, seen and reused. */
+static void confine_account(struct exported_value *g, const struct dr_op *op)
+{
+    struct tombstones *m = g->tombstones;
+    char hash[DR_KEYED_HASH_BYTES];
+    const char *key = dr_json_get_text(g->values, g->name);
+    if (key == NULL) {
+        return;
+    }
+    const size_t bytes = strlen(key);
+    (void)erasure_hash(m->stored.key, key, bytes, hash);
+    const dr_wall_ms former = erasure_sets_time(&m->former, g->name, hash);
+    if (former == 0 || former >= op->created_at) {
+        (void)erasure_set_remove(erasure_sets_open(&m->former, g->name), hash);
+        erasure_sets_add(&m->former, g->name, m->stored.key, key, bytes, op->created_at - 1);
+    }
+    const dr_wall_ms end = op->ended_at != 0 ? op->ended_at : INT64_MAX;
+    erasure_sets_add(&m->seen, g->name, m->stored.key, key, bytes, end);
+    erasure_sets_add(&m->reused, g->name, m->stored.key, key, bytes, end);
+}
+
 static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_live,
                        struct tombstones *m, struct erasure_item *item,
                        const struct erasure_place *place)
@@ -217,6 +240,11 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
             (void)erasure_item_values(item, f->path, take_exported_value, &g);
         }
     }
+    DR_EACH_FIELD (f, t->pass == PASS_OWN && t->has_people ? place->leads : NULL) {
+        g.name = f->text;
+        (void)erasure_item_values(item, f->path, take_exported_value, &g);
+        confine_account(&g, op);
+    }
     add_combinations(&g);
     if (t->pass == PASS_OWN && place->is_person) {
         note_live(&g, erasure_text(place->gives, place->key), may_be_live ? op->id : 0);
@@ -227,7 +255,7 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
 
 static bool has_gifts(const struct erasure_place *place)
 {
-    return erasure_first(place->gives) != NULL;
+    return erasure_first(place->gives) != NULL || erasure_first(place->leads) != NULL;
 }
 
 static bool gives_rows(const struct tracing *t, const struct erasure_place *place)
@@ -343,6 +371,11 @@ static bool is_dated(const struct tracing *t, const struct erasure_place *place)
     return place->created != NULL;
 }
 
+static bool is_of_people(const struct tracing *t, const struct erasure_place *place)
+{
+    return place->is_person;
+}
+
 /* A settled row is another person's only by its time of creation. */
 static enum dr_code follow_item(struct tracing *t, const struct dr_op *op, bool is_settled,
                                 struct erasure_returns *r, struct erasure_item *item,
@@ -400,6 +433,10 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
         return DR_OK;
     }
     enum dr_code rc = dr_archive_view_open_whole(t->queue, op, &rows, err);
+    t->has_people = false;
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        t->has_people |= has_place(t, dr_rows_table_at(rows, i), is_of_people);
+    }
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         rc = has_place(t, table, gives_identifiers) ? follow_table(t, op, rows, table, err) : DR_OK;

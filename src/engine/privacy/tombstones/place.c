@@ -99,6 +99,7 @@ struct erasure_place *erasure_places_parse(struct dr_arena *a, const json_t *lis
         p.match = parse_fields(a, json_object_get(j, "match"));
         p.gives = parse_fields(a, json_object_get(j, "gives"));
         p.shares = parse_fields(a, json_object_get(j, "shares"));
+        p.leads = parse_fields(a, json_object_get(j, "leads"));
         p.agrees = parse_fields(a, json_object_get(j, "agrees"));
         p.clears = parse_fields(a, json_object_get(j, "clears"));
         p.unique = parse_fields(a, json_object_get(j, "unique"));
@@ -175,6 +176,7 @@ json_t *erasure_places_json(struct erasure_place *list)
             p->is_key_final ? json_true() : NULL, "owner",
             p->names_owner ? json_true() : json_string(p->owner_identity));
         (void)json_object_set_new(j, "aliases", names_json(p->aliases, &ok));
+        (void)json_object_set_new(j, "leads", fields_json(p->leads, &ok));
         if (p->distance != ERASURE_NO_DISTANCE) {
             dr_json_put(&j, "distance", json_integer(p->distance));
             dr_json_put(&j, p->is_lookup ? "guests" : "needs_parent",

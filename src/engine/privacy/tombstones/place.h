@@ -45,6 +45,7 @@ struct erasure_place {
     struct erasure_names together;
     struct erasure_fields *gives;  /* a matching item has values of the identifier `text` there */
     struct erasure_fields *shares; /* the part of `gives` that need not be unique */
+    struct erasure_fields *leads;  /* like `gives`, for the key of a person in the same archive */
     /* If both item and record have values of the identities in `text`, one must be the same. */
     struct erasure_fields *agrees;
     /* CLEAR sets these to NULL in somebody else's item. With `bytes`, it clears the subdocument
