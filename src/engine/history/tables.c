@@ -74,12 +74,10 @@ static void divide_as_planned(const struct dr_op *op, const json_t *tree, json_t
 }
 
 /* For a purge with children. Its certificate has the counts, but is written at the end, and
- * withdrawn by a rollback. */
-static enum dr_code divide(struct dr_queue *q, const struct dr_op *op, const json_t *tree,
-                           json_t *tables, struct dr_err *err)
+ * withdrawn by a rollback. Its plan's tree is removed when an erasure becomes final. */
+static void divide(struct dr_queue *q, const struct dr_op *op, const json_t *tree,
+                   const json_t *certificate, json_t *tables)
 {
-    DR_AUTO(json) json_t *certificate = NULL;
-    DR_TRY(dr_certificate_read(q, op->id, &certificate, err));
     DR_JSON_EACH (t, json_object_get(certificate, "tables")) {
         add_table(tables, op, dr_json_get_string(t, "table"), dr_json_get_integer(t, "deleted"));
     }
@@ -93,7 +91,6 @@ static enum dr_code divide(struct dr_queue *q, const struct dr_op *op, const jso
         const enum dr_code ignored = dr_conflicts_each(q, op->id, subtract_line, tables, NULL);
         (void)ignored; /* without the key */
     }
-    return DR_OK;
 }
 
 bool dr_history_is_copy(struct dr_queue *q, const struct dr_op *restore)
@@ -150,6 +147,7 @@ enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op,
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *plan = NULL;
+    DR_AUTO(json) json_t *certificate = NULL;
     DR_AUTO(json) json_t *own = NULL;
     DR_AUTO(set) struct dr_set seen = {0};
     const struct dr_kind *kind = dr_kinds_find(op->kind);
@@ -157,11 +155,14 @@ enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op,
     if (op->source_op != 0 || op->has_children || op->items_done == 0) {
         return DR_OK;
     }
-    const bool has_plan = kind != NULL && kind->runner != NULL &&
-                          dr_job_read_summary(q, op->id, &plan, NULL) == DR_OK;
+    const bool has_runner = kind != NULL && kind->runner != NULL;
+    const bool has_plan = has_runner && dr_job_read_summary(q, op->id, &plan, NULL) == DR_OK;
     const json_t *tree = has_plan ? json_object_get(json_object_get(plan, "layout"), "tree") : NULL;
-    if (tree != NULL) {
-        DR_TRY(divide(q, op, tree, *out, err));
+    if (has_runner) {
+        DR_TRY(dr_certificate_read(q, op->id, &certificate, err));
+    }
+    if (tree != NULL || json_object_get(certificate, "tables") != NULL) {
+        divide(q, op, tree, certificate, *out);
     } else {
         DR_TRY(known != NULL ? DR_OK : dr_queue_erased_by_table(q, op->id, 0, &own, err));
         (void)json_object_update(*out,

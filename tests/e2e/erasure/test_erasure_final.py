@@ -19,7 +19,7 @@ from secrecy import MARK, Vault, unpacked
 import snapshot
 from s3_client import why_no_bucket
 from harness import (BLOCKED, DROVER, INPUT, IS_LONG, KILLED, NOT_FOUND, REFUSED, UNHEALTHY, case, cases, run_cases,
-                     until)
+                     run_drover, until)
 
 ANN = f"ann.o'{MARK}@example.com"
 numbers = itertools.count()
@@ -148,6 +148,20 @@ def an_erasure_leaves_no_trace_and_becomes_final_on_time(site):
         assert shop.events() == [("erasure_done", op), ("erasure_final", op)]
         shop.json("cleanup", **later(100))
         assert shop.json("status") == [] and shop.states(f"email={ANN}") == ["final"]
+
+
+@case("sqlite")
+def totals_by_table_outlast_the_key(site):
+    shop = Shop(site)
+    op = shop.erase()
+
+    def totals():
+        text = run_drover(shop.vault.data, "status", "--since", "1d").stdout
+        return sorted(line.split()[:2] for line in text[text.index("TABLE"):].splitlines())
+
+    before = totals()
+    shop.json("subject", "finalize", op, "--yes")
+    assert totals() == before and len(before) > 3, before
 
 
 @case("sqlite")
