@@ -77,6 +77,41 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
     return rc == DR_OK ? registry_leave_bucket(q, op, err) : rc;
 }
 
+struct parts {
+    struct dr_queue *queue;
+    const char *by;
+    uint64_t bytes; /* removed so far */
+};
+
+static enum dr_code guard_part(void *arg, const struct dr_op *part, struct dr_err *err)
+{
+    const struct parts *p = arg;
+    return dr_legal_hold_guard_archive(p->queue, part, err);
+}
+
+static enum dr_code expire_part(void *arg, const struct dr_op *part, struct dr_err *err)
+{
+    struct parts *p = arg;
+    uint64_t bytes = 0;
+    const enum dr_code rc = dr_registry_expire(p->queue, part, p->by, &bytes, err);
+    p->bytes += bytes;
+    return rc;
+}
+
+/* The items are in the archives of the parts. Those fall due with the whole, so a sweep or a repeat
+ * removes what a crash leaves. */
+static enum dr_code expire_with_parts(struct dr_queue *q, const struct dr_op *op,
+                                      const struct dr_inventory *v, const char *by,
+                                      uint64_t *bytes_out, struct dr_err *err)
+{
+    struct parts parts = {.queue = q, .by = by};
+    DR_TRY(dr_each_child(q, op->id, guard_part, &parts, err));
+    DR_TRY(expire(q, op, v, by, bytes_out, err));
+    const enum dr_code rc = dr_each_child(q, op->id, expire_part, &parts, err);
+    *bytes_out += parts.bytes;
+    return rc;
+}
+
 enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
                                 uint64_t *bytes_out, struct dr_err *err)
 {
@@ -94,8 +129,11 @@ enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, cons
                        op->id, erasure);
     }
     DR_TRY(dr_inventory_take(q, op, &v, err));
-    DR_TRY(expire(q, op, &v, by, bytes_out, err));
-    return !dr_uid_is_private(op->uid) ? dr_erasure_redact(q, err) : DR_OK;
+    if (dr_uid_is_private(op->uid)) { /* close.c goes through an erasure's parts itself */
+        return expire(q, op, &v, by, bytes_out, err);
+    }
+    DR_TRY(expire_with_parts(q, op, &v, by, bytes_out, err));
+    return dr_erasure_redact(q, err);
 }
 
 struct sweep {

@@ -11,7 +11,7 @@ bool dr_registry_is_due(const struct dr_op *op, dr_wall_ms now);
 /* Whether its bucket still has objects or versions that should be gone: of an expired archive, or
  * of an operation without an archive that was done before that time. Pure. */
 bool dr_registry_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before);
-/* Ends the possibility of a rollback now, and removes the archive. */
+/* Ends the possibility of a rollback now, and removes the archive with those of its parts. */
 DR_MUST enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
                                         uint64_t *bytes_out, struct dr_err *err);
 

@@ -14,7 +14,7 @@ import subprocess
 import sys
 
 import paths  # noqa: F401
-from harness import DROVER, IS_LONG, KILLED, ask, case, run_cases, serving, wait_for
+from harness import DROVER, IS_LONG, KILLED, ask, case, run_cases, serving, start_over, wait_for
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb", "mysql")
@@ -198,6 +198,18 @@ def counts(site, where="n = 100"):
 
 def scale(*tables):
     return "".join(f"UPDATE {name} SET n = n * 100 WHERE id > 1;" for name in tables)
+
+
+@case("sqlite")
+def the_archives_of_all_statements_expire_with_the_file(site):
+    for fault in "", "archive.expired@1=kill", "archive.expired@3=kill":
+        start_over(site)
+        fill(site)
+        run(site, scale(*"tuv"))
+        if fault:
+            site.drover("archive", "expire", "1", "--yes", fault=fault, code=KILLED)
+        site.drover("archive", "expire", "1", "--yes")
+        assert not list(pathlib.Path(site.data).glob("archive/op-*")), fault
 
 
 @case("sqlite", long=ENGINES)
