@@ -39,6 +39,7 @@ SLICES = {
     **parts("crash-table", "crash/crash_table.py", "every fault of sharded tables"),
     **parts("crash-manticore", "crash/crash_table_manticore.py", "every fault of Manticore's tables"),
     "family": ("long e2e/(erasure/|sql/test_sql_family)", "long forms: purges with children, and erasures"),
+    "simulation": ("long e2e/simulation/", "twenty minutes of simulated histories, with MariaDB and further places"),
     "undo": ("long e2e/undo/", "long forms: rollbacks and restores"),
     "sql-moves": ("long " + suites("sql_(history|partitions|lost|mask)"), "long forms: moves, partitions and masks"),
     "sql-updates": ("long " + suites("sql_update"), "long forms: updates, and their twins"),

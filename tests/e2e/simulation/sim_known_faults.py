@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Faults that are known and not yet mended. The simulation counts them and goes on.
+
+Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
+the fault is gone."""
+from sim_application import Application
+from sim_jobs import ERASURES, FILES, HOLDS, PURGES
+from sim_steps import (add_hold, clean_up, days_pass, erase, finalize, migrate, purge, roll_back, run_file,
+                       the_application_writes)
+
+KNOWN_FAULTS = {
+    # SQLite checks no foreign keys unless a connection asks for it.
+    "an orphan is put back on sqlite": ("sqlite", [
+        (purge, {"job": PURGES[2], "way": None}),
+        (the_application_writes, {"write": Application.closes_the_account, "person": 1})]),
+
+    # The undo of the second statement runs the trigger, and the first then takes the new time for a conflict.
+    "the undo of a file that sets updated_at leaves rows out": ("postgres", [
+        (run_file, {"job": FILES[2], "way": None})]),
+
+    # The dry run tries each statement on today's rows, not on what the undo of the next one leaves.
+    "the undo of a file differs from its dry run": ("sqlite", [
+        (run_file, {"job": FILES[2], "way": None})]),
+
+    "health is silent about an erasure that is not verified": ("sqlite", [
+        (migrate, {"what": "table outside the map", "is_reviewed": False}),
+        (erase, {"job": ERASURES[0], "way": None})]),
+
+    # The account has stayed without its addresses, so it looks like a newcomer's with the same id.
+    "the repeat of an erasure that has met a hold ends with exit code 3": ("sqlite", [
+        (add_hold, {"hold": HOLDS[0]}),
+        (erase, {"job": ERASURES[0], "way": None}),
+        (erase, {"job": ERASURES[0], "way": None})]),
+
+    "totals forget operations whose records are removed": ("sqlite", [
+        (purge, {"job": PURGES[0], "way": None}),
+        (days_pass, {"days": 35}),
+        (clean_up, {"options": ("--all",)}),
+        (clean_up, {"options": ("--all",)})]),
+
+    # They are in its plan, which is sealed with its key, and in its certificate, which the rollback withdraws.
+    "totals forget the tables of an erasure that is rolled back and final": ("sqlite", [
+        (erase, {"job": ERASURES[0], "way": None}),
+        (roll_back, {"which": 0, "way": None}),
+        (finalize, {"which": 0})]),
+}

@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Further places of a person: sessions in Redis, carts in MongoDB and visits in OpenSearch.
+
+To the model, each is one more table, with the columns id and person_id. The printed script expects empty servers at
+$REDIS, $MONGO and $SEARCH."""
+import contextlib
+import json
+import os
+import shutil
+import unittest.mock
+
+import mongo_set
+import opensearch_server
+import redis_site
+from harness import DROVER, Skipped
+
+FIND = "[{person_id: {from: person_id, as: integer}}, {person_id: {from: people.id, as: integer}}]"
+
+
+class Sessions:
+    TABLE, VARIABLE = "sessions", "REDIS"
+    PLACE = '{store: sessions, patterns: ["session:{person_id}:*", "session:{people.id}:*"]}'
+
+    def __init__(self, stack, folder):
+        site = stack.enter_context(contextlib.closing(redis_site.Site(DROVER, shutil.which("redis-server"), folder)))
+        self.server = site.server()
+        self.url = self.server.url
+
+    def empty(self):
+        self.server("FLUSHALL")
+
+    def add(self, terminal, id, person):
+        terminal.record(f'redis-cli -u "$REDIS" SET session:{person}:{id} x')
+        self.server("SET", f"session:{person}:{id}", "x")
+
+    def read(self):
+        return [self.from_export({"key": key.decode()}) for key in self.server("KEYS", "*")]
+
+    @staticmethod
+    def from_export(item):
+        _, person, id = item["key"].split(":")
+        return {"id": int(id), "person_id": int(person)}
+
+    @staticmethod
+    def purge_words(person):
+        return "redis", "purge", "--url", "sessions", "--match", f"session:{person}:*"
+
+    @staticmethod
+    def hold_words(person):
+        return "--url", "sessions", "--match", f"session:{person}:*"
+
+
+class Carts:
+    TABLE, VARIABLE = "carts", "MONGO"
+    PLACE = f"{{store: carts, database: shop, find: {FIND}}}"
+
+    def __init__(self, stack, folder):
+        replica_set = stack.enter_context(mongo_set.ReplicaSet(f"{folder}/mongo", 1))
+        self.client, self.url = replica_set.primary(), replica_set.url
+
+    def empty(self):
+        self.client.run("shop", {"dropDatabase": 1})
+
+    def add(self, terminal, id, person):
+        terminal.record(f'mongosh "$MONGO" --eval \'db.getSiblingDB("shop").carts.insertOne('
+                        f"{{_id: {id}, person_id: {person}}})'")
+        self.client.insert("shop", "carts", [{"_id": id, "person_id": person}])
+
+    def read(self):
+        return [{"id": cart["_id"], "person_id": cart["person_id"]} for cart in self.client.find("shop", "carts")]
+
+    @staticmethod
+    def from_export(item):
+        [id], [person] = item["_id"].values(), item["person_id"].values()  # such as {"$numberInt": "7"}
+        return {"id": int(id), "person_id": int(person)}
+
+    def purge_words(self, person):
+        return "mongodb", "purge", *self.hold_words(person)
+
+    @staticmethod
+    def hold_words(person):
+        return "--url", "carts", "--database", "shop", "--collection", "carts", "--filter", f"{{person_id: {person}}}"
+
+
+class Visits:
+    TABLE, VARIABLE = "visits", "SEARCH"
+    PLACE = f"{{store: visits, find: {FIND}}}"
+
+    def __init__(self, stack, folder):
+        [self.node] = stack.enter_context(opensearch_server.cluster())
+        self.url = self.node.url
+
+    def empty(self):
+        self.node.send("DELETE", "/visits")
+
+    def add(self, terminal, id, person):
+        path, body = f"/visits/_doc/{id}?refresh", json.dumps({"person_id": person})
+        terminal.record(f"curl -s -X PUT \"http://${{SEARCH#*//}}{path}\" --json '{body}'")
+        self.node.call("PUT", path, body)
+
+    def read(self):
+        self.node.call("POST", "/visits/_refresh")
+        return [self.from_export(hit) for hit in self.node.call("GET", "/visits/_search?size=1000")["hits"]["hits"]]
+
+    @staticmethod
+    def from_export(item):
+        return {"id": int(item["_id"]), "person_id": item["_source"]["person_id"]}
+
+    @staticmethod
+    def query(person):
+        return json.dumps({"term": {"person_id": person}})
+
+    def purge_words(self, person):
+        return "opensearch", "purge", "--url", "visits", "--index", "visits", "--query", self.query(person)
+
+    def hold_words(self, person):
+        return "--url", "visits", "--table", "visits", "--filter", self.query(person)
+
+
+@contextlib.contextmanager
+def open_places(folder):
+    """These servers keep the real clock. No job selects their items by time."""
+    if reason := opensearch_server.why_missing() or (not mongo_set.find_mongod() and "MongoDB is not installed"):
+        raise Skipped(reason)
+    with contextlib.ExitStack() as stack:
+        with unittest.mock.patch.dict(os.environ, LD_PRELOAD=""):
+            places = [place(stack, folder) for place in (Sessions, Carts, Visits)]
+        yield places

@@ -1,0 +1,238 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The judge of what drover says: status, reports, totals, exports and health. These are invariants 4 to 6."""
+import collections
+import datetime
+import json
+import pathlib
+import re
+import shutil
+
+from harness import DONE, NOT_FOUND, UNHEALTHY
+from sim_undo import is_back
+
+ARCHIVE_DAYS, ERASURE_DAYS_MAX = 30, 31
+INTERRUPTED = {"owner_missing", "stuck_operations", "dead_workers"}
+BLOCKED = {"failed_operations", "quarantine"}
+ROLLBACK_BLOCKED = {"incomplete_rollbacks", "rollback_failures"}
+
+
+def table_of(name):
+    """The model's name for a table, a collection, an index, or Redis's keys."""
+    table = name.rpartition(".")[2]
+    return "sessions" if table == "keys" else table
+
+
+class Reports:
+    def __init__(self, model, terminal, places):
+        self.model, self.terminal, self.violate = model, terminal, model.violate
+        self.places = {place.TABLE: place for place in places}
+
+    def ask(self, *words, codes=(DONE,)):
+        answer = self.terminal.ask(*words, "--json")
+        if answer.code not in codes:
+            self.fail(words, 5, "a question fails", answer)
+        return answer.json
+
+    def fail(self, words, invariant, name, detail):
+        self.violate(invariant, name, f"see drover {' '.join(map(str, words))}: {detail}")
+
+    def days_since(self, moment):
+        return (self.model.now() - moment) / datetime.timedelta(1)
+
+    def is_past_its_date(self, operation):
+        if operation.undo_until:
+            return self.model.now() >= operation.undo_until
+        return self.days_since(operation.planned_at) >= ARCHIVE_DAYS
+
+    # Counts
+
+    def check_done(self, operation):
+        if operation.pending:
+            self.fail(("status", operation.number), 5, "it is done with rows left",
+                      f"{operation} has left {sorted({key for key, _ in operation.pending})}")
+            operation.pending.clear()
+
+    def check_verified(self, erasure):
+        spared = erasure.job.kept_with(self.model.rows, self.model.spared(), erasure.subjects)
+        left = [key for key, row in self.model.rows.items() if key not in spared
+                and any(subject.owns(key, row) or row.get("email") in subject.emails for subject in erasure.subjects)]
+        if left and erasure.shown["verdict"]["verified"]:
+            self.fail(("status", erasure.number), 5, "an erasure is verified with rows left", left)
+
+    def check_count(self, operation, count, words):
+        expected = len(operation.counted_changes())
+        has_ended = operation.status in ("done", "stopped", "rolled back")
+        if operation.job and operation.is_exact and has_ended and count != expected:
+            self.fail(words, 5, f"the count of an operation that is {operation.status} is wrong",
+                      f"{operation} has changed {expected} rows, not {count}")
+            operation.is_exact = False
+
+    def check_undone(self, operation):
+        """A row that went through several stages counts several times, so only the sum is known then."""
+        items, changes = operation.shown["items"], operation.counted_changes()
+        if not operation.is_exact or operation.is_disturbed:
+            return
+        back = sum(is_back(change, self.model.rows.get(change.key)) for change in changes)
+        is_simple = len({change.key for change in operation.certain_changes()}) == len(operation.certain_changes())
+        if is_simple and items["undone"] > back:
+            self.fail(("status", operation.number), 5, "rows are counted as put back and are not", f"{back}: {items}")
+        if items["undone"] + items["conflicts"] + items["misfits"] + items["left_out"] < len(changes):
+            self.fail(("status", operation.number), 5, "a rollback does not account for every row", items)
+
+    def check_report(self, operation):
+        words = "report", operation.number
+        report = self.ask(*words)
+        self.check_count(operation, report["erased"], words)
+        put_back = operation.shown["items"]["done" if operation.source else "undone"]
+        if (report["status"], report["put_back"]) != (operation.status, put_back):
+            self.fail(words, 5, "the report differs from the status", f"{report} and {operation.shown}")
+
+    def check_totals(self):
+        """What went this year, on the command line and in the overview."""
+        operations = [operation for operation in self.model.operations if operation.job]
+        if not operations or not all(each.is_exact and not each.is_unfinished() for each in operations):
+            return
+        expected = collections.Counter(change.key[0] for operation in operations
+                                       for change in operation.counted_changes() if change.after is None)
+        if self.terminal.has_daemon():
+            lines = [(line["table"], line["items"]) for line in self.terminal.get("/history?since=5y")["tables"]
+                     if line["action"] == "deleted"]
+        else:  # wording: the totals are printed only as a table
+            lines = re.findall(r"(?m)^(\S+) +(\d+) +deleted ", self.terminal.ask("status", "--since", "5y").out)
+        found = collections.Counter({table_of(name): int(count) for name, count in lines})
+        if found != expected:
+            name = "the totals are wrong"
+            if any(not operation.shown for operation in operations):
+                name = "totals forget operations whose records are removed"
+            elif any(erasure.is_rolling_back and erasure.is_expired for erasure in self.model.erasures()):
+                name = "totals forget the tables of an erasure that is rolled back and final"
+            self.fail(("status", "--since", "5y"), 5, name, f"{dict(found)}, not {dict(expected)}")
+
+    # Archives
+
+    def owner_of(self, key, row, number):
+        """The erasure that should hide this row in the archive of operation `number`."""
+        for erasure in self.model.erasures_in_force():
+            source = next((operation for operation in self.model.operations if operation.number == number), None)
+            is_older = source and not source.subjects and any(
+                change.key == key and change.order < erasure.order for change in source.changes)
+            if is_older and any(subject.owns(key, row) for subject in erasure.subjects):
+                return erasure
+        return None
+
+    def key_and_row(self, name, item):
+        table = table_of(name)
+        row = self.places[table].from_export(item) if table in self.places else item
+        return (table, row["id"]), row
+
+    def export(self):
+        """Returns the key, the row and the file of everything that an export of all time has."""
+        folder = pathlib.Path(self.terminal.folder, "export")
+        files = self.ask("archive", "export", "--since", "5y", "--output", "export").get("files", [])
+        found = [(*self.key_and_row(file["table"], json.loads(line)), file) for file in files
+                 for line in pathlib.Path(self.terminal.folder, file["path"]).read_text().splitlines()]
+        shutil.rmtree(folder, ignore_errors=True)
+        return found
+
+    def check_export(self):
+        words = "archive", "export", "--since", "5y", "--output", "export"
+        sources = [operation for operation in self.model.operations if not operation.subjects and operation.changes]
+        if not sources:
+            return
+        deleted = {change.key for source in sources for change in source.changes if change.after is None}
+        exported = set()
+        for key, row, file in self.export():
+            where = f"{file['path']} has {row}"
+            numbers = {self.number_of_whole(number) for number in file["operations"]}
+            possible = [source.number for source in sources if source.number in numbers
+                        and any(change.key == key for change in source.changes)]
+            if possible and all(self.owner_of(key, row, number) for number in possible):
+                self.fail(words, 4, "an erased person can be read", where)
+            if file["path"] == f"export/{file['table']}.jsonl":
+                exported.add(key)
+                if key not in deleted:
+                    self.fail(words, 5, "a row that was only changed is exported as deleted", where)
+        for source in sources:
+            if source.status == "done" and not source.is_expired and not self.is_past_its_date(source):
+                self.check_all_exported(source, exported, words)
+
+    def check_all_exported(self, source, exported, words):
+        subjects = [subject.truly() for erasure in self.model.erasures() for subject in erasure.subjects
+                    if erasure.status != "rolled back"]
+        if subjects and len(source.stages) > 1:  # what hangs below an erased person's row is left out too
+            return
+        missing = [change.key for change in source.certain_changes()
+                   if change.after is None and change.key not in exported
+                   and not any(each.owns(change.key, change.before) for each in subjects)]
+        if missing:
+            self.fail(words, 5, "a deleted row is not exported", f"{missing} of {source}")
+
+    def number_of_whole(self, number):
+        return next((operation.number for operation in self.model.operations
+                     if number in operation.shown.get("children", ())), number)
+
+    def check_archive(self, operation):
+        """Reads one archive. After an erasure is final, its own are gone too."""
+        for number in operation.shown.get("children") or [operation.number]:
+            words = "archive", "show", number, "--limit", 1000
+            answer = self.terminal.ask(*words, "--json")
+            hits = answer.json.get("rows", []) if answer.code == 0 else []
+            if hits and operation.is_expired:
+                self.fail(words, 4 if operation.subjects else 5, "an expired archive can be read", hits[0])
+            for hit in hits:
+                if self.owner_of(*self.key_and_row(hit["table"], hit["row"]), operation.number):
+                    self.fail(words, 4, "an erased person can be read", hit["row"])
+
+    def check_expiry(self, operation, is_asked_for):
+        """Its archive has just gone."""
+        words = "status", operation.number
+        if not is_asked_for and not self.is_past_its_date(operation):
+            self.fail(words, 3, "an archive goes before its date", operation)
+        earlier = {change.key: change.before for change in operation.certain_changes() if not change.is_undone}
+        for name, hold in self.model.holds.items():
+            if held := hold.held(self.model.rows | earlier) & earlier.keys():
+                self.fail(words, 1, "an archive with held rows goes", f"{operation} had {sorted(held)} of hold {name}")
+
+    # Health
+
+    def needs(self):
+        """Yields (the types of which one must show, why), and (the types that may show, None)."""
+        for operation in self.model.operations:
+            age_days = self.days_since(operation.stopped_at)
+            if operation.is_unfinished():
+                is_abandoned = operation.is_wanted and age_days >= 1
+                yield INTERRUPTED, is_abandoned and "an interrupted operation"
+            if operation.status == "blocked":
+                yield BLOCKED, "a blocked operation"
+            if operation.status == "rollback blocked":
+                yield ROLLBACK_BLOCKED, not operation.is_expired and "a blocked rollback"
+            if not operation.is_expired and self.is_past_its_date(operation):
+                yield {"overdue_archives", *["unfinalized_erasures"] * bool(operation.subjects)}, None
+            if operation.subjects and operation.shown:
+                yield from self.needs_of_erasure(operation)
+        if self.model.is_policy_suspended:
+            yield {"suspended_policies"}, "a suspended policy"
+        if self.model.holds and self.model.has_lost_rows:
+            yield {"shrunken_holds"}, None
+
+    def needs_of_erasure(self, erasure):
+        is_late = self.days_since(erasure.planned_at) > ERASURE_DAYS_MAX
+        is_open = erasure.status != "done" or erasure.shown["items"]["held"] > 0
+        if erasure.shown["items"]["held"] > 0:
+            yield {"unfinalized_erasures"}, None
+        if is_late and is_open and erasure.status != "rolled back":
+            yield {"overdue_erasures"}, erasure.is_unfinished() and not erasure.is_rolling_back and "a late erasure"
+        if erasure.status == "done" and not erasure.shown["verdict"]["verified"] and not erasure.is_expired:
+            yield {"unverified_erasures", "unfinalized_erasures"}, "an erasure that is not verified"
+
+    def check_health(self):
+        health = self.ask("health", codes=(DONE, UNHEALTHY, *[NOT_FOUND] * (not self.model.operations)))
+        problems = health.get("issues", []) + health.get("warnings", [])
+        shown, allowed = {problem["type"] for problem in problems}, set()
+        for types, reason in self.needs():
+            allowed |= types
+            if reason and not types & shown:
+                self.fail(["health"], 6, f"health is silent about {reason}", f"it shows {sorted(shown)}")
+        for problem in problems:
+            if problem["type"] not in allowed:
+                self.fail(["health"], 6, f"health shows {problem['type']} without cause", problem)

@@ -1,0 +1,548 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The steps of a history: what operators and their systems do.
+
+A step is a function of the history and of its choices. It does nothing if it does not apply. Choices never depend on
+what has happened, so any step can be left out when a history is shrunk: an operation is chosen by counting back from
+the newest."""
+import dataclasses
+import datetime
+import json
+import shlex
+import signal
+
+from harness import BLOCKED, DONE, EARLY, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK
+from sim_application import NAMES, POLICY, WRITES
+from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, MASKS, PURGES, UPDATES, File, PolicyRun, Purge,
+                      PurgeElsewhere, Replay, equal, hold_elsewhere)
+from sim_operation import Operation, sequence
+from sim_rows import ADDED_COLUMNS, keys_of, mentioning, with_descendants
+
+STEPS = []
+DAYS_MAX = 250  # the policy's schedule comes later
+
+# Moments at which a process can die. Each is a fault point with its twins in other code, and how often it is passed.
+MOMENTS = [
+    (["queue.commit.after"], 12),
+    (["worker.leased", "child.stored"], 3),
+    (["archive.put.synced", "restore.before"], 3),
+    (["store.sql.erase.committed", "store.sqlite.erase.committed", "erase.after", "family.committed",
+      "restore.after"], 3),
+    (["worker.saved"], 3),
+    (["worker.finished", "subject.certified"], 2),
+]
+KILLS = [",".join(f"{point}@{n}=kill" for point in points) for points, count in MOMENTS for n in range(1, count + 1)]
+CTRL_C, HTTP = "Ctrl-C", "HTTP"
+WAYS = [None] * 40 + KILLS + [HTTP] * 15 + [CTRL_C] * 5  # in which a command is given
+BACK = [0, 0, 0, 0, 1, 1, 2, 3]  # how far an operation is from the newest that fits
+LAST = "last"
+
+
+@dataclasses.dataclass
+class Step:
+    function: object
+    weight: int
+    choices: dict
+
+
+def step(weight, **choices):
+    """Registers a step. Each choice is a list of values, with the simplest first."""
+    def register(function):
+        STEPS.append(Step(function, weight, choices))
+        return function
+    return register
+
+
+def choose(operations, back):
+    return operations[-1 - back % len(operations)] if operations else None
+
+
+def known(history):
+    return [operation for operation in history.model.operations if operation.shown]
+
+
+def expect(history, answer, codes, name, invariant=5):
+    if answer.code not in codes:
+        history.violate(invariant, f"{name} ends with exit code {answer.code}", answer)
+
+
+def fault_of(history, way):
+    """One operation at a time is interrupted, or the model could not tell whose work a daemon does."""
+    is_alone = not history.terminal.has_daemon() and not history.model.unfinished()
+    return way if way in KILLS and is_alone else None
+
+
+# Jobs
+
+def give_job(history, job, way):
+    terminal = history.terminal
+    job.prepare(terminal)
+    if way == HTTP and terminal.has_daemon() and job.as_json():
+        return terminal.post("/operations", job.as_json())
+    if way == CTRL_C and type(job) is Purge and not history.model.unfinished():
+        slow_job = [*job.words(), "--rate", "3"]
+        return terminal.run_until_ctrl_c(slow_job, lambda: history.read_rows() != history.model.rows)
+    return terminal.run(*job.words(), fault=fault_of(history, way))
+
+
+def takes_everything(history, operation):
+    """Whether the job selects all rows of one of its tables, with or without the held ones."""
+    rows = history.model.rows
+    jobs = getattr(operation.job, "jobs", [operation.job])
+    return len(jobs) > 1 or any(
+        all(job.selection.selects(key, rows[key], history.model.now()) for key in keys_of(rows, job.selection.table))
+        for job in jobs if job.selection)
+
+
+def meets_children(history, operation):
+    """A DELETE of a file fails on rows that have children, as it would in the database."""
+    return isinstance(operation.job, File) and "reviews" in history.database.columns
+
+
+def judge_emptied_table(history, operation, earlier_rows):
+    """A job needs consent to take every row, unless it did so before, or selects by time and says so."""
+    selection = operation.job.selection
+    if not isinstance(operation.job, Purge) or keys_of(history.model.rows, selection.table):
+        return
+    is_usual = any(other.job == operation.job and other.took_most for other in history.model.operations[:-1])
+    if keys_of(earlier_rows, selection.table) and not is_usual and not operation.shown.get("emptied"):
+        how = "by time" if selection.age_days else "by a condition"
+        history.violate(7, f"a purge {how} empties its table in silence", operation)
+
+
+def name_of_job(history, job):
+    """For the names of violations."""
+    is_repeat = any(job.is_twin_of(erasure.job) and erasure.status == "done" and erasure.shown["items"]["held"]
+                    for erasure in history.model.erasures())
+    return "the repeat of an erasure that has met a hold" if is_repeat else "a job"
+
+
+def run_job(history, job, way):
+    model = history.model
+    operation = Operation(job, model.rows, model.now())
+    operation.begin(model.rows, model.spared())
+    twins = [other for other in known(history)
+             if job.is_twin_of(other.job) and other.status not in ("done", "planned", "rolled back")]
+    may_be_refused = (takes_everything(history, operation) or (job.is_exactly_once and (twins or model.open_updates()))
+                      or (isinstance(job, PolicyRun) and (model.is_policy_suspended or twins)))
+    earlier_rows = model.rows
+    answer = give_job(history, job, way)
+    if answer.code == INTERRUPTED:
+        stop_after_ctrl_c(history, operation)
+    else:
+        history.conclude(answer, twins if isinstance(job, PolicyRun) else [], operation)
+    expect(history, answer, [DONE, KILLED, INTERRUPTED, -signal.SIGINT, *[REFUSED] * bool(may_be_refused),
+                             *[REFUSED, BLOCKED] * meets_children(history, operation)], name_of_job(history, job))
+    if answer.code == DONE:
+        judge_finished_job(history, operation, twins, earlier_rows)
+
+
+def judge_finished_job(history, operation, twins, earlier_rows):
+    if operation.number is None and not isinstance(operation.job, PolicyRun):  # nothing was due
+        history.reports.check_done(operation)
+    elif operation.number and operation.status != "done":
+        history.violate(5, "a job ends with exit code 0 and is not done", operation.shown)
+    if operation.number and operation.job.selection:
+        table = operation.job.selection.table
+        operation.took_most = 2 * len(keys_of(history.model.rows, table)) <= len(keys_of(earlier_rows, table))
+        judge_emptied_table(history, operation, earlier_rows)
+    if operation.number and operation.certain_changes() and not operation.undo_line and not history.terminal.daemon:
+        history.violate(3, "no undo is printed", operation)
+    for twin in twins:
+        twin.is_wanted &= twin.is_rolling_back  # the repeat has done its work
+
+
+def stop_after_ctrl_c(history, operation):
+    """Once the command has ended, nothing more may happen. A daemon that is started later may continue the work."""
+    at_exit = history.read_rows()
+    history.conclude(None, [], operation)
+    operation.is_wanted = not history.terminal.has_daemon() and operation.is_unfinished()
+    if at_exit != history.model.rows:
+        history.violate(2, "the work goes on after Ctrl-C", operation)
+
+
+@step(10, job=PURGES, way=WAYS)
+def purge(history, job, way):
+    run_job(history, job, way)
+
+
+@step(6, job=FAMILY_PURGES, way=WAYS)
+def purge_with_children(history, job, way):
+    run_job(history, job, way)
+
+
+@step(8, place=range(3), person=[1, 2], way=WAYS)
+def purge_elsewhere(history, place, person, way):
+    if place := choose(history.places, place):
+        run_job(history, PurgeElsewhere(equal(place.TABLE, "person_id", person), place.purge_words(person)), way)
+
+
+@step(6, job=UPDATES, way=WAYS)
+def update(history, job, way):
+    run_job(history, job, way)
+
+
+@step(5, job=MASKS, way=WAYS)
+def mask(history, job, way):
+    run_job(history, job, way)
+
+
+@step(4, job=FILES, way=WAYS)
+def run_file(history, job, way):
+    run_job(history, job, way)
+
+
+@step(7, job=ERASURES, way=WAYS)
+def erase(history, job, way):
+    run_job(history, job, way)
+
+
+@step(4, way=WAYS)
+def run_policy(history, way):
+    run_job(history, PolicyRun(), way)
+
+
+@step(7, back=BACK)
+def type_again(history, back):
+    """An operator repeats a command, or cron does. If one was interrupted, it is that one."""
+    jobs = [operation for operation in history.model.unfinished() if operation.job and not operation.is_rolling_back]
+    operation = choose(jobs or [operation for operation in history.model.operations if operation.job], back)
+    if operation and not isinstance(operation.job, Replay):
+        run_job(history, operation.job, None)
+
+
+@step(3, job=PURGES + UPDATES)
+def save_plan(history, job):
+    model = history.model
+    operation = Operation(job, model.rows, model.now())
+    operation.begin(model.rows, model.spared())
+    operation.is_wanted = False
+    history.terminal.write("job.json", json.dumps(job.as_json()) + "\n")
+    answer = history.terminal.run("plan", "job.json", "--save")
+    history.conclude(answer, [], operation)
+    expect(history, answer, [DONE, REFUSED], "a plan")
+
+
+@step(6, back=BACK, way=WAYS)
+def resume(history, back, way):
+    """Continues what was interrupted, paused or stopped, or confirms a saved plan."""
+    resting = [each for each in known(history) if each.status in ("planned", "paused", "stopped", "blocked")]
+    operation = choose(history.model.unfinished() or resting, back)
+    if not operation:
+        return
+    may_be_refused = operation.is_expired or history.reports.is_past_its_date(operation) or not operation.is_wanted
+    answer = history.terminal.run("run", operation.number, "--yes", fault=fault_of(history, way))
+    operation.is_wanted |= answer.code != REFUSED
+    history.conclude(answer, [operation])
+    codes = [DONE, KILLED, *[REFUSED, EARLY] * may_be_refused]
+    if operation.is_rolling_back or operation.source or operation.has_met_changes or meets_children(history, operation):
+        codes += [ROLLED_BACK, BLOCKED]
+    expect(history, answer, codes, "drover run OP")
+
+
+@step(2)
+def stop(history):
+    for operation in history.model.unfinished():
+        if not operation.is_rolling_back:
+            answer = history.terminal.run("stop", operation.number, "--yes")
+            operation.is_wanted = False
+            history.conclude(answer)
+            expect(history, answer, [DONE], "drover stop")
+
+
+# Undoing
+
+def meant_by(history, which, fits, passes_over=lambda newer, older: False):
+    """The operation that a command acts on, and how it is named. `last` is the newest, whether or not it fits."""
+    if which != LAST:
+        operation = choose([operation for operation in known(history) if fits(operation)], which)
+        return operation, operation and operation.number
+    operations = known(history)
+    if operations and operations[-1].source and passes_over(operations[-1], operations[-1].source):
+        source = operations[-1].source
+        if source in operations and all(each.source is source for each in operations[operations.index(source) + 1:]):
+            return source, LAST
+    return choose(operations, 0), LAST
+
+
+def put_back(history, words, source, worker, way):
+    """Looks at the plan of a rollback or a restore, and runs it. Returns both answers."""
+    model, terminal = history.model, history.terminal
+    plan = terminal.run(*words, "--dry-run")
+    model.judge_work(history.read_rows(), [])
+    if way == HTTP and terminal.has_daemon() and worker is source and LAST not in words:
+        answer = terminal.post(f"/operations/{source.number}/rollback", {})
+    else:
+        answer = terminal.run(*words, "--yes", fault=fault_of(history, way))
+    if worker is source:
+        source.is_wanted |= answer.code in (DONE, BLOCKED, KILLED) and source.status != "planned"
+        history.conclude(answer, [source])
+    else:
+        history.conclude(answer, [], worker)
+    if isinstance(source.job, PolicyRun) and not model.is_policy_suspended:
+        [policy] = history.reports.ask("policy", "list")["policies"]
+        model.is_policy_suspended = policy["state"] == "suspended"
+        if model.is_policy_suspended and "suspend" not in plan.out + plan.errors:
+            history.violate(7, f"{words[0]} suspends a policy unannounced", plan)
+    return plan, answer
+
+
+def roll_back_operation(history, operation, name, way):
+    words = shlex.split(operation.undo_line) if operation.undo_line and name != LAST else ["rollback", name]
+    is_promised = operation.undo_line and not operation.is_expired and not history.reports.is_past_its_date(operation)
+    was_finished = not operation.is_unfinished()
+    plan, answer = put_back(history, words, operation, operation, way)
+    expect(history, answer, [DONE, BLOCKED, KILLED, *[REFUSED, NOT_FOUND] * (not is_promised)], "the printed undo", 3)
+    if answer.code in (DONE, BLOCKED) and was_finished and operation.is_exact and plan.code in (DONE, BLOCKED):
+        promised, kept = plan.json["items"]["undone"], operation.shown["items"]["undone"]
+        if promised != kept:
+            history.violate(5, f"the undo of {operation.kind()} differs from its dry run", f"{kept}, not {promised}")
+
+
+@step(12, which=[*BACK, LAST, LAST], way=WAYS)
+def roll_back(history, which, way):
+    operation, name = meant_by(history, which, lambda each: each.job, passes_over=lambda newer, older: True)
+    if operation:
+        roll_back_operation(history, operation, name, way)
+
+
+@step(5, which=[*BACK, LAST], row=range(4), way=WAYS)
+def restore_a_row(history, which, row, way):
+    def roots(operation):
+        return [change for change in operation.certain_changes() if change.key[0] == operation.job.selection.table]
+
+    def fits(operation):
+        return operation.job and operation.job.can_be_restored and not operation.is_unfinished() and roots(operation)
+
+    source, name = meant_by(history, which, fits)
+    if not source or not fits(source):
+        return
+    key = choose(roots(source), row).key
+    archived = history.model.rows | {change.key: change.before for change in reversed(source.changes)}
+    family = with_descendants(archived, [key])
+    restore = Operation(None, history.model.rows, history.model.now())
+    restore.begin({}, ())
+    restore.source, restore.scope = source, family | mentioning(archived, family)
+    _, answer = put_back(history, ["restore", name, f"id={key[1]}"], source, restore, way)
+    may_be_refused = source.is_expired or history.reports.is_past_its_date(source) or history.model.erasures()
+    expect(history, answer, [DONE, BLOCKED, KILLED, *[REFUSED, NOT_FOUND] * bool(may_be_refused)], "a restore", 3)
+
+
+@step(2)
+def resume_the_policy(history):
+    if history.model.is_policy_suspended:
+        answer = history.terminal.run("policy", "resume", POLICY, "--yes")
+        history.model.is_policy_suspended = False
+        history.conclude(answer)
+
+
+# The end of archives
+
+@step(3, which=[LAST, 0, 1])
+def finalize(history, which):
+    operation, name = meant_by(history, which, lambda each: each.subjects)
+    if operation and history.model.erasures():
+        answer = history.terminal.run("subject", "finalize", name, "--yes")
+        history.conclude(answer, expiring=[operation] if operation.subjects else [])
+        if answer.code == DONE and operation.subjects:
+            history.reports.check_archive(operation)
+
+
+@step(1, which=[*BACK, LAST])
+def expire(history, which):
+    operation, name = meant_by(history, which, lambda each: each.changes)
+    if operation:
+        history.conclude(history.terminal.run("archive", "expire", name, "--yes"), expiring=[operation])
+        history.reports.check_archive(operation)
+
+
+@step(4, options=[(), ("--all",)])
+def clean_up(history, options):
+    if not known(history):
+        return
+    due = [each for each in known(history) if each.status == "done" and each.undo_line and not each.subjects
+           and history.reports.is_past_its_date(each) and not each.is_expired]
+    if history.terminal.has_daemon():
+        answer = history.terminal.post("/cleanup", {"what": ["all" if options else "archives"]})
+    else:
+        answer = history.terminal.run("cleanup", *options)
+    history.conclude(answer)
+    expect(history, answer, [DONE], "drover cleanup")
+    is_needed = history.model.holds or any(each.is_unfinished() for each in known(history))
+    if (left := [operation for operation in due if not operation.is_expired]) and not is_needed:
+        history.violate(5, "a cleanup keeps an expired archive", left)
+    history.reports.check_totals()
+
+
+# Legal holds
+
+@step(9, hold=HOLDS)
+def add_hold(history, hold):
+    model = history.model
+    name = f"case-{next(history.application.ids)}"
+    answer = history.terminal.run("legal-hold", "add", name, *hold.words, "--note", "dispute")
+    expect(history, answer, [DONE, *[NOT_FOUND] * (not hold.held(model.rows))], "drover legal-hold add")
+    if answer.code == DONE:
+        model.holds[name] = hold
+    history.note_writes()
+    history.conclude(answer)
+
+
+@step(4, place=range(3), person=[1, 2])
+def add_hold_elsewhere(history, place, person):
+    if place := choose(history.places, place):
+        add_hold(history, hold_elsewhere(place, person))
+
+
+@step(5, back=BACK)
+def release_hold(history, back):
+    if name := choose(list(history.model.holds), back):
+        answer = history.terminal.run("legal-hold", "release", name, "--note", "settled", "--yes")
+        expect(history, answer, [DONE], "drover legal-hold release")
+        del history.model.holds[name]
+        history.note_writes()
+        history.conclude(answer)
+
+
+@step(3, way=WAYS)
+def finish_an_erasure(history, way):
+    """Erases what legal holds have kept."""
+    erasure = choose([each for each in history.model.erasures_in_force() if each.shown["items"]["held"]], 0)
+    if erasure:
+        replay(history, Replay(erasure.subjects, "--finish", erasure.number), way)
+
+
+def replay(history, job, way):
+    model = history.model
+    operation = Operation(job, model.rows, model.now())
+    operation.begin(model.rows, model.spared())
+    answer = history.terminal.run(*job.words(), fault=fault_of(history, way))
+    history.conclude(answer, [], operation)
+    expect(history, answer, [DONE, KILLED, REFUSED], "drover subject replay")
+    if answer.code == DONE and operation.number is None:
+        history.reports.check_done(operation)
+
+
+# Daemons
+
+@step(4, way=[None] * 40 + KILLS)
+def start_daemon(history, way):
+    if not history.terminal.has_daemon():
+        unfinished = history.model.unfinished()
+        history.terminal.start_daemon(way if unfinished else None)
+        history.conclude(None, unfinished)
+        if way and unfinished and history.terminal.has_daemon():  # or it would die in a later step
+            stop_daemon(history, signal.SIGKILL)
+
+
+@step(2, how=[signal.SIGTERM, signal.SIGKILL])
+def stop_daemon(history, how):
+    if history.terminal.has_daemon():
+        history.terminal.stop_daemon(how)
+        history.conclude()
+
+
+# The world
+
+@step(12, write=WRITES, person=list(NAMES))
+def the_application_writes(history, write, person):
+    model = history.model
+    is_leaving = any(subject.person == person for erasure in model.erasures() for subject in erasure.subjects
+                     if erasure.status != "rolled back")
+    if ("people", person) in model.rows and not is_leaving:
+        write(history.application, person, model.rows, model.spared())
+        history.note_writes()
+
+
+@step(1, line=range(4))
+def the_application_reuses_an_id(history, line):
+    model = history.model
+    gone = sorted({change.key for operation in model.operations for change in operation.changes} - model.rows.keys())
+    if key := choose(keys_of(gone, "log"), line):
+        history.application.add_log_line("robot@home.example", id=key[1])
+        history.application.flush()
+        history.note_writes()
+
+
+@step(3, what=["column", "child table", "table outside the map"], is_reviewed=[True, False])
+def migrate(history, what, is_reviewed):
+    database, application, rows = history.database, history.application, history.model.rows
+    if what == "column" and "channel" not in database.columns["orders"]:
+        database.add_column("orders", "channel", ADDED_COLUMNS["channel"])
+    elif what == "child table" and "reviews" not in database.columns:
+        database.execute(database.create_statement("reviews"))
+        for _, order in keys_of(rows, "orders")[::4]:
+            application.add("reviews", order_id=order, stars=5)
+    elif what == "table outside the map" and "newsletter" not in database.columns:
+        database.execute(database.create_statement("newsletter"))
+        for key in keys_of(rows, "addresses")[::2]:
+            application.add("newsletter", email=rows[key]["email"])
+    else:
+        return
+    application.flush()
+    history.copy = None  # archives would not fit the older schema
+    for operation in history.model.operations:
+        operation.has_met_changes = True
+    history.note_writes()
+    if is_reviewed:
+        history.terminal.run("subject", "review", "--quiet")
+
+
+@step(6, days=[1, 20, 35])
+def days_pass(history, days):
+    model = history.model
+    if model.days + days <= DAYS_MAX and not history.terminal.has_daemon():
+        model.days += days
+        history.clock.set(datetime.datetime.now() + datetime.timedelta(model.days))
+        history.terminal.record(f"echo +{model.days}d >clock")
+        history.note_writes()
+
+
+@dataclasses.dataclass
+class Copy:
+    is_replica: bool
+    order: int
+    moment: datetime.datetime
+
+
+@step(2, is_replica=[False, True])
+def copy_the_database(history, is_replica):
+    """A backup is taken, or a replica begins to lag."""
+    if not history.copy:
+        history.database.take_copy(is_replica)
+        history.copy = Copy(is_replica, next(sequence), history.model.now())
+
+
+@step(4)
+def return_to_the_copy(history):
+    """The backup is restored, or the replica is promoted. Then the operator erases again, as the manual says."""
+    model, copy = history.model, history.copy
+    if not copy or not any(operation.changes for operation in model.operations):
+        return
+    history.database.return_to_copy(copy.is_replica)
+    history.copy, model.has_lost_rows = None, True
+    history.note_writes()
+    for operation in model.operations:
+        must_repeat = history.database.NOTICES_PROMOTION and operation.is_unfinished()
+        operation.lose_changes_since(copy.order, history.database.columns, must_repeat)
+    history.note_writes()
+    subjects = [subject for erasure in model.erasures_in_force() for subject in erasure.subjects]
+    if subjects:
+        replay(history, Replay(subjects), None)
+
+
+@step(3, back=BACK)
+def look_back(history, back):
+    """Asks the questions that are too slow for every step."""
+    if operation := choose(known(history), back):
+        history.reports.check_report(operation)
+        history.reports.check_archive(operation)
+        history.reports.check_totals()
+
+
+def end(history):
+    """Every history ends with all the undos that are still promised, newest first."""
+    history.reports.check_totals()
+    for operation in reversed(known(history)):
+        if operation.certain_changes() and not operation.is_expired and operation.status != "rolled back":
+            roll_back_operation(history, operation, operation.number, None)
+            history.check_answers()

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The model of a rollback or a restore, by the rules of docs/guides/undo.md.
+
+For each row it finds the forms that the row may have afterwards, and the one that it must have once drover says that
+it has finished. Where the manual allows two outcomes, there is no such one form."""
+import collections
+import dataclasses
+
+from sim_rows import ANYTHING, MENTION, STAMP, matches, parents, with_values
+
+
+@dataclasses.dataclass
+class Outcome:
+    allowed: list
+    is_certain: bool = True  # the row must end as the last of `allowed`
+    forbidden: tuple = None  # why it must not come back: the invariant and the name of the violation
+    undone: list = dataclasses.field(default_factory=list)  # (change, the row's form once that is undone)
+
+
+def old_values(change):
+    return {column: change.before[column] for column in change.columns()}
+
+
+def has_values(row, values):
+    return all(row[column] == value for column, value in values.items())
+
+
+class Undo:
+    """What `operation`, a restore or one that is rolled back, does to the model's present rows."""
+
+    def __init__(self, model, operation):
+        self.model, self.operation = model, operation
+        self.source = operation.source or operation
+        self.held, self.spared = model.held(), model.spared()
+        by_key = collections.defaultdict(list)
+        for change in sorted(self.source.changes, key=lambda change: -change.order):
+            if operation.scope is None or change.key in operation.scope:
+                by_key[change.key].append(change)
+        self.outcomes = {key: self.outcome(key, changes) for key, changes in by_key.items()}
+
+    def outcome(self, key, changes):
+        """`changes` begin with the newest."""
+        row = self.model.rows.get(key)
+        outcome = Outcome([row])
+        is_untouched = row == changes[0].after
+        for change in changes:
+            earlier = self.step_back(change, outcome.allowed[-1], outcome)
+            if earlier is outcome.allowed[-1]:
+                continue
+            if outcome.forbidden or self.is_forbidden(change, row, earlier, outcome):
+                break
+            if change.is_doubtful or (change.stage.sets_stamp and not is_untouched):
+                outcome.is_certain = False
+            if change.is_doubtful:  # the changes before it come back with it or without it
+                outcome.allowed += [self.step_back(older, outcome.allowed[-1], Outcome([])) for older in changes]
+            outcome.allowed.append(earlier)
+            outcome.undone.append((change, earlier))
+        if row and key in self.spared:
+            outcome.is_certain = False
+        return outcome
+
+    def step_back(self, change, row, outcome):
+        """Returns the row without the change, or `row` itself if it stays as it is."""
+        if change.after is None:
+            return row or change.before
+        if row is None:
+            if self.operation.source:  # a restore may insert the whole archived row
+                outcome.is_certain = False
+                return change.before
+            return row
+        if has_values(row, {column: change.after[column] for column in change.columns()}):
+            return with_values(row, old_values(change))
+        if self.operation.source:
+            outcome.is_certain = False
+        return row
+
+    def is_forbidden(self, change, row, earlier, outcome):
+        """Whether `row` must not become `earlier`. Also notes in `outcome` if the manual leaves it open."""
+        if row and change.key in self.held:
+            outcome.forbidden = 1, "a held row changes"
+        for erasure in self.model.erasures():
+            if erasure is self.source or erasure.status == "rolled back":
+                continue
+            if any(subject.truly().owns(change.key, change.before) for subject in erasure.subjects):
+                outcome.is_certain = False
+            if any(subject.owns(change.key, earlier) for subject in erasure.subjects):
+                is_there = row and any(subject.owns(change.key, row) for subject in erasure.subjects)
+                is_final_word = erasure in self.model.erasures_in_force() and erasure.order > change.order
+                if is_final_word and not is_there and not self.source.subjects:
+                    outcome.forbidden = 4, "an erased person returns"
+        for other, later in self.model.changes_after(change, self.source):
+            is_in_force = not (later.is_doubtful or other.is_expired or other.is_rolling_back)
+            is_same_row = later.before.get("created") == change.before.get("created")
+            if is_in_force and is_same_row and later.columns() & change.columns() and not self.operation.source:
+                outcome.forbidden = outcome.forbidden or (2, "a rollback undoes a later operation")
+            outcome.is_certain = False
+        return bool(outcome.forbidden)
+
+    def explain(self, key, row):
+        """Records the change of a row to `row`, if that is one of its allowed forms."""
+        outcome = self.outcomes.get(key)
+        if not outcome or not any(self.fits(form, row) for form in outcome.allowed[1:]):
+            return False
+        for change, form in outcome.undone:
+            change.is_undone = True
+            if self.fits(form, row):
+                break
+        return True
+
+    @staticmethod
+    def fits(form, row):
+        """A row may come back without a mention of somebody who has not."""
+        return matches(form, row) or bool(form and MENTION in form and matches(form | {MENTION: None}, row))
+
+    def has_parents(self, key, row, rows):
+        """A parent that differs from its archived form may be another row with the same key."""
+        for parent in parents(key, row).values():
+            archived = [change.before for change in self.source.changes if change.key == parent and not change.after]
+            if parent not in rows or not all(matches(form, rows[parent]) for form in archived):
+                return False
+        return True
+
+    def is_plain(self, rows):
+        """Whether every row can simply come back."""
+        return all(outcome.is_certain and not outcome.forbidden and self.is_as_archived(key, outcome.allowed[-1])
+                   and self.has_parents(key, outcome.allowed[-1], rows) for key, outcome in self.outcomes.items())
+
+    def is_as_archived(self, key, row):
+        first = min((change for change in self.source.changes if change.key == key), key=lambda change: change.order)
+        return is_back(first, row)
+
+    def missing(self, rows):
+        """The rows that should be back and are not. What depends on a row that stays out may stay out too."""
+        if self.operation.is_disturbed:
+            return {}
+        if self.source.subjects and not self.is_plain(rows):
+            return {}
+        return {key: outcome.allowed[-1] for key, outcome in self.outcomes.items()
+                if outcome.is_certain and len(outcome.allowed) > 1 and not matches(outcome.allowed[-1], rows.get(key))
+                and self.has_parents(key, outcome.allowed[-1], rows)}
+
+
+def is_back(change, row):
+    if row is None:
+        return False
+    if change.after is None:
+        return matches(change.before, row | ({STAMP: change.before[STAMP]} if row.get(STAMP) is ANYTHING else {}))
+    return has_values(row, old_values(change))

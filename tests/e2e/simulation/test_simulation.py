@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+# labels: long long=--seed={seed}
+"""The promises hold together: test_simulation.py BUILD [--long] [--seed=N] [--histories=N] [--survey] [NAME...]
+
+Each seed draws one history of an installation: jobs, legal holds, erasures, rollbacks, kills, daemons, migrations,
+failovers and passing days (sim_steps.py). After each step, a model judges seven invariants (sim_findings.py).
+
+A history that breaks one is shrunk, and printed as a shell script. `--seed=N --histories=1 KIND` plays it again.
+`--survey` does not stop or shrink, and lists every kind of violation with its first seed. That suits an older build."""
+import argparse
+import collections
+import itertools
+import os
+import pathlib
+import sys
+import time
+
+import paths  # noqa: F401
+
+parser = argparse.ArgumentParser(allow_abbrev=False)
+parser.add_argument("--seed", type=int, default=1)
+parser.add_argument("--histories", type=int)
+parser.add_argument("--survey", action="store_true")
+OPTIONS, sys.argv[1:] = parser.parse_known_args()  # the harness reads the rest when it is imported
+
+import sim_steps  # noqa: E402
+from fake_clock import Clock  # noqa: E402
+from harness import BUILD, IS_LONG, Failed, case, must, run_cases, run_command, same  # noqa: E402
+from sim_game import Game, draw, shrink  # noqa: E402
+from sim_jobs import HOLDS, MASKS, Purge, Selection  # noqa: E402
+from sim_known_faults import KNOWN_FAULTS  # noqa: E402
+from sim_places import open_places  # noqa: E402
+from sql_site import Site  # noqa: E402
+
+HISTORIES = {"sqlite": 24, "postgres": 10}  # of the short form
+LONG_SECONDS = 20 * 60
+
+
+def seeds(site, seconds):
+    """Each engine gets its own, because the same history would mostly run the same code."""
+    if OPTIONS.histories:
+        return range(OPTIONS.seed, OPTIONS.seed + OPTIONS.histories)
+    first = OPTIONS.seed + 100_000 * ["sqlite", "postgres", "mariadb"].index(site.kind)
+    if not IS_LONG:
+        return range(first, first + HISTORIES[site.kind])
+    deadline = time.monotonic() + seconds
+    return itertools.takewhile(lambda seed: time.monotonic() < deadline, itertools.count(first))
+
+
+def simulate(site, seconds, places=()):
+    first_seeds, counts = {}, collections.Counter()
+    for seed in seeds(site, seconds):
+        game = Game(site, draw(seed), lambda name: OPTIONS.survey or name in KNOWN_FAULTS, places)
+        if game.violation and not OPTIONS.survey:
+            game = shrink(site, game, places)
+            raise Failed(f"seed {seed} on {site.kind}:\n{game.script}\nbreaks {game.violation}") from game.violation
+        for name in game.passed | ({game.violation.name} if game.violation else set()):
+            first_seeds.setdefault(name, seed)
+            counts[name] += 1
+        counts.update(histories=1, steps=len(game.moves))
+    print(f"{site.kind}: {counts['histories']} histories, {counts['steps']} steps")
+    for name, seed in first_seeds.items():
+        print(f"{site.kind}: {'known' if name in KNOWN_FAULTS else 'new'} fault in {counts[name]} histories,"
+              f" first with seed {seed}: {name}")
+    same(set(first_seeds) - set(KNOWN_FAULTS), set(), "violations")
+
+
+@case("sqlite", "postgres", long=("mariadb",))
+def histories_keep_the_invariants(site):
+    simulate(site, LONG_SECONDS / 2 if site.kind == "postgres" else LONG_SECONDS)
+
+
+@case(long=("postgres",))
+def histories_with_further_places_keep_them(site):
+    with open_places(os.path.dirname(site.folder)) as places:
+        simulate(site, LONG_SECONDS / 2, places)
+
+
+@case("sqlite", "postgres")
+def known_faults_still_show(site):
+    """Remove a fault from the list when it is mended, so that the simulation keeps it away."""
+    for name, (kind, moves) in KNOWN_FAULTS.items():
+        if kind == site.kind:
+            game = Game(site, moves, lambda other: other in KNOWN_FAULTS)
+            same((game.violation, name in game.passed), (None, True), name)
+
+
+@case("sqlite", "postgres")
+def a_failure_is_shrunk_to_a_script_that_runs_as_printed(site):
+    """The judge is handed a fault of its own making: a job that means something else than it says."""
+    liar = Purge(Selection("orders", "status = 'open'", lambda row: row["status"] == "paid"))
+    moves = [(sim_steps.mask, {"job": MASKS[0], "way": "worker.saved=kill"}), (sim_steps.days_pass, {"days": 20}),
+             (sim_steps.add_hold, {"hold": HOLDS[0]}), (sim_steps.purge, {"job": liar, "way": None})]
+    game = Game(site, moves, lambda name: False)
+    same(game.violation.name, "a job changes a row that it does not select")
+    if site.kind == "sqlite":
+        same(shrink(site, game).moves, moves[-1:])
+    question = 'sql "SELECT \'kept \' || id FROM orders ORDER BY id"'
+    pasted = run_command(["env", "-u", "LD_PRELOAD", "bash", "-c", f"{game.script}\n{question}"],
+                         variables={"PATH": f"{BUILD}:{os.environ['PATH']}", "TMPDIR": os.path.dirname(site.folder)})
+    kept = [line.split()[1] for line in pasted.stdout.splitlines() if line.split()[:1] == ["kept"]]
+    must(kept, pasted.stderr)
+    same(kept, [str(id) for table, id in game.rows if table == "orders"], pasted.stderr)
+
+
+def open_site(kind, folder):
+    os.environ["TZ"] = "UTC"
+    time.tzset()
+    clock = Clock(pathlib.Path(folder))  # before the server starts, which shares it
+    site = Site(kind, os.path.join(folder, kind))
+    site.clock = clock
+    return site
+
+
+sys.exit(run_cases(open_site))
