@@ -98,17 +98,10 @@ static dr_wall_ms later(dr_wall_ms a, dr_wall_ms b)
 enum dr_code dr_last_touched(struct dr_queue *q, const struct dr_op *op, dr_wall_ms *out,
                              struct dr_err *err)
 {
-    uint32_t count = 0;
-    int64_t after = 0;
+    dr_wall_ms audited_at = 0;
+    DR_TRY(dr_queue_last_audited(q, op->id, &audited_at, err));
     *out = later(later(op->progress_at, op->started_at), later(op->created_at, op->ended_at));
-    DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
-    do {
-        DR_TRY(dr_queue_audits(q, op->id, after, page, DR_PAGE, &count, err));
-        for (uint32_t i = 0; i < count; i++) {
-            after = page[i].id;
-            *out = later(*out, page[i].at);
-        }
-    } while (count == DR_PAGE);
+    *out = later(*out, audited_at);
     return DR_OK;
 }
 

@@ -531,6 +531,10 @@ struct dr_audit {
 DR_MUST enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after,
                                      struct dr_audit *a, uint32_t max, uint32_t *count_out,
                                      struct dr_err *err);
+/* The time of the operation's last line, or 0. Lines that a legal hold or a recount adds are left
+ * out: they show neither work nor a request. */
+DR_MUST enum dr_code dr_queue_last_audited(struct dr_queue *q, int64_t op_id, dr_wall_ms *at_out,
+                                           struct dr_err *err);
 enum dr_note_code {
     DR_NOTE_PLAIN,
     DR_NOTE_KEYS_REWRITTEN, /* verification must not rely on acknowledgements */

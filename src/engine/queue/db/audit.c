@@ -94,6 +94,14 @@ enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after, s
                      op_id == 0 ? all : own, "iii", after, op_id, (int64_t)max);
 }
 
+enum dr_code dr_queue_last_audited(struct dr_queue *q, int64_t op_id, dr_wall_ms *at_out,
+                                   struct dr_err *err)
+{
+    static const char sql[] = "SELECT max(at) FROM audit WHERE op_id=? AND"
+                              " event NOT IN ('hold_awaits', 'recount')";
+    return dr_q_int(&q->r, at_out, 0, err, sql, "i", op_id);
+}
+
 enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id, uint64_t items,
                                 struct dr_err *err)
 {
