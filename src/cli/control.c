@@ -6,13 +6,36 @@
 #include "base/mem.h"
 #include "cli/cli_private.h"
 #include "engine/archive_registry/generation.h"
+#include "engine/job/recount.h"
 #include "engine/queue/neighbours.h"
+#include "engine/queue/recount.h"
+#include "sql/db/sqldb_url.h"
 
-enum { HOLDER_BYTES = 256, UNDO_BYTES = 80 };
+enum { HOLDER_BYTES = 256, UNDO_BYTES = 80, RECOUNT_WAIT_S = 4 };
 
 static bool is_halting(const struct dr_op *op)
 {
     return op->status == DR_O_PAUSING || op->status == DR_O_STOPPING;
+}
+
+/* Counts the batch that a crash has left in doubt, or warns that it cannot. Reads *op again. */
+static enum dr_code count_last_batch(const struct dr_cli *c, struct dr_op *op, struct dr_err *err)
+{
+    char undo[UNDO_BYTES] = "";
+    dr_sqldb_url_limit_waits(RECOUNT_WAIT_S);
+    dr_recount_op(c->queue, op->parent_id != 0 ? op->parent_id : op->id);
+    dr_sqldb_url_limit_waits(0);
+    DR_TRY(dr_queue_op(c->queue, op->id, op, err));
+    if (dr_queue_is_count_certain(c->queue, op)) {
+        return DR_OK;
+    }
+    if (!op->is_irreversible && op->source_op == 0) {
+        (void)snprintf(undo, sizeof undo, "; drover rollback %lld puts that back too",
+                       (long long)op->id);
+    }
+    dr_cli_warn("an interrupted batch may have %s more than is counted%s",
+                dr_kinds_words(op->kind)->done, undo);
+    return DR_OK;
 }
 
 /* Says what will happen now, and who will do it. */
@@ -24,8 +47,12 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
     const bool is_owned = dr_queue_is_attended(c->queue, op_id, holder, sizeof holder);
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     /* A killed process never ends its batch. Joining the data folder ends its leases. */
-    if (!is_owned && is_halting(&op) && dr_cli_share(c, NULL) == DR_OK) {
+    const bool may_have_leases = is_halting(&op) || (op.has_children && op.status == DR_O_STOPPED);
+    if (!is_owned && may_have_leases && dr_cli_share(c, NULL) == DR_OK) {
         DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+    }
+    if (op.status == DR_O_STOPPED) {
+        DR_TRY(count_last_batch(c, &op, err));
     }
     if (c->is_json) {
         return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
@@ -52,23 +79,6 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
     return DR_OK;
 }
 
-/* Only a run or a rollback finds out what became of it. `op` is from before the stop. */
-static void warn_of_last_batch(const struct dr_cli *c, const struct dr_op *op)
-{
-    char undo[UNDO_BYTES] = "";
-    const bool is_open = op->count[DR_S_UNKNOWN] > 0 ||
-                         (op->count[DR_S_LEASED] > 0 && dr_show_is_interrupted(c->queue, op));
-    if (!is_open || op->is_atomic || op->source_op != 0) {
-        return;
-    }
-    if (!op->is_irreversible) {
-        (void)snprintf(undo, sizeof undo, "; drover rollback %lld puts that back too",
-                       (long long)op->id);
-    }
-    dr_cli_warn("an interrupted batch may have %s more than is counted%s",
-                dr_kinds_words(op->kind)->done, undo);
-}
-
 static enum dr_code request_and_show(struct dr_cli *c, enum dr_desired_state desired_state,
                                      const char *what, struct dr_err *err)
 {
@@ -76,9 +86,6 @@ static enum dr_code request_and_show(struct dr_cli *c, enum dr_desired_state des
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_registry_set_desired_state(c->queue, op.id, desired_state, c->who,
                                          dr_cli_reason(c).text, err));
-    if (desired_state == DR_DESIRED_STOP) {
-        warn_of_last_batch(c, &op);
-    }
     return show_after(c, op.id, what, err);
 }
 

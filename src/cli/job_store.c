@@ -4,6 +4,7 @@
  * a client's connection. */
 #include "cli/job_private.h"
 #include "cli/served.h"
+#include "engine/job/recount.h"
 #include "engine/job/supersede.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/neighbours.h"
@@ -21,6 +22,9 @@ static enum dr_code supersede(struct dr_cli *c, const struct dr_prepared *p, jso
     /* A killed process never ends its batch. Joining the data folder ends its leases. */
     const bool has_found = json_object_get(result, DR_REPEATED_OPS_KEY) != NULL;
     if (has_found && c->served == NULL && dr_cli_share(c, NULL) == DR_OK) {
+        DR_JSON_EACH (found, json_object_get(result, DR_REPEATED_OPS_KEY)) {
+            dr_recount_op(c->queue, dr_json_get_integer(found, "operation"));
+        }
         dr_queue_unshare_folder(c->queue);
     }
     return DR_OK;

@@ -53,6 +53,9 @@ struct dr_runner {
     enum dr_code (*batch)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
                           const struct dr_budget *budget, struct dr_cursor *cursor,
                           struct dr_step_report *report, struct dr_err *err);
+    /* As dr_step_recount, for its erase steps. May be NULL. */
+    enum dr_code (*recount)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                            struct dr_err *err);
     /* Called before each command of a step, with its operation. May be NULL. */
     enum dr_code (*begin)(void *impl, struct dr_queue *queue, int64_t op_id, struct dr_err *err);
     /* Called when the lease ends, whatever the outcome: releases what its batches kept. May be

@@ -23,6 +23,7 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/warnings.h"
 #include "engine/queue/reclaimed.h"
+#include "engine/queue/recount.h"
 #include "engine/undo/conflicts.h"
 #include "management/account.h"
 #include "obs/log.h"
@@ -161,6 +162,7 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= set_took(j, took_of(op));
     bad |= set_number(j, "erased", op->source_op != 0 ? 0 : op->items_done);
     bad |= set_number(j, "put_back", op->source_op != 0 ? op->items_done : op->items_undone);
+    bad |= json_object_set_new(j, "count_certain", json_boolean(dr_queue_is_count_certain(q, op)));
     bad |= set_number(j, "conflicts", op->items_conflict);
     bad |= set_number(j, "misfits", op->items_misfit);
     bad |= set_number(j, "damaged", op->items_damaged);
@@ -213,9 +215,10 @@ static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str
     dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));
     dr_str_addf(out, "time:      %s\n", dr_report_hms(dr_show_took_ms(q, op), took, sizeof took));
     if (dr_show_has_count(op)) {
-        dr_str_addf(out, "items:     %s %s%s\n",
+        dr_str_addf(out, "items:     %s %s%s%s\n",
                     dr_human_count(op->items_done, count, sizeof count),
-                    dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
+                    dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts),
+                    dr_show_count_doubt(q, op));
     }
 }
 
@@ -287,6 +290,7 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     bad |= json_object_set_new(j, "dry_run", json_false());
     bad |= set_text(j, "status", "done");
     bad |= json_object_set_new(j, "interrupted", json_false());
+    bad |= json_object_set_new(j, "count_certain", json_true());
     bad |= set_text(j, "reason", NULL);
     bad |= set_text(j, "waiting", NULL);
     bad |= json_object_set(j, "selection", json_object_get(summary, "selection"));

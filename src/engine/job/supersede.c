@@ -12,6 +12,7 @@
 
 #include "base/json_build.h"
 #include "engine/archive_registry/generation.h"
+#include "engine/job/recount.h"
 #include "engine/job/same_work.h"
 #include "engine/operation/show.h"
 #include "engine/queue/daemons.h"
@@ -76,6 +77,7 @@ static enum dr_code stop(struct dr_queue *q, const struct dr_op *op, int64_t by_
     }
     DR_TRY(rc);
     dr_registry_write_generation(q);
+    dr_recount_op(q, op->id);
     if (op->count[DR_S_FAILED] == 0) {
         return DR_OK;
     }

@@ -131,14 +131,42 @@ static enum dr_code begin_run(struct dr_step_run *run, struct dr_err *err)
     return run->ops->begin != NULL ? run->ops->begin(run, err) : DR_OK;
 }
 
-enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease,
-                           struct dr_step_run **out, struct dr_err *err)
+static struct dr_step_run *create_run(const struct dr_step_env *env, struct dr_lease *lease)
 {
-    *out = NULL;
     struct dr_step_run *run = dr_calloc(1, sizeof *run);
     run->env = env;
     run->lease = lease;
     run->arena = dr_arena_create(ARENA_BLOCK_BYTES);
+    return run;
+}
+
+static enum dr_code recount(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_session *s = &run->env->session;
+    DR_TRY(dr_step_begin_legal(run, err));
+    if (s->runner == NULL) {
+        return dr_step_recount_frames(run, err);
+    }
+    if (s->runner->recount == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "this kind of step cannot be counted again");
+    }
+    return s->runner->recount(s->impl, run->env, run->lease, err);
+}
+
+enum dr_code dr_step_recount(const struct dr_step_env *env, struct dr_lease *lease,
+                             struct dr_err *err)
+{
+    struct dr_step_run *run = create_run(env, lease);
+    const enum dr_code rc = recount(run, err);
+    dr_step_end(run);
+    return rc;
+}
+
+enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease,
+                           struct dr_step_run **out, struct dr_err *err)
+{
+    *out = NULL;
+    struct dr_step_run *run = create_run(env, lease);
     const enum dr_code rc = begin_run(run, err);
     if (rc != DR_OK) {
         dr_step_end(run);

@@ -31,6 +31,11 @@ DR_MUST enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budg
                                    struct dr_step_report *report, struct dr_err *err);
 void dr_step_end(struct dr_step_run *run); /* accepts NULL */
 
+/* Sets checkpoint.done to what an interrupted erase step has really done. `lease` is from
+ * dr_queue_peek_undo, and env->undo is a dry run. Changes nothing else. Fails if it cannot tell. */
+DR_MUST enum dr_code dr_step_recount(const struct dr_step_env *env, struct dr_lease *lease,
+                                     struct dr_err *err);
+
 /* A step whose batches take two deletes records a cleanup, since it may be stopped between them.
  * That erases the archived items of its last batch whose owners are gone. */
 bool dr_step_is_orphans_cleanup(const struct dr_cleanup *c);

@@ -274,6 +274,11 @@ bool dr_relay_is_last(const struct dr_step_run *run, const struct dr_budget *bud
                       uint64_t pending);
 void dr_relay_end(struct dr_step_run *run); /* rolls back what was begun */
 
+/* --- recount.c --- */
+
+/* dr_step_recount for a step without a runner. */
+DR_MUST enum dr_code dr_step_recount_frames(struct dr_step_run *run, struct dr_err *err);
+
 /* --- frames.c: the step's archive segment --- */
 
 /* Sets run->writer, and resolves the frames that the queue has not recorded. */

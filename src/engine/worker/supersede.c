@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The pool's part of engine/job/supersede.h: a worker checks an operation that goes on after a
- * break, and the clean-up thread stops those whose work has just been done. */
+ * break, and the clean-up thread stops those whose work has just been done. After a break, a
+ * worker also has the interrupted operations on its store counted (engine/job/recount.h). */
 #include "engine/job/supersede.h"
 
+#include "engine/job/recount.h"
 #include "engine/worker/worker_private.h"
 
 enum {
@@ -23,10 +25,14 @@ enum dr_code dr_worker_check_superseded(struct worker *w, const struct dr_lease 
     struct pool *p = w->pool;
     struct dr_queue *q = p->config->queue;
     struct dr_op op;
-    if (l->is_undo || is_running(p, l->op_id)) {
+    if (is_running(p, l->op_id)) {
         return DR_OK;
     }
     DR_TRY(dr_queue_op(q, l->op_id, &op, err));
+    dr_recount_before(q, &op);
+    if (l->is_undo) {
+        return DR_OK;
+    }
     if (op.parent_id != 0 && is_running(p, op.parent_id)) {
         return DR_OK;
     }

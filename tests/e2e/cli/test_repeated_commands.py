@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # labels: core
-"""A repeated job supersedes its unfinished operation. Ctrl-C halts the work that a daemon does for a command."""
+"""A repeated job supersedes its unfinished operation. Ctrl-C halts the work that a daemon does for a command.
+
+An operation that is stopped or superseded after a crash counts its last batch once, or says that it cannot."""
 import contextlib
+import itertools
 import json
 import os
 import signal
@@ -12,8 +15,9 @@ import sys
 from pathlib import Path
 
 import paths  # noqa: F401
-from harness import (DROVER, EARLY, KILLED, PATIENCE_S, REFUSED, ask, case, run_cases, run_command, running, same,
-                     serving, until)
+from fake_clock import later
+from harness import (DROVER, EARLY, KILLED, PATIENCE_S, REFUSED, UNHEALTHY, ask, case, run_cases, run_command,
+                     run_drover, running, same, serving, start_over, until)
 from sql_site import Site
 from tcp_proxy import Rule, TcpProxy
 
@@ -21,12 +25,14 @@ INTERRUPTED = 130
 ROWS, OLD = 200, 150
 SLOW = ("--rate", "5", "--batch-max", "2")
 AFTER_TWO_BATCHES = "worker.saved@2=kill"
+AFTER_A_COMMIT, BEFORE_A_COMMIT = "erase.after@2=kill", "erase.archived@2=kill"
+BY_KEY = ("--where", f"id <= {OLD}")
 
 
 class Folder(Site):
     def reset(self):
         self.fill("t", "id INTEGER PRIMARY KEY, at text, v int",
-                  f"n, iif(n <= {OLD}, '2001-01-01', '2999-01-01'), 1", ROWS)
+                  f"n, CASE WHEN n <= {OLD} THEN '2001-01-01' ELSE '2999-01-01' END, 1", ROWS)
 
     def words(self, *options, select=("--older-than", "90d", "--column", "at"), verb="purge"):
         return "sql", verb, "--url", self.url, "--table", "t", *select, "--allow-scan", "--yes", *options
@@ -41,6 +47,11 @@ class Folder(Site):
         Path(self.data, name).chmod(0o600)
         return str(Path(self.data, name))
 
+    def erasure(self):
+        places = {"t": {"store": self.url, "find": {"id": "id"}}}
+        the_map = self.write("map.json", {"identities": ["id"], "places": places})
+        return "subject", "erase", "--map", the_map, "id=7", "--yes"
+
     def kill(self, *words, fault=AFTER_TWO_BATCHES):
         self.drover(*(words or self.words()), "--batch-max", "10", fault=fault, code=KILLED)
 
@@ -53,6 +64,21 @@ class Folder(Site):
     def is_superseded(self, op):
         status = self.status(op)
         return (status["status"], status["cause"]) == ("stopped", "superseded")
+
+    def count(self, op):
+        """The count and whether it is certain, on which the status, the report and the list must agree."""
+        status, report = self.status(op), json.loads(self.drover("report", str(op), "--json"))
+        listed, = (one for one in json.loads(self.drover("status", "--since", "1d", "--json")) if one["id"] == op)
+        count = status["items"]["done"], status["count_certain"]
+        same((report["erased"], report["count_certain"]), count)
+        same((listed["items"]["done"], listed["count_certain"]), count)
+        return count
+
+    def undo(self, op):
+        self.drover("rollback", str(op), "--yes")
+        items = self.status(op)["items"]
+        same(items["undone"], items["done"])
+        return items["done"]
 
     def check_that_new_rows_stay(self):
         """The rows match, and lie ahead of where an interrupted walk has stopped."""
@@ -305,6 +331,119 @@ def ctrl_c_waits_for_the_answer_to_a_job_and_admits_when_it_cannot_pause(db):
             said = interrupt(process)
         assert "goes on" in said and "drover stop 1" in said, said
         same(db.status(1)["wish"], "run")
+
+
+# ---- the count after a crash ----
+
+def purge(db, *options):
+    return db.words(*options, select=BY_KEY)
+
+
+def check_the_count_after_a_stop(db, words, fault, changed):
+    """`changed` counts the rows that are gone or different."""
+    whole = db.rows("t")
+    db.kill(*words, fault=fault)
+    for _ in 1, 2:
+        db.drover("stop", "1")
+        same(db.count(1), (changed(), True))
+    count = changed()
+    assert count > 0
+    same(db.undo(1), count)
+    same(db.rows("t"), whole)
+
+
+@case("sqlite", "postgres")
+def a_stop_counts_the_last_batch_only_if_it_committed(db):
+    jobs = (purge(db), db.words("--mask", "v=null", select=BY_KEY, verb="mask"),
+            db.words("--set", "v = v + 1", select=BY_KEY, verb="update"))
+    for words, fault in itertools.product(jobs, (AFTER_A_COMMIT, BEFORE_A_COMMIT)):
+        start_over(db)
+        check_the_count_after_a_stop(db, words, fault, lambda: ROWS - len(db.rows("t", "v = 1")))
+
+
+@case("sqlite", "postgres")
+def a_stop_counts_the_last_batch_of_a_purge_with_children(db):
+    db.fill("c", "id INTEGER PRIMARY KEY, t_id int REFERENCES t (id)", "n, n", ROWS)
+    db.sql("CREATE INDEX c_t ON c (t_id)")
+    check_the_count_after_a_stop(db, purge(db, "--with-children"), "family.committed@1=kill",
+                                 lambda: 2 * ROWS - db.size() - len(db.rows("c")))
+
+
+@case("sqlite", "postgres")
+def a_stop_counts_the_last_batch_of_a_file_and_of_an_erasure(db):
+    file = "sql", "run", "DELETE FROM t WHERE id <= 40; DELETE FROM t WHERE id > 190;", "--url", db.url, "--yes"
+    check_the_count_after_a_stop(db, file, AFTER_A_COMMIT, lambda: ROWS - db.size())
+    start_over(db)
+    check_the_count_after_a_stop(db, db.erasure(), "erase.after@1=kill", lambda: ROWS - db.size())
+
+
+@case("sqlite", "postgres")
+def a_run_after_the_stop_counts_no_row_twice(db):
+    db.kill(*purge(db), fault=AFTER_A_COMMIT)
+    db.drover("stop", "1")
+    same(json.loads(db.drover("report", "1", "--json"))["totals"]["done"], ROWS - db.size())
+    db.drover("run", "1", fault=AFTER_A_COMMIT, code=KILLED)
+    db.drover("stop", "1")
+    same(db.count(1), (ROWS - db.size(), True))
+    db.drover("run", "1")
+    same(db.count(1), (OLD, True))
+
+
+@case("sqlite", "postgres")
+def an_operation_and_its_repeat_count_each_row_once(db):
+    for fault in AFTER_A_COMMIT, BEFORE_A_COMMIT:
+        start_over(db)
+        db.kill(*purge(db), fault=fault)
+        gone = ROWS - db.size()
+        db.drover(*purge(db))
+        same((db.is_superseded(1), db.count(1), db.count(2)), (True, (gone, True), (OLD - gone, True)))
+
+
+@case("sqlite", "postgres")
+def a_repeat_that_finds_nothing_counts_the_last_batch(db):
+    words = db.words(select=("--where", "id <= 5"))
+    db.kill(*words, fault="erase.after@1=kill")
+    db.drover(*words)
+    same((db.is_superseded(1), db.count(1)), (True, (5, True)))
+
+
+@case("sqlite")
+def a_stop_without_its_store_succeeds_and_the_next_one_counts(db):
+    db.kill(*purge(db), fault=AFTER_A_COMMIT)
+    os.rename(db.folder, db.folder + "-away")
+    db.drover("stop", "1")
+    count, is_certain = db.count(1)
+    assert not is_certain and f" {count}+ " in db.drover("status") and not os.path.exists(db.folder)
+    os.rename(db.folder + "-away", db.folder)
+    db.drover("stop", "1")
+    same(db.count(1), (ROWS - db.size(), True))
+
+
+@case("postgres")
+def a_stop_does_not_wait_for_a_locked_table(db):
+    db.kill(*purge(db), fault=AFTER_A_COMMIT)
+    with db.transaction("LOCK t; SELECT 1"):
+        run_drover(db.data, "stop", "1", timeout=20)  # a worker would wait for 30 s
+    assert not db.count(1)[1]
+
+
+@case("sqlite")
+def without_an_archive_the_count_stays_uncertain(db):
+    db.kill(*purge(db, "--irreversible"), fault=AFTER_A_COMMIT)
+    db.drover("stop", "1")
+    assert not db.count(1)[1]
+
+
+@case("sqlite")
+def health_reports_an_interrupted_erasure_after_a_cleanup_and_a_hold(db):
+    def run_later(*words, code=0):
+        return run_drover(db.data, *words, "--json", code=code, variables=later(20)).stdout
+
+    db.kill(*db.erasure(), fault="worker.leased=kill")
+    hold = "legal-hold", "add", "case", "--url", db.url, "--table", "t", "--where", "id = 200", "--note", "x"
+    for words in hold, ("cleanup", "--all"):
+        run_later(*words)
+        assert json.loads(run_later("health", code=UNHEALTHY))["checks"]["owner_missing"]["count"] > 0
 
 
 def open_site(kind, folder):

@@ -247,6 +247,21 @@ def a_killed_command_is_superseded_and_ctrl_c_halts_the_daemon(site):
     assert (user.process.wait(), user.drover("status", "2")["status"]) == (130, "paused")
 
 
+@case("postgres")
+def the_last_batch_of_a_killed_command_is_counted_once(site):
+    user, purge = Machine(site), Purge(site)
+    harness.run_command([DROVER, "run", purge.job(user, rate=0), "--yes"], harness.KILLED, env=user.env,
+                        fault="erase.after@1=kill")
+    user.drover("stop", "1")
+    Machine(site).start()
+    until(lambda: site.column(1, "ended_at"))
+    assert not user.drover("status", "1")["count_certain"]
+    status, gone = user.drover("stop", "1"), len(purge.whole) - len(purge.rows())
+    assert (status["items"]["done"], status["count_certain"]) == (gone, True), status
+    assert user.drover("report", "1")["totals"]["done"] == gone
+    assert (user.drover("rollback", "1", "--yes")["items"]["done"], purge.rows()) == (gone, purge.whole)
+
+
 @case(long=("postgres",))
 def guards_hold_after_a_takeover(site):
     daemon, limit = Machine(site).start(), 200

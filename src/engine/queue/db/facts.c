@@ -28,9 +28,10 @@ enum dr_code dr_queue_facts(struct dr_queue *q, int64_t op_id, int64_t after,
                             struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT id, kind, status, estimated, done, undone, archive_bytes, duration_ms, updated_at,"
-        " node, title, last_error, CASE WHEN json_valid(query) THEN json_extract(query,"
-        " '$.range.collection') END FROM steps WHERE " QUEUE_STEPS_OF_1_AFTER_2
+        "SELECT id, kind, status, estimated, " QUEUE_DONE_OF_S ", undone, archive_bytes,"
+        " duration_ms, updated_at, node, title, last_error, CASE WHEN json_valid(query) THEN"
+        " json_extract(query, '$.range.collection') END FROM steps s "
+        "WHERE " QUEUE_STEPS_OF_1_AFTER_2
         " AND kind IN ({kind_erase},{kind_verify}) ORDER BY id LIMIT ?3";
     return dr_q_page(&q->r, (struct queue_page){fill_fact, fact, sizeof *fact, max, count_out}, err,
                      sql, "iii", op_id, after, (int64_t)max);

@@ -64,10 +64,11 @@ enum dr_code dr_queue_erased_by_table(struct dr_queue *q, int64_t op_id, dr_wall
 {
     static const char sql[] =
         "SELECT o.id, coalesce(CASE WHEN json_valid(s.query) THEN"
-        " json_extract(s.query, '$.range.collection') END, o.target), sum(s.done), sum(s.undone)"
-        " FROM operations o JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps"
+        " json_extract(s.query, '$.range.collection') END, o.target), sum(" QUEUE_DONE_OF_S "),"
+        " sum(s.undone) FROM operations o JOIN steps s ON s.id>=o.first_step AND "
+        "s.id<o.first_step+o.steps"
         " WHERE o.id BETWEEN ?1 AND ?2 AND (o.ended_at=0 OR o.ended_at>=?3)"
-        " AND s.kind={kind_erase} AND s.done>0 GROUP BY 1, 2";
+        " AND s.kind={kind_erase} AND " QUEUE_DONE_OF_S ">0 GROUP BY 1, 2";
     *out = json_object();
     return dr_q_each(&q->r, take_table, *out, err, sql, "iii", op_id,
                      op_id != 0 ? op_id : INT64_MAX, from);

@@ -210,6 +210,21 @@ void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *
 DR_MUST enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                       const char *by, const char *reason, struct dr_err *err);
 
+/* ---- recount.c ---- */
+
+/* The count of the step `s`, with its recount or those of its children. operations.sql has the same
+ * for an operation. */
+#define QUEUE_DONE_OF_S                                                                            \
+    "(s.done + CASE WHEN s.status={cancelled} AND s.touched=1 THEN (SELECT "                       \
+    "coalesce(sum(a.items), 0)"                                                                    \
+    " FROM operations f JOIN audit a ON a.op_id=f.id JOIN steps r ON r.id=a.step_id WHERE"         \
+    " (f.id=s.op_id OR (f.parent_id=s.op_id AND f.parent_id>0)) AND s.id IN (r.id, f.parent_step)" \
+    " AND a.event='recount' AND a.mark=CAST(r.lease_token AS TEXT) AND r.status={cancelled})"      \
+    " ELSE 0 END)"
+/* Gives a parent's cancelled steps the saved counts of their children, which no worker will do. */
+DR_MUST enum dr_code dr_q_add_up_children(struct dr_queue *q, int64_t parent_id,
+                                          struct dr_err *err);
+
 /* ---- children.c ---- */
 
 typedef enum dr_code (*queue_child_visit)(struct dr_queue *q, const struct dr_op *child, void *arg,

@@ -250,7 +250,8 @@ enum dr_code dr_queue_steps(struct dr_queue *q, int64_t op_id, enum dr_step_stat
 {
 #define STEPS                                                                                      \
     "SELECT id, op_id, kind, status, stage, priority, wait_for_id, rollback_wait_for_id, tries,"   \
-    " estimated, done, undone, created_at, updated_at, next_attempt_at, duration_ms, node, title," \
+    " estimated, " QUEUE_DONE_OF_S ", undone, created_at, updated_at, next_attempt_at,"            \
+    " duration_ms, node, title,"                                                                   \
     " lease_owner, last_error, (SELECT min(stage) FROM stages WHERE op_id=s.op_id AND open>0),"    \
     " (SELECT status FROM steps w WHERE w.id=s.wait_for_id), (SELECT steps_failed FROM "           \
     "operations WHERE"                                                                             \

@@ -170,6 +170,9 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
         return DR_OK;
     }
     DR_TRY(dr_q_run(&q->w, err, set, "ii", is_final ? dr_queue_now(q) : (int64_t)0, op_id));
+    if (desired_state == DR_DESIRED_STOP) {
+        DR_TRY(dr_q_add_up_children(q, parent_id != 0 ? parent_id : op_id, err));
+    }
     if (is_final) {
         DR_TRY(dr_q_drop_slices(q, op_id, err));
         DR_TRY(parent_id != 0 ? dr_q_wake_for_child(q, parent_id, parent_step, err)

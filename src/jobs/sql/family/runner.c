@@ -36,7 +36,7 @@ static void end_step(void *impl)
     memset(r, 0, sizeof *r);
 }
 
-static void begin_step(struct family_run *r, const struct dr_step_env *env, struct dr_lease *l)
+static void open_step(struct family_run *r, const struct dr_step_env *env, struct dr_lease *l)
 {
     struct family_db *db = &r->db;
     const char *request = NULL;
@@ -61,6 +61,12 @@ static void begin_step(struct family_run *r, const struct dr_step_env *env, stru
         db->changing = json_object_get(r->command, "changing");
     }
     r->with_archive = !dr_json_get_flag(r->job, "irreversible");
+}
+
+static void begin_step(struct family_run *r, const struct dr_step_env *env, struct dr_lease *l)
+{
+    struct family_db *db = &r->db;
+    open_step(r, env, l);
     if (family_ok(db) && l->is_undo) {
         family_undo_open(r);
     } else if (family_ok(db) && r->step == FAMILY_ERASE) {
@@ -144,11 +150,28 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     return family_result(&r->db, err);
 }
 
+static enum dr_code recount(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                            struct dr_err *err)
+{
+    struct family_run *r = impl;
+    open_step(r, env, lease);
+    if (family_ok(&r->db) && family_journal_inspect(r) && !r->state.is_undo) {
+        (void)family_journal_is_last_void(r);
+        lease->checkpoint.done = (uint64_t)r->state.done;
+    } else if (family_ok(&r->db) && r->frame_count > 0 && !r->state.is_undo) {
+        dr_sql_fail(&r->db.x, DR_CORRUPT, "the last frame of the archive is damaged");
+    }
+    const enum dr_code rc = family_result(&r->db, err);
+    end_step(r);
+    return rc;
+}
+
 const struct dr_runner dr_sql_family_runner = {
     .name = "family",
     .obeys_choice = true,
     .obeys_legal_holds = true,
     .open = open_runner,
     .batch = run_batch,
+    .recount = recount,
     .end = end_step,
 };

@@ -3,8 +3,14 @@
 -- been done or undone completely.
 SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason, priority,
        irreversible, created_at, started_at, ended_at, progress_at, archive_until, archive_expired,
-       plan_hash, steps, items_estimated, items_done, items_undone, items_conflict, waiting,
-       tuning_version, archive_days,
+       plan_hash, steps, items_estimated,
+       -- With its recounts and those of its children (recount.c).
+       items_done + CASE WHEN wish = {wish_stop} THEN (
+           SELECT coalesce(sum(a.items), 0)
+           FROM operations f JOIN audit a ON a.op_id = f.id JOIN steps r ON r.id = a.step_id
+           WHERE (f.id = o.id OR (f.parent_id = o.id AND f.parent_id > 0)) AND a.event = 'recount'
+             AND a.mark = CAST(r.lease_token AS TEXT) AND r.status = {cancelled}) ELSE 0 END,
+       items_undone, items_conflict, waiting, tuning_version, archive_days,
        (SELECT min(stage) FROM stages WHERE op_id = o.id AND open > 0),
        steps_created, steps_leased, steps_waiting, steps_unknown, steps_failed, steps_processed,
        steps_cancelled, steps_undoing, steps_undone, steps_undo_failed,
