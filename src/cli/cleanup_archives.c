@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Expires archives for a plain `drover cleanup`, and notes which went and which stay. Main thread,
- * or that of a client's connection. */
+/* A plain `drover cleanup` makes erasures final, and names the expired archives that stay. It does
+ * not remove those: it may run without the configuration that says to keep them. Main thread, or
+ * that of a client's connection. */
 #include "cli/cleanup_archives.h"
 
 #include <stdio.h>
@@ -9,7 +10,6 @@
 #include "cli/erasure_cmd.h"
 #include "engine/expiry/erasures.h"
 #include "engine/operation/show.h"
-#include "management/health.h"
 
 void dr_cli_expired_fini(struct dr_cli_expired *x)
 {
@@ -64,27 +64,34 @@ enum dr_code dr_cli_cleanup_erasures(struct dr_cli *c, struct dr_cli_expired *x,
     return x->failure.code;
 }
 
-enum dr_code dr_cli_cleanup_archives(struct dr_cli *c, struct dr_cli_expired *x, struct dr_err *err)
+static enum dr_code note_due(void *arg, const struct dr_op *op, uint64_t bytes,
+                             const struct dr_err *failure, struct dr_err *err)
 {
-    struct dr_expiry expiry = expiry_of(c, x);
-    expiry.is_switched_off = !dr_scheduler_expires_archives(c->config.json);
-    expiry.skips_erasures = true;
-    return dr_registry_expire_automatically(c->queue, expiry, err);
+    if (failure != NULL) {
+        note_kept(arg, op, "failed", failure->msg);
+    } else if (!op->is_irreversible) {
+        note_kept(arg, op, "not_asked", "drover cleanup --archives removes it");
+    }
+    return DR_OK;
 }
 
-static json_t *values_of(json_t *object)
+enum dr_code dr_cli_find_kept_archives(struct dr_cli *c, struct dr_cli_expired *x,
+                                       struct dr_err *err)
 {
-    json_t *list = json_array();
-    DR_JSON_MEMBERS (id, value, object) {
-        dr_json_push(&list, json_incref(value));
-    }
-    return list;
+    struct dr_expiry expiry = expiry_of(c, x);
+    expiry.is_dry_run = true;
+    expiry.skips_erasures = true;
+    expiry.tell = note_due;
+    return dr_registry_expire_due(c->queue, &expiry, err);
 }
 
 void dr_cli_expired_add_json(const struct dr_cli_expired *x, json_t **result)
 {
-    dr_json_put(result, "archives", values_of(x->removed));
-    dr_json_put(result, "kept_archives", values_of(x->kept));
+    json_t *list = json_array();
+    DR_JSON_MEMBERS (id, kept, x->kept) {
+        dr_json_push(&list, json_incref(kept));
+    }
+    dr_json_put(result, "kept_archives", list);
 }
 
 void dr_cli_expired_print_kept(const struct dr_cli_expired *x)

@@ -15,10 +15,9 @@ void dr_cli_expired_fini(struct dr_cli_expired *x);
 /* Makes the erasures final that are due. Fails if one of them does. */
 DR_MUST enum dr_code dr_cli_cleanup_erasures(struct dr_cli *c, struct dr_cli_expired *x,
                                              struct dr_err *err);
-/* Removes the archives that a daemon or the next job would remove. One that cannot be removed is
- * only noted in *x. */
-DR_MUST enum dr_code dr_cli_cleanup_archives(struct dr_cli *c, struct dr_cli_expired *x,
-                                             struct dr_err *err);
-/* Adds "archives" and "kept_archives". */
+/* Notes the other expired archives in x->kept. Changes nothing. */
+DR_MUST enum dr_code dr_cli_find_kept_archives(struct dr_cli *c, struct dr_cli_expired *x,
+                                               struct dr_err *err);
+/* Adds "kept_archives". */
 void dr_cli_expired_add_json(const struct dr_cli_expired *x, json_t **result);
 void dr_cli_expired_print_kept(const struct dr_cli_expired *x);

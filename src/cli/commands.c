@@ -215,8 +215,7 @@ static const struct dr_option cleanup_options[] = {
     {"queue", NULL, "ended operations and their steps, older than 7d", .type = DR_OPT_FLAG},
     {"state", NULL, "audit and history of removed operations, older than 30d", .type = DR_OPT_FLAG,
      .shown_as = "history"},
-    {"archives", NULL, "expired archives, also those that do not expire automatically",
-     .type = DR_OPT_FLAG},
+    {"archives", NULL, "expired archives", .type = DR_OPT_FLAG},
     {"all", NULL, "leftovers, failed and ended operations, history and archives",
      .type = DR_OPT_FLAG},
     {"same-database", "OP", "the database at this operation's address replaces its own",
@@ -508,10 +507,10 @@ static const struct dr_command other_commands[] = {
      "rollback OP.",
      retry_options, .action = dr_cli_quarantine_retry, .last = {DR_USES_QUARANTINE},
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
-    {"cleanup", "", 0, 0, "remove leftovers, old operations and expired archives",
-     "Removes what operations left in a database, such as temporary indexes, old "
-     "operations whose archives are gone, and the archives that the next job would expire. It says "
-     "why an expired archive stays. Options such as --leftovers choose other parts "
+    {"cleanup", "", 0, 0, "remove leftovers and old operations",
+     "Removes what operations left in a database, such as temporary indexes, and then old "
+     "operations whose archives are gone. It names each expired archive that stays. Options such "
+     "as --archives choose other parts "
      "(docs/operating/troubleshooting.md). It removes only what drover has recorded as its own.",
      cleanup_options, .action = dr_cli_cleanup, .prints_advice = true, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},

@@ -210,12 +210,9 @@ enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(dr_cli_cleanup_erasures(c, &expired, err));
     dr_wall_ms before = age_ms > (uint64_t)now ? 0 : now - (dr_wall_ms)age_ms;
     DR_TRY(dr_queue_retain(c->queue, before, is_dry_run, &ops, &steps, err));
-    /* Last, so that a dry run counts the same operations. */
-    DR_TRY(dr_cli_cleanup_archives(c, &expired, err));
+    DR_TRY(dr_cli_find_kept_archives(c, &expired, err));
     if (t.failed > 0) {
         *exit_out = (int)dr_exit_of(t.first_code, DR_AT_STORE);
-    } else if (expired.failure.code != DR_OK) {
-        *exit_out = (int)dr_exit_of(expired.failure.code, DR_AT_DATA);
     }
     if (c->is_json) {
         json_t *result = json_pack("{s:b, s:I, s:I, s:I, s:I}", "dry_run", is_dry_run ? 1 : 0,
@@ -224,11 +221,9 @@ enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
         dr_cli_expired_add_json(&expired, &result);
         return dr_cli_put_json(result, err);
     }
-    (void)printf("%s: %llu leftovers in databases, %llu old operations with %llu steps, %zu "
-                 "expired archives\n",
+    (void)printf("%s: %llu leftovers in databases, %llu old operations with %llu steps\n",
                  is_dry_run ? "would remove" : "removed", (unsigned long long)t.done,
-                 (unsigned long long)ops, (unsigned long long)steps,
-                 json_object_size(expired.removed));
+                 (unsigned long long)ops, (unsigned long long)steps);
     dr_cli_expired_print_kept(&expired);
     return DR_OK;
 }

@@ -141,7 +141,6 @@ struct sweep {
     const struct dr_expiry *expiry;
     struct dr_archive_objects folders;
     bool is_bucket_away;     /* so each further archive there would only cost another timeout */
-    bool is_postponed;       /* nothing may be removed now */
     bool has_freed_children; /* which are newer, and so were passed before */
 };
 
@@ -175,34 +174,21 @@ static bool is_needed(const struct sweep *s, const struct dr_op *op)
     return op->needed_by != 0; /* it goes with its parent's */
 }
 
-#define BY_HAND "; to remove it: drover cleanup --archives"
-
-/* Whether an automatic expiry leaves an archive that is due. Tells the reason. */
+/* Whether an automatic expiry leaves an archive that is due. A change that was stopped half way
+ * still needs its rollback. */
 static bool is_left_for_later(const struct sweep *s, const struct dr_op *op)
 {
-    if (s->expiry->is_switched_off) {
-        return keep(s, op, "switched_off", "maintenance.expire_archives is off" BY_HAND);
-    }
-    if (s->expiry->now - op->archive_until > DR_REGISTRY_OVERDUE_MS_MAX) {
-        return keep(s, op, "clock", "it is over a year late, so the clock may be wrong" BY_HAND);
-    }
-    if (op->is_atomic && op->status == DR_O_STOPPED) {
-        return keep(s, op, "half_done",
-                    "the change was stopped, and may need its rollback" BY_HAND);
-    }
-    if (s->is_postponed || dr_queue_is_neighbours(s->queue, op->id, NULL)) {
-        return keep(s, op, "busy", "another drover may be using it; try again later");
-    }
-    return false;
+    const bool may_clock_be_wrong = s->expiry->now - op->archive_until > DR_REGISTRY_OVERDUE_MS_MAX;
+    const bool is_half_done = op->is_atomic && op->status == DR_O_STOPPED;
+    return may_clock_be_wrong || is_half_done || dr_queue_is_neighbours(s->queue, op->id, NULL);
 }
 
-/* If not, it tells the reason. */
 static bool is_chosen(const struct sweep *s, const struct dr_op *op)
 {
     const struct dr_expiry *x = s->expiry;
     if (op->is_archive_expired) {
-        return !s->is_postponed && (op->origin.archive_url[0] != '\0' ||
-                                    dr_archive_objects_find(&s->folders, op->id) != NULL);
+        return op->origin.archive_url[0] != '\0' ||
+               dr_archive_objects_find(&s->folders, op->id) != NULL;
     }
     if (op->id == x->spared_op || is_needed(s, op) || !dr_registry_is_due(op, x->now)) {
         return false;
@@ -269,7 +255,7 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
     if (dr_erasure_keeps(s->queue, listed, &erasure, NULL) != DR_OK || erasure != 0) {
         return DR_OK;
     }
-    if (!x->is_dry_run && !s->is_postponed && has_spent_key(s, listed)) {
+    if (!x->is_dry_run && has_spent_key(s, listed)) {
         return remove_spent_key(s, listed, err);
     }
     /* Read again: removing the archives before it may have taken long. */
@@ -354,43 +340,27 @@ static enum dr_code refuse_beside_rollback(void *q, const struct dr_op *op, stru
                : DR_OK;
 }
 
-static enum dr_code tell_postponed(struct dr_queue *q, const struct dr_expiry *expiry,
-                                   struct dr_err *err)
-{
-    struct sweep s = {.queue = q, .expiry = expiry, .is_postponed = true};
-    return expiry->tell_kept == NULL ? DR_OK : dr_each_op(q, sweep_op, &s, err);
-}
-
-enum dr_code dr_registry_expire_automatically(struct dr_queue *q, struct dr_expiry expiry,
-                                              struct dr_err *err)
-{
-    const bool takes_turns = dr_queue_shares_folder(q) && !expiry.is_dry_run;
-    const bool is_beside_rollback =
-        !dr_queue_is_shared(q) &&
-        dr_each_unsettled_op(q, refuse_beside_rollback, q, &(struct dr_err){0}) == DR_BUSY;
-    expiry.is_automatic = true;
-    if (expiry.is_switched_off || is_beside_rollback) {
-        return tell_postponed(q, &expiry, err);
-    }
-    if (takes_turns && dr_queue_begin_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE, false) == 0) {
-        return tell_postponed(q, &expiry, err);
-    }
-    const enum dr_code rc = dr_registry_expire_due(q, &expiry, err);
-    if (takes_turns) {
-        dr_queue_end_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE);
-    }
-    return rc;
-}
-
 void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log)
 {
     struct dr_err err = {0};
     const struct dr_expiry expiry = {.now = dr_wall_now(),
                                      .by = DR_BY_GUARD,
+                                     .is_automatic = true,
                                      .spared_op = spared_op,
                                      .tell = log_expiry,
                                      .arg = log};
-    if (dr_registry_expire_automatically(q, expiry, &err) != DR_OK) {
+    const bool takes_turns = dr_queue_shares_folder(q);
+    if (!dr_queue_is_shared(q) &&
+        dr_each_unsettled_op(q, refuse_beside_rollback, q, &err) == DR_BUSY) {
+        return;
+    }
+    if (takes_turns && dr_queue_begin_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE, false) == 0) {
+        return;
+    }
+    if (dr_registry_expire_due(q, &expiry, &err) != DR_OK) {
         dr_log_err(log, DR_LOG_WARN, "expired archives could not be removed", &err);
+    }
+    if (takes_turns) {
+        dr_queue_end_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE);
     }
 }

@@ -23,9 +23,8 @@ struct dr_expiry {
     /* Nobody has asked. An archive that is overdue by more than a year then stays, since the clock
      * may be wrong, now or when its operation ended. */
     bool is_automatic;
-    bool is_switched_off; /* by the configuration, so an automatic expiry only tells what stays */
-    bool skips_erasures;  /* the caller has called dr_erasure_close_due */
-    int64_t spared_op;    /* or 0 */
+    bool skips_erasures; /* the caller has called dr_erasure_close_due */
+    int64_t spared_op;   /* or 0 */
     /* Called for each archive; `failure` is NULL if it is gone. An error ends the sweep. */
     enum dr_code (*tell)(void *arg, const struct dr_op *op, uint64_t bytes,
                          const struct dr_err *failure, struct dr_err *err);
@@ -37,10 +36,7 @@ struct dr_expiry {
 /* Expires every archive that is due, and finishes removals that were interrupted. */
 DR_MUST enum dr_code dr_registry_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
                                             struct dr_err *err);
-/* The same with is_automatic. Removes nothing beside a rollback or another such call. */
-DR_MUST enum dr_code dr_registry_expire_automatically(struct dr_queue *q, struct dr_expiry expiry,
-                                                      struct dr_err *err);
-/* Does that, and logs the results. */
+/* Does that automatically, and logs the results. */
 void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log);
 
 struct dr_clock_watch { /* zeroed at first */

@@ -122,19 +122,15 @@ overdue 1 1
 overdue 2 400
 overdue 5 1
 causes='(.kept_archives | map([.operation, .cause]) | sort)'
-echo '{"maintenance": {"expire_archives": false}}' >off.json
-expect_json 0 "a cleanup obeys the configuration" \
-    ".archives == [] and $causes"' == [[1, "switched_off"], [2, "switched_off"], [5, "unfinished"]]' \
-    -- d --config off.json cleanup
+expect_json 0 "a cleanup names the expired archives" \
+    "$causes"' == [[1, "not_asked"], [2, "not_asked"], [5, "unfinished"]]' -- d cleanup
+same "and keeps them" "$(cd "$archives" && echo op-*)" "op-1 op-2 op-3 op-4 op-5"
 expect 0 "a hold" -- d legal-hold add case --url "sqlite:$top/app.db" --table s --note x
-expect_json 0 "and holds" ".archives == [] and ${causes}[0]"' == [1, "legal_hold"]' -- d cleanup
+expect_json 0 "is given as the reason" "${causes}[0]"' == [1, "legal_hold"]' -- d cleanup
 expect_json 0 "also with --archives" '.actions_taken[0].left | any(.cause == "legal_hold")' -- d cleanup --archives
 expect 0 "its release" -- d legal-hold release case --yes
-result=".archives == [1] and $causes"' == [[2, "clock"], [5, "unfinished"]]'
-expect_json 0 "a dry run says what goes and what stays" "$result" -- d cleanup --dry-run
-truth "and removes nothing" test -d "$archives/op-1"
-expect_json 0 "the cleanup does that" "$result" -- d cleanup
-same "and keeps the others" "$(cd "$archives" && echo op-*)" "op-2 op-3 op-4 op-5"
+expect 0 "the advice" -- d cleanup --archives
+same "removes those that are not needed" "$(cd "$archives" && echo op-*)" "op-3 op-4 op-5"
 
 # --- a queue from a backup ------------------------------------------------------------------------------
 begin

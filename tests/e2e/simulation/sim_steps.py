@@ -365,11 +365,13 @@ def clean_up(history, options):
         answer = history.terminal.post("/cleanup", {"what": ["all" if options else "archives"]})
     else:
         answer = history.terminal.run("cleanup", *options)
+        named = {kept["operation"] for kept in answer.json.get("kept_archives", [])}
+        due = [each for each in due if each.number not in named]
     history.conclude(answer)
     expect(history, answer, [DONE], "drover cleanup")
     is_needed = history.model.holds or any(each.is_unfinished() for each in known(history))
     if (left := [operation for operation in due if not operation.is_expired]) and not is_needed:
-        history.violate(5, "a cleanup keeps an expired archive", left)
+        history.violate(5, "a cleanup keeps an expired archive in silence", left)
     history.reports.check_totals()
 
 
