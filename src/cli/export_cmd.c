@@ -513,43 +513,36 @@ static bool has_several_actions(const json_t *archives)
     return false;
 }
 
-/* In one stream, nothing would tell rows that still exist from deleted ones. */
-static enum dr_code leave_out_changes(struct job *job, struct dr_err *err)
+static void warn_of_changed_rows(struct job *job)
 {
-    if (job->c->word_count > 0) {
-        return dr_fail(err, DR_INPUT,
-                       "deleted, masked and updated rows each need their own file; choose "
-                       "--output FOLDER");
-    }
-    for (size_t i = json_array_size(job->archives); i-- > 0;) {
-        const json_t *archive = json_array_get(job->archives, i);
+    DR_JSON_EACH (archive, job->archives) {
         const char *action = dr_cli_export_action(archive);
         if (strcmp(action, "deleted") != 0) {
             DR_AUTO(free)
-            char *message =
-                dr_asprintf("operation %lld is left out: its rows were %s, not deleted; "
-                            "give its number, or choose --output FOLDER",
-                            dr_json_get_integer(archive, "id"), action);
+            char *message = dr_asprintf("the rows of operation %lld were %s, not deleted",
+                                        dr_json_get_integer(archive, "id"), action);
             warn(job, message);
-            (void)json_array_remove(job->archives, i);
         }
     }
-    return DR_OK;
 }
 
-/* Binary files cannot be joined, so each operation has its own, as in a bucket. Changed rows take
- * the place of deleted ones only if the user has named their operations and no others. A bucket
- * collects the files of many exports. */
+/* Binary files cannot be joined, so each operation has its own, as in a bucket.
+ *
+ * Masked and updated rows still exist, so they must not pass for deleted ones. Where they would
+ * meet other rows, they get folders of their own; a bucket collects the exports of many periods.
+ * Otherwise they get a warning, unless the user has named just their operations. */
 static enum dr_code lay_out(struct job *job, bool is_binary, struct dr_err *err)
 {
-    const bool is_bucket = job->folder != NULL && dr_remote_is_url(job->folder);
     DR_TRY(job->c->server != NULL ? fetch_list(job, err) : list_archives(job, err));
+    const bool has_files = job->folder != NULL;
+    const bool is_bucket = has_files && dr_remote_is_url(job->folder);
+    const bool is_period = job->c->word_count == 0;
+    const bool is_mixed = has_several_actions(job->archives);
     const struct dr_export_layout layout = {
-        .is_by_day = is_bucket || (job->folder != NULL && job->has_several && is_binary),
-        .sets_changes_apart =
-            is_bucket || job->c->word_count == 0 || has_several_actions(job->archives)};
-    if (job->folder == NULL && layout.sets_changes_apart) {
-        DR_TRY(leave_out_changes(job, err));
+        .is_by_day = is_bucket || (has_files && job->has_several && is_binary),
+        .sets_changes_apart = has_files && (is_mixed || (is_bucket && is_period))};
+    if (!layout.sets_changes_apart && (is_mixed || is_period)) {
+        warn_of_changed_rows(job);
     }
     DR_JSON_EACH (archive, job->folder == NULL ? job->archives : NULL) {
         (void)json_object_del(archive, "companions");

@@ -57,8 +57,7 @@ static json_t *group_of(const struct dr_rows *rows, const struct dr_archived_tab
     for (uint32_t i = 0; strcmp(format, "jsonl") != 0 && i < shape->column_count; i++) {
         hash = dr_fnv1a(hash, shape->column[i].name, strlen(shape->column[i].name) + 1);
     }
-    return json_sprintf("%" PRIx64 " %s %s.%s", hash, dr_rows_action(table), shape->schema,
-                        shape->table);
+    return json_sprintf("%" PRIx64 " %s.%s", hash, shape->schema, shape->table);
 }
 
 enum dr_code dr_cli_export_describe(struct dr_rows *rows, const struct dr_rows_query *query,
@@ -335,13 +334,16 @@ static json_t *add_file(struct layout *l, const json_t *archive, const char *nam
 static void add_table(struct layout *l, const json_t *archive, const json_t *table)
 {
     const char *name = dr_json_get_string(table, "name");
-    const char *group = dr_json_get_text_or(table, "group", name);
+    const char *action = dr_cli_export_action(archive);
+    DR_AUTO(free)
+    char *group = dr_asprintf("%s %s", l->sets_changes_apart ? action : "",
+                              dr_json_get_text_or(table, "group", name));
     json_t *file = l->is_by_day ? NULL : json_object_get(l->by_group, group);
     l->is_inside = l->is_inside && strlen(name) > strlen(l->format);
     if (file == NULL && l->is_inside) {
         file = add_file(l, archive, name, true);
         (void)json_object_set(file, "table", json_object_get(table, "table"));
-        (void)json_object_set_new(file, "action", json_string(dr_cli_export_action(archive)));
+        (void)json_object_set_new(file, "action", json_string(action));
         (void)json_object_set_new(file, "parts", json_array());
         (void)json_object_set(l->by_group, group, file);
     }

@@ -293,9 +293,9 @@ def an_export_sets_rows_that_still_exist_apart(db):
                 assert [(file["operations"], file["action"]) for file in files] == [([n], actions[n]) for n in actions]
                 assert all(file["path"].startswith(f"{out}/{folders[n]}t") for n, file in zip(folders, files)), files
             stream = export("--since", "1h")
-            assert [json.loads(line)["id"] for line in stream.stdout.splitlines()] == [1]
+            assert [json.loads(line)["id"] for line in stream.stdout.splitlines()] == [1, 2, 3]
             assert "operation 2" in stream.stderr and "operation 3" in stream.stderr
-            assert export(1, 2, code=INPUT).stdout == ""
+            assert "operation 2" in export(1, 2).stderr and "operation 2" not in export(2).stderr
             export(2, "--output", f"{db.folder}-{side}-named")
             assert os.listdir(f"{db.folder}-{side}-named") == ["t.jsonl"]
         for number, action in actions.items():
