@@ -9,9 +9,8 @@
 #include "engine/job/recount.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/recount.h"
-#include "sql/db/sqldb_url.h"
 
-enum { HOLDER_BYTES = 256, UNDO_BYTES = 80, RECOUNT_WAIT_S = 4 };
+enum { HOLDER_BYTES = 256, UNDO_BYTES = 80 };
 
 static bool is_halting(const struct dr_op *op)
 {
@@ -22,11 +21,9 @@ static bool is_halting(const struct dr_op *op)
 static enum dr_code count_last_batch(const struct dr_cli *c, struct dr_op *op, struct dr_err *err)
 {
     char undo[UNDO_BYTES] = "";
-    dr_sqldb_url_limit_waits(RECOUNT_WAIT_S);
     dr_recount_op(c->queue, op->parent_id != 0 ? op->parent_id : op->id);
-    dr_sqldb_url_limit_waits(0);
     DR_TRY(dr_queue_op(c->queue, op->id, op, err));
-    if (dr_queue_is_count_certain(c->queue, op)) {
+    if (op->status == DR_O_STOPPED && !dr_queue_lacks_last_batch(c->queue, op)) {
         return DR_OK;
     }
     if (!op->is_irreversible && op->source_op == 0) {
@@ -51,7 +48,7 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
     if (!is_owned && may_have_leases && dr_cli_share(c, NULL) == DR_OK) {
         DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     }
-    if (op.status == DR_O_STOPPED) {
+    if (op.status == DR_O_STOPPED || (op.status == DR_O_STOPPING && !is_owned)) {
         DR_TRY(count_last_batch(c, &op, err));
     }
     if (c->is_json) {

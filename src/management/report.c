@@ -23,7 +23,6 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/warnings.h"
 #include "engine/queue/reclaimed.h"
-#include "engine/queue/recount.h"
 #include "engine/undo/conflicts.h"
 #include "management/account.h"
 #include "obs/log.h"
@@ -162,7 +161,7 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= set_took(j, took_of(op));
     bad |= set_number(j, "erased", op->source_op != 0 ? 0 : op->items_done);
     bad |= set_number(j, "put_back", op->source_op != 0 ? op->items_done : op->items_undone);
-    bad |= json_object_set_new(j, "count_certain", json_boolean(dr_queue_is_count_certain(q, op)));
+    bad |= json_object_set_new(j, "count_certain", json_boolean(dr_show_is_count_certain(q, op)));
     bad |= set_number(j, "conflicts", op->items_conflict);
     bad |= set_number(j, "misfits", op->items_misfit);
     bad |= set_number(j, "damaged", op->items_damaged);

@@ -59,6 +59,9 @@ static enum dr_code recount_steps(struct dr_queue *q, const struct dr_op *op, st
     if (op->is_irreversible || op->is_archive_expired || op->origin.op_id != 0) {
         return DR_OK;
     }
+    if (op->needed_by != 0 && op->needed_by != op->parent_id) {
+        return DR_OK; /* a restore would take a new count for new work, and stop */
+    }
     for (;;) {
         DR_TRY(dr_queue_next_uncounted(q, op->id, step_id, &step_id, err));
         if (step_id == 0) {

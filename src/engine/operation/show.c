@@ -314,7 +314,7 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "rollback_to", json_integer(op->rollback_to));
     /* Items before steps: people and scripts look for the first "done". */
     dr_json_put(&j, "items", items_json(q, op, details));
-    dr_json_put(&j, "count_certain", json_boolean(dr_queue_is_count_certain(q, op)));
+    dr_json_put(&j, "count_certain", json_boolean(dr_show_is_count_certain(q, op)));
     dr_json_put(&j, "progress_percentage", percent_json(op));
     dr_json_put(&j, "steps", steps_json(op));
     dr_json_put(&j, "source", op->source_op != 0 ? json_integer(op->source_op) : json_null());
@@ -433,9 +433,14 @@ void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *o
     }
 }
 
+bool dr_show_is_count_certain(struct dr_queue *q, const struct dr_op *op)
+{
+    return op->ended_at != 0 && !dr_queue_lacks_last_batch(q, op);
+}
+
 const char *dr_show_count_doubt(struct dr_queue *q, const struct dr_op *op)
 {
-    return dr_queue_is_count_certain(q, op) ? "" : "; an interrupted batch may not be counted";
+    return dr_queue_lacks_last_batch(q, op) ? "; an interrupted batch may not be counted" : "";
 }
 
 static void add_time(const char *label, dr_wall_ms at, struct dr_str *out)
@@ -509,7 +514,7 @@ void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, struct dr_str *
     dr_str_addf(out, "%5lld  %-20s %-17s %-24s %6s %11s", (long long)op->id, dr_show_status(q, op),
                 op->kind, op->target, percent,
                 dr_show_has_count(op) ? dr_human_count(op->items_done, text, sizeof text) : "-");
-    dr_str_addf(out, "%c %s\n", dr_queue_is_count_certain(q, op) ? ' ' : '+',
+    dr_str_addf(out, "%c %s\n", dr_queue_lacks_last_batch(q, op) ? '+' : ' ',
                 dr_show_when(op->started_at, text, sizeof text));
 }
 

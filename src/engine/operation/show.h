@@ -61,7 +61,9 @@ uint64_t dr_show_not_restored(const struct dr_op *op);
 enum { DR_SHOW_COUNTS_BYTES = 256 };
 /* ", 5 put back, 1 conflict", with misfits and damage; zeros are left out. Returns `buf`. */
 const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES]);
-/* What follows a count that is not certain, or "". */
+/* It has ended, and every batch is counted. */
+bool dr_show_is_count_certain(struct dr_queue *q, const struct dr_op *op);
+/* What follows a count that may lack a batch, or "". */
 const char *dr_show_count_doubt(struct dr_queue *q, const struct dr_op *op);
 /* Advice after a rollback that left misfits or damage. One line, without a newline. */
 void dr_show_incomplete(const struct dr_op *op, struct dr_str *out);

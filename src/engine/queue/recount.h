@@ -7,9 +7,8 @@
 
 #include "engine/queue/queue.h"
 
-/* The lowest operation above `after` that may have an interrupted step and has the store or target
- * of `op`, or 0. Leaves out its family, and the source of a restore, whose count must stay as
- * planned. */
+/* The lowest operation above `after` that may have an interrupted step and has the store of `op`,
+ * or 0. Leaves out its family. */
 DR_MUST enum dr_code dr_queue_next_interrupted(struct dr_queue *q, const struct dr_op *op,
                                                int64_t after, int64_t *op_id_out,
                                                struct dr_err *err);
@@ -21,5 +20,5 @@ DR_MUST enum dr_code dr_queue_next_uncounted(struct dr_queue *q, int64_t op_id, 
  * in the audit. */
 DR_MUST enum dr_code dr_queue_note_recount(struct dr_queue *q, const struct dr_lease *peeked,
                                            struct dr_err *err);
-/* False for a stopped operation that may have done more than is counted, also in its children. */
-bool dr_queue_is_count_certain(struct dr_queue *q, const struct dr_op *op);
+/* True for a stopped operation that may have done more than is counted, also in its children. */
+bool dr_queue_lacks_last_batch(struct dr_queue *q, const struct dr_op *op);

@@ -463,30 +463,12 @@ enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *out, struc
     return rc;
 }
 
-static _Thread_local uint32_t wait_s_max;
-
-void dr_sqldb_url_limit_waits(uint32_t seconds)
-{
-    wait_s_max = seconds;
-}
-
-static void apply_wait_limit(struct dr_sqldb_url *u)
-{
-    if (wait_s_max == 0) {
-        return;
-    }
-    u->connect_s = u->connect_s < wait_s_max ? u->connect_s : wait_s_max;
-    u->read_s = u->read_s < wait_s_max ? u->read_s : wait_s_max;
-    u->has_connect_limit = true;
-}
-
 enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, struct dr_err *err)
 {
     DR_AUTO(secret) char *resolved = NULL;
     *out = (struct dr_sqldb_url){0};
     DR_TRY(dr_named_resolve(text, &resolved, err));
     DR_TRY(dr_sqldb_url_read(resolved != NULL ? resolved : text, out, err));
-    apply_wait_limit(out);
     if (out->password_env == NULL) {
         DR_AUTO(secret) char *given = out->password;
         out->is_password_from_command = dr_password_is_command(given);

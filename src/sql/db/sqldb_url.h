@@ -43,9 +43,6 @@ DR_MUST enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *ou
 /* The same, and fetches today's password. Takes named stores too. */
 DR_MUST enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out,
                                         struct dr_err *err);
-/* Caps the time limits that dr_sqldb_url_parse gives to the calling thread; 0 ends that. Not for a
- * thread that keeps spare connections. */
-void dr_sqldb_url_limit_waits(uint32_t seconds);
 void dr_sqldb_url_fini(struct dr_sqldb_url *u); /* wipes the password */
 #define dr_auto_sqldb_url dr_sqldb_url_fini
 

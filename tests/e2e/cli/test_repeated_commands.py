@@ -419,12 +419,17 @@ def a_stop_without_its_store_succeeds_and_the_next_one_counts(db):
     same(db.count(1), (ROWS - db.size(), True))
 
 
-@case("postgres")
-def a_stop_does_not_wait_for_a_locked_table(db):
+@case("sqlite")
+def a_later_count_does_not_block_an_interrupted_restore(db):
     db.kill(*purge(db), fault=AFTER_A_COMMIT)
-    with db.transaction("LOCK t; SELECT 1"):
-        run_drover(db.data, "stop", "1", timeout=20)  # a worker would wait for 30 s
     assert not db.count(1)[1]
+    os.rename(db.folder, db.folder + "-away")
+    db.drover("stop", "1")
+    os.rename(db.folder + "-away", db.folder)
+    db.drover("restore", "1", "id=3", "--yes", fault="worker.leased=kill", code=KILLED)
+    db.drover("stop", "1")
+    db.drover("run", "2")
+    same(len(db.rows("t", "id = 3")), 1)
 
 
 @case("sqlite")

@@ -5,6 +5,7 @@
 #include "base/words.h"
 #include "engine/privacy/erasure/erasure_private.h"
 #include "engine/queue/children.h"
+#include "engine/queue/recount.h"
 
 /* Whether `people` gives the keys that `mention` compares. */
 static bool is_mentioned(const struct erasure_place *people, const struct erasure_place *mention)
@@ -22,10 +23,11 @@ static bool is_mentioned(const struct erasure_place *people, const struct erasur
     return false;
 }
 
-static bool may_have_erased(const struct dr_op *part)
+static bool may_have_erased(struct dr_queue *q, const struct dr_op *part)
 {
     const bool is_under_way = part->started_at != 0 && part->ended_at == 0;
-    return part->status != DR_O_ROLLED_BACK && (part->items_done > 0 || is_under_way);
+    return part->status != DR_O_ROLLED_BACK &&
+           (part->items_done > 0 || is_under_way || dr_queue_lacks_last_batch(q, part));
 }
 
 /* Sets is_pending of the mentions of those people. */
@@ -48,9 +50,10 @@ enum dr_code erasure_mark_pending(struct dr_queue *q, struct tombstones *m, stru
     }
     DR_TRY(dr_queue_next_child(q, op.id, 0, 0, &part, err));
     while (part.id != 0) {
-        has_begun |= may_have_erased(&part);
+        const bool has_erased = may_have_erased(q, &part);
+        has_begun |= has_erased;
         DR_EACH_PLACE (people, m->places) {
-            if (may_have_erased(&part) && erasure_place_is_named(people, part.target)) {
+            if (has_erased && erasure_place_is_named(people, part.target)) {
                 mark_mentions(m, people, false);
             }
         }

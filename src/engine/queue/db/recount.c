@@ -13,7 +13,8 @@
     " AND a.event='recount' AND a.step_id=steps.id AND a.mark=CAST(steps.lease_token AS TEXT))"
 #define IS_AT_REST "status IN ({created},{waiting},{unknown},{cancelled})"
 
-/* Another operation has begun since the last progress of `o`, and has changed its store. */
+/* Another operation has begun since the last progress of `o`, and has changed its store. One
+ * database may have several URLs, so the same target counts too. */
 #define IS_OVERTAKEN                                                                               \
     "EXISTS(SELECT 1 FROM operations l WHERE l.id<>o.id AND l.id<>o.parent_id AND"                 \
     " (l.parent_id=0 OR l.parent_id<>o.parent_id) AND l.items_done>0 AND"                          \
@@ -27,11 +28,11 @@ enum dr_code dr_queue_next_interrupted(struct dr_queue *q, const struct dr_op *o
 {
     static const char sql[] =
         "SELECT min(id) FROM operations o WHERE id>?1 AND steps_unknown+steps_cancelled>0 AND"
-        " id NOT IN (?2, ?6) AND (parent_id=0 OR parent_id NOT IN (?2, ?3)) AND"
-        " (store_url=?4 OR target=?5) AND archive_days>0 AND archive_expired=0 AND"
+        " id<>?2 AND (parent_id=0 OR parent_id NOT IN (?2, ?3)) AND"
+        " store_url=?4 AND archive_days>0 AND archive_expired=0 AND"
         " is_rolling_back=0 AND NOT " IS_OVERTAKEN;
-    return dr_q_int(&q->r, op_id_out, 0, err, sql, "iiissi", after, op->id, op->parent_id,
-                    op->store_url, op->target, op->source_op);
+    return dr_q_int(&q->r, op_id_out, 0, err, sql, "iiis", after, op->id, op->parent_id,
+                    op->store_url);
 }
 
 enum dr_code dr_queue_next_uncounted(struct dr_queue *q, int64_t op_id, int64_t after,
@@ -45,7 +46,7 @@ enum dr_code dr_queue_next_uncounted(struct dr_queue *q, int64_t op_id, int64_t 
 }
 
 /* The steps of a restore count items too. */
-bool dr_queue_is_count_certain(struct dr_queue *q, const struct dr_op *op)
+bool dr_queue_lacks_last_batch(struct dr_queue *q, const struct dr_op *op)
 {
     static const char sql[] =
         "SELECT count(*) FROM operations o JOIN steps ON steps.id>=o.first_step AND"
@@ -53,9 +54,9 @@ bool dr_queue_is_count_certain(struct dr_queue *q, const struct dr_op *op)
         " (steps.kind={kind_erase} OR o.source_op<>0) AND " IS_UNCOUNTED;
     int64_t count = 0;
     if (op->status != DR_O_STOPPED) {
-        return true;
+        return false;
     }
-    return dr_q_int(&q->r, &count, 0, NULL, sql, "i", op->id) == DR_OK && count == 0;
+    return dr_q_int(&q->r, &count, 0, NULL, sql, "i", op->id) != DR_OK || count > 0;
 }
 
 /* ---- writing ---- */
