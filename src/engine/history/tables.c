@@ -73,6 +73,26 @@ static void divide_as_planned(const struct dr_op *op, const json_t *tree, json_t
     }
 }
 
+/* No record says in which tables the rows of erased people were. */
+static void subtract_left_out(const struct dr_op *op, json_t *tables)
+{
+    json_int_t back = 0;
+    DR_JSON_MEMBERS (name, counts, tables) {
+        back += dr_json_get_integer(counts, "put_back");
+    }
+    if (op->items_left_out == 0 || back <= 0) {
+        return;
+    }
+    const double share = fmin(1, (double)op->items_left_out / (double)back);
+    DR_JSON_MEMBERS (name, counts, tables) {
+        dr_json_increase(counts, "put_back",
+                         -llround(ceil(share * (double)dr_json_get_integer(counts, "put_back"))));
+        if (share < 1 && json_object_size(tables) > 1) {
+            (void)json_object_set_new(counts, "estimated", json_true());
+        }
+    }
+}
+
 /* For a purge with children. Its certificate has the counts, but is written at the end, and
  * withdrawn by a rollback. Its plan's tree is removed when an erasure becomes final. */
 static void divide(struct dr_queue *q, const struct dr_op *op, const json_t *tree,
@@ -90,6 +110,7 @@ static void divide(struct dr_queue *q, const struct dr_op *op, const json_t *tre
         }
         const enum dr_code ignored = dr_conflicts_each(q, op->id, subtract_line, tables, NULL);
         (void)ignored; /* without the key */
+        subtract_left_out(op, tables);
     }
 }
 

@@ -496,6 +496,17 @@ def a_child_with_another_owner_is_listed_when_its_parent_is_left_out(site):
 
 
 @case("sqlite")
+def totals_do_not_count_rows_that_were_left_out_as_put_back(site):
+    shop = forum(site, "INSERT INTO posts VALUES (1, 1, NULL, 'a'); INSERT INTO comments VALUES (1, 1, 1, 'b');")
+    posts = shop.purge("posts", "id > 0", "--with-children")
+    shop.erase(who="ann@x")
+    assert shop.json("rollback", posts, "--yes")["items"]["undone"] == 0
+    text = run_drover(shop.vault.data, "status", "--since", "1d").stdout
+    lines = [line.split() for line in text[text.index("TABLE"):].splitlines()[1:]]
+    assert {line[0]: line[3] for line in lines} == {"main.users": "0", "main.posts": "0", "main.comments": "0"}, text
+
+
+@case("sqlite")
 def an_export_does_not_follow_the_archived_row_of_another(site):
     shop = forum(site, """INSERT INTO orders VALUES (1, 2, 'ann@x'), (2, 1, 'ann@x');
         INSERT INTO parcels VALUES (1, 1), (2, 2);""", orders={"shared": "erase"})
