@@ -60,6 +60,7 @@ enum dr_restore_mode {
 
 struct dr_restore {
     enum dr_restore_mode mode;
+    bool is_repeat;      /* the items may have been back before */
     const json_t *fit;   /* see dr_fit_check; NULL: nothing is allowed */
     json_t *differences; /* an array for dr_restore_differ, or NULL */
     /* Mentions of erased people, or NULL: {NAME: {"table", "into" (optional), "columns", "values",

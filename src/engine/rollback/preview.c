@@ -152,6 +152,7 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
     p->env.archive = dr_registry_step_location(r->queue, l);
     p->undo.step_id = l->step_id;
     p->undo.round = l->undo_round;
+    p->undo.restore.is_repeat = r->op.desired_state == DR_DESIRED_ROLLBACK;
     p->healthy_until = 0;
     DR_TRY(dr_step_begin(&p->env, l, &run, err));
     const enum dr_code rc = try_batches(p, run, node, err);

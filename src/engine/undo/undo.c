@@ -24,6 +24,7 @@ void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease
 {
     *u =
         (struct dr_undo){.round = l->undo_round,
+                         .restore = {.is_repeat = l->undo_round > 0},
                          .is_repeat_possible = l->needs_probe || l->tries > 0 || l->crash_count > 0,
                          .data_dir = data_dir,
                          .op_id = l->op_id,

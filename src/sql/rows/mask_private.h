@@ -38,9 +38,10 @@ struct masked_cell {
 struct masked_row {
     struct sql_item item; /* first, so that a list of items leads here */
     struct masked_cell *cell;
-    const char *overwritten; /* the first column that no longer holds its mask, or NULL */
-    bool is_due;             /* its undo has something to write */
-    bool has_other_changes;  /* in columns without a mask */
+    const char *overwritten;  /* the first column that no longer holds its mask, or NULL */
+    bool is_due;              /* its undo has something to write */
+    bool has_other_changes;   /* in columns without a mask */
+    bool has_changed_witness; /* among those (update.h) */
     /* With triggers: the row as it was last read for an undo, and before that was written. */
     struct dr_value *now, *before;
 };

@@ -13,6 +13,7 @@ struct reading {
     struct masking *masking;
     struct sql_index index;
     bool is_for_undo;
+    bool *is_witness; /* by pair */
 };
 
 static struct sql_item *find_key(struct reading *x, const struct dr_value *key,
@@ -36,6 +37,14 @@ bool sql_mask_is_other(const struct masking *m, uint32_t pair)
         is_other = is_other && m->column[i].pair != pair;
     }
     return is_other;
+}
+
+/* A column that a trigger sets to the current time witnesses nothing. */
+static bool is_witness(struct masking *m, uint32_t pair)
+{
+    return dr_json_lists(json_object_get(m->batch->schema, "witnesses"),
+                         m->shape.column[pair].name) &&
+           !sql_mask_may_be_stamped(m, pair, true);
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,
@@ -63,9 +72,11 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     }
     for (uint32_t i = 0; x->is_for_undo && i < m->target.pair_count; i++) {
         const struct dr_value *now = sql_mask_is_other(m, i) ? v++ : &item->value[i];
-        row->has_other_changes |=
-            now != &item->value[i] &&
-            !sql_rows_is_equal(&m->run, &m->target.pair[i], &item->value[i], now);
+        if (now != &item->value[i] &&
+            !sql_rows_is_equal(&m->run, &m->target.pair[i], &item->value[i], now)) {
+            row->has_other_changes = true;
+            row->has_changed_witness |= x->is_witness[i];
+        }
         if (row->now != NULL) {
             row->now[i] = *now;
             row->now[i].data = dr_value_has_bytes(now) ? sql_rows_text(&m->run, now) : now->data;
@@ -106,6 +117,10 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
 {
     struct sql_run *r = &m->run;
     struct reading x = {.masking = m, .is_for_undo = is_for_undo};
+    x.is_witness = sql_rows_alloc(r, m->target.pair_count, sizeof *x.is_witness);
+    for (uint32_t i = 0; sql_rows_ok(r) && is_for_undo && i < m->target.pair_count; i++) {
+        x.is_witness[i] = sql_mask_is_other(m, i) && is_witness(m, i);
+    }
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         items.at[i]->found = 0;
         (void)find_key(&x, NULL, items.at[i]);

@@ -12,6 +12,7 @@
 #include "sql/rows/mask_private.h"
 #include "sql/table/columns.h"
 #include "sql/text/sqlscan.h"
+#include "sql/text/sqltext.h"
 #include "sql/walk/survey.h"
 
 enum { SINGLY_MAX = 5 }; /* so few rows get a statement each, so that a refusal names its row */
@@ -24,6 +25,7 @@ struct updating {
     struct dr_sql_shape shape;
     const char *old_reads, *new_reads, *key_names, *mode, *range;
     uint32_t old_count;
+    json_t *witnesses;     /* their names */
     struct dr_value *rows; /* of one statement, each with all columns of the shape */
     uint64_t row_count, old_bytes;
     struct dr_str key, row;
@@ -66,6 +68,24 @@ static bool is_reference(const struct dr_sql_table *t, uint32_t column)
     return is_found;
 }
 
+/* Unless the statement sets one of those columns again, it cannot take back an earlier change. */
+static void choose_witnesses(struct updating *w, json_t *set)
+{
+    const struct dr_sql_table *t = w->u->table;
+    const char *earlier = dr_or_empty(w->u->set_earlier);
+    bool sets_again = false;
+    DR_JSON_MEMBERS (name, mask, set) {
+        sets_again |= dr_sql_has_name(earlier, name);
+    }
+    for (uint32_t i = 0; sets_again && i < t->column_count; i++) {
+        const char *name = t->column[i].name;
+        if (json_object_get(set, name) == NULL && dr_sql_has_name(earlier, name)) {
+            w->witnesses = w->witnesses != NULL ? w->witnesses : json_array();
+            dr_json_push(&w->witnesses, json_string(name));
+        }
+    }
+}
+
 /* References tell an erasure whose row it was, even if the row has gone. A trigger may change any
  * column, so all are archived then (mask_stamps.c). */
 static json_t *describe_rows(struct updating *w)
@@ -73,10 +93,12 @@ static json_t *describe_rows(struct updating *w)
     struct dr_sql_table t = *w->u->table;
     DR_AUTO(json) json_t *set = json_loads(w->u->range->mask, 0, NULL);
     const bool fires = dr_sql_table_fires_users(&t, DR_SQL_ON_UPDATE);
+    choose_witnesses(w, set);
     t.column = dr_arena_memdup(w->x.arena, t.column, t.column_count * sizeof *t.column);
     for (struct dr_sql_column *c = t.column; c < t.column + t.column_count; c++) {
         c->is_stamped |= json_object_get(set, c->name) != NULL;
-        c->is_archived &= fires || c->is_stamped || is_reference(&t, (uint32_t)(c - t.column));
+        c->is_archived &= fires || c->is_stamped || dr_json_lists(w->witnesses, c->name) ||
+                          is_reference(&t, (uint32_t)(c - t.column));
     }
     for (uint32_t k = 0; k < t.key.count; k++) {
         struct dr_sql_column *c = &t.column[t.key.at[k]];
@@ -128,6 +150,9 @@ static enum dr_code describe_batch(struct updating *w, struct dr_err *err)
     dr_json_put(&schema, "server", json_string(dr_sql_cell(&session, 0, SQL_SESSION_SERVER)));
     dr_json_put(&schema, "transaction",
                 json_string(dr_sql_cell(&session, 0, SQL_SESSION_TRANSACTION)));
+    if (w->witnesses != NULL) {
+        dr_json_put(&schema, "witnesses", json_incref(w->witnesses));
+    }
     DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     out->schema = text;
     dr_mask_note_schema(w->u->range, out); /* makes a copy */
@@ -319,6 +344,7 @@ enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *e
     dr_sql_script_fini(&w.x);
     dr_str_fini(&w.key);
     dr_str_fini(&w.row);
+    json_decref(w.witnesses);
     return rc;
 }
 

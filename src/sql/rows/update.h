@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Updates: masks (mask.h) whose new values the server computes. An archived row has the key and
  * the old values, and then a column with the member "after" for each new value. Calls block on
- * their connection, inside the caller's transaction. */
+ * their connection, inside the caller's transaction.
+ *
+ * A statement of a file may set a column back to what it was before the file. Once the whole file
+ * is undone, that row looks as if the statement had just run, and a second undo would give it a
+ * value from the middle of the file. So such a statement also archives the other columns that the
+ * file has set before it. These witnesses must be unchanged for a repeated undo to write. */
 #pragma once
 
 #include "sql/db/script.h"
@@ -13,6 +18,7 @@ struct dr_sql_update {
     const struct dr_sql_table *table;
     const struct dr_range *range;
     const char *assignments, *zone; /* as in dr_purge_spec */
+    const char *set_earlier;        /* likewise */
     const char *where;              /* asked once more by the UPDATE itself, or NULL */
     const char *from;               /* the table as SQL, with any index hint */
     const struct dr_value *key;     /* of all items, as the store names them */

@@ -178,6 +178,8 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
     DR_TRY(read_selection(job, dialect, a, out, err));
     DR_TRY(read_where(job, "unmasked", dialect == DR_SQL_POSTGRES, a, &out->unmasked, err));
     DR_TRY(read_where(job, "assignments", dialect == DR_SQL_POSTGRES, a, &out->assignments, err));
+    const char *set_earlier = dr_json_get_text(job, "set_earlier");
+    out->set_earlier = set_earlier == NULL ? NULL : dr_arena_strdup(a, set_earlier);
     out->keeps_rows = out->unmasked != NULL || out->assignments != NULL;
     dr_purge_spec_narrow(out, a);
     DR_TRY(read_key(json_object_get(job, "key"), a, out, err));

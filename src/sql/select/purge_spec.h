@@ -14,6 +14,7 @@ struct dr_purge_spec {
     const char *age_where; /* for a survey: what the ages add to `written` (sql/age/age.h) */
     const char *unmasked;  /* of a job that masks: a part of `where`. Otherwise NULL */
     const char *assignments;  /* of an update: the checked text after SET. Otherwise NULL */
+    const char *set_earlier;  /* the columns that earlier statements of its file set, or NULL */
     const char *named_zone;   /* what the job asks for; NULL: the server's */
     const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
     struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */

@@ -366,6 +366,8 @@ def is_in_team(person, rows):
 OPEN, CANCELLED = equal("orders", "status", "open"), equal("orders", "status", "cancelled")
 RAISE_PRICES = Update(OPEN, ("price = price + 1",), lambda row: {"price": row["price"] + 1})
 CANCEL = Update(OPEN, ("status = 'cancelled'",), lambda row: {"status": "cancelled"})
+CANCEL_AND_REFUND = Update(OPEN, ("status = 'cancelled'", "price = 0"), lambda row: {"status": "cancelled", "price": 0})
+REOPEN = Update(CANCELLED, ("status = 'open'",), lambda row: {"status": "open"})
 NOW = f"{STAMP} = CURRENT_TIMESTAMP"
 
 PURGES = [Purge(CANCELLED), Purge(Selection("orders", age_days=30)), Purge(equal("orders", "person_id", 1)),
@@ -379,7 +381,8 @@ MASKS = [Mask(even("orders"), "recipient"), Mask(equal("posts", "person_id", 1),
 FILES = [File("reprice.sql", (RAISE_PRICES, Purge(even("orders")))),
          File("tidy.sql", (Purge(equal("comments", "person_id", 2)), Purge(even("log")))),
          File("cancel.sql", tuple(dataclasses.replace(job, assignments=(*job.assignments, NOW))
-                                  for job in (RAISE_PRICES, CANCEL)))]
+                                  for job in (RAISE_PRICES, CANCEL))),
+         File("reopen.sql", (CANCEL_AND_REFUND, REOPEN))]
 ERASURES = [Erasure(1, True), Erasure(1, False), Erasure(2, False), Erasure(3, True)]
 HOLDS = [hold_rows("orders", "person_id = 1", lambda row, rows: row["person_id"] == 1),
          hold_rows("orders", "person_id IN (SELECT id FROM people WHERE team = 1)",

@@ -74,6 +74,21 @@ def on_twin(site, sql):
     return site.sql(f"BEGIN; {sql.replace('~', 'twin_')}\n; {dump('twin_')} ROLLBACK;")
 
 
+@case(*ENGINES)
+def a_repeated_rollback_leaves_no_value_from_the_middle_of_a_file(site):
+    """The last statement gives a column its first value again. A hold makes the rollback need a second run."""
+    before = create(site, "")
+    run(site, "UPDATE orders SET area = 'y', price = 0 WHERE id <= 5; DELETE FROM orders WHERE id = 9;"
+              "UPDATE orders SET area = 'x' WHERE id <= 5;")
+    site.drover("legal-hold", "add", "case", "--url", site.url, "--table", "orders", "--where", "id = 1", "--note", "x")
+    site.drover("rollback", "1", "--yes")
+    assert site.sql(dump()) != before
+    site.drover("legal-hold", "release", "case", "--yes")
+    for _ in 1, 2:
+        site.drover("rollback", "1", "--yes")
+        assert site.sql(dump()) == before
+
+
 def generate(site, dice):
     o = dice.choice(("o", "~orders", "~users"))
     target = "~orders" if o == "~orders" else f"~orders AS {o}"

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/json_build.h"
 #include "base/text.h"
 #include "data/consent.h"
 #include "engine/job/children.h"
@@ -30,6 +31,7 @@ struct run {
     json_t *statements; /* [{"line", "sql"}]; a preview adds "job" and "rows" */
     json_t *current;    /* one of them */
     json_t *changed;    /* by earlier statements: {TABLE: "set columns", or true after a DELETE} */
+    json_t *set;        /* by earlier statements: {TABLE: {COLUMN as it is written: true}} */
 };
 
 /* Runs a statement in the client's form. Returns its first value, or NULL. */
@@ -204,6 +206,10 @@ static json_t *child_job_of(const struct dr_request *r, const json_t *statement)
     (void)json_object_update_new(job, json_pack("{s:b, s:b, s:i, s:{}}", "allow_scan", 1,
                                                 "whole_collection", allows_all, "max_items", 0,
                                                 "tuning"));
+    (void)json_object_del(job, "set_earlier");
+    if (json_object_get(statement, "set_earlier") != NULL) {
+        (void)json_object_set(job, "set_earlier", json_object_get(statement, "set_earlier"));
+    }
     return job;
 }
 
@@ -226,10 +232,38 @@ static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *e
     return rc;
 }
 
+/* Tells an update which columns of its table earlier statements set (sql/rows/update.h), and adds
+ * its own. */
+static enum dr_code note_set_columns(struct run *run, const json_t *job, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str names = {0};
+    const char *table = dr_json_get_text(job, "table");
+    if (json_object_get(job, "set") == NULL) {
+        return DR_OK;
+    }
+    if (json_object_get(run->set, table) == NULL) {
+        DR_TRY(dr_json_set(run->set, table, json_object(), err));
+    }
+    json_t *columns = json_object_get(run->set, table);
+    DR_JSON_MEMBERS (name, unused, columns) {
+        dr_str_addf(&names, "%s ", name);
+    }
+    if (names.len > 0) {
+        DR_TRY(dr_json_set(run->current, "set_earlier", json_string(dr_str_text(&names)), err));
+    }
+    DR_JSON_EACH (assignment, json_object_get(job, "set")) {
+        const char *text = json_string_value(assignment);
+        DR_AUTO(free) char *name = dr_asprintf("%.*s", (int)strcspn(text, "="), text);
+        DR_TRY(dr_json_set(columns, name, json_true(), err));
+    }
+    return DR_OK;
+}
+
 /* Earlier statements may remove the cause of a refusal, unless it also holds without any row. */
 static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err *err)
 {
     const enum dr_code made = make_job(run, job, err);
+    DR_TRY(note_set_columns(run, job, err));
     const enum dr_code rc = made == DR_OK ? preview(run, job, err) : made;
     const char *table, *where = dr_json_get_text(job, "where");
     json_t *unused;
@@ -299,9 +333,11 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     struct run *run = r->details;
     struct dr_sqldb *db = NULL;
     DR_AUTO(json) json_t *changed = json_object();
+    DR_AUTO(json) json_t *set = json_object();
     DR_TRY(dr_sqldb_open_any(r->store_url, &db, err));
     const struct dr_sqldb_info *info = dr_sqldb_info(db);
-    *run = (struct run){r, context, dr_sql_script(db, r->arena, err), .changed = changed};
+    *run =
+        (struct run){r, context, dr_sql_script(db, r->arena, err), .changed = changed, .set = set};
     run->reader = (struct dr_sql_run_reader){
         {.dialect = info->dialect, info->is_mysql}, r->arena, accepts, run};
     run->statements = json_array();
@@ -357,6 +393,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 {
     (void)dr_jr_string(jr, "store", true, &(const char *){NULL});
     (void)dr_jr_string(jr, "sql", true, &(const char *){NULL});
+    (void)dr_jr_string(jr, "set_earlier", false, &(const char *){NULL}); /* of a child */
     (void)dr_jr_bool(jr, "with_children", false, &(bool){false});
     (void)dr_jr_bool(jr, "allow_no_key", false, &(bool){false});
     (void)dr_jr_any(jr, "replicas", false, &(const json_t *){NULL});

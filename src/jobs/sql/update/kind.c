@@ -95,6 +95,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     struct dr_sql_set s = {NULL, NULL, dr_sql_purge_dialect(r), r->arena, .columns = columns};
     const json_t *set = NULL;
     (void)dr_jr_any(jr, "assignments", false, &set); /* every survey replaces it */
+    (void)dr_jr_string(jr, "set_earlier", false, &(const char *){NULL}); /* from sql.run */
     DR_TRY(dr_jr_any(jr, "set", true, &set) ? DR_OK : jr->rc);
     DR_AUTO(json) json_t *list = list_assignments((json_t *)set, s.dialect);
     struct dr_err why = {.msg = "set: expected assignments, as in [\"cents = price * 100\"]"};
