@@ -22,6 +22,11 @@ def table_of(name):
     return "sessions" if table == "keys" else table
 
 
+def deleted_by(operations):
+    return collections.Counter(change.key[0] for operation in operations
+                               for change in operation.counted_changes() if change.after is None)
+
+
 class Reports:
     def __init__(self, model, terminal, places):
         self.model, self.terminal, self.violate = model, terminal, model.violate
@@ -84,6 +89,8 @@ class Reports:
         report = self.ask(*words)
         self.check_count(operation, report["erased"], words)
         put_back = operation.shown["items"]["done" if operation.source else "undone"]
+        if operation.status == "done" and not report["count_certain"]:
+            self.fail(words, 5, "the count of an operation that is done is in doubt", report)
         if (report["status"], report["put_back"]) != (operation.status, put_back):
             self.fail(words, 5, "the report differs from the status", f"{report} and {operation.shown}")
 
@@ -92,19 +99,22 @@ class Reports:
         operations = [operation for operation in self.model.operations if operation.job]
         if not operations or not all(each.is_exact and not each.is_unfinished() for each in operations):
             return
-        expected = collections.Counter(change.key[0] for operation in operations
-                                       for change in operation.counted_changes() if change.after is None)
+        expected = deleted_by(operations)
         if self.terminal.has_daemon():
             lines = [(line["table"], line["items"]) for line in self.terminal.get("/history?since=5y")["tables"]
                      if line["action"] == "deleted"]
         else:  # wording: the totals are printed only as a table
-            lines = re.findall(r"(?m)^(\S+) +(\d+) +deleted ", self.terminal.ask("status", "--since", "5y").out)
+            text = self.terminal.ask("status", "--since", "5y").out
+            lines = re.findall(r"(?m)^(\S+) +(?:about )?(\d+) +deleted ", text)
         found = collections.Counter({table_of(name): int(count) for name, count in lines})
         if found != expected:
+            recorded = [operation for operation in operations if operation.shown]
+            with_tables = [each for each in recorded
+                           if not (each.subjects and each.is_rolling_back and each.is_expired)]
             name = "the totals are wrong"
-            if any(not operation.shown for operation in operations):
+            if found == deleted_by(recorded):
                 name = "totals forget operations whose records are removed"
-            elif any(erasure.is_rolling_back and erasure.is_expired for erasure in self.model.erasures()):
+            elif deleted_by(with_tables) <= found and found.total() == deleted_by(recorded).total():
                 name = "totals forget the tables of an erasure that is rolled back and final"
             self.fail(("status", "--since", "5y"), 5, name, f"{dict(found)}, not {dict(expected)}")
 
@@ -148,7 +158,7 @@ class Reports:
                         and any(change.key == key for change in source.changes)]
             if possible and all(self.owner_of(key, row, number) for number in possible):
                 self.fail(words, 4, "an erased person can be read", where)
-            if file["path"] == f"export/{file['table']}.jsonl":
+            if file.get("action", "deleted") == "deleted":
                 exported.add(key)
                 if key not in deleted:
                     self.fail(words, 5, "a row that was only changed is exported as deleted", where)
@@ -177,6 +187,9 @@ class Reports:
             words = "archive", "show", number, "--limit", 1000
             answer = self.terminal.ask(*words, "--json")
             hits = answer.json.get("rows", []) if answer.code == 0 else []
+            has_rows = number == operation.number and operation.certain_changes() and not operation.is_expired
+            if has_rows and answer.code != 0:
+                self.fail(words, 5, "an archive cannot be read", answer)
             if hits and operation.is_expired:
                 self.fail(words, 4 if operation.subjects else 5, "an expired archive can be read", hits[0])
             for hit in hits:

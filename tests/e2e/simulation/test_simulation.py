@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long long=--seed={seed}
+# labels: long='--long --seed={seed}'
 """The promises hold together: test_simulation.py BUILD [--long] [--seed=N] [--histories=N] [--survey] [NAME...]
 
 Each seed draws one history of an installation: jobs, legal holds, erasures, rollbacks, kills, daemons, migrations,
