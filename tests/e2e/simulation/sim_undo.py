@@ -91,10 +91,21 @@ class Undo:
         for other, later in self.model.changes_after(change, self.source):
             is_in_force = not (later.is_doubtful or other.is_expired or other.is_rolling_back)
             is_same_row = later.before.get("created") == change.before.get("created")
-            if is_in_force and is_same_row and later.columns() & change.columns() and not self.operation.source:
+            is_judged_by_values = change.after is not None and not change.is_undone  # whoever has written them
+            if (is_in_force and is_same_row and later.columns() & change.columns() and not self.operation.source
+                    and not is_judged_by_values):
                 outcome.forbidden = outcome.forbidden or (2, "a rollback undoes a later operation")
             outcome.is_certain = False
+        if self.may_be_taken_again(change):
+            outcome.is_certain = False
         return bool(outcome.forbidden)
+
+    def may_be_taken_again(self, change):
+        """Rows have been back, and the archive of a later operation on their table is gone. The manual calls that
+        `later_unknown`."""
+        later_tables = {later.key[0] for other in self.model.operations if other.is_expired
+                        for later in other.changes if later.order > change.order}
+        return change.key[0] in later_tables and any(each.is_undone for each in self.source.changes)
 
     def explain(self, key, row):
         """Records the change of a row to `row`, if that is one of its allowed forms."""
@@ -138,6 +149,14 @@ class Undo:
         return {key: outcome.allowed[-1] for key, outcome in self.outcomes.items()
                 if outcome.is_certain and len(outcome.allowed) > 1 and not matches(outcome.allowed[-1], rows.get(key))
                 and self.has_parents(key, outcome.allowed[-1], rows)}
+
+
+def is_back_among(change, rows):
+    """As is_back, but without the mention of a person who is gone."""
+    row, mentioned = rows.get(change.key), change.before.get(MENTION)
+    if row and mentioned and row[MENTION] is None and ("people", mentioned) not in rows:
+        row = row | {MENTION: mentioned}
+    return is_back(change, row)
 
 
 def is_back(change, row):
