@@ -51,6 +51,8 @@ class Database:
         self.session.close()
 
     def execute(self, *statements):
+        if not statements:
+            return
         self.terminal.record(*(f'sql "{statement}"' for statement in statements))
         self.send("".join(f"{statement};\n" for statement in statements))
 

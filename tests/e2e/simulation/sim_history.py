@@ -141,8 +141,8 @@ class History:
         if missing := undo.missing(self.model.rows):
             kind = operation.kind() + " that sets updated_at" * any(stage.sets_stamp for stage in operation.stages)
             self.violate(3, f"the undo of {kind} leaves rows out", f"{operation} should have put back {missing}")
+        elif operation.status in ("rollback blocked", "blocked") and undo.is_plain(self.model.rows):
+            self.violate(3, "an undo is blocked without cause", operation.shown)
         if not operation.source:
             self.reports.check_undone(operation)
-        if operation.status in ("rollback blocked", "blocked") and undo.is_plain(self.model.rows):
-            self.violate(3, "an undo is blocked without cause", operation.shown)
         operation.is_disturbed = False

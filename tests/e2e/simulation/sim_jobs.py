@@ -366,7 +366,7 @@ def is_in_team(person, rows):
 OPEN, CANCELLED = equal("orders", "status", "open"), equal("orders", "status", "cancelled")
 RAISE_PRICES = Update(OPEN, ("price = price + 1",), lambda row: {"price": row["price"] + 1})
 CANCEL = Update(OPEN, ("status = 'cancelled'",), lambda row: {"status": "cancelled"})
-CANCEL_AND_REFUND = Update(OPEN, ("status = 'cancelled'", "price = 0"), lambda row: {"status": "cancelled", "price": 0})
+CANCEL_AND_REFUND = Update(OPEN, ("status = 'cancelled'", "price = 7"), lambda row: {"status": "cancelled", "price": 7})
 REOPEN = Update(CANCELLED, ("status = 'open'",), lambda row: {"status": "open"})
 NOW = f"{STAMP} = CURRENT_TIMESTAMP"
 

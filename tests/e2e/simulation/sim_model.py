@@ -15,7 +15,7 @@ class Model:
         self.operations = []
         self.holds = {}  # by name
         self.has_lost_rows = False  # a backup or a replica has replaced the database
-        self.is_policy_suspended = False
+        self.is_policy_suspended = self.was_policy_refused = False
 
     def now(self):
         return datetime.datetime.utcnow() + datetime.timedelta(self.days)

@@ -8,7 +8,7 @@ import re
 import shutil
 
 from harness import DONE, NOT_FOUND, UNHEALTHY
-from sim_undo import is_back_among
+from sim_undo import is_back, with_mention
 
 ARCHIVE_DAYS, ERASURE_DAYS_MAX = 30, 31
 INTERRUPTED = {"owner_missing", "stuck_operations", "dead_workers"}
@@ -77,7 +77,8 @@ class Reports:
         items, changes = operation.shown["items"], operation.counted_changes()
         if not operation.is_exact or operation.is_disturbed:
             return
-        back = sum(is_back_among(change, self.model.rows) for change in changes)
+        back = sum(is_back(change, with_mention(self.model, change.before, self.model.rows.get(change.key)))
+                   for change in changes)
         is_simple = len({change.key for change in operation.certain_changes()}) == len(operation.certain_changes())
         if is_simple and items["undone"] > back:
             self.fail(("status", operation.number), 5, "rows are counted as put back and are not", f"{back}: {items}")
@@ -225,6 +226,8 @@ class Reports:
                 yield from self.needs_of_erasure(operation)
         if self.model.is_policy_suspended:
             yield {"suspended_policies"}, "a suspended policy"
+        if self.model.was_policy_refused:
+            yield {"failed_policies"}, None
         if self.model.holds and self.model.has_lost_rows:
             yield {"shrunken_holds"}, None
 

@@ -125,12 +125,15 @@ def run_job(history, job, way):
     may_be_refused = (takes_everything(history, operation) or (job.is_exactly_once and (twins or model.open_updates()))
                       or (isinstance(job, PolicyRun) and (model.is_policy_suspended or twins)))
     earlier_rows = model.rows
+    ends_a_rollback = isinstance(job, PolicyRun) and any(twin.is_rolling_back for twin in twins)
     answer = give_job(history, job, way)
+    model.was_policy_refused |= isinstance(job, PolicyRun) and answer.code == REFUSED
     if answer.code == INTERRUPTED:
         stop_after_ctrl_c(history, operation)
     else:
         history.conclude(answer, twins if isinstance(job, PolicyRun) else [], operation)
     expect(history, answer, [DONE, KILLED, INTERRUPTED, -signal.SIGINT, *[REFUSED] * bool(may_be_refused),
+                             *[ROLLED_BACK] * ends_a_rollback,
                              *[REFUSED, BLOCKED] * meets_children(history, operation)], name_of_job(history, job))
     if answer.code == DONE:
         judge_finished_job(history, operation, twins, earlier_rows)

@@ -147,16 +147,20 @@ class Undo:
         if self.source.subjects and not self.is_plain(rows):
             return {}
         return {key: outcome.allowed[-1] for key, outcome in self.outcomes.items()
-                if outcome.is_certain and len(outcome.allowed) > 1 and not matches(outcome.allowed[-1], rows.get(key))
+                if outcome.is_certain and len(outcome.allowed) > 1
+                and not matches(outcome.allowed[-1], with_mention(self.model, outcome.allowed[-1], rows.get(key)))
                 and self.has_parents(key, outcome.allowed[-1], rows)}
 
 
-def is_back_among(change, rows):
-    """As is_back, but without the mention of a person who is gone."""
-    row, mentioned = rows.get(change.key), change.before.get(MENTION)
-    if row and mentioned and row[MENTION] is None and ("people", mentioned) not in rows:
-        row = row | {MENTION: mentioned}
-    return is_back(change, row)
+def with_mention(model, archived, row):
+    """A row comes back without its mention of somebody who is gone or erased. Returns it as if it had that."""
+    mentioned = archived and archived.get(MENTION)
+    if not row or not mentioned or row[MENTION] is not None:
+        return row
+    person = "people", mentioned
+    erased = [subject.truly() for erasure in model.erasures_in_force() for subject in erasure.subjects]
+    is_kept_out = person not in model.rows or any(subject.owns(person, model.rows[person]) for subject in erased)
+    return row | {MENTION: mentioned} if is_kept_out else row
 
 
 def is_back(change, row):

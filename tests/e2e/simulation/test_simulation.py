@@ -35,6 +35,7 @@ from sql_site import Site  # noqa: E402
 
 HISTORIES = {"sqlite": 24, "postgres": 10}  # of the short form
 LONG_SECONDS = 20 * 60
+FOLDER = pathlib.Path(__file__).resolve().parents[3] / "build" / "reports"
 
 
 def seeds(site, seconds):
@@ -48,13 +49,21 @@ def seeds(site, seconds):
     return itertools.takewhile(lambda seed: time.monotonic() < deadline, itertools.count(first))
 
 
+def fail(site, seed, game):
+    """The runner shows only the end of a long output, and the lines that begin with FAIL. So the script is kept."""
+    path = FOLDER / f"simulation-{site.kind}-{seed}.sh"
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    path.write_text(game.script + "\n")
+    print(f"FAIL seed {seed} on {site.kind}: {game.violation.name}; the shrunk history is in {path}", flush=True)
+    raise Failed(f"seed {seed} on {site.kind}:\n{game.script}\nbreaks {game.violation}") from game.violation
+
+
 def simulate(site, seconds, places=()):
     first_seeds, counts = {}, collections.Counter()
     for seed in seeds(site, seconds):
         game = Game(site, draw(seed), lambda name: OPTIONS.survey or name in KNOWN_FAULTS, places)
         if game.violation and not OPTIONS.survey:
-            game = shrink(site, game, places)
-            raise Failed(f"seed {seed} on {site.kind}:\n{game.script}\nbreaks {game.violation}") from game.violation
+            fail(site, seed, shrink(site, game, places))
         for name in game.passed | ({game.violation.name} if game.violation else set()):
             first_seeds.setdefault(name, seed)
             counts[name] += 1
