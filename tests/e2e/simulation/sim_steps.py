@@ -137,6 +137,8 @@ def run_job(history, job, way):
                              *[REFUSED, BLOCKED] * meets_children(history, operation)], name_of_job(history, job))
     if answer.code == DONE:
         judge_finished_job(history, operation, twins, earlier_rows)
+    elif answer.code == KILLED and isinstance(job, PolicyRun) and operation.number is None:
+        run_job(history, job, None)  # or a daemon would take up the run at a moment that the model cannot know
 
 
 def judge_finished_job(history, operation, twins, earlier_rows):
@@ -152,6 +154,8 @@ def judge_finished_job(history, operation, twins, earlier_rows):
         history.violate(3, "no undo is printed", operation)
     for twin in twins:
         twin.is_wanted &= twin.is_rolling_back  # the repeat has done its work
+        if twin.is_unfinished() and not twin.is_rolling_back and not twin.subjects:
+            history.violate(6, "an operation still waits after its repeat has done the work", twin)
 
 
 def stop_after_ctrl_c(history, operation):
