@@ -102,13 +102,13 @@ class Reports:
             return
         expected = deleted_by(operations)
         if self.terminal.has_daemon():
-            lines = [(line["table"], line["items"]) for line in self.terminal.get("/history?since=5y")["tables"]
-                     if line["action"] == "deleted"]
+            lines = [(line["table"], line["estimated"], line["items"])
+                     for line in self.terminal.get("/history?since=5y")["tables"] if line["action"] == "deleted"]
         else:  # wording: the totals are printed only as a table
             text = self.terminal.ask("status", "--since", "5y").out
-            lines = re.findall(r"(?m)^(\S+) +(?:about )?(\d+) +deleted ", text)
-        found = collections.Counter({table_of(name): int(count) for name, count in lines})
-        if found != expected:
+            lines = re.findall(r"(?m)^(\S+) +(about )?(\d+) +deleted ", text)
+        found = collections.Counter({table_of(name): int(count) for name, _, count in lines})
+        if found != expected and not any(is_estimated for _, is_estimated, _ in lines):
             recorded = [operation for operation in operations if operation.shown]
             with_tables = [each for each in recorded
                            if not (each.subjects and each.is_rolling_back and each.is_expired)]
@@ -249,6 +249,9 @@ class Reports:
             allowed |= types
             if reason and not types & shown:
                 self.fail(["health"], 6, f"health is silent about {reason}", f"it shows {sorted(shown)}")
+        issues = {issue["type"] for issue in health.get("issues", [])}
+        if self.terminal.has_seen_a_kill and "dead_workers" not in issues:
+            allowed.add("dead_workers")  # a mere warning, of a process that died after its last step
         for problem in problems:
             if problem["type"] not in allowed:
                 self.fail(["health"], 6, f"health shows {problem['type']} without cause", problem)

@@ -36,6 +36,7 @@ class Terminal:
         self.script = []
         self.variables = {"DROVER_DATA": f"{folder}/data", "TZ": "UTC"}
         self.daemon, self.port = None, None
+        self.has_seen_a_kill = False
         os.makedirs(f"{folder}/data")
 
     def record(self, *lines):
@@ -65,6 +66,7 @@ class Terminal:
     def run(self, *words, fault=None):
         self.record(command_line(words, fault))
         answer = self.ask(*words, "--json", fault=fault)
+        self.has_seen_a_kill |= answer.code == KILLED
         if answer.code != 0:
             self.script[-1] += "  # killed" if answer.code == KILLED else f"  # exit code {answer.code}"
         return answer

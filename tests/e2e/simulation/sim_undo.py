@@ -42,6 +42,11 @@ class Undo:
         """`changes` begin with the newest."""
         row = self.model.rows.get(key)
         outcome = Outcome([row])
+        if len(changes) > 1 and all(change.after and change.is_undone for change in changes):
+            first_values = {column: value for change in changes for column, value in old_values(change).items()}
+            if row and has_values(row, first_values):  # even if one statement has written just those
+                return outcome
+            outcome.is_certain = False
         is_untouched = row == changes[0].after
         for change in changes:
             earlier = self.step_back(change, outcome.allowed[-1], outcome)
