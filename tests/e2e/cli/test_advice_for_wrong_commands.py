@@ -458,7 +458,9 @@ def a_killed_operation_can_be_paused_and_stopped(s):
 
 def a_stop_tells_of_a_batch_that_is_not_counted(s):
     s.run(PURGE, "id <= 200", "-y", "--batch-max", "10", code=KILLED, DROVER_FAULT="erase.after@1=kill")
+    away = (s.folder / "app.db").rename(s.folder / "away.db")  # or the stop would count it
     assert "drover rollback 1" in s.run("stop 1 --quiet").stderr
+    away.rename(s.folder / "app.db")
     same((s.json("status 1")["items"]["done"], s.rows()), (0, 290))
     s.run("rollback 1 -y")
     same(s.rows(), 300)
