@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json_build.h"
 #include "base/text.h"
 #include "data/consent.h"
 #include "engine/job/children.h"
@@ -30,8 +29,8 @@ struct run {
     struct dr_sql_run_reader reader;
     json_t *statements; /* [{"line", "sql"}]; a preview adds "job" and "rows" */
     json_t *current;    /* one of them */
-    json_t *changed;    /* by earlier statements: {TABLE: "set columns", or true after a DELETE} */
-    json_t *set;        /* by earlier statements: {TABLE: {COLUMN as it is written: true}} */
+    json_t *changed;    /* by earlier statements: {TABLE: whether one was a DELETE} */
+    json_t *set; /* by earlier statements: {TABLE: "the columns as written, one to a line"} */
 };
 
 /* Runs a statement in the client's form. Returns its first value, or NULL. */
@@ -70,7 +69,7 @@ static enum dr_code check_children(struct run *run, const struct dr_sql_run_stat
     for (uint32_t i = 0; i < k->columns.count; i++) {
         own = dr_sql_format(&run->x, "%s,%s", own, quote(run, k->parent_column[i]));
         other = dr_sql_format(&run->x, "%s,%s", other, quote(run, k->child_column[i]));
-        may_be_gone |= dr_sql_has_name(dr_json_get_string(run->changed, child), k->child_column[i]);
+        may_be_gone |= dr_sql_has_name(dr_json_get_string(run->set, child), k->child_column[i]);
     }
     if (*own == '\0' || !k->is_readable || k->is_implied || may_be_gone ||
         ASK(run,
@@ -236,27 +235,25 @@ static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *e
  * its own. */
 static enum dr_code note_set_columns(struct run *run, const json_t *job, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str names = {0};
-    const char *table = dr_json_get_text(job, "table");
-    if (json_object_get(job, "set") == NULL) {
+    DR_AUTO(str) struct dr_str columns = {0};
+    const json_t *set = json_object_get(job, "set");
+    if (set == NULL) {
         return DR_OK;
     }
-    if (json_object_get(run->set, table) == NULL) {
-        DR_TRY(dr_json_set(run->set, table, json_object(), err));
+    const char *table = dr_json_get_text(job, "table");
+    json_t *earlier = json_object_get(run->set, table);
+    if (earlier != NULL) {
+        DR_TRY(dr_json_set(run->current, "set_earlier", json_incref(earlier), err));
     }
-    json_t *columns = json_object_get(run->set, table);
-    DR_JSON_MEMBERS (name, unused, columns) {
-        dr_str_addf(&names, "%s ", name);
+    dr_str_add(&columns, dr_json_get_text_or(run->set, table, "\n"));
+    for (size_t i = 0; i < json_array_size(set); i++) {
+        const char *text = json_string_value(json_array_get(set, i));
+        DR_AUTO(free) char *line = dr_asprintf("\n%.*s\n", (int)strcspn(text, "="), text);
+        if (strstr(dr_str_text(&columns), line) == NULL) {
+            dr_str_add(&columns, line + 1);
+        }
     }
-    if (names.len > 0) {
-        DR_TRY(dr_json_set(run->current, "set_earlier", json_string(dr_str_text(&names)), err));
-    }
-    DR_JSON_EACH (assignment, json_object_get(job, "set")) {
-        const char *text = json_string_value(assignment);
-        DR_AUTO(free) char *name = dr_asprintf("%.*s", (int)strcspn(text, "="), text);
-        DR_TRY(dr_json_set(columns, name, json_true(), err));
-    }
-    return DR_OK;
+    return dr_json_set(run->set, table, json_string(dr_str_text(&columns)), err);
 }
 
 /* Earlier statements may remove the cause of a refusal, unless it also holds without any row. */
@@ -281,14 +278,9 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
                 "later statements read what earlier ones change, so their counts may change");
     }
     table = dr_json_get_text(job, "table");
-    const json_t *set = json_object_get(job, "set");
-    for (size_t i = 0; i < json_array_size(set) && !dr_json_get_flag(run->changed, table); i++) {
-        const char *text = json_string_value(json_array_get(set, i));
-        json_t *columns = json_sprintf("%s %.*s", dr_json_get_string(run->changed, table),
-                                       (int)strcspn(text, "="), text);
-        DR_TRY(dr_json_set(run->changed, table, columns, err));
-    }
-    DR_TRY(set == NULL ? dr_json_set(run->changed, table, json_true(), err) : DR_OK);
+    const bool has_deleted =
+        json_object_get(job, "set") == NULL || dr_json_get_flag(run->changed, table);
+    DR_TRY(dr_json_set(run->changed, table, json_boolean(has_deleted), err));
     if (rc == DR_OK || !may_pass) {
         return rc;
     }
