@@ -560,10 +560,8 @@ enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, stru
  * stayed the same, and writing it again shows where. */
 static bool plan_update_undo(struct masking *m, struct sql_item *item)
 {
-    const struct dr_restore *restore = m->batch->range->restore;
     enum sql_update_state state = judge_update(m, item);
-    if (state == SQL_HAS_NEW && restore != NULL && restore->is_repeat &&
-        sql_mask_row(item)->has_changed_witness) {
+    if (state == SQL_HAS_NEW && sql_mask_row(item)->has_changed_witness) {
         state = SQL_HAS_NEITHER;
     }
     item->state = SQL_SAME;

@@ -41,7 +41,7 @@ struct masked_row {
     const char *overwritten;  /* the first column that no longer holds its mask, or NULL */
     bool is_due;              /* its undo has something to write */
     bool has_other_changes;   /* in columns without a mask */
-    bool has_changed_witness; /* among those (update.h) */
+    bool has_changed_witness; /* among those, in a repeated undo (update.h) */
     /* With triggers: the row as it was last read for an undo, and before that was written. */
     struct dr_value *now, *before;
 };

@@ -39,12 +39,19 @@ bool sql_mask_is_other(const struct masking *m, uint32_t pair)
     return is_other;
 }
 
-/* A column that a trigger sets to the current time witnesses nothing. */
-static bool is_witness(struct masking *m, uint32_t pair)
+/* By pair. Only a repeated undo has witnesses, and a column that a trigger sets to the current time
+ * is none. May ask the server, so not for use while rows arrive. */
+static bool *find_witnesses(struct masking *m)
 {
-    return dr_json_lists(json_object_get(m->batch->schema, "witnesses"),
-                         m->shape.column[pair].name) &&
-           !sql_mask_may_be_stamped(m, pair, true);
+    const struct dr_restore *restore = m->batch->range->restore;
+    const json_t *names = json_object_get(m->batch->schema, "witnesses");
+    const bool has_any = names != NULL && restore != NULL && restore->is_repeat;
+    bool *is_witness = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *is_witness);
+    for (uint32_t i = 0; sql_rows_ok(&m->run) && has_any && i < m->target.pair_count; i++) {
+        is_witness[i] = sql_mask_is_other(m, i) && dr_json_lists(names, m->shape.column[i].name) &&
+                        !sql_mask_may_be_stamped(m, i, true);
+    }
+    return is_witness;
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,
@@ -117,10 +124,7 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
 {
     struct sql_run *r = &m->run;
     struct reading x = {.masking = m, .is_for_undo = is_for_undo};
-    x.is_witness = sql_rows_alloc(r, m->target.pair_count, sizeof *x.is_witness);
-    for (uint32_t i = 0; sql_rows_ok(r) && is_for_undo && i < m->target.pair_count; i++) {
-        x.is_witness[i] = sql_mask_is_other(m, i) && is_witness(m, i);
-    }
+    x.is_witness = is_for_undo ? find_witnesses(m) : NULL;
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         items.at[i]->found = 0;
         (void)find_key(&x, NULL, items.at[i]);
