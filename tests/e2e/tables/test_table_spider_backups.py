@@ -27,6 +27,7 @@ class Shop(Site):
         self.ask(f"CREATE OR REPLACE USER app IDENTIFIED BY '{server.password}'", "GRANT ALL ON shop.* TO app",
                  "GRANT ALL ON staging.* TO app", "CREATE TABLE bills (id BIGINT AUTO_INCREMENT PRIMARY KEY, v INT)",
                  "CREATE OR REPLACE TABLE drover.twin LIKE bills", "CREATE TABLE users SELECT 1 AS id")
+        self.last_number = 0
         self.write()
         self.drover.must(*self.distribute("bills"))
         self.front = next(node["name"] for node in self.drover.table("bills")["nodes"] if node.get("front"))
@@ -44,9 +45,14 @@ class Shop(Site):
         must(self.ask("SELECT id FROM users", database=database), "the dump was not loaded to its end")
 
     def write(self):
+        """AUTO_INCREMENT may skip a number. It must never repeat one, not even that of the deleted last row."""
+        for _ in range(6):
+            number = int(self.ask("INSERT INTO bills (v) VALUES (0)", "SELECT LAST_INSERT_ID()")[0][0])
+            must(number > self.last_number, f"the number {number} follows {self.last_number}")
+            self.last_number = number
+            self.ask(f"INSERT INTO drover.twin (id, v) VALUES ({number}, 0)")
         for table in ("bills", "drover.twin"):
-            self.ask(*[f"INSERT INTO {table} (v) VALUES (0)"] * 6, f"UPDATE {table} SET v = v + id",
-                     f"DELETE FROM {table} WHERE id % 6 = 0")
+            self.ask(f"UPDATE {table} SET v = v + id", f"DELETE FROM {table} WHERE id = {self.last_number}")
         query = f"SELECT id, v FROM %s WHERE id IN {tuple(range(300))}"
         rows, wanted = (sorted(self.ask(query % table)) for table in ("bills", "drover.twin"))
         must(rows == wanted, f"{rows} instead of {wanted}")
