@@ -10,6 +10,7 @@
 #include "management/draft/draft_private.h"
 
 enum { NAME_BYTES = 64, NUMBER_BYTES = 32, CHILDREN_SHOWN = 8, FIRST_HOUR = 3, APART_MINUTES = 5 };
+enum { TABLE_BYTES_MAX = 2 * 1024 * 1024 }; /* of its comments and its policy, generously */
 
 static const char heading[] =
     "# A draft by `drover policy suggest`. The ages are placeholders, so every policy is "
@@ -127,35 +128,37 @@ static void add_schedule(struct dr_str *out, size_t number)
                 (FIRST_HOUR + minutes / 60) % 24);
 }
 
-/* Adds the policy if its plan passes, with a scan if need be, or else the plan's refusal. The
- * text has no password, so the plan takes `url`. */
-static void add_if_planned(struct dr_str *out, const char *url, const json_t *table,
-                           const char *keys, const struct dr_draft_judge *judge,
-                           struct dr_set *used)
+/* The text has no password, so the plan takes `url`. */
+static enum dr_code plan_text(const char *url, const char *text, const struct dr_draft_judge *judge,
+                              struct dr_err *err)
 {
-    static const char *const consents[] = {"", SCAN_LINE};
-    struct dr_err last = {0};
-    for (size_t i = 0; i < sizeof consents / sizeof consents[0]; i++) {
-        DR_AUTO(free) char *text = dr_asprintf("%s%s", keys, consents[i]);
-        struct dr_yaml *file = NULL;
-        struct dr_err why = {0};
-        enum dr_code rc = dr_yaml_parse("draft.yaml", text, &file, &why);
-        if (rc == DR_OK) {
-            (void)json_object_set_new(dr_yaml_root(file), "store", json_string(url));
-            rc = judge->plan(judge->rules, dr_yaml_root(file), &why);
-        }
-        dr_yaml_destroy(file);
-        if (rc == DR_OK) {
-            add_policy_name(out, table, used);
-            dr_str_add(out, text);
-            return;
-        }
-        last = why;
-        if (rc != DR_REFUSED) {
-            break;
-        }
+    struct dr_yaml *file = NULL;
+    DR_TRY(dr_yaml_parse("draft.yaml", text, &file, err));
+    (void)json_object_set_new(dr_yaml_root(file), "store", json_string(url));
+    const enum dr_code rc = judge->plan(judge->rules, dr_yaml_root(file), err);
+    dr_yaml_destroy(file);
+    return rc;
+}
+
+/* Adds the policy if its plan passes, or else the plan's refusal. Unless the policy `allows_scan`
+ * already, it gets that consent after a refusal. */
+static void add_if_planned(struct dr_str *out, const char *url, const json_t *table,
+                           struct dr_str *policy, bool allows_scan,
+                           const struct dr_draft_judge *judge, struct dr_set *used)
+{
+    struct dr_err why = {0};
+    enum dr_code rc = plan_text(url, policy->data, judge, &why);
+    if (rc == DR_REFUSED && !allows_scan) {
+        dr_err_clear(&why);
+        dr_str_add(policy, SCAN_LINE);
+        rc = plan_text(url, policy->data, judge, &why);
     }
-    draft_add_key(out, "  #   ", "It gets no policy, because the plan fails", last.msg);
+    if (rc != DR_OK) {
+        draft_add_key(out, "  #   ", "It gets no policy, because the plan fails", why.msg);
+        return;
+    }
+    add_policy_name(out, table, used);
+    dr_str_add(out, policy->data);
 }
 
 /* A prefix has only letters, _ and -, and ends with : or /. */
@@ -175,8 +178,13 @@ static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix
         dr_str_addf(&policy, "    match: [\"%s*\"]\n    no_ttl: true\n    idle: 90d\n",
                     name_of(prefix));
         add_schedule(&policy, number);
-        add_if_planned(out, url, prefix, policy.data, judge, used);
+        add_if_planned(out, url, prefix, &policy, false, judge, used);
     }
+}
+
+static bool needs_scan(const json_t *column)
+{
+    return !dr_json_get_flag(column, "is_indexed");
 }
 
 static void add_policy(struct dr_str *out, const char *url, const json_t *outline,
@@ -194,7 +202,7 @@ static void add_policy(struct dr_str *out, const char *url, const json_t *outlin
     }
     dr_str_add(out, "}\n");
     add_schedule(out, number);
-    if (!dr_json_get_flag(column, "is_indexed")) {
+    if (needs_scan(column)) {
         dr_str_add(out, SCAN_LINE);
     }
     if (dr_json_get_length(table, "children") > 0) {
@@ -223,11 +231,16 @@ static bool describes_schema(const json_t *table)
             dr_outline_has_word(name, "version schema"));
 }
 
-static void add_tables(struct dr_str *out, const char *url, const json_t *outline,
-                       const json_t *const *table, size_t count, const struct dr_draft_judge *judge)
+/* Returns how many of the tables fit into a policy file. */
+static size_t add_tables(struct dr_str *out, const char *url, const json_t *outline,
+                         const json_t *const *table, size_t count,
+                         const struct dr_draft_judge *judge)
 {
     DR_AUTO(set) struct dr_set used = {0};
     for (size_t i = 0; i < count; i++) {
+        if (out->len > DR_YAML_BYTES_MAX - TABLE_BYTES_MAX) {
+            return i;
+        }
         if (draft_store(outline)->outline == DR_OUTLINE_PREFIXES) {
             add_prefix(out, url, table[i], judge, &used);
             continue;
@@ -251,9 +264,10 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
         } else {
             DR_AUTO(str) struct dr_str policy = {0};
             add_policy(&policy, url, outline, table[i], column, used.count);
-            add_if_planned(out, url, table[i], policy.data, judge, &used);
+            add_if_planned(out, url, table[i], &policy, needs_scan(column), judge, &used);
         }
     }
+    return count;
 }
 
 enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t tables_max,
@@ -272,10 +286,11 @@ enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t ta
     }
     qsort(table, count, sizeof(const json_t *), compare_sizes);
     dr_str_add(out, heading);
-    add_tables(out, source->url, outline, table, count < tables_max ? count : tables_max, judge);
-    if (count > tables_max) {
-        dr_str_addf(out, "\n# Smaller tables that are left out: %zu. --limit shows more.\n",
-                    count - (size_t)tables_max);
+    const size_t wanted = count < tables_max ? count : tables_max;
+    const size_t added = add_tables(out, source->url, outline, table, wanted, judge);
+    if (added < count) {
+        dr_str_addf(out, "\n# Smaller tables that are left out: %zu. %s.\n", count - added,
+                    added < wanted ? "A policy file has no room for more" : "--limit shows more");
     }
     return DR_OK;
 }
