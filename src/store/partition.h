@@ -4,7 +4,9 @@
  *     ATTACHED --detach--> DETACHED --drop--> GONE --remake--> ATTACHED
  *
  * The rows of a detached partition wait in a table of their own, which the application does not
- * know. Every call is safe to repeat. Calls block, and belong to the store's thread. */
+ * know. A partition that is only emptied is replaced by an empty one as it is detached, so it is
+ * ATTACHED again after the drop. Every call is safe to repeat. Calls block, and belong to the
+ * store's thread. */
 #pragma once
 
 #include "store/store.h"
@@ -33,6 +35,9 @@ struct dr_partition_ops {
                             bool *is_same_out, struct dr_err *err);
     /* DR_BUSY if the table could not be locked in a moment. */
     enum dr_code (*detach)(struct dr_partition *p, struct dr_err *err);
+    /* Moves the detached rows that are not selected back into an emptied partition. DR_REFUSED if
+     * the table rejects one. NULL for a store that empties none. */
+    enum dr_code (*put_back)(struct dr_partition *p, struct dr_err *err);
     /* For a store whose server does not show DETACHED, or NULL. The archive shows that an earlier
      * try has got that far. */
     void (*recall_detached)(struct dr_partition *p);

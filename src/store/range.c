@@ -44,6 +44,9 @@ json_t *dr_range_to_json(const struct dr_range *r)
     if (is_good && r->partition != NULL) {
         is_good = json_object_set_new(o, "partition", json_loads(r->partition, 0, NULL)) == 0;
     }
+    if (is_good && r->keeps_partition) {
+        (void)json_object_set_new(o, "keeps_partition", json_true());
+    }
     if (is_good && r->mask != NULL) {
         is_good = json_object_set_new(o, "mask", json_loads(r->mask, 0, NULL)) == 0;
     }
@@ -165,6 +168,7 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
     (void)dr_jr_bool(&r, "misfits", false, &out->allows_misfits);
     (void)dr_jr_bool(&r, "moved", false, &out->is_moved);
     out->partition = dr_store_read_document(&r, "partition", a);
+    (void)dr_jr_bool(&r, "keeps_partition", false, &out->keeps_partition);
     out->mask = dr_store_read_document(&r, "mask", a);
     DR_TRY(dr_jr_finish(&r));
     if (key != NULL) {

@@ -183,6 +183,7 @@ struct dr_range {
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
      * (store/partition.h); or NULL. */
     const char *partition;
+    bool keeps_partition;     /* it is only emptied. Older releases refuse a range with this key */
     struct dr_batch *updated; /* set by an update, which replaces its keys with the changed rows */
     const struct dr_commit_hooks *hooks; /* store/relational.h; may be NULL */
 };

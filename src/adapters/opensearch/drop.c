@@ -235,6 +235,17 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
     return DR_OK;
 }
 
-const struct dr_partition_ops search_drop_ops = {open_index,      close_index, name_of, find,
-                                                 inspect,         read_some,   compare, detach,
-                                                 recall_detached, drop,        follow,  remake};
+const struct dr_partition_ops search_drop_ops = {
+    .open = open_index,
+    .close = close_index,
+    .name = name_of,
+    .find = find,
+    .inspect = inspect,
+    .read = read_some,
+    .compare = compare,
+    .detach = detach,
+    .recall_detached = recall_detached,
+    .drop = drop,
+    .follow = follow,
+    .remake = remake,
+};

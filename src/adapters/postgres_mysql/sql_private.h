@@ -545,10 +545,11 @@ enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_t
 
 /* ---- partition_*.c ---- */
 extern const struct dr_partition_ops sql_store_partition_ops;
-/* The partitions that the expression covers whole, in `a`. */
+/* The partitions that the expression covers whole, in `a`. With `may_empty`, also those whose
+ * present rows are all selected. */
 enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
-                                         struct dr_arena *a, struct dr_sql_whole_partitions *out,
-                                         struct dr_err *err);
+                                         bool may_empty, struct dr_arena *a,
+                                         struct dr_sql_whole_partitions *out, struct dr_err *err);
 
 /* ---- command.c, identity.c ---- */
 

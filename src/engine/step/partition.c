@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Erases a whole partition, and makes it again for a rollback. Runs on the step's thread.
  *
- *   archive batch by batch -> detach -> compare -> note the frames as deleted + fsync -> drop
+ *   archive batch by batch -> detach -> put back -> compare -> note as deleted + fsync -> drop
  *
  * A frame is first noted as "probably stayed". It becomes void ("stayed") if the cursor does not
  * account for it, or if the rows have changed; they are then archived again from the detached
@@ -211,21 +211,41 @@ static enum dr_code insist(struct dr_step_run *run,
     return rc;
 }
 
+/* A row that is not selected can have arrived between the last inspection and the detaching. If the
+ * table rejects it, a rollback goes on: it archives the row, and then lists it as a conflict. */
+static enum dr_code put_back(struct dr_step_run *run, struct dr_err *err)
+{
+    if (run->partition_ops->put_back == NULL) {
+        return DR_OK;
+    }
+    const enum dr_code rc = insist(run, run->partition_ops->put_back, err);
+    dr_fault_point("partition.put_back");
+    if (rc == DR_REFUSED && run->lease->is_undo) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+/* Takes a detached partition to the point where it may be dropped. */
+static enum dr_code prepare_drop(struct dr_step_run *run, struct dr_err *err)
+{
+    DR_TRY(insist(run, run->partition_ops->detach, err)); /* it may be half done */
+    dr_fault_point("partition.detached");
+    DR_TRY(put_back(run, err));
+    DR_TRY(run->spec.with_archive ? secure_detached(run, err) : count_rows(run, err));
+    dr_fault_point("partition.secured");
+    return DR_OK;
+}
+
 /* Ends the step in any state. What is not noted as deleted by now has stayed. */
 static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
 {
     const bool with_archive = run->spec.with_archive;
     struct frame_sums sums = {0};
-    enum dr_code rc = DR_OK;
     if (run->partition_state == DR_PARTITION_DETACHED) {
-        rc = insist(run, run->partition_ops->detach, err); /* it may be half done */
-        dr_fault_point("partition.detached");
-        if (rc == DR_OK) {
-            rc = with_archive ? secure_detached(run, err) : count_rows(run, err);
-        }
-        dr_fault_point("partition.secured");
+        DR_TRY(prepare_drop(run, err));
     }
-    DR_TRY(rc);
     if (with_archive) {
         DR_TRY(sum_frames(run, &sums, err));
     }
@@ -330,6 +350,7 @@ static enum dr_code detach(struct dr_step_run *run, struct dr_err *err)
     DR_TRY(dr_fault_pass("partition.archived", err));
     DR_TRY(check_limit(run, err));
     DR_TRY(run->partition_ops->inspect(run->partition, NULL, err));
+    dr_fault_point("partition.inspected");
     DR_TRY(run->env->still_mine(run->env->arg, err));
     DR_TRY(run->partition_ops->detach(run->partition, err));
     return find(run, err);

@@ -16,12 +16,13 @@ struct dr_sql_references {
     uint64_t chained, levels; /* rows that stay; passes that the others take */
 };
 
-/* A partition that the expression covers whole. */
+/* A partition whose rows are all selected. */
 struct dr_sql_whole_partition {
     const char *name;
     const char *why_kept; /* NULL: it can be dropped */
     const char *text;     /* for dr_range.partition */
     uint64_t rows;
+    bool is_emptied; /* it may still get rows, so an empty one takes its place */
 };
 
 struct dr_sql_whole_partitions {

@@ -14,6 +14,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import paths  # noqa: F401
+from partition_facts import definition, is_pg, leftovers
 from sql_site import Site, open_site
 from tcp_proxy import Rule, TcpProxy
 from harness import DROVER, INNODB, INPUT, IS_LONG, KILLED, POOLS, SERVERS, case, run_cases, run_drover, running, until
@@ -22,10 +23,6 @@ TWO = ("mariadb", "postgres")
 DUE = "at < '2020-03-10'"
 MONTHS = {"p1": "2020-02-01", "p2": "2020-03-01", "p3": "2020-04-01", "p4": "2090-01-01"}
 names = (f"t{n}x" for n in itertools.count())
-
-
-def is_pg(db):
-    return db.dialect == "postgres"
 
 
 def create(db, table, columns, key, bounds, sub=False):
@@ -105,26 +102,14 @@ class Months:
         self.roll_back()
 
 
-def definition(db, table):
-    if not is_pg(db):
-        return db.sql(f"SHOW CREATE TABLE {table};")
-    dump = pathlib.Path(db.shell[0]).resolve().with_name("pg_dump")
-    text = subprocess.run([dump, "-s", "-h127.0.0.1", f"-p{db.port}", "-Upostgres", "-t", f"{table}*", "drover"],
-                          env=db.env, check=True, stdout=subprocess.PIPE, text=True).stdout
-    return sorted(line for line in text.splitlines() if not line.startswith("\\"))
-
-
-def leftovers(db):
-    return db.rows("information_schema.tables", "table_name LIKE 'drover_detached%'", "table_name")
-
-
 def planned(db, table, where, *options):
     """The partitions that a plan would drop, by the ends of their names."""
     said = db.purge(table, where, "--drop-partitions", "--whole-table", "--allow-no-key", "--dry-run", "--json",
                     *options)
     steps = json.JSONDecoder().raw_decode(said)[0]["step_list"]
     ranges = (json.loads(step["query"])["range"] for step in steps)
-    return " ".join(sorted(r["partition"]["name"].removeprefix(table) for r in ranges if "partition" in r))
+    return " ".join(sorted(r["partition"]["name"].removeprefix(table) for r in ranges
+                           if "partition" in r and "keeps_partition" not in r))
 
 
 @case(*SERVERS, long=POOLS)

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the partitions that a purge covers whole: turns their bounds into values of the column, and
- * lets sql/text/sqlcover.h prove the expression for them. Runs on the planning thread. */
+/* Finds the partitions that a purge takes whole. Runs on the planning thread.
+ *
+ * A partition is dropped if the expression selects all that it could hold: its bounds are turned
+ * into values of the column, and sql/text/sqlcover.h proves the expression for them. Any other
+ * partition may still get rows, so it is only emptied, if all its present rows are selected. The
+ * search for a row that is not selected ends at the first one. */
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
@@ -34,7 +38,10 @@ struct search {
     struct dr_arena *arena; /* of `found` */
     struct dr_sql_whole_partitions *found;
     bool has_bad_text;
+    bool may_empty;
 };
+
+enum method { DROP, RECHECK_AND_DROP, EMPTY };
 
 /* A level's column, and how its bounds are read. */
 struct key {
@@ -245,9 +252,10 @@ static void keep(struct search *s, const char *name, const char *why)
 }
 
 /* The rows are looked at too: MariaDB puts NULL and invalid dates into the first partition. */
-static bool take(struct search *s, const struct partition_entry *e, bool must_recheck)
+static bool take(struct search *s, const struct partition_entry *e, enum method method)
 {
     struct dr_partition *p = &s->p;
+    p->is_emptied = method == EMPTY;
     const char *obstacle = NULL;
     uint64_t unexpected_rows = 0;
     uint64_t rows = 0;
@@ -266,15 +274,44 @@ static bool take(struct search *s, const struct partition_entry *e, bool must_re
         keep(s, e->name, obstacle);
     } else {
         DR_AUTO(json)
-        json_t *step = json_pack("{s:s, s:b, s:O}", "name", e->name, "recheck", must_recheck,
+        json_t *step = json_pack("{s:s, s:b, s:O}", "name", e->name, "recheck", method != DROP,
                                  "definition", definition);
         DR_AUTO(free) char *text = dr_json_text(step);
         struct dr_sql_whole_partition *whole = add_whole(s, e->name);
         s->has_bad_text |= text == NULL;
         whole->text = dr_arena_strdup(s->arena, dr_or_empty(text));
         whole->rows = rows;
+        whole->is_emptied = p->is_emptied;
     }
     return obstacle == NULL;
+}
+
+/* False also if the server cannot evaluate the expression on the partition alone. */
+static bool is_all_selected(struct dr_partition *p, const struct partition_entry *e)
+{
+    const bool is_all = !partition_has_unselected(p, e->rows) &&
+                        dr_sql_number(&p->x, "SELECT 1 FROM %s LIMIT 1", e->rows) != 0;
+    (void)partition_ignore_error(p, NULL);
+    return is_all;
+}
+
+/* Returns whether the partition is now among those found. After a time-out the others are left to
+ * the walk too, since each could take as long. */
+static bool try_emptying(struct search *s, const struct partition_entry *e)
+{
+    const size_t count = s->found->count;
+    if (!s->may_empty || e->has_partitions || !dr_sql_ok(&s->p.x)) {
+        return false;
+    }
+    if (is_all_selected(&s->p, e)) {
+        (void)take(s, e, EMPTY);
+    }
+    if (dr_sql_ignore_error(&s->p.x, DR_BUSY) || dr_sql_ignore_error(&s->p.x, DR_UNREACHABLE)) {
+        s->found->count = count;
+        s->may_empty = false;
+        keep(s, e->name, "its rows could not be checked in time; raise read_timeout in the URL");
+    }
+    return s->found->count > count;
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): LEVELS_MAX limits it
@@ -286,10 +323,8 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
     size_t taken = 0;
     p->dialect->list(p, id, &level);
     const struct key k = find_key(p->table, level.key);
-    if (depth == 0 && (level.count == 0 || k.column == NULL)) {
-        s->found->why_none = level.count == 0
-                                 ? "the table has no partitions"
-                                 : "drover cannot read the bounds of its partition key";
+    if (depth == 0 && level.count == 0) {
+        s->found->why_none = "the table has no partitions";
     }
     for (size_t i = 0; dr_sql_ok(&p->x) && i < level.count; i++) {
         const struct partition_entry *e = &level.entry[i];
@@ -303,10 +338,10 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
         const char *use = is_covered ? find_use(p, &k, &span) : NULL;
         if (!is_covered && e->has_partitions && depth < LEVELS_MAX) {
             search_level(s, e->id, has_span ? &span : outer, depth + 1);
-        } else if (is_covered && (use != NULL || taken + 1 == level.count)) {
+        } else if (is_covered && use == NULL && taken + 1 < level.count) {
+            taken += take(s, e, cover.is_indirect || cover.is_mariadb ? RECHECK_AND_DROP : DROP);
+        } else if (!try_emptying(s, e) && is_covered) {
             keep(s, e->name, use != NULL ? use : "it is the last partition");
-        } else if (is_covered) {
-            taken += take(s, e, cover.is_indirect || cover.is_mariadb);
         }
     }
 }
@@ -323,10 +358,10 @@ static const char *find_detached(struct dr_partition *p)
 }
 
 enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
-                                         struct dr_arena *a, struct dr_sql_whole_partitions *out,
-                                         struct dr_err *err)
+                                         bool may_empty, struct dr_arena *a,
+                                         struct dr_sql_whole_partitions *out, struct dr_err *err)
 {
-    struct search search = {.arena = a, .found = out};
+    struct search search = {.arena = a, .found = out, .may_empty = may_empty};
     partition_init(&search.p, s, w->table->shown, err);
     search.p.walked = w->table;
     search.p.spec = w->spec;

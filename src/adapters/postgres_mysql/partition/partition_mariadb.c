@@ -2,8 +2,9 @@
 /* The partitions of MariaDB and MySQL. Runs on the store's thread.
  *
  * DDL has no transactions here. To detach, each sub-partition is exchanged with an empty table, and
- * the partition is dropped if it is empty then. All that happens under LOCK TABLES. The table with
- * the number 0 is made last and dropped first, so the others only count while it exists. */
+ * the partition is dropped if it is empty then, unless it is only to be emptied. All that happens
+ * under LOCK TABLES. The table with the number 0 is made last and dropped first, so the others only
+ * count while it exists. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -106,9 +107,12 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
     for (size_t i = 0; out->entry != NULL && i < rows.count; i++) {
         const char *name = dr_sql_cell(&rows, i, 0);
         const char *bound = *definition == NULL ? NULL : skip_name(p, *definition++, name);
+        const char *from =
+            dr_sql_format(&p->x, "%s PARTITION (%s)", p->table->quoted, dr_sql_name(&p->x, name));
         out->entry[out->count++] =
             (struct partition_entry){.name = name,
                                      .id = name,
+                                     .rows = from,
                                      .bound = bound == NULL ? "" : bound,
                                      .below = i > 0 ? out->entry[i - 1].bound : NULL};
     }
@@ -145,6 +149,13 @@ static const char *find_obstacle(struct dr_partition *p)
     }
     if (dr_sql_table_fires(t, DR_SQL_ON_DELETE)) {
         return "a drop would not run the table's triggers";
+    }
+    if (p->is_emptied && dr_sql_table_fires(t, DR_SQL_ON_INSERT)) {
+        return "the table's triggers would run again for a row that has to be put back";
+    }
+    if (p->is_emptied && (!t->is_transactional || t->is_versioned)) {
+        return t->is_versioned ? "it also holds the history of its rows"
+                               : "its engine has no transactions";
     }
     if (!may_run(p, dr_sql_format(&p->x, "ALTER TABLE %s EXCHANGE PARTITION p WITH TABLE %s_0",
                                   absent, absent)) ||
@@ -343,6 +354,9 @@ static void exchange(struct dr_partition *p, size_t i)
     const bool must_unlock = !p->store->info->is_mysql && p->table->trigger_count > 0;
     lock(p, table_name(p), staged_name(p, i));
     spread_counter(p, read_counter(p, staged_name(p, i)));
+    if (p->is_emptied && p->state == DR_PARTITION_DETACHED) {
+        return; /* it may hold rows by now that nobody has inspected */
+    }
     if (!has_rows(p, piece_source(p, i)) || has_rows(p, staged_name(p, i))) {
         return;
     }
@@ -361,15 +375,15 @@ static void exchange(struct dr_partition *p, size_t i)
 /* Rows that came after an exchange keep the partition, and are left to the other steps. */
 static void exchange_and_drop(struct dr_partition *p)
 {
-    bool is_empty = true;
+    bool may_drop = !p->is_emptied;
     partition_load_table(p);
     for (size_t i = 0; dr_sql_ok(&p->x) && i < count_pieces(p); i++) {
         exchange(p, i);
     }
-    for (size_t i = 0; is_empty && i < count_pieces(p); i++) {
-        is_empty = !has_rows(p, piece_source(p, i));
+    for (size_t i = 0; may_drop && i < count_pieces(p); i++) {
+        may_drop = !has_rows(p, piece_source(p, i));
     }
-    if (is_empty) {
+    if (may_drop) {
         dr_sql_run(&p->x, "ALTER TABLE %s DROP PARTITION %s", table_name(p), partition_name(p));
     }
     unlock(p);
@@ -392,6 +406,36 @@ static void detach(struct dr_partition *p)
         drop(p);
         *p->x.err = busy;
         p->x.rc = DR_BUSY;
+    }
+}
+
+/* The first statement locks all that the expression reads, so both select the same rows. */
+static void move_unselected(struct dr_partition *p, const char *staged)
+{
+    struct dr_sql_script *x = &p->x;
+    const char *columns = partition_written_columns(p);
+    dr_sql_run(x, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+    dr_sql_begin(x);
+    dr_str_addf(&x->text, "INSERT INTO %s (%s) SELECT %s", table_name(p), columns, columns);
+    partition_add_unselected(p, staged);
+    dr_sql_send(x, NULL, NULL);
+    const uint64_t copied = x->count;
+    dr_str_addf(&x->text, "DELETE %s", dr_sql_name(x, p->table->name));
+    partition_add_unselected(p, staged);
+    dr_sql_send(x, NULL, NULL);
+    x->zone = NULL;
+    if (x->count != copied) {
+        dr_sql_fail(x, DR_REFUSED, "the expression selects other rows each time");
+    }
+    dr_sql_end(x);
+}
+
+static void put_back(struct dr_partition *p)
+{
+    for (size_t i = 0; i < count_pieces(p); i++) {
+        if (partition_has_unselected(p, staged_name(p, i))) {
+            move_unselected(p, staged_name(p, i));
+        }
     }
 }
 
@@ -434,5 +478,5 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     (void)partition_ignore_error(p, difference);
 }
 
-const struct partition_dialect partition_mariadb = {list,   define, source, find,
-                                                    detach, drop,   remake};
+const struct partition_dialect partition_mariadb = {list,   define,   source, find,
+                                                    detach, put_back, drop,   remake};

@@ -7,6 +7,9 @@
 #include <text/adapters/postgres_mysql/partition/partition_list.sql.h>
 #include <text/adapters/postgres_mysql/partition/partition_obstacles.sql.h>
 #include <text/adapters/postgres_mysql/partition/partition_outdated.sql.h>
+#include <text/adapters/postgres_mysql/partition/partition_renames.sql.h>
+#include <text/adapters/postgres_mysql/partition/partition_swap_obstacles.sql.h>
+#include <text/adapters/postgres_mysql/partition/partition_triggers.sql.h>
 
 #include "adapters/postgres_mysql/partition/partition_private.h"
 #include "base/json_build.h"
@@ -15,8 +18,9 @@
 #include "sql/text/sqltext.h"
 
 enum {
-    LOCK_MS = 200,    /* while drover waits for the table, the application waits too */
-    VACUUM_MS = 3000, /* autovacuum gives way to a lock after deadlock_timeout */
+    LOCK_MS = 200,        /* while drover waits for the table, the application waits too */
+    VACUUM_MS = 3000,     /* autovacuum gives way to a lock after deadlock_timeout */
+    PUT_BACK_ROWS = 5000, /* in one transaction */
 };
 
 static const char *member(const struct dr_partition *p, const char *key)
@@ -35,6 +39,7 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
         out->entry[out->count++] =
             (struct partition_entry){.name = dr_sql_cell(&rows, i, 0),
                                      .id = dr_sql_cell(&rows, i, 1),
+                                     .rows = dr_sql_cell(&rows, i, 1),
                                      .bound = dr_sql_cell(&rows, i, 2),
                                      .has_partitions = dr_sql_cell(&rows, i, 3)[0] == '1'};
     }
@@ -42,7 +47,10 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
 
 static json_t *define(struct dr_partition *p, const char *id, const char **obstacle_out)
 {
-    const struct dr_sql_rows obstacle = partition_ask(p, partition_obstacles_sql, id, NULL);
+    struct dr_sql_rows obstacle = partition_ask(p, partition_obstacles_sql, id, NULL);
+    if (obstacle.count == 0 && p->is_emptied) {
+        obstacle = partition_ask(p, partition_swap_obstacles_sql, id, NULL);
+    }
     const struct dr_sql_rows rows = partition_ask(p, partition_definition_sql, id, NULL);
     *obstacle_out = obstacle.count == 0 ? NULL : dr_sql_cell(&obstacle, 0, 0);
     json_t *out =
@@ -104,28 +112,6 @@ static void begin(struct dr_partition *p, int lock_ms)
 {
     dr_sql_begin(&p->x);
     dr_sql_run(&p->x, "SET LOCAL lock_timeout = %d", lock_ms);
-}
-
-/* The tables are renamed, so that nothing can write to them by their names either. */
-static void detach(struct dr_partition *p)
-{
-    const char *id = member(p, "id");
-    if (p->state != DR_PARTITION_ATTACHED) {
-        return;
-    }
-    begin(p, VACUUM_MS);
-    dr_sql_run(&p->x, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", id);
-    dr_sql_run(&p->x, "SET LOCAL lock_timeout = %d", LOCK_MS);
-    const struct dr_sql_rows renames = partition_ask(
-        p,
-        "SELECT format('ALTER TABLE %s RENAME TO %s', relid, ?::text || CASE WHEN level > 0 THEN "
-        "'_' || relid::oid ELSE '' END) FROM pg_catalog.pg_partition_tree(?::text::regclass)",
-        p->staging, id);
-    dr_sql_run(&p->x, "ALTER TABLE %s DETACH PARTITION %s", member(p, "parent"), id);
-    for (size_t i = 0; i < renames.count; i++) {
-        dr_sql_run(&p->x, "%s", dr_sql_cell(&renames, i, 0));
-    }
-    dr_sql_end(&p->x);
 }
 
 /* This locks the tables that its foreign keys refer to. */
@@ -257,6 +243,12 @@ static void check_subscribers(struct dr_partition *p, const char *parent)
     }
 }
 
+static void attach(struct dr_partition *p, const char *parent)
+{
+    dr_sql_run(&p->x, "ALTER TABLE %s ATTACH PARTITION %s %s", parent, member(p, "id"),
+               member(p, "bound"));
+}
+
 static void remake(struct dr_partition *p, struct dr_err *difference)
 {
     struct dr_err part = {0};
@@ -269,8 +261,7 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     run_lines(p, &parent, "attach", NULL);
     follow_parent(p, parent.name, &part);
     take_from_default(p, parent.name);
-    dr_sql_run(&p->x, "ALTER TABLE %s ATTACH PARTITION %s %s", parent.name, member(p, "id"),
-               member(p, "bound"));
+    attach(p, parent.name);
     run_lines(p, &parent, "triggers", &part);
     dr_sql_end(&p->x);
     if (!partition_ignore_error(p, difference)) {
@@ -278,5 +269,79 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     }
 }
 
-const struct partition_dialect partition_postgres = {list,   define, source, find,
-                                                     detach, drop,   remake};
+/* Unlike a rollback, this fails unless the new partition is exactly like the old one. */
+static void attach_empty(struct dr_partition *p)
+{
+    const struct parent parent = {member(p, "parent"), ""};
+    run_lines(p, &parent, "create", NULL);
+    revoke_defaults(p);
+    run_lines(p, &parent, "fit", NULL);
+    attach(p, parent.name);
+    run_lines(p, &parent, "triggers", NULL);
+    partition_check_definition(p);
+}
+
+static void run_column(struct dr_partition *p, const struct dr_sql_rows *statements, size_t column)
+{
+    for (size_t i = 0; i < statements->count; i++) {
+        dr_sql_run(&p->x, "%s", dr_sql_cell(statements, i, column));
+    }
+}
+
+/* The tables are renamed, so that nothing can write to them by their names either. */
+static void detach(struct dr_partition *p)
+{
+    const char *id = member(p, "id");
+    if (p->state != DR_PARTITION_ATTACHED) {
+        return;
+    }
+    begin(p, VACUUM_MS);
+    dr_sql_run(&p->x, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", id);
+    if (p->is_emptied) {
+        partition_check_definition(p); /* the lock keeps migrations out, but not the application */
+    }
+    dr_sql_run(&p->x, "SET LOCAL lock_timeout = %d", LOCK_MS);
+    dr_sql_bind_text(&p->x, p->is_emptied ? "true" : "false");
+    const struct dr_sql_rows renames = partition_ask(p, partition_renames_sql, p->staging, id);
+    dr_sql_run(&p->x, "ALTER TABLE %s DETACH PARTITION %s", member(p, "parent"), id);
+    run_column(p, &renames, 0);
+    if (p->is_emptied) {
+        attach_empty(p);
+    }
+    dr_sql_end(&p->x);
+}
+
+/* An array of some of their addresses, or NULL. This scan blocks nobody. */
+static const char *find_unselected(struct dr_partition *p)
+{
+    dr_str_add(&p->x.text, "SELECT array_agg(ctid)::text FROM (SELECT ctid");
+    partition_add_unselected(p, staged_name(p));
+    const char *addresses = dr_sql_string(&p->x, " LIMIT %d) drover_rows", PUT_BACK_ROWS);
+    p->x.zone = NULL;
+    return addresses;
+}
+
+/* The triggers have seen these rows before, so they are off for this transaction. */
+static void put_back(struct dr_partition *p)
+{
+    const char *columns = partition_written_columns(p);
+    const char *addresses;
+    while ((addresses = find_unselected(p)) != NULL) {
+        begin(p, VACUUM_MS);
+        dr_sql_run(&p->x, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", member(p, "id"));
+        dr_sql_run(&p->x, "SET LOCAL lock_timeout = %d", LOCK_MS);
+        const struct dr_sql_rows triggers =
+            partition_ask(p, partition_triggers_sql, member(p, "id"), NULL);
+        run_column(p, &triggers, 0);
+        dr_sql_run(&p->x, "SET CONSTRAINTS ALL IMMEDIATE");
+        dr_sql_run(&p->x,
+                   "WITH moved AS (DELETE FROM %s WHERE ctid = ANY ('%s') RETURNING %s) "
+                   "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM moved",
+                   staged_name(p), addresses, columns, member(p, "id"), columns, columns);
+        run_column(p, &triggers, 1);
+        dr_sql_end(&p->x);
+    }
+}
+
+const struct partition_dialect partition_postgres = {list,   define,   source, find,
+                                                     detach, put_back, drop,   remake};

@@ -21,10 +21,11 @@ struct dr_partition {
     struct dr_purge_spec spec;
     const char *restorable; /* a condition, or NULL */
 
-    json_t *planned; /* {"name", "definition", "recheck"}; the definition is the dialect's own */
-    const json_t *definition;
-    const char *successor; /* the quoted name of a renamed table, or NULL */
-    const char *staging;   /* the name of the table for the detached rows */
+    json_t *planned;          /* {"name", "definition", "recheck"} */
+    const json_t *definition; /* the dialect's own */
+    bool is_emptied;          /* its rows go, and an empty partition takes its place */
+    const char *successor;    /* the quoted name of a renamed table, or NULL */
+    const char *staging;      /* the name of the table for the detached rows */
     enum dr_partition_state state;
     const char *schema_text;
     struct partition_twin *twin; /* the rows that a table without a key has more than once */
@@ -36,6 +37,7 @@ struct dr_partition {
 struct partition_entry {
     const char *name;
     const char *id;    /* how the dialect finds it */
+    const char *rows;  /* for FROM */
     const char *bound; /* as in its definition: "FOR VALUES FROM (1) TO (9)", "VALUES IN (1)" */
     const char *below; /* MariaDB: the bound of the partition before it, or NULL */
     bool has_partitions;
@@ -51,12 +53,14 @@ struct partition_level {
 struct partition_dialect {
     /* `id` NULL: of the table itself. */
     void (*list)(struct dr_partition *p, const char *id, struct partition_level *out);
-    /* The partition's definition, or NULL if it is missing. Sets *obstacle_out if it must stay. */
+    /* The partition's definition, or NULL if it is missing. Sets *obstacle_out if it cannot be
+     * dropped, or with `is_emptied` replaced. */
     json_t *(*define)(struct dr_partition *p, const char *id, const char **obstacle_out);
     /* For FROM: piece `i` of the rows, where `state` has them. NULL after the last. */
     const char *(*source)(struct dr_partition *p, size_t i);
     void (*find)(struct dr_partition *p); /* sets `state` */
     void (*detach)(struct dr_partition *p);
+    void (*put_back)(struct dr_partition *p); /* only if `is_emptied` and detached */
     void (*drop)(struct dr_partition *p);
     void (*remake)(struct dr_partition *p, struct dr_err *difference);
 };
@@ -75,6 +79,13 @@ uint64_t partition_number(const struct dr_sql_rows *rows, size_t column); /* of 
 /* Whether the last failure is one that waiting will not cure. It is then taken back, and moved to
  * `why` (may be NULL) unless that has one already. */
 bool partition_ignore_error(struct dr_partition *p, struct dr_err *why);
+/* Fails with DR_REFUSED unless the attached partition is as planned, and free of obstacles. */
+void partition_check_definition(struct dr_partition *p);
+/* Appends " FROM ... WHERE ..." for the rows that must not be deleted, and sets the script's zone.
+ */
+void partition_add_unselected(struct dr_partition *p, const char *from);
+bool partition_has_unselected(struct dr_partition *p, const char *from);
+const char *partition_written_columns(struct dr_partition *p); /* "a, b" */
 /* Counts the rows of all sources, and with `unexpected_rows_out` those that must not be deleted. */
 uint64_t partition_count(struct dr_partition *p, uint64_t *unexpected_rows_out);
 

@@ -38,6 +38,41 @@ bool partition_ignore_error(struct dr_partition *p, struct dr_err *why)
     return dr_sql_ignore_error(&p->x, p->x.rc);
 }
 
+/* True for a row that must not be deleted, also if the expression is NULL. */
+static void add_is_unselected(struct dr_partition *p)
+{
+    p->x.zone = p->spec.zone;
+    dr_str_add(&p->x.text, "(");
+    dr_sql_add_where(&p->x.text, p->spec.where);
+    dr_str_addf(&p->x.text, " AND %s) IS NOT TRUE", p->restorable == NULL ? "TRUE" : p->restorable);
+}
+
+void partition_add_unselected(struct dr_partition *p, const char *from)
+{
+    dr_str_addf(&p->x.text, " FROM %s AS %s WHERE ", from, dr_sql_name(&p->x, p->table->name));
+    add_is_unselected(p);
+}
+
+bool partition_has_unselected(struct dr_partition *p, const char *from)
+{
+    dr_str_add(&p->x.text, "SELECT 1");
+    partition_add_unselected(p, from);
+    const bool is_found = dr_sql_number(&p->x, " LIMIT 1") != 0;
+    p->x.zone = NULL;
+    return is_found;
+}
+
+const char *partition_written_columns(struct dr_partition *p)
+{
+    struct dr_str names = {0};
+    for (uint32_t i = 0; i < p->table->column_count; i++) {
+        if (!p->table->column[i].is_generated) {
+            dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", p->table->column[i].quoted);
+        }
+    }
+    return dr_sql_keep(&p->x, &names);
+}
+
 uint64_t partition_count(struct dr_partition *p, uint64_t *unexpected_rows_out)
 {
     uint64_t rows = 0;
@@ -46,11 +81,9 @@ uint64_t partition_count(struct dr_partition *p, uint64_t *unexpected_rows_out)
         struct dr_sql_script *x = &p->x;
         dr_str_add(&x->text, "SELECT count(*)");
         if (unexpected_rows_out != NULL) {
-            x->zone = p->spec.zone;
             dr_str_add(&x->text, ", count(CASE WHEN ");
-            dr_sql_add_where(&x->text, p->spec.where);
-            dr_str_addf(&x->text, " AND %s THEN NULL ELSE 1 END)",
-                        p->restorable == NULL ? "TRUE" : p->restorable);
+            add_is_unselected(p);
+            dr_str_add(&x->text, " THEN 1 END)");
         }
         const struct dr_sql_rows counted =
             dr_sql_query(x, " FROM %s AS %s", from, dr_sql_name(x, p->table->name));
@@ -129,6 +162,7 @@ static enum dr_code read_plan(struct dr_partition *p, const struct dr_range *ran
     DR_TRY(dr_purge_spec_parse(range->spec, p->x.info->schema, p->x.dialect, p->x.arena, &p->spec,
                                err));
     p->definition = json_object_get(p->planned, "definition");
+    p->is_emptied = range->keeps_partition;
     const char *id = dr_sql_format(&p->x, "%s %s", owner, dr_json_get_string(p->definition, "id"));
     p->staging = dr_sql_format(&p->x, "drover_detached_%016" PRIx64, XXH3_64bits(id, strlen(id)));
     return DR_OK;
@@ -155,7 +189,7 @@ static enum dr_code find_partition(struct dr_partition *p, enum dr_partition_sta
     return p->x.rc;
 }
 
-static void check_definition(struct dr_partition *p)
+void partition_check_definition(struct dr_partition *p)
 {
     const char *obstacle = NULL;
     json_t *now = p->dialect->define(p, dr_json_get_string(p->definition, "id"), &obstacle);
@@ -180,7 +214,7 @@ static enum dr_code inspect_partition(struct dr_partition *p, uint64_t *rows_out
     begin_call(p, err);
     partition_load_table(p);
     if (dr_sql_ok(&p->x) && is_attached) {
-        check_definition(p);
+        partition_check_definition(p);
     }
     if (dr_sql_ok(&p->x) && (must_recheck || rows_out != NULL)) {
         rows = partition_count(p, must_recheck && p->spec.where != NULL ? &unexpected_rows : NULL);
@@ -236,6 +270,27 @@ static enum dr_code detach_partition(struct dr_partition *p, struct dr_err *err)
                                            : explain_wait(p, "detached");
 }
 
+static enum dr_code put_back_rows(struct dr_partition *p, struct dr_err *err)
+{
+    struct dr_err why = {0};
+    begin_call(p, err);
+    if (!p->is_emptied) {
+        return DR_OK;
+    }
+    partition_load_table(p);
+    DR_TRY(p->x.rc);
+    p->dialect->put_back(p);
+    if (partition_ignore_error(p, &why)) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "partition %s is detached, and rows that are not selected could not be put "
+            "back (%.160s). Its rows are kept in the table %s; remove the cause and retry "
+            "the step, or roll the operation back",
+            name_partition(p), why.msg, p->dialect->source(p, 0));
+    }
+    return explain_wait(p, "given back its unselected rows");
+}
+
 static enum dr_code drop_partition(struct dr_partition *p, struct dr_err *err)
 {
     begin_call(p, err);
@@ -284,6 +339,7 @@ const struct dr_partition_ops sql_store_partition_ops = {
     .read = read_partition,
     .compare = compare_partition,
     .detach = detach_partition,
+    .put_back = put_back_rows,
     .drop = drop_partition,
     .follow = follow_table,
     .remake = remake_partition,

@@ -129,8 +129,7 @@ static enum dr_code add_partition_advice(struct sql_store *s, const struct sql_s
         }
     }
     if (advice->len > 0) {
-        dr_str_add(advice, s->is_pg ? ": --drop-partitions runs DETACH PARTITION and drops them"
-                                    : ": --drop-partitions runs DROP PARTITION");
+        dr_str_add(advice, ": --drop-partitions takes them whole");
     }
     return DR_OK;
 }
@@ -619,7 +618,9 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
         DR_TRY(warn_of_brake(s, f->warnings, err));
     }
     if (f->walk.spec.drops_partitions && has_where) {
-        DR_TRY(sql_store_survey_partitions(s, &f->walk, a, &survey->sql->partitions, err));
+        const bool may_match = c->rows_matched > 0 || !c->chunk[0].is_rows_known;
+        DR_TRY(sql_store_survey_partitions(s, &f->walk, may_match && !f->has_own_last, a,
+                                           &survey->sql->partitions, err));
     } else if (f->walk.table->is_partitioned && !f->walk.spec.is_slice) {
         DR_TRY(add_partition_advice(s, &f->walk, has_where && c->sight == DR_SEES_ALL, &f->advice,
                                     err));

@@ -36,7 +36,7 @@ static const struct dr_option options[] = {
      .key = "mode", .shown = 6, .traits = DR_KEY_SELECTS},
     {"hold-days", "DAYS", "with --mode drop: the grace period of the renamed table", DR_OPT_DAYS,
      .key = "hold_days", .shown = 6, .traits = DR_KEY_PLAIN, .shown_as = "hold"},
-    {"drop-partitions", NULL, "archive and drop the partitions that --where covers whole",
+    {"drop-partitions", NULL, "archive and drop or empty the partitions whose rows all match",
      DR_OPT_FLAG, .key = "drop_partitions", .shown = 6, .traits = DR_KEY_PLAIN | DR_KEY_METHOD,
      .safe_edit = DR_EDIT_TURN_OFF},
     DR_OPTIONS_SQL_GUARDS,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "drop_partitions": one step for each partition that the survey found covered whole. They run
+/* "drop_partitions": one step for each partition that the survey found selected whole. They run
  * before the walk, which takes the other rows, and those of a partition that had to stay. Pure. */
 #include "data/warning.h"
 #include "engine/plan/walk.h"
@@ -27,10 +27,12 @@ static uint64_t add_step(struct dr_plan *p, struct dr_walk *w,
     range.node = w->chunk->node;
     range.is_spec_of_request = true;
     range.partition = found->text;
+    range.keeps_partition = found->is_emptied;
     step.node = range.node;
     step.estimated = found->rows;
     step.title =
-        dr_plan_text(p, "drop partition %s of %s on %s", found->name, p->target, range.node);
+        dr_plan_text(p, "%s partition %s of %s on %s", found->is_emptied ? "empty" : "drop",
+                     found->name, p->target, range.node);
     dr_walk_print_query(&step, &range, &texts);
     p->has_failed |= texts.has_failed;
     step.query = dr_plan_take_text(p, &texts.query);
@@ -44,9 +46,10 @@ static uint64_t add_step(struct dr_plan *p, struct dr_walk *w,
 bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
 {
     const struct dr_sql_whole_partitions *found = &p->survey->sql->partitions;
-    size_t dropped = 0;
+    size_t taken = 0;
     struct dr_chunk *rest = dr_plan_alloc(p, sizeof *rest);
-    struct dr_str names = {0};
+    struct dr_str dropped_names = {0};
+    struct dr_str emptied_names = {0};
     if (!dr_sql_purge_of(p->request)->drops_partitions) {
         return false;
     }
@@ -54,19 +57,26 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
     w->chunk = rest;
     for (size_t i = 0; i < found->count; i++) {
         if (found->at[i].why_kept == NULL) {
-            const uint64_t rows = add_step(p, w, &found->at[i], &names);
+            struct dr_str *names = found->at[i].is_emptied ? &emptied_names : &dropped_names;
+            const uint64_t rows = add_step(p, w, &found->at[i], names);
             rest->rows -= rows < rest->rows ? rows : rest->rows;
-            dropped++;
+            taken++;
         }
     }
     const char *why = strcmp(p->survey->sql->dialect, "sqlite") == 0 ? "SQLite has no partitions"
-                      : found->count > dropped                       ? "see below"
+                      : found->count > taken                         ? "see below"
                                                                      : found->why_none;
-    if (dropped > 0) {
-        dr_plan_add_scope(p, "partitions", "dropped whole: %s", dr_plan_take_text(p, &names));
-    } else {
+    if (dropped_names.len > 0) {
+        dr_plan_add_scope(p, "partitions", "dropped whole: %s",
+                          dr_plan_take_text(p, &dropped_names));
+    }
+    if (emptied_names.len > 0) {
+        dr_plan_add_scope(p, "emptied", "replaced by empty partitions: %s",
+                          dr_plan_take_text(p, &emptied_names));
+    }
+    if (taken == 0) {
         dr_plan_add_scope(p, "partitions", "none is dropped: %s",
-                          why != NULL ? why : "the expression covers no partition's bounds");
+                          why != NULL ? why : "no partition is selected whole");
     }
     for (size_t i = 0; i < found->count; i++) {
         if (found->at[i].why_kept != NULL) {
@@ -74,7 +84,7 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
                               found->at[i].why_kept);
         }
     }
-    if (found->count > dropped) {
+    if (found->count > taken) {
         dr_warn(w->part.warnings, DR_WARN_SLOW,
                 "some partitions are selected whole, but cannot be dropped");
     }
@@ -84,5 +94,5 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
                 "detached; resume that operation, or roll it back",
                 found->detached);
     }
-    return dropped > 0 && rest->rows == 0 && rest->is_rows_known;
+    return taken > 0 && rest->rows == 0 && rest->is_rows_known;
 }
