@@ -119,6 +119,18 @@ def any_condition_can_empty_a_partition(db):
 
 
 @case(*TWO, long=SERVERS)
+def of_many_small_partitions_only_some_are_emptied(db):
+    numbers = range(100, 140)
+    text = "CREATE TABLE builds (id int, part int, created_at date, PRIMARY KEY (id, part)) PARTITION BY LIST (part)"
+    if is_pg(db):
+        text += "".join(f"; CREATE TABLE builds{n} PARTITION OF builds FOR VALUES IN ({n})" for n in numbers)
+    else:
+        text += f" ({', '.join(f'PARTITION builds{n} VALUES IN ({n})' for n in numbers)})"
+    db.sql(f"{text}; INSERT INTO builds SELECT seq, LEAST(99 + seq, 139), '2020-01-01' FROM {db.series(10100)};")
+    assert emptied(db).split() == [str(n) for n in (*numbers[:16], 139)]
+
+
+@case(*TWO, long=SERVERS)
 def a_row_written_during_the_archiving_leaves_the_partition_to_the_batches(db):
     b = Builds(db)
     before = storage_of(db, 100)

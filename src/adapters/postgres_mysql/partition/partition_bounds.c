@@ -18,6 +18,10 @@
 
 enum { LEVELS_MAX = 8 };
 
+/* Each replacement reads the catalog and locks the table. For many small partitions, batches are
+ * faster and disturb less. */
+enum { SMALL_ROWS = 10000, SMALL_PARTITIONS_MAX = 16 };
+
 /* Expressions that MariaDB partitions by, and the first value of the column that gives @. */
 static const struct {
     const char *shape, *inverse;
@@ -39,6 +43,7 @@ struct search {
     struct dr_sql_whole_partitions *found;
     bool has_bad_text;
     bool may_empty;
+    size_t small_count; /* of those whose rows are all selected */
 };
 
 enum method { DROP, RECHECK_AND_DROP, EMPTY };
@@ -286,13 +291,17 @@ static bool take(struct search *s, const struct partition_entry *e, enum method 
     return obstacle == NULL;
 }
 
-/* False also if the server cannot evaluate the expression on the partition alone. */
-static bool is_all_selected(struct dr_partition *p, const struct partition_entry *e)
+/* Its rows, up to SMALL_ROWS, if all are selected. Otherwise 0, also if the server cannot evaluate
+ * the expression on the partition alone. */
+static int64_t count_if_selected(struct dr_partition *p, const struct partition_entry *e)
 {
-    const bool is_all = !partition_has_unselected(p, e->rows) &&
-                        dr_sql_number(&p->x, "SELECT 1 FROM %s LIMIT 1", e->rows) != 0;
+    int64_t rows = 0;
+    if (!partition_has_unselected(p, e->rows)) {
+        rows = dr_sql_number(&p->x, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_rows",
+                             e->rows, SMALL_ROWS);
+    }
     (void)partition_ignore_error(p, NULL);
-    return is_all;
+    return rows;
 }
 
 /* Returns whether the partition is now among those found. After a time-out the others are left to
@@ -303,7 +312,10 @@ static bool try_emptying(struct search *s, const struct partition_entry *e)
     if (!s->may_empty || e->has_partitions || !dr_sql_ok(&s->p.x)) {
         return false;
     }
-    if (is_all_selected(&s->p, e)) {
+    const int64_t rows = count_if_selected(&s->p, e);
+    const bool is_small = rows > 0 && rows < SMALL_ROWS;
+    s->small_count += is_small;
+    if (rows == SMALL_ROWS || (is_small && s->small_count <= SMALL_PARTITIONS_MAX)) {
         (void)take(s, e, EMPTY);
     }
     if (dr_sql_ignore_error(&s->p.x, DR_BUSY) || dr_sql_ignore_error(&s->p.x, DR_UNREACHABLE)) {
