@@ -158,6 +158,21 @@ static enum dr_code pass_row(void *arg, const struct dr_value *value, uint32_t c
     return r->x->rc;
 }
 
+/* Follows the setting of the zone. An incremental sort would let the server leave the key for
+ * another index that begins alike. */
+static struct dr_sqldb_setting sorting_of(const struct dr_sql_script *x)
+{
+    enum { HAS_INCREMENTAL_SORT = 130000 };
+    if (!x->must_not_sort) {
+        return (struct dr_sqldb_setting){"", ""};
+    }
+    if (x->info->version < HAS_INCREMENTAL_SORT) {
+        return (struct dr_sqldb_setting){";\nSET enable_sort = off", ";\nRESET enable_sort"};
+    }
+    return (struct dr_sqldb_setting){";\nSET enable_sort = off;\nSET enable_incremental_sort = off",
+                                     ";\nRESET enable_sort;\nRESET enable_incremental_sort"};
+}
+
 static enum dr_code run(struct dr_sql_script *x, struct reading *reading, struct dr_err *err)
 {
     char enter[SETTING_BYTES];
@@ -169,11 +184,11 @@ static enum dr_code run(struct dr_sql_script *x, struct reading *reading, struct
     const uint32_t count = (uint32_t)x->param_count;
     if (x->zone != NULL || x->must_not_sort) {
         assert(setting.enter == NULL && !x->is_verbatim && x->syntax->set_zone != NULL);
+        const struct dr_sqldb_setting sorting = sorting_of(x);
         (void)snprintf(enter, sizeof enter, "%s = '%s'%s", x->syntax->set_zone,
-                       x->zone == NULL ? x->syntax->utc : x->zone,
-                       x->must_not_sort ? ";\nSET enable_sort = off" : "");
+                       x->zone == NULL ? x->syntax->utc : x->zone, sorting.enter);
         (void)snprintf(leave, sizeof leave, "%s = '%s'%s", x->syntax->set_zone, x->syntax->utc,
-                       x->must_not_sort ? ";\nRESET enable_sort" : "");
+                       sorting.leave);
         setting = (struct dr_sqldb_setting){enter, leave};
     }
     if (x->is_pg && x->zone != NULL && x->returns_columns) {
