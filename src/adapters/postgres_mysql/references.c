@@ -7,6 +7,7 @@
 #include "adapters/postgres_mysql/sql_private.h"
 #include "data/warning.h"
 #include "sql/text/sqltext.h"
+#include "sql/walk/lookup.h"
 
 /* An expression that reads the table may select more after each pass ("has no replies"), so it
  * must not be repeated level by level. */
@@ -67,16 +68,34 @@ void sql_store_add_unreferenced(struct dr_sql_script *q, const struct sql_store_
 
 /* ---- the survey ---- */
 
-static void warn_of_child(const struct sql_store_child *child, struct dr_warnings *warnings)
+static enum dr_code warn_of_children(struct sql_store *s, const struct sql_store_table *t,
+                                     struct dr_arena *a, struct dr_warnings *warnings,
+                                     struct dr_err *err)
 {
-    if (!child->is_readable) {
-        dr_warn(warnings, DR_WARN_MISSING_PRIVILEGE,
-                "%s refers to it, and this user cannot read all of that table", child->name);
-    } else if (!child->is_indexed) {
-        dr_warn(warnings, DR_WARN_CHILD_NEEDS_INDEX,
+    struct dr_sql_lookup *doubtful = dr_arena_alloc(a, (t->child_count + 1) * sizeof *doubtful);
+    size_t count = 0;
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        if (k->is_readable && !k->is_indexed) {
+            doubtful[count++] = (struct dr_sql_lookup){.quoted = t->child[i].quoted,
+                                                       .column = k->child_column,
+                                                       .column_count = k->columns.count};
+        }
+    }
+    DR_TRY(dr_sql_lookups_explain(s->db, doubtful, count, a, err));
+    for (const struct sql_store_child *child = t->child; child < t->child + t->child_count;
+         child++) {
+        if (!child->is_readable) {
+            dr_warn(warnings, DR_WARN_MISSING_PRIVILEGE,
+                    "%s refers to it, and this user cannot read all of that table", child->name);
+        } else if (!child->is_indexed && (doubtful++)->index == NULL) {
+            dr_warn(
+                warnings, DR_WARN_CHILD_NEEDS_INDEX,
                 "deleting one row reads all of %s: first run CREATE INDEX CONCURRENTLY ON %s (%s)",
                 child->name, child->quoted, child->columns);
+        }
     }
+    return DR_OK;
 }
 
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
@@ -86,6 +105,7 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
 {
     DR_AUTO(str) struct dr_str names = {0};
     bool is_first = true;
+    DR_TRY(w->spec.keeps_rows ? DR_OK : warn_of_children(s, w->table, a, warnings, err));
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     /* A difference, because only "no child AND no child" can be planned as joins. */
     for (int i = 0; i < 2; i++) {
@@ -96,7 +116,6 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
     }
     for (uint32_t i = 0; !w->spec.keeps_rows && i < w->table->child_count; i++) {
         const struct sql_store_child *child = &w->table->child[i];
-        warn_of_child(child, warnings);
         if (child->is_self || !can_check(w, child)) {
             continue;
         }

@@ -176,6 +176,9 @@ static enum dr_code report(const struct evidence *e, struct dr_survey *survey, s
 {
     const struct dr_sql_table *t = e->table->described;
     struct dr_sql_survey *out = survey->sql;
+    if (e->lacks_index) {
+        DR_TRY(dr_sql_advise_index(e->node->db, t, e->spec.where, e->arena, &out->new_index, err));
+    }
     json_t *key = json_array();
     for (uint32_t i = 0; i < (e->spec.key_count > 0 ? e->spec.key_count : e->table->id_count);
          i++) {
@@ -200,7 +203,6 @@ static enum dr_code report(const struct evidence *e, struct dr_survey *survey, s
     out->is_unique = out->is_by_key = e->walk.is_own_tree;
     out->uses_index = !e->has_sort;
     out->serves = e->serves;
-    out->new_index = e->lacks_index ? dr_sql_advise_index(t, e->spec.where, e->arena) : NULL;
     DR_AUTO(json)
     json_t *stored =
         json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", dr_bound_to_json(&e->last), "moment",

@@ -12,6 +12,7 @@
 #include "sql/db/identity.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/dest/dest_private.h"
+#include "sql/walk/lookup.h"
 
 enum { SHOWN_BYTES = 256 };
 
@@ -26,21 +27,10 @@ struct survey {
     struct dr_sql_shape shape;
 };
 
-static const struct {
-    const char *has_schema;
-    const char *has_index; /* by schema, table and the index's first column */
-} dialects[] = {
-    [DR_SQL_MARIADB] = {"SELECT 1 FROM information_schema.schemata WHERE schema_name = ?",
-                        "SELECT 1 FROM information_schema.statistics WHERE table_schema = ? AND "
-                        "table_name = ? AND column_name = ? AND seq_in_index = 1"},
-    [DR_SQL_POSTGRES] = {"SELECT 1 FROM pg_namespace WHERE nspname = ?::text",
-                         "SELECT 1 FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND "
-                         "attnum = indkey[0] WHERE indrelid = to_regclass(format('%I.%I', ?::text, "
-                         "?::text)) AND attname = ?::text"},
-    [DR_SQL_SQLITE] = {"SELECT ? = 'main'",
-                       "SELECT 1 FROM pragma_index_list(?2, ?1) l, pragma_index_info(l.name, ?1) i "
-                       "WHERE i.seqno = 0 AND i.name = ?3 COLLATE NOCASE UNION ALL SELECT 1 FROM "
-                       "pragma_table_info(?2, ?1) WHERE pk = 1 AND name = ?3 COLLATE NOCASE"},
+static const char *const has_schema_sql[] = {
+    [DR_SQL_MARIADB] = "SELECT 1 FROM information_schema.schemata WHERE schema_name = ?",
+    [DR_SQL_POSTGRES] = "SELECT 1 FROM pg_namespace WHERE nspname = ?::text",
+    [DR_SQL_SQLITE] = "SELECT ? = 'main'",
 };
 
 /* ---- where it is ---- */
@@ -61,7 +51,7 @@ static enum dr_code has_schema(const struct survey *x, const char *name, bool *o
     DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
     dr_sql_bind_text(&sql, name);
     *out = x->db == NULL ? strcmp(name, "main") == 0
-                         : dr_sql_number(&sql, "%s", dialects[x->dialect].has_schema) != 0;
+                         : dr_sql_number(&sql, "%s", has_schema_sql[x->dialect]) != 0;
     return sql.rc;
 }
 
@@ -314,12 +304,8 @@ static enum dr_code check_key(struct survey *x, struct dr_err *err)
     DR_TRY(x->shape.key.count == 0 ? check_keyless(x, err) : DR_OK);
     bool has_index = x->shape.key.count == 0;
     for (uint32_t k = 0; !has_index && k < x->shape.key.count; k++) {
-        DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
-        dr_sql_bind_text(&sql, x->table->schema);
-        dr_sql_bind_text(&sql, x->table->name);
-        dr_sql_bind_text(&sql, x->shape.column[x->shape.key.at[k]].name);
-        has_index = dr_sql_number(&sql, "%s", dialects[x->dialect].has_index) != 0;
-        DR_TRY(sql.rc);
+        const char *name = x->shape.column[x->shape.key.at[k]].name;
+        DR_TRY(dr_sql_column_has_index(x->db, x->table, name, &has_index, err));
     }
     if (!has_index) {
         dr_warn(x->s->warnings, DR_WARN_NEEDS_INDEX,

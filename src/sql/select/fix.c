@@ -16,6 +16,7 @@
 #include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/select/select_private.h"
+#include "sql/walk/lookup.h"
 #include "store/mask.h"
 
 enum { BLOCK_BYTES = 64 * 1024, COSTLY_KEYS_MAX = 500 };
@@ -401,7 +402,9 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
     const char *names = "";
     for (uint32_t k = 0; k < l->parts; k++) {
         x->verdict.is_watched[l->column[k] - x->table->column] = true;
-        is_indexed = is_indexed || selection_leads_index(x->table, l->column[k]);
+        if (!is_indexed) {
+            DR_TRY(dr_sql_column_has_index(x->db, x->table, l->column[k]->name, &is_indexed, err));
+        }
         names = dr_arena_printf(x->arena, "%s%s%s", names, k > 0 ? ", " : "", l->column[k]->name);
     }
     if (!is_indexed) {
@@ -502,7 +505,7 @@ static enum dr_code rank(struct fixing *x, struct dr_err *err)
                                             .is_mysql = x->table->dialect == DR_SQL_MARIADB &&
                                                         dr_sqldb_info(x->db)->is_mysql};
     x->verdict.why = "the newest rows are kept";
-    DR_TRY(selection_ranking_find(s, &x->ranking, err));
+    DR_TRY(selection_ranking_find(x->db, s, &x->ranking, err));
     selection_ranking_advise(&x->ranking, s->warnings);
     /* MySQL looks a TIMESTAMP up by its local time, so no batch finds such a parent's cutoff. */
     for (uint32_t i = 0; x->ranking.is_mysql && s->zone != NULL && i < x->ranking.by; i++) {

@@ -11,6 +11,7 @@
 #include "data/consent.h"
 #include "data/warning.h"
 #include "sql/select/select_private.h"
+#include "sql/walk/lookup.h"
 
 /* Puts the parent's columns in the order of an index that continues with `by`, if there is one. */
 static void follow_index(struct selection_ranking *r, const struct dr_sql_index *x)
@@ -36,8 +37,8 @@ static void follow_index(struct selection_ranking *r, const struct dr_sql_index 
     }
 }
 
-enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct selection_ranking *r,
-                                    struct dr_err *err)
+enum dr_code selection_ranking_find(struct dr_sqldb *db, const struct dr_sql_selection *s,
+                                    struct selection_ranking *r, struct dr_err *err)
 {
     const struct dr_sql_table *t = r->table;
     const struct dr_newest *n = s->newest;
@@ -48,7 +49,9 @@ enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct sel
         const bool is_by = r->count == r->by;
         DR_TRY(selection_find_column(t, "keep_newest", is_by ? n->by : n->per[r->count],
                                      &r->part[r->count], err));
-        is_indexed |= (!is_by || r->by == 0) && selection_leads_index(t, r->part[r->count]);
+        if (!is_indexed && (!is_by || r->by == 0)) {
+            DR_TRY(dr_sql_column_has_index(db, t, r->part[r->count]->name, &is_indexed, err));
+        }
     }
     for (uint32_t k = 0; k < t->key.count && t->key.count <= DR_KEY_PARTS_MAX; k++) {
         r->part[r->count++] = &t->column[t->key.at[k]];

@@ -141,8 +141,8 @@ struct selection_ranking {
     uint32_t by, count;
     bool has_zone; /* the statements run in another zone than UTC */
 };
-enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct selection_ranking *r,
-                                    struct dr_err *err);
+enum dr_code selection_ranking_find(struct dr_sqldb *db, const struct dr_sql_selection *s,
+                                    struct selection_ranking *r, struct dr_err *err);
 /* Hints at the index that finds a parent's newest rows, unless there is one. */
 void selection_ranking_advise(const struct selection_ranking *r, struct dr_warnings *warnings);
 /* Appends the plan's query for `reads`, whose aliases are `names`, of the rows that are not kept

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses the column for a new index: one that the expression limits from above, as it does a
- * time, or else the first that it compares. Pure. */
+ * time, or else the first that it compares. On the connection's thread. */
 #include "sql/walk/index_advice.h"
 
 #include <string.h>
 
 #include "sql/text/sqltext.h"
+#include "sql/walk/lookup.h"
 
 static int find_unindexed(const struct dr_sql_table *t, struct dr_sql_token name)
 {
@@ -61,13 +62,9 @@ static const char *quote(const struct dr_sql_table *t, const char *name, struct 
     return dr_arena_printf(a, "%c%s%c", token, dr_str_text(&text), token);
 }
 
-const char *dr_sql_advise_index(const struct dr_sql_table *t, const char *where, struct dr_arena *a)
+static const char *create_index(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                                struct dr_arena *a)
 {
-    const int chosen = where == NULL ? -1 : choose_column(t, where);
-    if (chosen < 0) {
-        return NULL;
-    }
-    const struct dr_sql_column *c = &t->column[chosen];
     const char *column = quote(t, c->name, a);
     if (t->dialect == DR_SQL_POSTGRES) {
         return dr_arena_printf(a,
@@ -87,4 +84,17 @@ const char *dr_sql_advise_index(const struct dr_sql_table *t, const char *where,
                            quote(t, dr_arena_printf(a, "%s_idx", c->name), a),
                            quote(t, t->schema, a), table, column, is_long ? "(60)" : "",
                            t->is_transactional ? " ALGORITHM=INPLACE LOCK=NONE" : "");
+}
+
+enum dr_code dr_sql_advise_index(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                 const char *where, struct dr_arena *a, const char **out,
+                                 struct dr_err *err)
+{
+    const int chosen = where == NULL ? -1 : choose_column(t, where);
+    bool is_needless = chosen < 0;
+    if (!is_needless && t->dialect == DR_SQL_POSTGRES && t->is_partitioned) {
+        DR_TRY(dr_sql_column_has_index(db, t, t->column[chosen].name, &is_needless, err));
+    }
+    *out = is_needless ? NULL : create_index(t, &t->column[chosen], a);
+    return DR_OK;
 }

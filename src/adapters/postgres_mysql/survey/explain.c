@@ -8,7 +8,7 @@
 #include "base/words.h"
 #include "sql/text/sqltext.h"
 
-enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000 };
+enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000, EMPTY_PARTITION_COST = 50 };
 
 static void make_query(struct dr_sql_script *q, const struct sql_store_walk *w,
                        const struct dr_value *at, const char *head)
@@ -105,7 +105,7 @@ static enum dr_code explain_mariadb(struct sql_store *s, const struct sql_store_
 }
 
 struct join {
-    const char *table;
+    const struct sql_store_table *table;
     bool is_mysql;
     double rows; /* of the tables so far */
     int64_t *out;
@@ -122,7 +122,8 @@ static enum dr_code take_joined(void *arg, const struct dr_value *v, uint32_t co
         return DR_OK;
     }
     j->rows *= (double)dr_sql_int(step.rows);
-    if (dr_sql_is(step.table, j->table) && !is_whole(step.type) && j->rows < (double)*j->out) {
+    if (dr_sql_is(step.table, j->table->name) && !is_whole(step.type) &&
+        j->rows < (double)*j->out) {
         *j->out = (int64_t)j->rows;
     }
     return DR_OK;
@@ -215,13 +216,23 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
     return DR_OK;
 }
 
+/* The aliases of partitions begin with their table's name. A nearly empty one is always scanned. */
+static bool is_scan_of(const json_t *plan, const struct sql_store_table *t)
+{
+    if (!t->is_partitioned) {
+        return strcmp(dr_json_get_string(plan, "Relation Name"), t->name) == 0;
+    }
+    return dr_starts_with(dr_json_get_string(plan, "Alias"), t->name) &&
+           !(is_node(plan, "Seq Scan") && cost_of(plan) < EMPTY_PARTITION_COST);
+}
+
 /* Counts the plan's scans of the table, in subqueries too, and those that read all of it. One that
  * costs more than `most` ends early, as in a merge join. */
-static void count_scans(const json_t *plan, const char *table, double most, uint32_t *all,
-                        uint32_t *whole)
+static void count_scans(const json_t *plan, const struct sql_store_table *table, double most,
+                        uint32_t *all, uint32_t *whole)
 {
     const json_t *plans = json_object_get(plan, "Plans");
-    if (strcmp(dr_json_get_string(plan, "Relation Name"), table) == 0) {
+    if (is_scan_of(plan, table)) {
         *all += 1;
         *whole += json_object_get(plan, "Index Cond") == NULL &&
                   !is_node(plan, "Bitmap Heap Scan") && cost_of(plan) <= most;
@@ -332,7 +343,7 @@ enum dr_code sql_store_try_unforced(struct sql_store *s, const struct sql_store_
     const struct sql_store_walk unforced = {.table = w->table,
                                             .filter = w->filter,
                                             .spec = {.where = w->spec.where, .zone = w->spec.zone}};
-    struct join j = {w->table->name, s->info->is_mysql, 1, out};
+    struct join j = {w->table, s->info->is_mysql, 1, out};
     *out = INT64_MAX;
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, &unforced, err);
     make_query(&q, &unforced, NULL, s->is_pg ? "EXPLAIN (FORMAT JSON)" : "EXPLAIN");

@@ -220,6 +220,10 @@ static enum dr_code report(const struct sql_store *s, const struct facts *f,
     const struct sql_store_table *t = f->walk.table;
     struct dr_sql_survey *out = survey->sql;
     struct dr_arena *a = survey->arena;
+    if (f->lacks_index) {
+        DR_TRY(
+            dr_sql_advise_index(s->db, t->described, f->walk.spec.where, a, &out->new_index, err));
+    }
     json_t *key = json_array();
     for (uint32_t i = 0; i < f->walk.ref_count; i++) {
         const char *name = t->column[f->walk.ref[i]].name;
@@ -241,8 +245,6 @@ static enum dr_code report(const struct sql_store *s, const struct facts *f,
     out->is_by_key = f->walk.is_by_key;
     out->uses_index = f->explained.uses_index;
     out->serves = f->serves;
-    out->new_index =
-        f->lacks_index ? dr_sql_advise_index(t->described, f->walk.spec.where, a) : NULL;
     survey->collection->warnings = f->warnings;
     DR_AUTO(json)
     json_t *stored = json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", list_values(&f->last),
@@ -292,7 +294,10 @@ static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr
     if (f->first.count > 0 && f->walk.ref_count > 0) {
         DR_TRY(sql_store_explain(s, &f->walk, f->first.value, &f->explained, err));
         f->explained.estimate = first.estimate;
-        f->explained.uses_index = f->explained.uses_index && first.uses_index;
+        if (f->explained.uses_index && !first.uses_index) { /* show the plan that is to blame */
+            f->explained.uses_index = false;
+            dr_copy_text(f->explained.plan, sizeof f->explained.plan, first.plan);
+        }
     }
     return DR_OK;
 }
@@ -414,7 +419,7 @@ static enum dr_code change_index(struct sql_store *s, struct facts *f,
 }
 
 /* A walk follows one index. For a subquery the server may know a much shorter way, and so may
- * InnoDB for an OR, where the walk's index is forced. */
+ * InnoDB for an OR, where the walk's index is forced. Partitions may have indexes of their own. */
 static enum dr_code try_unforced(struct sql_store *s, const struct sql_store_walk *w,
                                  const struct choice *other, bool *is_shorter_out,
                                  struct dr_err *err)
@@ -425,6 +430,8 @@ static enum dr_code try_unforced(struct sql_store *s, const struct sql_store_wal
     if (walked > DR_SMALL_ITEMS_MAX && other->listing == NULL && w->index != NULL &&
         !w->spec.is_slice && !w->spec.drops_partitions &&
         ((other->serving == NULL && dr_sql_has_name(w->spec.where, "select")) ||
+         (other->serving == NULL && w->spec.where != NULL && s->is_pg &&
+          w->table->is_partitioned) ||
          (!s->is_pg && dr_sql_has_name(w->spec.where, "or")))) {
         DR_TRY(sql_store_try_unforced(s, w, &rows, err));
     }

@@ -48,6 +48,7 @@ struct family_link {
     const char *when;          /* "", or " AND ..." on the child */
     const json_t *when_values; /* the same as the job has it, or NULL */
     const char *of_tenant;     /* the condition for the tenant's children, or NULL */
+    const char *index;         /* plan: finds the children, or NULL */
     bool is_declared;
     bool is_optional;  /* a nullable foreign key that does not cascade, and no relation names it */
     bool is_inherited; /* from a link to a table that the child inherits from */
@@ -182,7 +183,13 @@ bool family_columns_have(const struct family_columns *list, const struct family_
 bool family_columns_start_with(const struct family_columns *list,
                                const struct family_columns *start);
 void family_columns_add(struct family_db *db, struct family_columns *list, struct family_column *c);
-const char *family_link_index(const struct family_link *l); /* that finds its children, or NULL */
+/* An index whose columns show that it finds the link's children, or NULL. */
+const char *family_link_index(const struct family_link *l);
+
+/* ---- indexes.c ---- */
+
+/* Sets `index` in all links, and asks the server where in doubt. Call it before the census. */
+void family_indexes_find(struct family_model *m);
 
 /* ---- probe.c ---- */
 

@@ -78,7 +78,6 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
     static const char *const actions[] = {"keep", "delete", "set null", "set default"};
     struct family_db *db = tree->db;
     for (const struct family_link *l = t->links; l != NULL; l = l->next) {
-        const char *index = family_link_index(l);
         if ((l->is_boundary || l->is_guard) && l->rows == 0) {
             continue;
         }
@@ -92,8 +91,8 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
                      json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:I, s:s?, s:s*}", "depth", depth,
                                "table", l->child->shown, "parent", t->shown, "via", via, "declared",
                                l->is_declared, "action", actions[l->action], "rows",
-                               (json_int_t)l->rows, "index", index, "advice",
-                               index == NULL ? advice_of(db, l) : NULL));
+                               (json_int_t)l->rows, "index", l->index, "advice",
+                               l->index == NULL ? advice_of(db, l) : NULL));
         if (l->action == FAMILY_DELETE && l->is_optional && l->rows > 0) {
             const char *column = family_unlink_name(db, l);
             dr_json_push(&tree->optional, column != NULL
@@ -392,6 +391,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         } else {
             keep_brake_warnings(s->collection, request->warnings);
         }
+        family_indexes_find(r.model);
         family_census_choose(r.model);
         family_census_count(r.model);
         family_heirs_measure(r.model, job, s->collection);

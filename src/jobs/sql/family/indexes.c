@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the index through which the server reaches the children of each link, for the plan. */
+#include "jobs/sql/family/model_private.h"
+
+#include "sql/walk/lookup.h"
+
+static struct dr_sql_lookup lookup_of(struct family_db *db, const struct family_link *l)
+{
+    const char **names = family_alloc(db, l->from.count, sizeof *names);
+    for (size_t i = 0; i < l->from.count; i++) {
+        names[i] = l->from.at[i]->name;
+    }
+    return (struct dr_sql_lookup){.table = l->child->described,
+                                  .quoted = l->child->described->quoted,
+                                  .column = names,
+                                  .column_count = (uint32_t)l->from.count,
+                                  .also = l->when};
+}
+
+void family_indexes_find(struct family_model *m)
+{
+    struct family_db *db = m->db;
+    size_t count = 0;
+    for (size_t i = 0; i < m->order_count; i++) {
+        for (struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            l->index = family_link_index(l);
+            count += l->index == NULL;
+        }
+    }
+    if (count == 0 || !family_is_connected(db)) {
+        return;
+    }
+    struct family_link **doubtful = family_alloc(db, count, sizeof(void *));
+    struct dr_sql_lookup *lookup = family_alloc(db, count, sizeof *lookup);
+    count = 0;
+    for (size_t i = 0; i < m->order_count; i++) {
+        for (struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (l->index == NULL) {
+                doubtful[count] = l;
+                lookup[count++] = lookup_of(db, l);
+            }
+        }
+    }
+    db->x.rc = dr_sql_lookups_explain(db->server, lookup, count, m->arena, &db->err);
+    for (size_t i = 0; i < count; i++) {
+        doubtful[i]->index = lookup[i].index;
+    }
+}
