@@ -102,7 +102,7 @@ static void print_added(struct dr_cli *c, const json_t *record)
     dr_str_addf(&out, "legal hold %s is in force: ", dr_json_get_text(record, "name"));
     dr_print_count(&out, dr_json_get_count(record, "items"));
     dr_str_add(&out, dr_json_get_count(record, "items") == 1 ? " item in " : " items in ");
-    dr_print_cell(&out, dr_json_get_text(record, "selection_text"), 0, false);
+    dr_print_lines(&out, dr_json_get_text(record, "selection_text"));
     dr_str_addc(&out, '\n');
     dr_cli_put_text(&out);
 }

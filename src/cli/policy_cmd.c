@@ -202,7 +202,7 @@ static void add_remark(struct dr_str *lines, const char *label, const char *text
 {
     if (text[0] != '\0') {
         dr_str_addf(lines, "      %s", label);
-        dr_print_cell(lines, text, 0, false);
+        dr_print_lines(lines, text);
         dr_str_add(lines, "\n");
     }
 }

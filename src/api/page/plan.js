@@ -19,7 +19,7 @@ function warningFact({code, collection, message, risk, hint}) {
 }
 
 export const scopeFacts = plan => facts([
-  ...(plan?.scope ?? []).filter(line => line.label !== 'warning').map(({label, text}) => [capital(label), text]),
+  ...(plan?.scope ?? []).filter(line => line.label !== 'warning').map(({label, text}) => [capital(label), text && h('span.written', text)]),
   ...warningsOf(plan).map(warningFact),
 ]);
 

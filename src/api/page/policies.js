@@ -57,7 +57,7 @@ const release = ({name}) => askForName('Release', name, 'Policies and open erasu
 
 const holdRow = hold => [
   h('strong', h('bdi', hold.name)),
-  h('div', hold.selection_text, h('small', storeName(hold.store))),
+  h('div', h('span.written', hold.selection_text), h('small', storeName(hold.store))),
   hold.reason,
   h('div', when(hold.added_at), h('small', `by ${who(hold.added_by)}`)),
   session.holds && button('Release', () => release(hold), {'data-key': `release ${hold.name}`}),

@@ -429,7 +429,7 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, st
             continue;
         }
         dr_str_addf(out, "%-*s", LABEL_WIDTH, label_of(key, word));
-        dr_print_cell(out, text_of(value, word), 0, false);
+        dr_print_lines(out, text_of(value, word));
         dr_str_addc(out, '\n');
     }
     return true;

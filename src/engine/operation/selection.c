@@ -82,7 +82,7 @@ static void print_value(const json_t *value, struct dr_str *out)
     }
     DR_AUTO(free) char *text = json_is_string(value) ? NULL : dr_json_text_in_order(value);
     const char *shown = text != NULL ? text : json_string_value(value);
-    dr_print_cell(out, shown != NULL ? shown : "", 0, false);
+    dr_print_lines(out, shown != NULL ? shown : "");
     dr_str_addc(out, '\n');
 }
 

@@ -5,6 +5,8 @@
 #include <assert.h>
 #include <string.h>
 
+enum { TAB_WIDTH = 4, INDENT_MIN = 6 };
+
 size_t dr_print_width(const char *text)
 {
     size_t count = 0;
@@ -18,7 +20,10 @@ static void add_clean(struct dr_str *out, const char *text, size_t bytes)
 {
     for (size_t i = 0; i < bytes; i++) {
         unsigned char c = (unsigned char)text[i];
-        dr_str_addc(out, c < 0x20 || c == 0x7f ? '?' : text[i]);
+        const bool is_c1 =
+            c == 0xc2 && i + 1 < bytes && ((unsigned char)text[i + 1] & 0xe0) == 0x80;
+        dr_str_addc(out, c < 0x20 || c == 0x7f || is_c1 ? '?' : text[i]);
+        i += is_c1;
     }
 }
 
@@ -53,6 +58,37 @@ void dr_print_cell(struct dr_str *out, const char *text, size_t width, bool is_n
         add_clean(out, text, strlen(text));
     }
     add_blanks(out, is_number ? 0 : blanks);
+}
+
+static size_t width_of_last_line(const struct dr_str *out)
+{
+    const char *text = dr_str_text(out);
+    const char *line_end = memrchr(text, '\n', out->len);
+    return dr_print_width(line_end == NULL ? text : line_end + 1);
+}
+
+void dr_print_lines(struct dr_str *out, const char *text)
+{
+    const size_t width = width_of_last_line(out);
+    const size_t indent = width > INDENT_MIN ? width : INDENT_MIN;
+    const char *end = text + strlen(text);
+    while (end > text && (end[-1] == '\n' || end[-1] == '\r')) {
+        end--;
+    }
+    for (const char *at = text; at < end;) {
+        if (*at == '\t') {
+            add_blanks(out, TAB_WIDTH);
+            at++;
+        } else if (*at == '\n' || *at == '\r') {
+            dr_str_addc(out, '\n');
+            add_blanks(out, indent);
+            at += at[0] == '\r' && at[1] == '\n' ? 2 : 1;
+        } else {
+            const size_t bytes = strcspn(at, "\t\n\r");
+            add_clean(out, at, bytes);
+            at += bytes;
+        }
+    }
 }
 
 void dr_print_bound(const struct dr_bound *b, const char *open_end, struct dr_str *out)
@@ -102,8 +138,12 @@ static void add_row(const struct dr_column *column, size_t count, const size_t *
 {
     for (size_t i = 0; i < count; i++) {
         bool is_last = i + 1 == count;
-        dr_print_cell(out, cell == NULL ? column[i].head : dr_str_text(&cell[i]),
-                      is_last && !column[i].is_number ? 0 : width[i], column[i].is_number);
+        const char *text = cell == NULL ? column[i].head : dr_str_text(&cell[i]);
+        if (is_last && !column[i].is_number) {
+            dr_print_lines(out, text);
+        } else {
+            dr_print_cell(out, text, width[i], column[i].is_number);
+        }
         dr_str_add(out, is_last ? "\n" : "  ");
     }
 }

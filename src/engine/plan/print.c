@@ -16,7 +16,7 @@ enum { CELL_BYTES = 48, URL_BYTES = 1024, TITLE_WIDTH_MAX = 90 };
 void plan_print_line(struct dr_str *out, const char *head, const char *text)
 {
     dr_str_add(out, head);
-    dr_print_cell(out, text, 0, false);
+    dr_print_lines(out, text);
     dr_str_addc(out, '\n');
 }
 

@@ -167,9 +167,9 @@ void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_
         const char *label = dr_json_get_string(line, "label");
         if (only_label == NULL ? strcmp(label, "warning") != 0 : strcmp(label, only_label) == 0) {
             print_after("", label, out);
-            print_after(strcmp(label, "where") == 0 ? " " : ": ", dr_json_get_string(line, "text"),
-                        out);
-            dr_str_addc(out, '\n');
+            const char *text = dr_json_get_string(line, "text");
+            const char *lead = strcmp(label, "where") == 0 ? " " : ": ";
+            plan_print_line(out, text[0] == '\0' ? "" : lead, text);
         }
     }
 }

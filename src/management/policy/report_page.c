@@ -26,7 +26,8 @@ static const char head[] =
     "td,th{border-bottom:1px solid #bbb;padding:.3em 1em .3em "
     "0;text-align:left;vertical-align:top}\n"
     "td{overflow-wrap:anywhere;min-width:8em}th{border-color:#111}\n"
-    "small,time,span{display:block}small{color:#555}time,code,.whole{white-space:nowrap}\n"
+    "small,time,span{display:block}span{white-space:pre-wrap}small{color:#555}time,code,.whole{"
+    "white-space:nowrap}\n"
     ".number{text-align:right;white-space:nowrap;min-width:0}\n"
     "</style>\n<h1>Data retention report</h1>\n";
 
