@@ -170,6 +170,23 @@ dr_wall_ms dr_age_read_text(const struct dr_age *age, const char *text, int32_t 
     return at - (dr_age_local_s(age, near_s, usual_s) - near_s) * DR_SECOND_MS;
 }
 
+dr_wall_ms dr_age_read_digits(const struct dr_age *age, const char *digits, int32_t usual_s)
+{
+    char text[] = "0000-00-00 00:00:00";
+    const size_t len = strlen(digits);
+    if ((len != DR_AGE_DAY_DIGITS && len != DR_AGE_MOMENT_DIGITS) ||
+        strspn(digits, "0123456789") < len || strcmp(digits, "19") < 0 ||
+        strcmp(digits, "21") > 0) {
+        return 0;
+    }
+    for (char *at = text; *digits != '\0'; at++) {
+        if (*at == '0') {
+            *at = *digits++;
+        }
+    }
+    return dr_age_read_text(age, text, usual_s);
+}
+
 void dr_age_note_oldest(struct dr_age *age, dr_wall_ms at, struct dr_age_span span)
 {
     const int64_t overdue_s = dr_age_cutoff_s(age, span) - at / DR_SECOND_MS;
@@ -198,4 +215,23 @@ char *dr_age_clock_text(int64_t seconds, char between, char buf[DR_AGE_TEXT_BYTE
     (void)strftime(buf, DR_AGE_TEXT_BYTES, "%Y-%m-%d %H:%M:%S", &parts);
     buf[sizeof "2026-01-31" - 1] = between;
     return buf;
+}
+
+char *dr_age_digits_text(int64_t seconds, unsigned digits, char buf[DR_AGE_TEXT_BYTES])
+{
+    struct tm parts = {0};
+    (void)gmtime_r(&(time_t){(time_t)seconds}, &parts);
+    (void)strftime(buf, DR_AGE_TEXT_BYTES, "%Y%m%d%H%M%S", &parts);
+    buf[digits] = '\0';
+    return buf;
+}
+
+const char *dr_age_digits_words(unsigned digits)
+{
+    return digits == DR_AGE_DAY_DIGITS ? "YYYYMMDD" : "YYYYMMDDHHMMSS";
+}
+
+bool dr_age_is_clear(uint64_t fitting, uint64_t sampled)
+{
+    return 10 * fitting >= 9 * sampled;
 }

@@ -18,6 +18,9 @@ enum {
     DR_AGE_UNDATED_MAX = 100000, /* counting stops here */
 };
 
+/* Times written as digits: YYYYMMDD and YYYYMMDDHHMMSS. */
+enum { DR_AGE_DAY_DIGITS = 8, DR_AGE_MOMENT_DIGITS = 14 };
+
 /* A unit is guessed only from times in this century. */
 #define DR_TIME_PLAUSIBLE_FROM_S INT64_C(946684800)
 #define DR_TIME_PLAUSIBLE_UPTO_S INT64_C(4102444800)
@@ -121,12 +124,19 @@ const char *dr_age_zone_words(const struct dr_age *age, const char *words, int32
                               struct dr_arena *a);
 /* The time in an ISO 8601 text by the same rule, or 0. */
 dr_wall_ms dr_age_read_text(const struct dr_age *age, const char *text, int32_t usual_s);
+/* The same for digits from the years 1900 to 2099. */
+dr_wall_ms dr_age_read_digits(const struct dr_age *age, const char *digits, int32_t usual_s);
 /* Takes the time of a selected item, or 0, into `oldest_overdue` and `overdue_s`. */
 void dr_age_note_oldest(struct dr_age *age, dr_wall_ms at, struct dr_age_span span);
 /* The least offset that this machine's zone has in a year. */
 int32_t dr_age_offset_here_s(dr_wall_ms now);
 /* "2026-01-31 10:00:00", with `between` in place of the space. Returns buf. */
 char *dr_age_clock_text(int64_t seconds, char between, char buf[DR_AGE_TEXT_BYTES]);
+/* The first `digits` of the same time, without separators. Returns buf. */
+char *dr_age_digits_text(int64_t seconds, unsigned digits, char buf[DR_AGE_TEXT_BYTES]);
+const char *dr_age_digits_words(unsigned digits); /* "YYYYMMDD" */
+/* Whether so many of the sampled values show what a column holds. Ids and amounts fit by chance. */
+bool dr_age_is_clear(uint64_t fitting, uint64_t sampled);
 
 const char *dr_time_type_name(enum dr_time_type type);  /* as in "type" */
 const char *dr_time_type_words(enum dr_time_type type); /* "epoch seconds" */

@@ -29,6 +29,7 @@ enum dr_lifetime {
  * so only terminals and dry runs show hints. Warnings are sorted in the order of these rows. */
 #define DR_WARNING_MAP(X)                                                                          \
     X(SELECTS_MORE, "selects_more", LOSS, JOB, false)                                              \
+    X(PLACEHOLDER_TIMES, "placeholder_times", LOSS, PLAN, false)                                   \
     X(NOT_CHECKED_AGAIN, "not_checked_again", LOSS, RUN, false)                                    \
     X(AMBIGUOUS_INPUT, "ambiguous_input", LOSS, JOB, false)                                        \
     X(UNCHOSEN_ROWS, "unchosen_rows", LOSS, PLAN, false)                                           \

@@ -16,7 +16,7 @@
 
 enum { DAY_S = 86400, DAY_BYTES = 10, PROBES_MAX = 8, PLACEHOLDER = DR_TIME_TYPES };
 
-enum { DAY_DIGITS = 8, MOMENT_DIGITS = 14, DIGITS_SAMPLE_ROWS = 200 };
+enum { DIGITS_SAMPLE_ROWS = 200 };
 
 static const double julian_day_of_1970 = 2440587.5;
 
@@ -246,25 +246,8 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
     return DR_OK;
 }
 
-/* The time in YYYYMMDD or YYYYMMDDHHMMSS, or 0. */
-static dr_wall_ms read_digits(const struct dr_sql_age *x, const char *digits)
-{
-    char text[] = "0000-00-00 00:00:00";
-    const size_t len = strlen(digits);
-    if ((len != DAY_DIGITS && len != MOMENT_DIGITS) || strspn(digits, "0123456789") < len ||
-        strcmp(digits, "19") < 0 || strcmp(digits, "21") > 0) {
-        return 0;
-    }
-    for (char *at = text; *digits != '\0'; at++) {
-        if (*at == '0') {
-            *at = *digits++;
-        }
-    }
-    return dr_age_read_text(x->age, text, x->usual_s);
-}
-
-/* Looks for such times in a sample. Nine in ten must be one, which ids and amounts are not. Values
- * such as 99991231 and "infinity" do not count. */
+/* Looks for YYYYMMDD and YYYYMMDDHHMMSS in a sample. Values such as 99991231 and "infinity" do not
+ * count. */
 static enum dr_code probe_digits(struct dr_sqldb *db, const struct writing *w, struct dr_sql_age *x,
                                  struct dr_err *err)
 {
@@ -275,14 +258,15 @@ static enum dr_code probe_digits(struct dr_sqldb *db, const struct writing *w, s
         w->table->quoted, c, may_contain_number(w) ? "0" : "'1'", c, DIGITS_SAMPLE_ROWS);
     size_t times = 0, last = 0;
     for (size_t i = 0; i < rows.count; i++) {
-        if (read_digits(x, rows.at[i][0].text) != 0 &&
+        if (dr_age_read_digits(x->age, rows.at[i][0].text, x->usual_s) != 0 &&
             (sql.dialect != DR_SQL_SQLITE || rows.at[i][0].value.type != DR_V_BLOB)) {
             times++;
             last = i;
         }
     }
-    if (10 * times >= 9 * rows.count && (times > 0 || w->column->logical == DR_LOGICAL_BINARY)) {
-        x->digits = times > 0 ? (unsigned)strlen(rows.at[last][0].text) : MOMENT_DIGITS;
+    if (dr_age_is_clear(times, rows.count) &&
+        (times > 0 || w->column->logical == DR_LOGICAL_BINARY)) {
+        x->digits = times > 0 ? (unsigned)strlen(rows.at[last][0].text) : DR_AGE_MOMENT_DIGITS;
         x->are_digits_text =
             times == 0 || (sql.dialect == DR_SQL_SQLITE ? rows.at[last][0].value.type == DR_V_TEXT
                                                         : !may_contain_number(w));
@@ -355,16 +339,21 @@ static void add_number(struct writing *w, const char *sign, int64_t seconds)
     }
 }
 
-static void add_digits(struct writing *w, const char *sign, int64_t seconds)
+static void add_digits(struct writing *w, const char *sign, int64_t seconds, unsigned digits)
 {
     char text[DR_AGE_TEXT_BYTES];
     const char *quote = w->x->are_digits_text ? "'" : "";
-    dr_str_addf(&w->sql, "%s %s %s", w->column->quoted, sign, quote);
-    const size_t upto = w->sql.len + w->x->digits;
-    for (const char *at = dr_age_clock_text(seconds, ' ', text); w->sql.len < upto; at++) {
-        dr_str_addn(&w->sql, at, dr_is_digit(*at));
+    dr_str_addf(&w->sql, "%s %s %s%s%s", w->column->quoted, sign, quote,
+                dr_age_digits_text(seconds, digits, text), quote);
+}
+
+static void add_first_digits(struct writing *w, unsigned digits)
+{
+    if (w->x->are_digits_text) {
+        dr_str_addf(&w->sql, "length(%s) = %u AND ", w->column->quoted, digits);
     }
-    dr_str_add(&w->sql, quote);
+    add_digits(w, ">=", DR_AGE_FIRST_S, digits);
+    dr_str_add(&w->sql, " AND ");
 }
 
 static void add_before(struct writing *w, struct dr_age_span span)
@@ -374,7 +363,7 @@ static void add_before(struct writing *w, struct dr_age_span span)
     if (cutoff_s == 0) {
         dr_str_add(&w->sql, "1 = 0");
     } else if (w->x->digits > 0) {
-        add_digits(w, "<", dr_age_local_s(w->x->age, cutoff_s, w->x->usual_s));
+        add_digits(w, "<", dr_age_local_s(w->x->age, cutoff_s, w->x->usual_s), w->x->digits);
     } else if (w->x->type >= DR_TIME_JULIAN) {
         add_number(w, "<", cutoff_s);
     } else {
@@ -392,11 +381,7 @@ static void add_lower_end(struct writing *w)
 {
     const struct dr_sql_age *x = w->x;
     if (x->digits > 0) {
-        if (x->are_digits_text) {
-            dr_str_addf(&w->sql, "length(%s) = %u AND ", w->column->quoted, x->digits);
-        }
-        add_digits(w, ">=", DR_AGE_FIRST_S);
-        dr_str_add(&w->sql, " AND ");
+        add_first_digits(w, x->digits);
     } else if (x->type >= DR_TIME_JULIAN) {
         add_number(w, ">=", dr_age_first_s(x->age, x->type));
         dr_str_add(&w->sql, " AND ");
@@ -512,9 +497,8 @@ static enum dr_code add_condition(struct writing *w, struct dr_err *err)
 static const char *describe(const struct writing *w)
 {
     const struct dr_sql_age *x = w->x;
-    const char *words = x->digits == 0            ? dr_time_type_words(x->type)
-                        : x->digits == DAY_DIGITS ? "YYYYMMDD"
-                                                  : "YYYYMMDDHHMMSS";
+    const char *words =
+        x->digits == 0 ? dr_time_type_words(x->type) : dr_age_digits_words(x->digits);
     if (x->type >= DR_TIME_JULIAN || w->column->logical == DR_LOGICAL_TIMESTAMPTZ) {
         return x->seen == 0 ? "no row has a time" : words;
     }
@@ -549,6 +533,24 @@ static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, s
     return rc;
 }
 
+/* The sample has chosen one of the two lengths. Looks for a row of the other that would be due. */
+static enum dr_code warn_of_other_digits(struct dr_sqldb *db, struct writing *w, struct dr_err *err)
+{
+    const struct dr_sql_age *x = w->x;
+    const unsigned other = DR_AGE_DAY_DIGITS + DR_AGE_MOMENT_DIGITS - x->digits;
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, NULL, err);
+    add_first_digits(w, other);
+    add_digits(w, "<", x->age->cutoff < 0 ? 0 : x->age->cutoff / DR_SECOND_MS, other);
+    if (dr_sql_number(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 1", w->table->quoted, w->sql.data)) {
+        dr_warn(x->warnings, DR_WARN_ITEMS_STAY,
+                "%s.%s is read as %s, so old rows with %s stay; select them with \"where\"",
+                x->table, w->column->name, dr_age_digits_words(x->digits),
+                dr_age_digits_words(other));
+    }
+    dr_str_clear(&w->sql);
+    return sql.rc;
+}
+
 /* A UNION compares as its column does, whether a type or a collation decides that. */
 enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_table *t,
                                       const struct dr_sql_column *c, struct dr_warnings *warnings,
@@ -579,6 +581,7 @@ static enum dr_code settle(struct dr_sqldb *db, struct dr_sql_age *x, struct wri
     DR_TRY(begin(db, x, w, err));
     DR_TRY(choose_type(w, x, err));
     x->age->reading = describe(w);
+    DR_TRY(x->digits > 0 ? warn_of_other_digits(db, w, err) : DR_OK);
     DR_TRY(add_condition(w, err));
     if (w->tenant != NULL) {
         DR_TRY(dr_sql_warn_of_spellings(db, w->table, w->tenant, x->warnings, err));
@@ -611,7 +614,7 @@ static enum dr_code take_oldest(void *arg, const struct dr_value *v, uint32_t co
     char text[2 * DR_AGE_TEXT_BYTES] = "";
     dr_wall_ms at = 0;
     if (x->digits > 0) {
-        at = read_digits(x, dr_or_empty(dr_sql_text(x->arena, &v[1])));
+        at = dr_age_read_digits(x->age, dr_or_empty(dr_sql_text(x->arena, &v[1])), x->usual_s);
     } else if (x->type == DR_TIME_JULIAN) {
         at = (dr_wall_ms)((number_of(&v[1]) - julian_day_of_1970) * DR_DAY_MS + 0.5);
     } else if (x->type >= DR_TIME_SECONDS) {

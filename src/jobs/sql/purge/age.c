@@ -4,7 +4,9 @@
  * thread. */
 #include "engine/request/age.h"
 
+#include "engine/plan/nightly.h"
 #include "jobs/sql/purge/kind.h"
+#include "sql/age/placeholders.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/select/purge_spec.h"
 #include "store/sharded.h"
@@ -31,8 +33,24 @@ enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struc
 
 struct visit {
     const struct dr_request *request;
-    const char *where, *zone; /* to find the oldest row; NULL: to settle the condition */
+    /* Without any of these, a visit settles the condition. */
+    const char *where, *zone;                 /* to find the oldest row */
+    struct dr_sql_placeholders *placeholders; /* to count them */
 };
+
+static enum dr_code examine(struct dr_sqldb *db, const struct visit *v, bool is_last,
+                            struct dr_err *err)
+{
+    struct dr_sql_purge *p = v->request->details;
+    if (v->placeholders != NULL) {
+        return dr_sql_placeholders_count(db, p->age.schema, p->age.table, v->placeholders, err);
+    }
+    if (v->where != NULL) {
+        return dr_sql_age_find_oldest(db, &p->age, v->where, v->zone, err);
+    }
+    DR_TRY(dr_sql_age_examine(db, &p->age, err));
+    return is_last ? dr_sql_age_settle(db, &p->age, v->request->planned_at, err) : DR_OK;
+}
 
 static enum dr_code visit_one(const struct visit *v, const char *url, const char *shard,
                               bool is_last, struct dr_err *err)
@@ -42,11 +60,7 @@ static enum dr_code visit_one(const struct visit *v, const char *url, const char
     DR_TRY(dr_sqldb_borrow(url, &db, err));
     p->age.schema = shard != NULL ? dr_sqldb_info(db)->schema : v->request->database;
     p->age.table = shard != NULL ? shard : p->table;
-    enum dr_code rc = v->where != NULL ? dr_sql_age_find_oldest(db, &p->age, v->where, v->zone, err)
-                                       : dr_sql_age_examine(db, &p->age, err);
-    if (rc == DR_OK && v->where == NULL && is_last) {
-        rc = dr_sql_age_settle(db, &p->age, v->request->planned_at, err);
-    }
+    const enum dr_code rc = examine(db, v, is_last, err);
     dr_sqldb_close(db);
     return rc;
 }
@@ -125,5 +139,29 @@ enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct d
         DR_TRY(dr_spool_read(r->slices, n, &slice, err));
         DR_TRY(find_oldest(r, slice, err));
     }
+    return DR_OK;
+}
+
+enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
+                                               const struct dr_survey *s, struct dr_err *err)
+{
+    const struct dr_sql_purge *p = r->details;
+    const json_t *moment = json_object_get(r->json, "moment");
+    const char *zone = dr_json_get_text(moment, "timezone");
+    struct dr_purge_spec due = {.where = dr_plan_evaluated_where(r->json),
+                                .unmasked = dr_json_get_text(r->json, "unmasked")};
+    const char *written = dr_json_get_text_or(moment, "written_where", due.where);
+    if (p->where == NULL || p->is_listed || s->collection_count == 0 ||
+        s->collection->rows_matched == 0 || !dr_sql_may_compare_times(written)) {
+        return DR_OK;
+    }
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    dr_purge_spec_narrow(&due, a);
+    struct dr_sql_placeholders found = {.arena = a,
+                                        .written = written,
+                                        .selected = due.where,
+                                        .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
+    DR_TRY(visit_all(&(struct visit){.request = r, .placeholders = &found}, err));
+    dr_sql_placeholders_warn(&found, r->warnings);
     return DR_OK;
 }

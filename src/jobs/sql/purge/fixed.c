@@ -320,6 +320,7 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
 {
     const struct dr_sql_purge *p = r->details;
     DR_TRY(dr_sql_purge_find_oldest(r, s, err));
+    DR_TRY(dr_sql_purge_warn_of_placeholders(r, s, err));
     dr_warnings_add_json(r->warnings,
                          json_object_get(json_object_get(r->json, "moment"), "warnings"));
     if (p->fixed.why != NULL && p->key_count > 0) {

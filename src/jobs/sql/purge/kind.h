@@ -53,6 +53,9 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
                                      struct dr_err *err);
 enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct dr_survey *s,
                                       struct dr_err *err);
+/* Warns if "where" takes rows without a time for old ones. The job has its "moment" by then. */
+enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
+                                               const struct dr_survey *s, struct dr_err *err);
 
 /* fixed.c: a list of keys, and keys that the plan fixes. */
 enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
