@@ -13,6 +13,10 @@ enum { OLDEST_MS_MAX = 10000, TENANT_BYTES = 64 };
 
 static dr_wall_ms time_of(const struct dr_age *age, enum dr_time_type type, const bson_iter_t *v)
 {
+    char buf[DR_AGE_TEXT_BYTES];
+    if (type == DR_TIME_DATE && !BSON_ITER_HOLDS_DATE_TIME(v)) {
+        return dr_age_read_digits(age, mongodb_digits_of(v, buf), dr_age_offset_here_s(age->now));
+    }
     if (BSON_ITER_HOLDS_UTF8(v)) {
         return dr_age_read_text(age, bson_iter_utf8(v, NULL), dr_age_offset_here_s(age->now));
     }

@@ -27,6 +27,8 @@ struct mongodb_sample {
     uint32_t count[MONGODB_SHAPES];
     uint32_t microseconds;  /* of MONGODB_IS_NUMBER, the plausible ones */
     uint32_t times_in_text; /* of MONGODB_IS_TEXT */
+    uint32_t blank_texts;   /* of the same */
+    uint32_t digits[2][2];  /* times such as 20260131, by [is a text][has a time of day] */
     uint32_t total;         /* values that are not null */
     bool is_empty;          /* the collection has no documents */
     bool is_partial;        /* no value was found, but not every document was read */
@@ -88,6 +90,8 @@ DR_MUST enum dr_code mongodb_search_field(struct mongodb_store *s, const char *f
                                           struct mongodb_sample *sample, struct dr_err *err);
 DR_MUST enum dr_code mongodb_is_indexed(struct mongodb_store *s, const char *field, bool *is_out,
                                         struct dr_err *err);
+/* A text as it is, or a whole number written into `buf`; otherwise "". */
+const char *mongodb_digits_of(const bson_iter_t *v, char buf[DR_AGE_TEXT_BYTES]);
 /* "dates: 900, strings: 3" */
 void mongodb_sample_print(const struct mongodb_sample *sample, char *to, size_t to_bytes);
 

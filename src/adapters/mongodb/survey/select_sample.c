@@ -53,6 +53,35 @@ static enum mongodb_shape shape_of(const bson_iter_t *v, int64_t now_s)
                                         : MONGODB_IS_OTHER;
 }
 
+const char *mongodb_digits_of(const bson_iter_t *v, char buf[DR_AGE_TEXT_BYTES])
+{
+    if (BSON_ITER_HOLDS_UTF8(v)) {
+        return bson_iter_utf8(v, NULL);
+    }
+    buf[0] = '\0';
+    if (BSON_ITER_HOLDS_NUMBER(v)) {
+        (void)snprintf(buf, DR_AGE_TEXT_BYTES, "%.17g", bson_iter_as_double(v));
+    }
+    return buf;
+}
+
+static void count_value(const bson_iter_t *v, int64_t now_s, struct mongodb_sample *out)
+{
+    char buf[DR_AGE_TEXT_BYTES];
+    const char *digits = mongodb_digits_of(v, buf);
+    const bool is_text = BSON_ITER_HOLDS_UTF8(v);
+    out->count[shape_of(v, now_s)]++;
+    out->total++;
+    if (dr_age_read_digits(&(struct dr_age){0}, digits, 0) != 0) {
+        out->digits[is_text][strlen(digits) == DR_AGE_MOMENT_DIGITS]++;
+    } else if (is_text) {
+        out->times_in_text += dr_parse_instant(digits, &(dr_wall_ms){0});
+        out->blank_texts += digits[0] == '\0';
+    } else if (BSON_ITER_HOLDS_NUMBER(v)) {
+        out->microseconds += dr_time_guess(bson_iter_as_double(v)) == DR_TIME_MICROSECONDS;
+    }
+}
+
 /* Counts the field's values in the documents that the stage `first` gives, which it takes. Long
  * values stay on the server. */
 static enum dr_code count_values(struct mongodb_store *s, bson_t *first, const char *field,
@@ -82,12 +111,7 @@ static enum dr_code count_values(struct mongodb_store *s, bson_t *first, const c
     bool has_list = rc == DR_OK && mongodb_list(&reply, "cursor.firstBatch", &it);
     while (has_list && mongodb_next_document(&it, &doc)) {
         if (bson_iter_init_find(&v, &doc, "v")) {
-            out->count[shape_of(&v, now_s)]++;
-            out->total++;
-            out->microseconds += BSON_ITER_HOLDS_NUMBER(&v) &&
-                                 dr_time_guess(bson_iter_as_double(&v)) == DR_TIME_MICROSECONDS;
-            out->times_in_text += BSON_ITER_HOLDS_UTF8(&v) &&
-                                  dr_parse_instant(bson_iter_utf8(&v, NULL), &(dr_wall_ms){0});
+            count_value(&v, now_s, out);
         }
     }
     bson_destroy(&reply);
@@ -158,9 +182,10 @@ enum dr_code mongodb_search_field(struct mongodb_store *s, const char *field, in
             ? mongodb_find_one(s, s->coll.database, s->coll.name, query, NULL, &found, err)
             : mongodb_find_match(s, query, true, &found, err);
     sample->is_partial = false;
-    if (found != NULL) {
-        sample
-            ->count[mongodb_find_path(found, field, &v) ? shape_of(&v, now_s) : MONGODB_IS_ARRAY]++;
+    if (found != NULL && mongodb_find_path(found, field, &v)) {
+        count_value(&v, now_s, sample);
+    } else if (found != NULL) {
+        sample->count[MONGODB_IS_ARRAY]++;
         sample->total++;
     }
     return rc;
