@@ -10,8 +10,10 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "base/words.h"
+#include "data/document.h"
 #include "engine/encryption/encryption.h"
 #include "engine/operation/show.h"
+#include "engine/operation/stored.h"
 #include "engine/option.h"
 #include "store/description.h"
 
@@ -110,6 +112,7 @@ static void add_numbers(struct dr_account_row *r, const struct dr_step_fact *f)
         /* Use a finished step's actual count, because some stores estimate too low. */
         r->total += is_done && f->done > f->estimated ? f->done : f->estimated;
         r->done += f->done > f->undone ? f->done - f->undone : 0;
+        r->planned += f->estimated;
         r->erased += f->done;
         r->put_back += f->undone;
         r->steps_undone += f->status == DR_S_UNDONE;
@@ -166,6 +169,97 @@ static void conclude(struct dr_account *a)
     a->total.status = status_of(&a->total);
 }
 
+/* --- attached items ----------------------------------------------------------------------------
+ *
+ * A step erases GridFS files together with their chunks, and keeps one count. The plan has counted
+ * both, so they are told apart as long as the steps have done none or exactly all of that. */
+
+struct pair {
+    struct dr_account_row *owners, *attached;
+    uint64_t planned_owners, planned_attached;
+};
+
+static uint64_t planned_in(const json_t *summary, const char *collection)
+{
+    DR_JSON_EACH (part, json_object_get(summary, "parts")) {
+        if (strcmp(dr_json_get_string(part, "collection"), collection) == 0) {
+            return dr_json_get_count(part, "estimated");
+        }
+    }
+    return 0;
+}
+
+/* The sum of the collection's rows, one for each node. *only_out is NULL unless there is one. */
+static uint64_t planned_by_steps(struct dr_account *a, const char *collection,
+                                 struct dr_account_row **only_out)
+{
+    uint64_t sum = 0;
+    uint32_t count = 0;
+    *only_out = NULL;
+    for (struct dr_account_row *r = a->row; r < a->row + a->row_count; r++) {
+        if (strcmp(r->collection, collection) == 0) {
+            sum += r->planned;
+            *only_out = count++ == 0 ? r : NULL;
+        }
+    }
+    return sum;
+}
+
+/* False if the counts do not allow it. Items without an owner have steps of their own. */
+static bool split_counts(const struct pair *p)
+{
+    struct dr_account_row *owners = p->owners, *attached = p->attached;
+    if (owners == NULL || attached == NULL) {
+        return false;
+    }
+    const bool is_as_planned =
+        owners->erased >= p->planned_owners && owners->erased + attached->erased == owners->planned;
+    const bool is_back = owners->put_back > 0;
+    if ((owners->erased > 0 && !is_as_planned) || (is_back && owners->put_back != owners->erased)) {
+        return false;
+    }
+    const uint64_t moved = is_as_planned ? owners->erased - p->planned_owners : 0;
+    owners->total = p->planned_owners;
+    attached->total = p->planned_attached;
+    owners->erased -= moved;
+    attached->erased += moved;
+    *(is_back ? &owners->put_back : &owners->done) -= moved;
+    *(is_back ? &attached->put_back : &attached->done) += moved;
+    return true;
+}
+
+static void split_attached(struct dr_account *a, const json_t *summary)
+{
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERROR_BYTES);
+    for (struct dr_account_row *r = a->row; r < a->row + a->row_count; r++) {
+        const char *name = dr_document_attached_name(r->collection, arena);
+        if (name == NULL) {
+            continue;
+        }
+        struct pair p = {.planned_owners = planned_in(summary, r->collection),
+                         .planned_attached = planned_in(summary, name)};
+        const uint64_t planned = planned_by_steps(a, r->collection, &p.owners);
+        (void)planned_by_steps(a, name, &p.attached);
+        if (p.planned_attached > 0 && planned >= p.planned_owners + p.planned_attached) {
+            r->has_attached = !split_counts(&p);
+        }
+    }
+}
+
+static bool may_have_attached(const struct dr_account *a)
+{
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERROR_BYTES);
+    for (uint32_t i = 0; i < a->row_count; i++) {
+        if (dr_document_attached_name(a->row[i].collection, arena) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- of an operation ---------------------------------------------------------------------------
+ */
+
 static enum dr_code read_facts(struct dr_account *a, struct dr_queue *q, int64_t op_id,
                                struct dr_step_fact *page, struct dr_err *err)
 {
@@ -189,6 +283,11 @@ enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct dr_accoun
     DR_AUTO(account) struct dr_account *a = dr_calloc(1, sizeof *a);
     DR_AUTO(free) struct dr_step_fact *page = dr_calloc(FACTS, sizeof *page);
     DR_TRY(read_facts(a, q, op_id, page, err));
+    if (may_have_attached(a)) {
+        DR_AUTO(json) json_t *summary = NULL;
+        DR_TRY(dr_job_read_summary(q, op_id, &summary, err));
+        split_attached(a, summary);
+    }
     conclude(a);
     *out = a;
     a = NULL;
@@ -238,6 +337,11 @@ enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_account **out
         }
     }
     dr_plan_end(it);
+    if (rc == DR_OK && may_have_attached(a)) {
+        DR_AUTO(json) json_t *summary = NULL;
+        rc = dr_plan_to_json(p, false, &summary, err);
+        split_attached(a, summary);
+    }
     if (rc != DR_OK) {
         dr_account_destroy(a);
         return rc;
@@ -316,7 +420,8 @@ static void print_row(const struct widths *w, const struct dr_account_row *r, co
                       struct dr_str *out)
 {
     const struct cells c = cells_of(r, w);
-    print_cells(w, name, r->node, &c, r->error, out);
+    const char *remark = r->has_attached ? "(files and their chunks)" : NULL;
+    print_cells(w, name, r->node, &c, r->error != NULL ? r->error : remark, out);
 }
 
 bool dr_account_is_whole(const char *kind_name)
@@ -402,6 +507,9 @@ static json_t *row_json(const struct dr_account_row *r)
 {
     json_t *j = record_json(r);
     dr_json_put(&j, "updated", dr_json_time(r->updated_at));
+    if (r->has_attached) {
+        dr_json_put(&j, "includes_chunks", json_true());
+    }
     return with_work(j, r);
 }
 

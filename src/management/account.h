@@ -35,6 +35,8 @@ struct dr_account_row {
     uint64_t total; /* items, as planned */
     uint64_t done;  /* erased and not put back */
     uint64_t erased, put_back;
+    uint64_t planned;  /* the sum of its steps' estimates */
+    bool has_attached; /* its counts include items of another row, such as the chunks of files */
     uint64_t steps_undone;
     uint64_t steps, steps_done; /* erase steps: the chunks */
     char *last;                 /* the chunk that was finished last, or NULL */

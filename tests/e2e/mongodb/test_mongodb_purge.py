@@ -100,10 +100,26 @@ def every_kind_of_time_is_read_and_the_rest_stays(site):
     same(site.values("plain", "n"), [*range(30), 40])
 
 
+def a_time_in_a_text_or_a_number_is_recognised(site):
+    def written(form):
+        return lambda days: time.strftime(form, time.gmtime(seconds(days)))
+
+    day, moment = written("%Y%m%d"), written("%Y%m%d%H%M%S")
+    forms = {"iso": written("%Y-%m-%dT%H:%M:%SZ"), "micro": lambda days: seconds(days) * 10**6, "day_text": day,
+             "moment_text": moment, "day": lambda days: int(day(days)), "moment": lambda days: int(moment(days))}
+    for name, write in forms.items():
+        values = [write(days) for days in (*range(20), *range(40, 60))] + ["", 0]
+        if "day" in name:
+            values.append(type(values[0])(moment(50)))
+        site.fill(name, [{"_id": i, "at": value} for i, value in enumerate(values)], "at")
+        same(site.purge(*by_age(name)), 20)
+        same(site.values(name), [*range(20), *range(40, len(values))])
+
+
 def an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing(site):
     site.fill("mixed", [{"_id": i, "at": seconds(i + 0.5) * (1000 if i % 2 else 1)} for i in range(60)], "at")
-    for name, values in (("micro", [seconds(i) * 10**6 for i in range(60)]), ("days", range(20240101, 20240130)),
-                         ("minutes", range(202401010000, 202401010059)), ("text", ["2001-01-01"])):
+    for name, values in (("amounts", range(20240101, 20240199)), ("minutes", range(202401010000, 202401010059)),
+                         ("text", ["01/02/2001"])):
         site.fill(name, [{"at": value} for value in values], "at")
         assert "--column-type" in site.refusal(REFUSED, *by_age(name))
     site.fill("counted", [{"_id": seconds(i), "at": seconds(i)} for i in range(60)], "at")
@@ -274,6 +290,11 @@ def fill_files(site):
     site.run(createIndexes="fs.chunks", indexes=[{"key": {"files_id": 1, "n": 1}, "name": "own", "unique": True}])
 
 
+def reported(site, *keys):
+    rows = site.drover.json("report", "last")["rows"]
+    return {row["collection"].removeprefix(DB + "."): tuple(row.get(key) for key in keys) for row in rows}
+
+
 def files_go_and_come_back_with_their_chunks(site):
     fill_files(site)
     before = site.contents("fs.files", "fs.chunks")
@@ -281,8 +302,10 @@ def files_go_and_come_back_with_their_chunks(site):
     same(site.purge(*by_age("fs.files", "uploadDate", "300d")), 0)
     same(site.purge(*by_age("fs.files", "uploadDate")), 12 * 4)
     same((site.values("fs.files"), site.values("fs.chunks", "files_id")), ([*range(8)], sorted([*range(8)] * 3)))
+    same(reported(site, "total", "done"), {"fs.files": (12, 12), "fs.chunks": (36, 36)})
     site.roll_back()
     same(site.contents("fs.files", "fs.chunks"), before)
+    same(reported(site, "done", "put_back"), {"fs.files": (0, 12), "fs.chunks": (0, 36)})
 
 
 def a_file_that_changes_after_the_plan_keeps_its_chunks(site):
@@ -295,6 +318,7 @@ def a_file_that_changes_after_the_plan_keeps_its_chunks(site):
     site.fill("fs.chunks", [{"files_id": gone, "n": n} for n in range(3)])  # an upload writes its entry last
     site.drover.run("run", "1", "--yes")
     site.fill("fs.files", [{"_id": gone}])
+    same(reported(site, "includes_chunks")["fs.files"], (True,))  # the plan's counts no longer tell them apart
     left = sorted([*range(8), renewed, gone])
     same((site.values("fs.files"), site.values("fs.chunks", "files_id")), (left, sorted(left * 3)))
 
@@ -613,7 +637,8 @@ def a_policy_without_documents_to_delete_has_a_quiet_night(site):
 
 
 CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
-         every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
+         every_kind_of_time_is_read_and_the_rest_stays, a_time_in_a_text_or_a_number_is_recognised,
+         an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
          ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
          a_collation_that_selects_other_spellings_is_warned_of, what_the_collation_ranks_first_stays,
