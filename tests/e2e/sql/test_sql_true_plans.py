@@ -26,6 +26,13 @@ def messages(plan, code):
     return [warning["message"] for warning in plan["warnings"] if warning["code"] == code]
 
 
+def write_policy(site, table, where):
+    path = pathlib.Path(site.folder + "-policies.json")
+    policy = {"store": site.url, "table": table, "where": where, "schedule": "15 3 * * *"}
+    path.write_text(json.dumps({"policies": {"old": policy}}))
+    return str(path)
+
+
 # ---- indexes ----
 
 def make_builds(site, rows):
@@ -89,7 +96,8 @@ def make_partitioned(site, name, indexed, columns="build int REFERENCES builds (
                  CREATE TABLE {name}_low PARTITION OF {name} FOR VALUES FROM (0) TO (100);
                  CREATE TABLE {name}_high PARTITION OF {name} DEFAULT;
                  INSERT INTO {name} SELECT id, {rows};"""
-             + "".join(f"CREATE INDEX ON {name}_{part} ({columns.split()[0]});" for part in indexed) + f"ANALYZE {name};")
+             + "".join(f"CREATE INDEX ON {name}_{part} ({columns.split()[0]});" for part in indexed)
+             + f"ANALYZE {name};")
 
 
 @case("postgres")
@@ -104,6 +112,18 @@ def an_index_on_every_partition_counts(site):
     keys.write_text("1\n2\n")
     purge_plan(site, "everywhere", "--keys-from", str(keys), "--keys-column", "build")
     purge_plan(site, "everywhere", "--keep-newest", "150", "--newest-by", "build")
+
+
+@case("postgres")
+def many_links_are_judged_in_few_statements(site):
+    make_builds(site, 9)
+    site.sql("".join(f"""CREATE TABLE child{n} (id int PRIMARY KEY, build int, part int,
+                             FOREIGN KEY (part, build) REFERENCES builds (part, id));
+                         CREATE INDEX ON child{n} ({"id, build" if n % 50 == 0 else "build"});""" for n in range(120)))
+    site.admin("ALTER SYSTEM SET log_statement = 'all'; SELECT pg_reload_conf();")
+    said = messages(purge_plan(site, "builds", "--where", "id < 3", "--with-children"), "child_needs_index")
+    assert sorted(re.search(r"child(\d+)", message)[1] for message in said) == ["0", "100", "50"], said
+    assert 0 < pathlib.Path(site.folder, "log").read_text().count("EXPLAIN (VERBOSE") <= 6
 
 
 @case("postgres")
@@ -122,7 +142,8 @@ def a_job_by_time_walks_the_key_beside_an_index_that_has_the_time_second(site):
                 INSERT INTO plain SELECT n, n % 50, now() + CASE WHEN n % 100 = 0 THEN interval '-99 days'
                     ELSE interval '9 days' END + n * interval '1 s', repeat('x', 100) FROM generate_series(1, 200000) n;
                 CREATE INDEX ON plain (tenant, expires); ANALYZE plain;""")
-    site.drover("sql", "purge", "--url", site.url, "--table", "plain", "--older-than", "30d", "--column", "expires", "--yes")
+    site.drover("sql", "purge", "--url", site.url, "--table", "plain", "--older-than", "30d", "--column", "expires",
+                "--yes")
     assert site.number("SELECT count(*) FROM plain") == 198000
 
 
@@ -147,6 +168,7 @@ def a_condition_keeps_its_lines_and_cannot_pass_for_the_plan(site):
     check(site.drover("sql", "purge", *table, "--dry-run"))
     check(site.drover("sql", "purge", *table, "--dry-run", "--verbose"))
     check(site.drover("sql", "update", *table, "--set", "state = 'x'", "--dry-run"))
+    check(site.drover("policy", "plan", "old", "--policies", write_policy(site, "jobs", where)))
     site.drover("sql", "purge", *table, "--yes")
     check(site.drover("status", "1"))
     site.drover("rollback", "1", "--yes")
@@ -216,10 +238,8 @@ def every_kind_of_job_warns_of_rows_without_a_time(site):
     for words in (("update", *table, "--set", "note = 'y'"), ("mask", *table, "--mask", "note=null"),
                   ("run", "--url", site.url, f"DELETE FROM actions WHERE {where}")):
         assert warned_rows(plan_of(site, "sql", *words)) == [7], words
-    policies = pathlib.Path(site.folder + "-policies.json")
-    policies.write_text(json.dumps({"policies": {"old": {"store": site.url, "table": "actions", "where": where,
-                                                         "schedule": "15 3 * * *"}}}))
-    assert "placeholder_times" in site.drover("policy", "plan", "--policies", str(policies), "--json")
+    assert "placeholder_times" in site.drover("policy", "plan", "--policies", write_policy(site, "actions", where),
+                                              "--json")
     site.sql("CREATE TABLE logs (id int PRIMARY KEY, action int, FOREIGN KEY (action) REFERENCES actions (id));")
     assert undated(site, where, "--with-children") == [7]
 
