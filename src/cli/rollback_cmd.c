@@ -24,6 +24,9 @@ static enum dr_code read_fit(const struct dr_args *a, json_t *fit, struct dr_err
             DR_TRY(dr_draft_give(given, a->given[i].option, a->given[i].text, err));
         }
     }
+    if (dr_args_has(a, "undo-without-triggers")) {
+        DR_TRY(dr_json_set(given, "undo-without-triggers", json_true(), err));
+    }
     return dr_draft_fit(given, fit, err);
 }
 

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "base/words.h"
 #include "base/zone.h"
+#include "store/restore.h"
 
 const char *const dr_option_url_names[] = {"store", "uri", NULL};
 
@@ -263,6 +264,9 @@ enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err)
         for (size_t n = 0; n < json_array_size(texts); n++) {
             DR_TRY(add_value(values, o, json_string_value(json_array_get(texts, n)), err));
         }
+    }
+    if (json_object_get(given, "undo-without-triggers") != NULL) {
+        DR_TRY(dr_json_set(fit, DR_FIT_WITHOUT_TRIGGERS, json_true(), err));
     }
     return DR_OK;
 }

@@ -38,6 +38,9 @@ json_t *dr_range_to_json(const struct dr_range *r)
     if (is_good && r->allows_misfits) {
         (void)json_object_set_new(o, "misfits", json_true());
     }
+    if (is_good && r->undoes_without_triggers) {
+        (void)json_object_set_new(o, "undo_without_triggers", json_true());
+    }
     if (is_good && r->is_moved) {
         (void)json_object_set_new(o, "moved", json_true());
     }
@@ -166,6 +169,7 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
     (void)dr_jr_bool(&r, "live", false, &out->is_live);
     (void)dr_jr_bool(&r, "triggers", false, &out->allows_triggers);
     (void)dr_jr_bool(&r, "misfits", false, &out->allows_misfits);
+    (void)dr_jr_bool(&r, "undo_without_triggers", false, &out->undoes_without_triggers);
     (void)dr_jr_bool(&r, "moved", false, &out->is_moved);
     out->partition = dr_store_read_document(&r, "partition", a);
     (void)dr_jr_bool(&r, "keeps_partition", false, &out->keeps_partition);

@@ -113,6 +113,12 @@ static bool is_map(json_t *map, bool is_of_names)
 enum dr_code dr_fit_check(const json_t *fit, struct dr_err *err)
 {
     DR_JSON_MEMBERS (key, value, fit) {
+        if (strcmp(key, DR_FIT_WITHOUT_TRIGGERS) == 0) {
+            if (!json_is_boolean(value)) {
+                return dr_fail(err, DR_INPUT, "%s: expected true or false", key);
+            }
+            continue;
+        }
         bool is_list = strcmp(key, "drop_column") == 0 || strcmp(key, "convert_column") == 0;
         bool is_fill = strcmp(key, "fill_column") == 0;
         if (!is_list && !is_fill && strcmp(key, "rename_column") != 0 &&

@@ -115,9 +115,11 @@ DR_MUST enum dr_code dr_restore_differ(const struct dr_restore *restore,
 DR_MUST enum dr_code dr_restore_warn(const struct dr_restore *restore, const char *table,
                                      const char *column, const char *text, struct dr_err *err);
 
+#define DR_FIT_WITHOUT_TRIGGERS "undo_without_triggers"
+
 /* What the operator allows:
  *   {"drop_column": [COLUMN], "convert_column": [COLUMN], "rename_column": {COLUMN: NEW},
- *    "fill_column": {COLUMN: TEXT}, "rename_table": {TABLE: NEW}}
+ *    "fill_column": {COLUMN: TEXT}, "rename_table": {TABLE: NEW}, "undo_without_triggers": BOOL}
  * TABLE is "name" or "schema.name", and COLUMN is "column" or "TABLE.column", all as archived; a
  * column to fill has today's name. DR_INPUT names what is wrong. */
 DR_MUST enum dr_code dr_fit_check(const json_t *fit, struct dr_err *err);

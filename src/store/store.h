@@ -178,8 +178,9 @@ struct dr_range {
     /* Its items go to a history table (sql/dest/dest.h). A probe then waits for open transactions
      * that have deleted them, since their commit may still be on its way. */
     bool is_moved;
-    bool allows_triggers; /* otherwise an erase that would run one is refused */
-    bool allows_misfits;  /* otherwise items that could not be put back stay */
+    bool allows_triggers;         /* otherwise an erase that would run one is refused */
+    bool undoes_without_triggers; /* a rollback may lock the table to disable its triggers */
+    bool allows_misfits;          /* otherwise items that could not be put back stay */
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
      * (store/partition.h); or NULL. */
     const char *partition;
@@ -291,10 +292,13 @@ struct dr_undo_check {
     bool is_erased;    /* the range was walked to its end; otherwise it is being planned */
     bool is_recreated; /* the undo also creates the collection */
     bool may_rehearse;
-    uint64_t rehearsed;           /* out: items that were erased and restored, and found equal */
-    char obstacle[200];           /* out: why nothing was rehearsed; "" if the store never does */
+    bool is_first;      /* nothing runs before this range, so what stops it now will stop the run */
+    bool has_consent;   /* the range's permissions are the user's own, so triggers may be run */
+    uint64_t rehearsed; /* out: items that were erased and restored, and found equal */
+    char obstacle[200]; /* out: why nothing was rehearsed; "" if the store never does */
     struct dr_warnings *warnings; /* for the plan, or NULL */
-    json_t *examples; /* gets an update's rows as {"key": TEXT, "before", "after"}; or NULL */
+    json_t *examples;       /* gets an update's rows as {"key": TEXT, "before", "after"}; or NULL */
+    char used_numbers[200]; /* out: sequences and counters that the rehearsal may have moved */
     char misfit[400]; /* out: why an item did not come back, if the range allows that; or "" */
 };
 

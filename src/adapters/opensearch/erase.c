@@ -108,6 +108,10 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
     DR_AUTO(call) struct search_store *s = search_begin(impl, &why);
     const enum dr_code rc = rehearse(s, index, batch, check->is_recreated);
     check->rehearsed = rc == DR_OK ? batch->count : 0;
+    if (check->rehearsed == 0) {
+        dr_copy_text(check->obstacle, sizeof check->obstacle,
+                     rc == DR_OK ? "no document is selected now" : why.msg);
+    }
     if (rc == DR_REFUSED && !dr_json_get_flag(s->job, "allow_misfits")) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
                                  "the documents of %s might not come back: %s; set "

@@ -184,6 +184,7 @@ enum dr_code objects_check_undo(void *impl, const struct dr_range *range,
             dr_warn(r.warnings, DR_WARN_NOT_CHECKED, "the undo was not rehearsed: %s", why.msg);
         w->is_hint = !is_tried;
     }
+    dr_copy_text(check->obstacle, sizeof check->obstacle, rc == DR_OK ? "" : why.msg);
     check->rehearsed = rc == DR_OK;
     return DR_OK;
 }

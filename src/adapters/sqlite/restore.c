@@ -3,6 +3,7 @@
  * plan. Each call is one transaction. */
 #include "adapters/sqlite/sqlite_private.h"
 #include "sql/rows/mask.h"
+#include "sql/rows/trial.h"
 
 enum { REHEARSAL_BUSY_MS = 100 };
 
@@ -72,7 +73,7 @@ struct rehearsal {
     struct dr_range range;
     struct dr_batch *batch;
     struct dr_undo_check *check;
-    bool is_too_large, is_deleted;
+    bool is_too_large, is_deleted, is_vetoed;
 };
 
 static enum dr_code read_first(struct rehearsal *r, struct dr_err *err)
@@ -84,6 +85,13 @@ static enum dr_code read_first(struct rehearsal *r, struct dr_err *err)
     DR_TRY(sqlite_table_name(r->store, r->range.collection, &name, err));
     DR_TRY(sqlite_table_get(r->node, name, &t, err));
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(r->node->db, NULL, err);
+    struct dr_sql_trial trial;
+    const unsigned events =
+        r->range.mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
+    DR_TRY(dr_sql_trial_study(r->node->db, t->described, events, true, x.arena, &trial, err));
+    for (size_t i = 0; i < trial.emptied_count; i++) {
+        dr_sql_trial_warn_of_loss(r->check->warnings, name, trial.emptied[i]);
+    }
     r->is_too_large = sqlite_has_hidden_rowid(t) && t->declared_key_count == 0 &&
                       dr_sql_number(&x, "SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted,
                                     DR_REHEARSED_KEYLESS_ROWS_MAX) != 0;
@@ -103,10 +111,13 @@ static enum dr_code rehearse(void *arg, struct dr_err *err)
     struct rehearsal *r = arg;
     DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
     const enum dr_code rc = sqlite_delete_for_rehearsal(r->store, &r->range, r->batch, err);
+    /* With foreign keys off, only a trigger can object to a DELETE. */
+    r->is_vetoed =
+        r->range.mask == NULL ? rc == DR_CONFLICT : dr_sql_trial_is_veto(r->node->db, rc);
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     DR_TRY(rc);
     DR_TRY(decode_batch(&b, r->store, r->node, &r->range, r->batch, err));
-    return dr_sql_batch_rehearse(&b, r->check, err);
+    return dr_sql_batch_rehearse(&b, false, r->check, err);
 }
 
 enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,
@@ -130,6 +141,9 @@ enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,
     (void)sqlite3_busy_timeout(r.node->sql.db, REHEARSAL_BUSY_MS);
     rc = dr_sql_transact(&t, err);
     (void)sqlite3_busy_timeout(r.node->sql.db, SQLITE_BUSY_MS);
+    if (r.is_vetoed && check->is_first) {
+        return dr_sql_trial_refuse_veto(range->collection, err);
+    }
     const char *obstacle = rc == DR_BUSY       ? "the file is in use"
                            : rc == DR_READONLY ? "the file is read-only"
                                                : "its first rows cannot be changed now";

@@ -3,6 +3,7 @@
 #include "sql/rows/update.h"
 
 #include "adapters/sqlite/sqlite_private.h"
+#include "sql/rows/orphans.h"
 #include "store/mask.h"
 #include "store/relational.h"
 
@@ -53,7 +54,8 @@ enum dr_code sqlite_update_rows(struct sqlite_store *s, struct sqlite_node *n,
         pick[u.count] = i;
         u.count += !b->item[i].has_stayed;
     }
-    return dr_sql_update_apply(&u, err);
+    DR_TRY(dr_sql_update_apply(&u, err));
+    return dr_sql_note_orphans(n->db, t->described, r->updated, err);
 }
 
 static enum dr_code hand_over(void *arg, struct dr_err *err)

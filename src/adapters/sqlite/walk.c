@@ -8,6 +8,7 @@
 
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/redact.h"
+#include "sql/rows/orphans.h"
 #include "sql/text/sqltext.h"
 
 enum { SCAN_BLOCK_BYTES = 16 * 1024, CLOCK_EVERY_ROWS = 64 };
@@ -596,6 +597,7 @@ static enum dr_code scan_segments(struct scan *c, const struct dr_cursor *from, 
 static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     c->batch->schema = dr_arena_strdup(c->batch->arena, c->walk.table->schema_text);
+    DR_TRY(dr_sql_note_orphans(c->node->db, c->walk.table->described, c->batch, err));
     /* A rehearsal needs no twins, and counting them reads all selected rows. */
     return c->budget->is_check
                ? DR_OK

@@ -32,6 +32,7 @@ export const questionText = ({text, warning, warnings = [], needs_acceptance: is
 
 export function undoNote(plan) {
   if (plan.irreversible) return h('p.note.bad', 'Nothing is archived. This cannot be rolled back.');
+  if (plan.undo_untested) return h('p.note', {'data-undo': 'untested'}, `The undo is untested: ${plan.undo_untested}.`);
   return plan.no_return > 0 && h('p.note.warn', isRestore(plan) ? 'A restore cannot be rolled back.' : `Step ${plan.no_return} of the plan cannot be undone.`);
 }
 

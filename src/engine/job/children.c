@@ -92,6 +92,16 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     return rc;
 }
 
+void dr_child_note_rehearsal(const struct dr_request *parent, const struct dr_plan *child)
+{
+    struct dr_child_rehearsals *all = &((struct dr_request *)parent)->children;
+    DR_AUTO(str) struct dr_str reason = {0};
+    all->is_rehearsed |= dr_plan_is_rehearsed(child);
+    if (dr_plan_explain_untested(child, &reason) && all->untested_count++ == 0) {
+        all->untested = dr_arena_printf(parent->arena, "%s: %s", child->target, reason.data);
+    }
+}
+
 enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
                               struct dr_prepared *out, struct dr_err *err)
 {

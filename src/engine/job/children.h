@@ -30,6 +30,9 @@ int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child);
 DR_MUST enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
                                       struct dr_prepared *out, struct dr_err *err);
 
+/* Adds the outcome of a preview's rehearsal to what the parent's undo line will say. */
+void dr_child_note_rehearsal(const struct dr_request *parent, const struct dr_plan *child);
+
 bool dr_child_is_step(const struct dr_lease *lease);
 /* A copy of `given` with its parent's undo, as the child will get it. Release with json_decref. */
 json_t *dr_child_job(const struct dr_request *parent, const json_t *given);

@@ -21,6 +21,26 @@ struct rehearsals {
     const char *obstacle; /* the first one, with its collection */
 };
 
+/* Why the store has rehearsed nothing. */
+static const char *name_obstacle(const struct dr_undo_check *check)
+{
+    if (check->obstacle[0] != '\0') {
+        return check->obstacle;
+    }
+    return check->may_rehearse ? "drover has no rehearsal for this store"
+                               : "the rehearsal is limited to the first tables";
+}
+
+static void note_untested(struct dr_plan *p, const struct dr_plan_part *part, const char *why)
+{
+    const bool is_idle = part->is_estimate_known && part->estimated == 0;
+    if (p->part_count == 1) {
+        dr_plan_mark_untested(p, why);
+    } else if (!is_idle) {
+        dr_plan_mark_untested(p, dr_plan_text(p, "%s: %s", part->collection, why));
+    }
+}
+
 static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const char *request,
                                struct dr_plan_part *part, struct rehearsals *r, struct dr_err *err)
 {
@@ -28,8 +48,14 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
     struct dr_undo_check check = {.is_recreated = part->is_dropped,
                                   .warnings = part->warnings,
                                   .examples = json_object_get(p->extra, "examples"),
+                                  .is_first = p->part_count == 1 && !p->request->is_preview,
+                                  .has_consent = !p->request->assumes_consent,
                                   .may_rehearse =
                                       !p->request->is_rehearsed && r->asked < REHEARSED_PARTS_MAX};
+    if (p->request->no_rehearsal != NULL) {
+        check.may_rehearse = false;
+        dr_copy_text(check.obstacle, sizeof check.obstacle, p->request->no_rehearsal);
+    }
     range.spec = range.is_spec_of_request ? request : range.spec;
     DR_TRY(dr_store_check_undo(store, &range, &check, err));
     if (check.misfit[0] != '\0') {
@@ -38,6 +64,12 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
     }
     if (check.obstacle[0] != '\0' && r->obstacle == NULL) {
         r->obstacle = dr_plan_text(p, "%s: %s", part->collection, check.obstacle);
+    }
+    if (check.rehearsed == 0) {
+        note_untested(p, part, name_obstacle(&check));
+    }
+    if (check.used_numbers[0] != '\0') {
+        dr_plan_tell_used_numbers(p, check.used_numbers);
     }
     part->rehearsed = check.rehearsed;
     r->asked++;
@@ -110,6 +142,9 @@ enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct 
     for (uint32_t i = 0; rc == DR_OK && i < p->part_count; i++) {
         if (p->part[i]->first_range != NULL) {
             rc = check_part(p, store, request, p->part[i], &r, err);
+        } else if (p->part[i]->steps > 0) {
+            const char *why = p->part[i]->untested;
+            note_untested(p, p->part[i], why != NULL ? why : "these steps cannot be rehearsed");
         }
     }
     tell_rehearsals(p, &r);

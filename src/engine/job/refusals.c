@@ -27,6 +27,8 @@ static const struct {
                         "the job may take EVERYTHING; check its condition first"},
     [DR_CONSENT_ROW_SECURITY] = {"allow_row_security",
                                  "rows that this login cannot see go unnoticed"},
+    [DR_CONSENT_UNDO_WITHOUT_TRIGGERS] = {"undo_without_triggers",
+                                          "writers wait for each batch of a rollback"},
     [DR_CONSENT_MISFITS] = {"allow_misfits", "rows go although a rollback cannot put them back"},
 };
 
@@ -115,6 +117,7 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
         is_refused = is_lifted && why.consent != DR_CONSENT_REPEATED_SCAN;
         if (is_refused) {
             next.request->is_dry_run = true;
+            next.request->assumes_consent = true;
             next.request->is_policy = p->request->is_policy;
             dr_err_clear(&why);
             is_refused = dr_job_plan(rules, context, &next, &error_source, &why) != DR_OK ||

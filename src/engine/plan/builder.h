@@ -89,6 +89,10 @@ struct dr_plan {
     uint64_t held;
     json_t *legal_holds; /* NULL: none concern the store */
 
+    /* Set by dr_plan_mark_untested. */
+    const char *untested; /* the first reason */
+    uint32_t untested_count;
+
     /* Set by dr_space_measure. */
     uint64_t free_bytes;
     const char *space_remedy; /* NULL: nothing was measured */
@@ -97,6 +101,10 @@ struct dr_plan {
 
 /* If other clients would slow it down and `has_clients` finds some, adds that time to the scope. */
 void dr_plan_tell_yielding(struct dr_plan *p, bool (*has_clients)(void *arg), void *arg);
+/* Notes why the undo of some of the items was not rehearsed, for the plan's undo line. */
+void dr_plan_mark_untested(struct dr_plan *p, const char *reason);
+/* Names in the scope the sequences and counters that a rehearsal has moved. */
+void dr_plan_tell_used_numbers(struct dr_plan *p, const char *names);
 /* Adds a copy of the source and returns the number of its first step; 0 if it adds none. */
 int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source);
 /* Adds one step and returns its number. Its texts must live as long as the plan. A NULL node, query

@@ -67,6 +67,7 @@ struct dr_plan_part { /* one collection */
     bool is_estimate_known;
     const struct dr_collection *surveyed;
     const struct dr_range *first_range; /* of its first erase step, or NULL */
+    const char *untested; /* without that range: why its undo cannot be rehearsed, or NULL */
     bool is_dropped;
     uint64_t rehearsed; /* items whose undo was rehearsed */
 };
@@ -84,6 +85,11 @@ uint64_t dr_plan_step_count(const struct dr_plan *p);
 uint64_t dr_plan_estimated(const struct dr_plan *p);
 uint64_t dr_plan_going(const struct dr_plan *p); /* without the items that are known to stay */
 bool dr_plan_is_irreversible(const struct dr_plan *p);
+/* Whether the undo of some items has been rehearsed. */
+bool dr_plan_is_rehearsed(const struct dr_plan *p);
+/* If the plan promises an undo from an archive that was not rehearsed in full, appends why, and
+ * returns true. */
+bool dr_plan_explain_untested(const struct dr_plan *p, struct dr_str *out);
 int64_t dr_plan_no_return(const struct dr_plan *p); /* first step number without undo; 0: none */
 /* Whether a failed step rolls the whole operation back. */
 bool dr_plan_is_atomic(const struct dr_plan *p);

@@ -32,3 +32,5 @@ void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str
 
 /* "about " if the number of all items is an estimate; otherwise "". */
 const char *plan_about_total(const struct dr_plan *p);
+/* Ends the line that promises an undo from the archive, and says there if that is untested. */
+void plan_end_undo_line(const struct dr_plan *p, struct dr_str *out);

@@ -213,8 +213,9 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
                         : "");
         return;
     }
-    dr_str_addf(out, "undo: from the archive, kept %" PRIu32 " day%s\n", p->request->archive_days,
+    dr_str_addf(out, "undo: from the archive, kept %" PRIu32 " day%s", p->request->archive_days,
                 p->request->archive_days == 1 ? "" : "s");
+    plan_end_undo_line(p, out);
 }
 
 static void add_totals(const struct dr_plan *p, struct dr_str *out)

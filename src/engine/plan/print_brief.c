@@ -141,8 +141,9 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
                             : "undo: NONE, because the job is IRREVERSIBLE\n");
         return;
     }
-    dr_str_addf(out, "undo: drover rollback, for %" PRIu32 " day%s\n", r->archive_days,
+    dr_str_addf(out, "undo: drover rollback, for %" PRIu32 " day%s", r->archive_days,
                 r->archive_days == 1 ? "" : "s");
+    plan_end_undo_line(p, out);
 }
 
 bool dr_plan_has_brief(const struct dr_plan *p)

@@ -134,15 +134,6 @@ static enum dr_code fill_step_list(const struct dr_plan *p, json_t *list, struct
     return rc;
 }
 
-static bool is_rehearsed(const struct dr_plan *p)
-{
-    bool has_rehearsed = dr_json_get_integer(p->facts, "rehearsed_rows") > 0;
-    for (uint32_t i = 0; i < p->part_count; i++) {
-        has_rehearsed = has_rehearsed || p->part[i]->rehearsed > 0;
-    }
-    return has_rehearsed;
-}
-
 static json_t *summary_json(const struct dr_plan *p)
 {
     char url[URL_BYTES];
@@ -159,7 +150,11 @@ static json_t *summary_json(const struct dr_plan *p)
     dr_json_put(&o, "legal_holds",
                 p->legal_holds != NULL ? json_incref(p->legal_holds) : json_array());
     dr_json_put(&o, "nothing_due", json_boolean(p->step_count == 0));
-    dr_json_put(&o, "rehearsed", json_boolean(is_rehearsed(p)));
+    dr_json_put(&o, "rehearsed", json_boolean(dr_plan_is_rehearsed(p)));
+    DR_AUTO(str) struct dr_str untested = {0};
+    if (dr_plan_explain_untested(p, &untested)) {
+        dr_json_put(&o, "undo_untested", json_string(untested.data));
+    }
     plan_put_scope(p, &o);
     dr_json_put(&o, "parts", parts_json(p));
     if (p->is_atomic) {

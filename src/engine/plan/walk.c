@@ -18,6 +18,7 @@ void dr_walk_init(struct dr_plan *p, const struct dr_collection *c, struct dr_wa
                   .is_live = true,
                   .mask = p->request->mask,
                   .allows_triggers = p->request->allow_triggers,
+                  .undoes_without_triggers = p->request->undo_without_triggers,
                   .allows_misfits = p->request->allow_misfits},
         .count = c->chunk_count,
         .chunk = c->chunk,

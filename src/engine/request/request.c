@@ -362,6 +362,7 @@ void dr_request_read_sql_consent(struct dr_jr *jr, struct dr_request *r)
     (void)dr_jr_bool(jr, "allow_triggers", false, &r->allow_triggers);
     (void)dr_jr_bool(jr, "allow_row_security", false, &r->allow_row_security);
     (void)dr_jr_bool(jr, "allow_misfits", false, &r->allow_misfits);
+    (void)dr_jr_bool(jr, "undo_without_triggers", false, &r->undo_without_triggers);
     (void)dr_jr_bool(jr, "analyze", false, &r->analyze);
     (void)dr_jr_bool(jr, "reclaim", false, &(bool){false}); /* engine/plan/reclaim.h reads it */
 }

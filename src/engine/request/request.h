@@ -31,6 +31,13 @@ struct dr_earlier_run {
     bool is_done; /* otherwise its run time was over */
 };
 
+/* What the previews of a job's children have rehearsed; see dr_child_note_rehearsal. */
+struct dr_child_rehearsals {
+    bool is_rehearsed;
+    const char *untested; /* the first child's reason, in the request's arena; or NULL */
+    uint32_t untested_count;
+};
+
 struct dr_request {
     struct dr_arena *arena; /* owns all that follows */
     const struct dr_kind *kind;
@@ -59,9 +66,13 @@ struct dr_request {
 
     const struct dr_erasure_record *erasure; /* the kind owns it. NULL unless it erases people */
 
+    const char *no_rehearsal; /* set by the survey: why the job must not be tried, or NULL */
+    struct dr_child_rehearsals children; /* set by the survey */
+
     bool allow_scan;
     /* See dr_request_read_sql_consent. */
     bool allow_triggers, allow_row_security, allow_misfits, analyze;
+    bool undo_without_triggers;
     bool irreversible;
     bool whole_collection;
     uint64_t max_items;  /* 0: no limit */
@@ -75,6 +86,7 @@ struct dr_request {
     bool is_dry_run;        /* the plan will not be stored; set before the survey */
     bool is_preview;        /* of a child, for its parent's plan; set before the survey */
     bool is_rehearsed;      /* by such a preview; set before the survey */
+    bool assumes_consent;   /* drover has added keys to the job, to see what else it would need */
     bool is_policy;         /* set before the survey */
     bool is_erasing;        /* it is a part of an erasure; set before the survey */
     uint64_t earlier_items; /* of the same job's last run that was not undone; 0: none is known */

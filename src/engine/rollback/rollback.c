@@ -34,11 +34,11 @@ static bool has_member(const json_t *list, const json_t *wanted)
     return false;
 }
 
-/* Lists are joined, and in maps the new value wins. Returns 0, or -1 if a text is not UTF-8. */
+/* Lists are joined. Otherwise the new value wins. Returns 0, or -1 if a text is not UTF-8. */
 static int add_option(json_t *fit, const char *key, json_t *value)
 {
     json_t *own = json_object_get(fit, key);
-    if (own == NULL) {
+    if (own == NULL || json_is_boolean(value)) {
         return json_object_set(fit, key, value);
     }
     if (json_is_object(own)) {

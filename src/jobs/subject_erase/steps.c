@@ -134,6 +134,7 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
         subject_check(s, site, dr_child_preview(p->context, job, &child, &s->err)) &&
         subject_check(s, site, dr_plan_to_json(child.plan, false, &summary, &s->err))) {
         take_summary(p, site, child.plan, summary);
+        dr_child_note_rehearsal(p->request, child.plan);
         estimated = dr_plan_estimated(child.plan);
         /* Where plans only estimate, the search has read the keys. */
         if (json_is_false(json_object_get(summary, "estimate_known")) &&

@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "base/fault.h"
-#include "data/consent.h"
 #include "sql/rows/mask.h"
+#include "sql/rows/orphans.h"
+#include "sql/rows/rows_private.h"
 #include "sql/rows/update.h"
 #include "sql/walk/transaction.h"
-#include "sql/walk/undo_check.h"
 
 enum { BLOCK_BYTES = 64 * 1024 };
 enum { REHEARSED_ROWS = 5, REHEARSED_BYTES = 1024 * 1024, REHEARSAL_SCAN_MS = 5000 };
@@ -118,6 +118,13 @@ enum dr_restore_mode dr_sql_batch_mode(const struct dr_sql_batch *b)
     return b->range->restore == NULL ? DR_RESTORE_WRITE : b->range->restore->mode;
 }
 
+bool dr_sql_batch_disables_triggers(const struct dr_sql_batch *b)
+{
+    const struct dr_restore *restore = b->range->restore;
+    return b->range->undoes_without_triggers ||
+           (restore != NULL && dr_json_get_flag(restore->fit, DR_FIT_WITHOUT_TRIGGERS));
+}
+
 /* `load` holds the options. */
 static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, bool is_look,
                                struct dr_err *err)
@@ -142,6 +149,9 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
     load.earlier = earlier;
     load.had_triggers = b->range->partition == NULL;
     load.skips_counterparts = !load.had_triggers;
+    load.disables_triggers = dr_sql_batch_disables_triggers(b);
+    load.is_rehearsal = b->is_rehearsal;
+    load.orphans = json_object_get(b->schema, DR_SQL_ORPHANS);
     return dr_sql_load(b->loader, &load, err);
 }
 
@@ -336,25 +346,34 @@ enum dr_code dr_sql_batch_read_first(dr_sql_scan_fn scan, void *impl, struct dr_
     return scan(impl, range, &budget, NULL, batch, err);
 }
 
-enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char *reason,
+enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const char *reason,
                                        struct dr_undo_check *check, struct dr_err *err)
 {
+    const struct dr_range *range = b->range;
+    const enum dr_sql_event event = range->mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_INSERT;
+    struct dr_sql_remedy remedy;
+    DR_TRY(dr_sql_loader_find_remedy(b->loader, &b->shape, event, range->undoes_without_triggers,
+                                     b->arena, &remedy, err));
     if (!range->allows_misfits) {
-        return DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
-                                 "%s: in a rehearsal, rows did not come back (%.400s); correct "
-                                 "that, " DR_SQL_MISFIT_OPTIONS,
-                                 range->collection, reason);
+        const char *finding =
+            dr_arena_printf(b->arena, "%s: in a rehearsal, rows did not come back (%.300s)",
+                            range->collection, reason);
+        return dr_sql_trial_refuse(finding, remedy, check->used_numbers, err);
+    }
+    if (remedy.text != NULL) {
+        reason = dr_arena_printf(b->arena, "%s; %s", reason, remedy.text);
     }
     dr_copy_text(check->misfit, sizeof check->misfit, reason);
     dr_copy_text(check->obstacle, sizeof check->obstacle, "some of its first rows are misfits");
     return DR_OK;
 }
 
-enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check *check,
+enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr_undo_check *check,
                                    struct dr_err *err)
 {
     const struct dr_batch *batch = b->batch;
     uint64_t equal = 0;
+    b->is_rehearsal = true;
     /* It undoes only its own changes, by which a row may have become held. */
     dr_sql_loader_obey(b->loader, (struct dr_sql_gate){0});
     (void)json_array_clear(check->examples); /* those of a SELECT are less exact */
@@ -367,6 +386,11 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
         b->row[i].twins = DR_TWINS_ABSENT;
     }
     DR_TRY(run_loader(b, (struct dr_sql_load){0}, false, err));
+    const char *sequences =
+        fires || b->range->updated != NULL ? dr_sql_trial_sequences(b->loader->db, b->arena) : NULL;
+    if (sequences != NULL) {
+        dr_copy_text(check->used_numbers, sizeof check->used_numbers, sequences);
+    }
     for (uint64_t i = 0; i < batch->count; i++) {
         struct dr_sql_row *row = &b->row[i];
         const bool is_back =
@@ -380,8 +404,7 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
         const struct dr_sql_row *row = &b->row[i];
         if (row->outcome != DR_ROW_SAME) {
             return dr_sql_batch_judge_misfit(
-                b->range,
-                row->outcome == DR_ROW_REJECTED ? row->reject.reason : "one was not found again",
+                b, row->outcome == DR_ROW_REJECTED ? row->reject.reason : "one was not found again",
                 check, err);
         }
         equal += !batch->item[i].has_stayed;

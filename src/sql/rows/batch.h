@@ -15,6 +15,7 @@ enum { DR_REHEARSED_KEYLESS_ROWS_MAX = 10000 };
 /* Set the first four fields, and then decode. */
 struct dr_sql_batch {
     struct dr_sql_loader *loader;
+    bool is_rehearsal;
     const struct dr_range *range;
     const struct dr_batch *batch;
     struct dr_arena *arena;
@@ -38,6 +39,7 @@ void dr_sql_batch_reject(struct dr_sql_batch *b, uint64_t i, enum dr_reject_caus
                          const char *reason);
 
 enum dr_restore_mode dr_sql_batch_mode(const struct dr_sql_batch *b);
+bool dr_sql_batch_disables_triggers(const struct dr_sql_batch *b); /* by the job or the rollback */
 
 struct dr_sql_restorer {
     const char *begun, *inserted, *committed; /* fault points */
@@ -66,9 +68,10 @@ DR_MUST enum dr_code dr_sql_batch_read_first(dr_sql_scan_fn scan, void *impl,
                                              struct dr_range *range, struct dr_batch *batch,
                                              struct dr_err *err);
 /* In a transaction that has deleted the items without has_stayed: restores them, reads them again
- * and sets check->rehearsed. DR_REFUSED if one does not come back equal. The caller rolls back. */
-DR_MUST enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check *check,
-                                           struct dr_err *err);
+ * and sets check->rehearsed. DR_REFUSED if one does not come back equal. The caller rolls back.
+ * If triggers run (`fires`), or for an update, it also sets check->used_numbers on PostgreSQL. */
+DR_MUST enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires,
+                                           struct dr_undo_check *check, struct dr_err *err);
 
 /* The text for dr_batch.schema, in the arena; NULL if a text is not UTF-8. */
 const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_table *t,
@@ -78,6 +81,7 @@ const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_t
 DR_MUST enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t twins,
                                              struct dr_value *room, uint32_t count,
                                              struct dr_err *err);
-/* For rows that a rehearsal could not put back: DR_REFUSED unless the range allows misfits. */
-DR_MUST enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char *reason,
+/* For rows that a rehearsal could not put back: DR_REFUSED unless the range allows misfits. If the
+ * rehearsal's transaction has failed, roll it back first. */
+DR_MUST enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const char *reason,
                                                struct dr_undo_check *check, struct dr_err *err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares items with the table: before they are written, and afterwards. */
 #include "sql/rows/rows_private.h"
+#include "sql/text/sqltext.h"
 
 static const char key_taken[] = "another row has its key";
 
@@ -95,17 +96,40 @@ void sql_rows_look(struct sql_run *r, struct sql_target *t)
     }
 }
 
+/* After a refusal for a duplicate that is not the key: whether it can only have arisen in a table
+ * into which a trigger inserts. Only some servers name the index as the catalog does. */
+static bool is_duplicate_elsewhere(struct sql_run *r, const struct sql_target *t, const char *name)
+{
+    const struct dr_sql_table *table = t->table;
+    const bool is_named =
+        name[0] != '\0' && !table->is_partitioned && table->dialect != DR_SQL_SQLITE;
+    for (const struct dr_sql_index *x = table->index; x < table->index + table->index_count; x++) {
+        if (x->is_unique && !x->is_primary && (!is_named || dr_sql_has_name(name, x->name))) {
+            return false;
+        }
+    }
+    return t->fires &&
+           sql_rows_does(&sql_rows_read_triggers(r, t->known)->insert, SQL_INSERTS, NULL);
+}
+
 /* The row may have come a moment ago, or its key may be equal only by the collation. */
 void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item)
 {
     if (item->is_keyless) {
         return;
     }
+    const struct dr_sqldb_refusal refusal = r->x.refusal;
     sql_rows_scan(r, item->target, (struct sql_list){&item, 1});
     if (item->found > 0 && !item->target->may_collide) {
         item->state = SQL_SAME;
     } else if (r->rows_seen > 0 && !shares_keys(r, item->target)) {
         sql_rows_reject(item, DR_REJECT_KEY_TAKEN, key_taken);
+    } else if (r->rows_seen == 0 && is_duplicate_elsewhere(r, item->target, refusal.name)) {
+        sql_rows_reject(item, DR_REJECT_REFUSED,
+                        dr_sql_format(&r->x,
+                                      "a trigger inserts a duplicate into another table (%s)",
+                                      refusal.name));
+        item->blames_trigger = true;
     }
 }
 
@@ -236,6 +260,7 @@ static void reject_unseen(struct sql_run *r, struct sql_item *item)
                         ? "the server would store other values; if a column was retyped, accept "
                           "that with --convert-column COLUMN"
                         : "a trigger or rule changes it, drops it, or sends it elsewhere");
+    item->blames_trigger = t->fires;
 }
 
 static void reject_violation(struct sql_run *r, struct sql_item *item)
@@ -280,7 +305,12 @@ size_t sql_rows_verify(struct sql_run *r, struct sql_target *t)
                 dr_sql_send(&r->x, NULL, NULL);
             }
         }
-        rejected += item->state != SQL_WRITTEN;
+    }
+    for (uint32_t i = 0; items.count > 0 && i < t->table->foreign_key_count; i++) {
+        sql_rows_reject_orphans(r, t, &t->table->foreign_key[i], items);
+    }
+    for (size_t i = 0; i < items.count; i++) {
+        rejected += items.at[i]->state != SQL_WRITTEN;
     }
     return rejected;
 }

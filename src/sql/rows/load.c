@@ -40,11 +40,13 @@ static bool study_triggers(struct sql_run *r, struct sql_target *t)
     return !r->load->skips_counterparts && sql_rows_has_counterpart(all, t);
 }
 
-/* PostgreSQL has one switch for the triggers of all tables and for its own checks. */
+/* PostgreSQL has one switch for the triggers of all tables and for its own checks. Returns whether
+ * that is used. Sets the targets' `fires` and `switches`. */
 static bool decide_triggers(struct sql_run *r)
 {
     bool has_triggers = false;
-    bool may_mute = true;
+    bool can_check_itself = true;
+    bool needs_triggers = false;
     bool has_counterpart = false;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         if (r->is_writing && !r->load->is_history && t->obstacle == NULL &&
@@ -52,20 +54,30 @@ static bool decide_triggers(struct sql_run *r)
             has_counterpart |= study_triggers(r, t);
         }
         has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
-        may_mute =
-            may_mute && (t->table == NULL || (t->table->can_check_itself && !t->needs_triggers));
+        can_check_itself &= t->table == NULL || t->table->can_check_itself;
+        needs_triggers |= t->table != NULL && t->needs_triggers;
     }
-    bool mutes = has_triggers && may_mute && !r->load->is_history && sql_rows_can_mute(r);
+    const bool may_mute = can_check_itself && !needs_triggers && !r->load->is_history;
+    bool mutes = has_triggers && may_mute && sql_rows_can_mute(r);
+    const bool may_disable = !mutes && r->is_writing && !r->load->is_history && !needs_triggers;
     r->fires_by_choice = mutes && has_counterpart;
     mutes = mutes && !has_counterpart;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        const char *firing = t->table == NULL ? NULL
-                             : mutes          ? t->table->firm_triggers
-                                              : t->table->triggers;
+        if (t->table == NULL) {
+            continue;
+        }
+        if (may_disable && sql_rows_may_disable(r, t, DR_SQL_ON_INSERT) && has_counterpart) {
+            t->switches.count = 0;
+            r->fires_by_choice = true;
+        }
+        const bool is_off = mutes || t->switches.count > 0;
+        const char *firing = is_off ? t->table->firm_triggers : t->table->triggers;
         const struct dr_difference d = {
             .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
         t->fires = firing != NULL;
-        r->x.rc = t->fires ? dr_restore_differ(r->load->restore, &d, &r->err) : DR_OK;
+        if (t->fires && sql_rows_ok(r)) {
+            r->x.rc = dr_restore_differ(r->load->restore, &d, &r->err);
+        }
     }
     return mutes && r->x.is_pg;
 }
@@ -109,7 +121,7 @@ static bool is_certain(const struct sql_run *r, const struct sql_target *t)
 {
     bool is_sure = r->x.is_pg && !t->table->has_row_security;
     for (struct sql_target *other = r->target; is_target(r, other); other++) {
-        is_sure = is_sure && !other->fires;
+        is_sure = is_sure && !other->fires && other->switches.count == 0;
     }
     for (uint32_t k = 0; is_sure && k < t->compared.count; k++) {
         const struct sql_pair *p = &t->pair[t->compared.at[k]];
@@ -253,8 +265,35 @@ static void write_for_good(struct sql_run *r, struct sql_list items)
     (void)verify_all(r, false);
 }
 
+static void switch_all_triggers(struct sql_run *r, bool is_on)
+{
+    for (const struct sql_target *t = r->target; is_target(r, t); t++) {
+        sql_rows_switch_triggers(r, t, is_on);
+    }
+}
+
+/* In a dry run, the rows that must not be tried count as restored. */
+static void assume_untried(struct sql_run *r)
+{
+    bool may_try = true;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        may_try &= t->obstacle != NULL || sql_rows_may_try(r, t, DR_SQL_ON_INSERT);
+    }
+    for (struct sql_target *t = r->target; !may_try && is_target(r, t); t++) {
+        const struct sql_list items = sql_rows_select(r, t, SQL_TODO);
+        for (size_t i = 0; i < items.count; i++) {
+            items.at[i]->state = SQL_ASSUMED;
+            r->loader->has_untried_rows = true;
+        }
+    }
+}
+
 static void write_all(struct sql_run *r, bool mutes)
 {
+    const bool is_dry_run = mode_of(r) == DR_RESTORE_DRY_RUN;
+    if (is_dry_run) {
+        assume_untried(r);
+    }
     struct sql_list items = sql_rows_order(r, true);
     if (items.count > 0) {
         struct sql_watch *relatives = sql_rows_watch_relatives(r);
@@ -268,9 +307,14 @@ static void write_all(struct sql_run *r, bool mutes)
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             t->needs_reading = t->obstacle == NULL && !is_certain(r, t);
         }
+        switch_all_triggers(r, false);
         write_checked(r, items);
+        switch_all_triggers(r, true);
         sql_rows_repair_relatives(r, relatives);
         sql_rows_mute(r, false);
+        for (struct sql_target *t = r->target; is_dry_run && is_target(r, t); t++) {
+            sql_rows_tell_used_numbers(r, t);
+        }
     }
     bool has_others = false;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
@@ -475,6 +519,9 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     r->is_writing = is_writing;
     bool has_rows = mode_of(r) != DR_RESTORE_COMPARE;
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
+    if (has_rows && is_writing) {
+        sql_rows_await_other_workers(r);
+    }
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         t->part = &load->part[t - r->target];
         dr_sql_clear_mentions(t->part, load->restore);
@@ -502,6 +549,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
             tries_again |= needs_muted_try(r, t);
         }
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            sql_rows_add_remedies(r, sql_rows_select(r, t, SQL_REJECTED), DR_SQL_ON_INSERT);
             give_results(r, t, tries_again);
             sql_rows_note_parents(r, t);
         }
@@ -515,7 +563,10 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
 enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                          struct dr_err *err)
 {
-    return run_load(loader, load, TO_WRITE, err);
+    struct dr_sql_load own = *load;
+    own.expects_parents |= loader->has_untried_rows && load->restore != NULL &&
+                           load->restore->mode == DR_RESTORE_DRY_RUN;
+    return run_load(loader, &own, TO_WRITE, err);
 }
 
 enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load *load,

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a loader knows of its connection: the descriptions of tables, and the switch for triggers.
- */
+/* What a loader knows of its connection: the descriptions of tables. */
 #include <string.h>
 
 #include "sql/rows/rows_private.h"
@@ -107,40 +106,4 @@ void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t)
         dr_str_addf(&r->x.text, "LOCK TABLE %s IN SHARE MODE", t->from);
         (void)sql_rows_attempt(r, NULL, NULL);
     }
-}
-
-bool sql_rows_can_mute(struct sql_run *r)
-{
-    if (r->x.dialect != DR_SQL_POSTGRES) {
-        return r->x.dialect == DR_SQL_SQLITE;
-    }
-    dr_str_add(&r->x.text, "SELECT set_config('session_replication_role', "
-                           "current_setting('session_replication_role'), true)");
-    return sql_rows_attempt(r, NULL, NULL) == DR_OK;
-}
-
-void sql_rows_mute(struct sql_run *r, bool is_muted)
-{
-    if (r->is_muted == is_muted) {
-        return;
-    }
-    r->is_muted = is_muted;
-    if (r->x.dialect == DR_SQL_SQLITE) {
-        dr_sqldb_set_triggers(r->x.db, !is_muted);
-    } else {
-        dr_sql_command(&r->x, is_muted ? "SET LOCAL session_replication_role = replica"
-                                       : "SET LOCAL session_replication_role = DEFAULT");
-    }
-}
-
-enum dr_code dr_sql_loader_mute(struct dr_sql_loader *loader, bool is_muted, struct dr_err *err)
-{
-    struct sql_run r;
-    sql_rows_run_init(&r, loader, NULL);
-    r.is_muted = !is_muted;
-    if (is_muted ? sql_rows_can_mute(&r) : loader->is_muted) {
-        sql_rows_mute(&r, is_muted);
-    }
-    loader->is_muted = is_muted && r.is_muted;
-    return sql_rows_run_fini(&r, err);
 }

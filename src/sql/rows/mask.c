@@ -5,6 +5,7 @@
 #include "base/json_scan.h"
 #include "base/redact.h"
 #include "sql/rows/mask_private.h"
+#include "sql/rows/orphans.h"
 
 /* ---- fitting the masks to today's table ---- */
 
@@ -140,6 +141,10 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     sql_rows_run_init(r, b->loader, &m->load);
     sql_rows_begin_call(b->loader);
     r->target = &m->target;
+    m->load.disables_triggers = is_undo && has_rows && dr_sql_batch_disables_triggers(b);
+    m->load.is_rehearsal = b->is_rehearsal;
+    m->load.orphans = json_object_get(b->schema, DR_SQL_ORPHANS);
+    sql_rows_await_other_workers(r);
     if (sql_rows_ok(r)) {
         r->x.rc = read_masks(m, &masks);
         sql_rows_fit(r, &m->target, has_rows && is_undo);
@@ -626,6 +631,49 @@ static struct sql_list spare_held(struct masking *m, struct sql_list items, stru
     return left;
 }
 
+/* SQLite must not skip a trigger that feeds a virtual table. */
+static bool may_mute_sqlite(const struct masking *m)
+{
+    const struct dr_sql_table *t = m->target.table;
+    bool may_mute = t->dialect == DR_SQL_SQLITE && m->load.disables_triggers;
+    for (const struct dr_sql_trigger *g = t->trigger; g < t->trigger + t->trigger_count; g++) {
+        may_mute &= !g->is_firm || (g->events & DR_SQL_ON_UPDATE) == 0;
+    }
+    return may_mute;
+}
+
+/* Writes the old values of `due`, and with a key also those that triggers have changed. */
+static void write_back(struct masking *m, struct sql_list due)
+{
+    struct sql_run *r = &m->run;
+    struct sql_target *t = &m->target;
+    if (!sql_rows_ok(r) || t->table == NULL) {
+        return;
+    }
+    const bool is_dry_run = dr_sql_batch_mode(m->batch) == DR_RESTORE_DRY_RUN;
+    const bool is_disabled = due.count > 0 && sql_rows_may_disable(r, t, DR_SQL_ON_UPDATE);
+    if (is_dry_run && !is_disabled && !sql_rows_may_try(r, t, DR_SQL_ON_UPDATE)) {
+        for (size_t n = 0; n < due.count; n++) {
+            due.at[n]->state = SQL_ASSUMED;
+        }
+        return;
+    }
+    sql_rows_switch_triggers(r, t, false);
+    sql_rows_mute(r, may_mute_sqlite(m));
+    if (due.count > 0) {
+        sql_mask_write(m, due);
+    }
+    if (sql_rows_ok(r) && t->fires && m->batch->shape.key.count > 0) {
+        sql_mask_restore_stamps(m, due);
+    }
+    sql_rows_mute(r, false);
+    sql_rows_switch_triggers(r, t, true);
+    sql_rows_add_remedies(r, due, DR_SQL_ON_UPDATE);
+    if (is_dry_run && due.count > 0) {
+        sql_rows_tell_used_numbers(r, t);
+    }
+}
+
 static enum dr_code undo_keyless(struct dr_sql_batch *b, struct dr_err *err)
 {
     struct masking m;
@@ -638,8 +686,8 @@ static enum dr_code undo_keyless(struct dr_sql_batch *b, struct dr_err *err)
                                      .wanted = items.at[n]->value[m.column[i].pair]};
         }
     }
-    if (sql_rows_ok(&m.run) && items.count > 0 && m.count > 0) {
-        sql_mask_write(&m, items);
+    if (items.count > 0 && m.count > 0) {
+        write_back(&m, items);
     }
     for (size_t n = 0; n < items.count; n++) {
         if (items.at[n]->state == SQL_TODO) {
@@ -672,13 +720,7 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
             masked.at[masked.count++] = item;
         }
     }
-    masked = spare_held(&m, items, masked);
-    if (masked.count > 0) {
-        sql_mask_write(&m, masked);
-    }
-    if (sql_rows_ok(&m.run) && m.target.fires) {
-        sql_mask_restore_stamps(&m, masked);
-    }
+    write_back(&m, spare_held(&m, items, masked));
     for (uint64_t i = 0; sql_rows_ok(&m.run) && m.row != NULL && i < b->batch->count; i++) {
         struct masked_row *row = &m.row[i];
         if (row->overwritten != NULL && row->item.state != SQL_REJECTED) {

@@ -344,15 +344,34 @@ static bool write_some(struct masking *m, struct sql_list items)
     return false;
 }
 
-/* Another row may have the key of one that was masked and then deleted. Returns the others. */
+static bool is_masked_reference(const struct masking *m, const struct dr_sql_foreign_key *key)
+{
+    const struct sql_target *t = &m->target;
+    bool is_masked = false;
+    for (uint32_t i = 0; i < m->count; i++) {
+        for (uint32_t k = 0; k < key->columns.count; k++) {
+            is_masked |= t->pair[m->column[i].pair].to == &t->table->column[key->columns.at[k]];
+        }
+    }
+    return is_masked;
+}
+
+/* Rejects the rows whose old reference has no parent any more. Also those that were masked and then
+ * deleted, since another row may have their key. Returns the others. */
 static struct sql_list refuse_lost(struct masking *m, struct sql_list items)
 {
+    const struct dr_sql_table *table = m->target.table;
     struct sql_list left = {sql_rows_alloc(&m->run, items.count, sizeof(struct sql_item *)), 0};
+    for (uint32_t i = 0; i < table->foreign_key_count; i++) {
+        if (is_masked_reference(m, &table->foreign_key[i])) {
+            sql_rows_reject_orphans(&m->run, &m->target, &table->foreign_key[i], items);
+        }
+    }
     for (size_t n = 0; sql_rows_ok(&m->run) && n < items.count; n++) {
         struct sql_item *item = items.at[n];
         if (dr_sql_is_lost(m->run.load->restore, m->target.part->shape, item->row->value)) {
             sql_rows_reject(item, DR_REJECT_GONE, "it was deleted too, and has not come back");
-        } else {
+        } else if (item->state != SQL_REJECTED) {
             left.at[left.count++] = item;
         }
     }

@@ -145,9 +145,9 @@ struct dr_sql_load {
      * parent's key. Only declared foreign keys count. Deferred constraint triggers stay deferred
      * if they can, since more loads may follow in the transaction. */
     bool follows_parents;
-    /* For a dry run: a row that is refused for a missing parent counts as RESTORED. SQLite's
-     * foreign keys are never enforced, because files often hold orphans. */
+    /* For a dry run: a row that is refused for a missing parent counts as RESTORED. */
     bool expects_parents;
+    const json_t *orphans; /* the schema's record of them (orphans.h), or NULL */
     /* The table is a history table. Its triggers fire, and a key that it does not enforce may be
      * shared by different rows. */
     bool is_history;
@@ -166,6 +166,8 @@ struct dr_sql_load {
     bool had_triggers; /* DELETE triggers may have fired during the purge */
     /* INSERT triggers do not fire just because they make up for DELETE triggers. */
     bool skips_counterparts;
+    /* Where the session cannot switch triggers off, the table's owner may. That locks the table. */
+    bool disables_triggers;
 };
 
 /* Gives every PENDING row an outcome, inside the caller's transaction, and reports differences.
@@ -205,6 +207,17 @@ DR_MUST enum dr_code dr_sql_loader_location(struct dr_sql_loader *loader,
                                             const struct dr_sql_shape *shape,
                                             const struct dr_restore *restore, struct dr_arena *a,
                                             struct dr_sql_location *out, struct dr_err *err);
+/* How to get past the triggers of a table. */
+struct dr_sql_remedy {
+    const char *text; /* NULL: it has none for that event */
+    bool is_option;   /* dr_sql_load.disables_triggers is enough */
+};
+/* For rows that did not come back. `is_disabling`: that option was given. */
+DR_MUST enum dr_code dr_sql_loader_find_remedy(struct dr_sql_loader *loader,
+                                               const struct dr_sql_shape *shape,
+                                               enum dr_sql_event event, bool is_disabling,
+                                               struct dr_arena *a, struct dr_sql_remedy *out,
+                                               struct dr_err *err);
 /* For the caller's own UPDATE, inside a transaction: keeps triggers from firing if the login may do
  * that, or lets them fire again. On PostgreSQL that includes the checks of foreign keys. */
 DR_MUST enum dr_code dr_sql_loader_mute(struct dr_sql_loader *loader, bool is_muted,

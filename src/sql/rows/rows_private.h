@@ -5,12 +5,14 @@
 #include "base/set.h"
 #include "sql/db/script.h"
 #include "sql/rows/rows.h"
+#include "sql/rows/trial.h"
 
 /* ---- dialect.c ---- */
 
 struct sql_rows_catalog {
     const char *code;    /* of the triggers and routines that a table may run; see triggers.c */
     const char *changes; /* numbers whose sum grows with each updated or deleted row, or NULL */
+    const char *written; /* about a table that a trigger writes; see trial.c */
 };
 const struct sql_rows_catalog *sql_rows_catalog(enum dr_dialect dialect);
 bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accepts NULL */
@@ -83,7 +85,9 @@ struct sql_target {
     bool has_default;    /* such a column has a default that may be an expression */
     bool needs_triggers; /* to fill such a column, or one of a relative */
     bool is_looked_at;
-    bool needs_reading; /* what was written may differ from what was sent */
+    bool needs_reading;          /* what was written may differ from what was sent */
+    struct dr_sql_rows switches; /* the triggers that are disabled for the write; see mute.c */
+    const char *counters;        /* that its triggers may move in a dry run, or NULL */
     struct sql_item *item;
     size_t item_count;
     struct sql_relative *relative; /* see parents.c */
@@ -114,6 +118,7 @@ struct sql_item {
     bool is_provisional; /* its state may be due to rows that are then taken back */
     bool is_keyless;
     bool is_claimed;     /* see check.c */
+    bool blames_trigger; /* for its rejection */
     bool continues_ring; /* it must be written together with the item before it */
     enum dr_reject_cause cause;
     const char *reason;
@@ -243,6 +248,8 @@ struct sql_effects {
     size_t count, room;
     bool is_unclear;     /* some code is hidden, or builds its statements */
     bool is_conditional; /* some code with an UPDATE has IF, WHEN or AND */
+    bool draws_numbers;  /* from a sequence */
+    const char *outside; /* what they run that may act outside the transaction, or NULL */
     /* The code of BEFORE triggers, which have many ways to set a value. If unclear, all code. */
     const char *words;
 };
@@ -296,7 +303,8 @@ struct dr_sql_loader {
     struct sql_known *known;
     size_t known_count;
     uint64_t call;
-    bool is_muted; /* by dr_sql_loader_mute */
+    bool is_muted;         /* by dr_sql_loader_mute */
+    bool has_untried_rows; /* a dry run has left rows out, to which later ones may refer */
     struct dr_sql_gate gate;
 };
 
@@ -306,8 +314,35 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
                                 bool must_lock);
 /* Makes the scans of the target wait for transactions that have deleted its rows. */
 void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t);
+
+/* ---- mute.c ---- */
+
+/* For all tables, by a setting of the session. */
 bool sql_rows_can_mute(struct sql_run *r);
 void sql_rows_mute(struct sql_run *r, bool is_muted); /* only if it can */
+/* Call it before any table is locked, if triggers may be disabled. */
+void sql_rows_await_other_workers(struct sql_run *r);
+/* Whether the load and the login may disable the table's triggers. If so, sets t->switches. */
+bool sql_rows_may_disable(struct sql_run *r, struct sql_target *t, enum dr_sql_event event);
+/* Disables or enables t->switches, if there are any. They must be on again before a commit. */
+void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, bool is_on);
+struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql_table *t,
+                                          enum dr_sql_event event, bool is_disabling);
+/* Adds the remedy to the reasons of those items of one target that a trigger has kept out. */
+void sql_rows_add_remedies(struct sql_run *r, struct sql_list items, enum dr_sql_event event);
+
+/* ---- orphans.c ---- */
+
+/* On SQLite, rejects the items whose parent by this key has gone since they were archived. */
+void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
+                             const struct dr_sql_foreign_key *key, struct sql_list items);
+
+/* ---- trial.c ---- */
+
+struct dr_sql_trial sql_rows_study_trial(struct sql_run *r, struct sql_known *k, unsigned events);
+/* Before a dry run writes: false, with a warning, if triggers could do something for good. */
+bool sql_rows_may_try(struct sql_run *r, struct sql_target *t, enum dr_sql_event event);
+void sql_rows_tell_used_numbers(struct sql_run *r, const struct sql_target *t); /* afterwards */
 
 /* ---- held.c ---- */
 

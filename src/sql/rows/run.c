@@ -257,12 +257,14 @@ void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const ch
     item->state = SQL_REJECTED;
     item->cause = cause;
     item->reason = reason;
+    item->blames_trigger = false;
 }
 
 void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const struct sql_pair *p)
 {
     const char *name = p->from->name;
     const char *reason = NULL;
+    const bool is_by_trigger = !p->is_retyped && item->target->fires;
     if (p->to->is_generated) {
         reason = dr_sql_format(&r->x,
                                "column %s is generated now, and would get another value; accept "
@@ -274,7 +276,7 @@ void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const str
             "a trigger changes column %s, and the new column %s is computed from that; "
             "let its trigger fire on UPDATE too, or accept any value with --drop-column %s",
             name, p->feeds, p->feeds);
-    } else if (!p->is_retyped && item->target->fires) {
+    } else if (is_by_trigger) {
         reason = dr_sql_format(&r->x, "a trigger changes column %s", name);
     } else if (p->converts) {
         reason = dr_sql_format(&r->x, "column %s would get another value", name);
@@ -285,6 +287,7 @@ void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const str
                                name, p->to->type, name);
     }
     sql_rows_reject(item, DR_REJECT_ALTERED, reason);
+    item->blames_trigger = is_by_trigger && !p->to->is_generated && p->feeds == NULL;
 }
 
 /* The retyped column that the server named, or else the first one. */
@@ -338,5 +341,6 @@ void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
                         name[0] == '\0'
                             ? reasons[kind].text
                             : dr_sql_format(&r->x, "%s (%s)", reasons[kind].text, name));
+        item->blames_trigger = kind == DR_REFUSAL_TRIGGER;
     }
 }

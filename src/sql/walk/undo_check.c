@@ -139,9 +139,6 @@ static const char *find_obstacle(const struct dr_sqldb_info *info, const struct 
     if (!t->is_transactional || t->has_foreign_partition) {
         return "the table has no transactions";
     }
-    if (dr_sql_table_fires(t, DR_SQL_ON_DELETE | DR_SQL_ON_INSERT)) {
-        return "the table has triggers or rules";
-    }
     if (t->privileges.may_miss_triggers) {
         return "without the TRIGGER privilege this login cannot see whether the table has triggers";
     }

@@ -37,7 +37,8 @@ DR_MUST enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_ch
 
 /* DR_REFUSED, with what to grant, if this login could delete the rows but not put them back.
  * `is_recreated`: the undo creates the table. Sets *obstacle_out to why deleting and restoring must
- * not be rehearsed on this table, or to NULL. Not inside a transaction. */
+ * not be rehearsed on this table, triggers aside (sql/rows/trial.h), or to NULL. Not inside a
+ * transaction. */
 DR_MUST enum dr_code dr_sql_undo_check_privileges(const struct dr_sql_undo_check_table *t,
                                                   bool is_recreated, const char **obstacle_out,
                                                   struct dr_err *err);

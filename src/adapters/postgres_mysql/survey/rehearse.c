@@ -2,13 +2,18 @@
 /* Rehearses the undo of a range: reads a few rows as a purge would archive them, deletes them and
  * restores them from those bytes, in a transaction that gives way to others and is rolled back. */
 #include "adapters/postgres_mysql/sql_private.h"
+#include "base/words.h"
+#include "sql/rows/trial.h"
+
+enum { BLOCK_BYTES = 1024 };
 
 struct rehearsal {
     struct sql_store_change change; /* first, because the phases get its address */
     struct dr_range range;
     struct dr_undo_check *check;
     struct dr_batch *batch;
-    bool is_deleted;
+    struct dr_sql_batch rows; /* the batch as the loader has it, once it is deleted */
+    bool fires, is_deleted, is_vetoed;
 };
 
 static enum dr_code read_first(void *arg, struct dr_err *err)
@@ -21,13 +26,17 @@ static enum dr_code read_first(void *arg, struct dr_err *err)
 static enum dr_code run_rehearsal(void *arg, struct dr_err *err)
 {
     struct rehearsal *r = arg;
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
-    enum dr_code rc = sql_store_delete_for_rehearsal(r->change.store, &r->range, r->batch, err);
+    struct sql_store *s = r->change.store;
+    enum dr_code rc = sql_store_delete_for_rehearsal(s, &r->range, r->batch, err);
+    if (rc == DR_OK && r->fires) {
+        rc = dr_sql_trial_end_purge(s->db, err);
+    }
+    r->is_vetoed = dr_sql_trial_is_veto(s->db, rc);
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     DR_TRY(rc);
-    DR_TRY(sql_store_batch_init(&b, r->change.store, &r->range, r->batch, err));
-    DR_TRY(dr_sql_batch_rehearse(&b, r->check, err));
-    return dr_sql_undo_check_deferred(r->change.store->db, err);
+    DR_TRY(sql_store_batch_init(&r->rows, s, &r->range, r->batch, err));
+    DR_TRY(dr_sql_batch_rehearse(&r->rows, r->fires, r->check, err));
+    return dr_sql_undo_check_deferred(s->db, err);
 }
 
 /* What keeps rows from being deleted is for the run to wait for or to report. */
@@ -51,26 +60,42 @@ static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
                              : "its first rows cannot be changed now";
 }
 
-enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
-                                struct dr_undo_check *check, struct dr_err *err)
+/* Sets r->fires and the check's obstacle or used numbers. */
+static enum dr_code study_table(struct rehearsal *r, struct dr_err *err)
 {
-    struct sql_store_table *t = NULL;
-    DR_TRY(sql_store_table_get(s, range->collection, &t, err));
+    const struct sql_store_table *t = r->change.table;
+    struct dr_undo_check *check = r->check;
+    const unsigned events =
+        r->range.mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    struct dr_sql_trial trial = {0};
+    DR_TRY(dr_sql_trial_study(r->change.store->db, t->described, events,
+                              check->has_consent && r->range.allows_triggers, a, &trial, err));
+    for (size_t i = 0; i < trial.emptied_count; i++) {
+        dr_sql_trial_warn_of_loss(check->warnings, t->name, trial.emptied[i]);
+    }
     if (t->key_count == 0 && t->by_enum == NULL &&
         t->rows_estimate > DR_REHEARSED_KEYLESS_ROWS_MAX) {
-        dr_copy_text(check->obstacle, sizeof check->obstacle, DR_OBSTACLE_KEYLESS);
-        return DR_OK;
+        trial = (struct dr_sql_trial){.obstacle = DR_OBSTACLE_KEYLESS};
     }
-    struct rehearsal r = {
-        .change = {.store = s, .range = range, .table = t}, .range = *range, .check = check};
-    struct dr_sql_transaction trial = {
-        .is_rehearsal = true, .read = read_first, .change = run_rehearsal};
-    DR_TRY(dr_batch_create(&r.batch, err));
-    enum dr_code rc = sql_store_transact(&r.change, &trial, err);
-    sql_store_table_forget(s, range->collection);
-    const char *obstacle = name_obstacle(&r, rc);
-    dr_batch_destroy(r.batch);
+    r->fires = dr_sql_table_fires_users(t->described, events);
+    dr_copy_text(check->obstacle, sizeof check->obstacle, dr_or_empty(trial.obstacle));
+    dr_copy_text(check->used_numbers, sizeof check->used_numbers, dr_or_empty(trial.counters));
+    return DR_OK;
+}
+
+/* Turns the result of the rehearsal's transaction into that of the check. */
+static enum dr_code judge(struct rehearsal *r, enum dr_code rc, struct dr_err *err)
+{
+    struct dr_undo_check *check = r->check;
+    const char *obstacle = name_obstacle(r, rc);
     check->rehearsed = rc == DR_OK ? check->rehearsed : 0;
+    if (r->batch->count == 0) {
+        check->used_numbers[0] = '\0';
+    }
+    if (r->is_vetoed && check->is_first) {
+        return dr_sql_trial_refuse_veto(r->range.collection, err);
+    }
     if (obstacle != NULL) {
         if (obstacle[0] != '\0') {
             dr_copy_text(check->obstacle, sizeof check->obstacle, obstacle);
@@ -78,10 +103,29 @@ enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *rang
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc == DR_DENIED || rc == DR_CONFLICT || rc == DR_EXISTS) {
+    if (r->rows.loader != NULL && dr_sql_trial_has_failed(rc)) {
         const struct dr_err cause = *err;
         dr_err_clear(err);
-        return dr_sql_batch_judge_misfit(range, cause.msg, check, err);
+        return dr_sql_batch_judge_misfit(&r->rows, cause.msg, check, err);
     }
+    return rc;
+}
+
+enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
+                                struct dr_undo_check *check, struct dr_err *err)
+{
+    struct rehearsal r = {.change = {.store = s, .range = range}, .range = *range, .check = check};
+    struct dr_sql_transaction trial = {
+        .is_rehearsal = true, .read = read_first, .change = run_rehearsal};
+    DR_TRY(sql_store_table_get(s, range->collection, &r.change.table, err));
+    DR_TRY(study_table(&r, err));
+    if (check->obstacle[0] != '\0') {
+        return DR_OK;
+    }
+    DR_TRY(dr_batch_create(&r.batch, err));
+    const enum dr_code rc = judge(&r, sql_store_transact(&r.change, &trial, err), err);
+    dr_sql_batch_fini(&r.rows);
+    dr_batch_destroy(r.batch);
+    sql_store_table_forget(s, range->collection);
     return rc;
 }

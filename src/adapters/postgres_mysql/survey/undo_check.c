@@ -152,16 +152,7 @@ static enum dr_code check_planned(struct checking *k, struct dr_err *err)
 /* The survey of the masks has checked the privileges. */
 static enum dr_code check_masks(struct checking *k, struct dr_err *err)
 {
-    struct sql_store_table *t = NULL;
-    DR_TRY(sql_store_table_get(k->store, k->range.collection, &t, err));
-    if (!k->check->may_rehearse) {
-        return DR_OK;
-    }
-    if (dr_sql_table_fires(t->described, DR_SQL_ON_UPDATE)) {
-        dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, "it would run triggers");
-        return DR_OK;
-    }
-    return sql_store_rehearse(k->store, &k->range, k->check, err);
+    return k->check->may_rehearse ? sql_store_rehearse(k->store, &k->range, k->check, err) : DR_OK;
 }
 
 enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,

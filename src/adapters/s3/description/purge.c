@@ -206,7 +206,11 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
         dr_plan_add_scope(p, "scratch",
                           "a real run tests the undo on " DR_OBJECTS_SCRATCH
                           " in the first folder");
-        part->first_range = p->request->is_dry_run || p->request->is_preview ? NULL : &whole_job;
+        if (p->request->is_dry_run || p->request->is_preview) {
+            part->untested = "only a real run writes the scratch object";
+        } else {
+            part->first_range = &whole_job;
+        }
     }
     if (p->request->is_dry_run) {
         dr_warn(p->warnings, DR_WARN_REMARK,

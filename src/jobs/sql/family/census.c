@@ -412,6 +412,16 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
     return has_row;
 }
 
+const char *family_census_reached(struct family_model *m, const struct family_table *t)
+{
+    for (const struct family_link *l = t->links_up; l != NULL && !m->is_whole; l = l->next_up) {
+        if (l->action == FAMILY_DELETE && l->rows > 0) {
+            return is_reached(m, l, NULL);
+        }
+    }
+    return m->is_whole ? "1 = 1" : NULL;
+}
+
 void family_census_count(struct family_model *m)
 {
     if (!m->has_reached) {

@@ -328,6 +328,8 @@ uint64_t family_census_add(struct family_model *m, struct family_table *t, const
                            bool is_first);
 /* After that, whether a row that is to be deleted meets the condition. */
 bool family_census_has(struct family_model *m, const struct family_table *t, const char *condition);
+/* A condition for some of the table's rows that go with their parents, or NULL if none do. */
+const char *family_census_reached(struct family_model *m, const struct family_table *t);
 
 /* ---- counts.c ---- */
 

@@ -154,14 +154,21 @@ static void warn_of_optional_keys(struct dr_plan *p)
 static void add_undo_check(struct dr_plan *p)
 {
     const json_t *undo_check = json_object_get(p->extra, "promise");
+    const char *obstacle = dr_json_get_text(undo_check, "obstacle");
     dr_warnings_add_json(p->warnings, json_object_get(undo_check, "warnings"));
     if (dr_json_get_count(undo_check, "rehearsed") > 0) {
         dr_plan_add_scope(p, "rehearsal",
                           "rehearsed on %s of the rows: deleted, restored and found equal in a "
                           "transaction that was rolled back",
                           dr_plan_count_text(p, dr_json_get_count(undo_check, "rehearsed")));
-    } else if (dr_json_get_text(undo_check, "obstacle") != NULL) {
-        dr_plan_add_scope(p, "rehearsal", "none (%s)", dr_json_get_text(undo_check, "obstacle"));
+    } else if (obstacle != NULL) {
+        dr_plan_add_scope(p, "rehearsal", "none (%s)", obstacle);
+    }
+    if (obstacle != NULL) {
+        dr_plan_mark_untested(p, obstacle);
+    }
+    if (dr_json_get_text(undo_check, "used_numbers") != NULL) {
+        dr_plan_tell_used_numbers(p, dr_json_get_text(undo_check, "used_numbers"));
     }
 }
 

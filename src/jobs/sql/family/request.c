@@ -140,6 +140,7 @@ enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct 
     (void)dr_jr_bool(jr, "allow_triggers", false, &flag);
     (void)dr_jr_bool(jr, "allow_row_security", false, &r->allow_row_security);
     (void)dr_jr_bool(jr, "allow_misfits", false, &r->allow_misfits);
+    (void)dr_jr_bool(jr, "undo_without_triggers", false, &r->undo_without_triggers);
     (void)dr_jr_array(jr, "relations", false, RELATIONS_MAX, &value);
     if (dr_jr_array(jr, "keep", false, FAMILY_TABLES_MAX, &value)) {
         check_names(jr, "keep", false, FAMILY_TABLES_MAX);

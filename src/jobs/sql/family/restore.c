@@ -68,7 +68,9 @@ static void load(struct family_restorer *x, const struct family_sections *group,
                                   .arena = db->x.arena,
                                   .follows_parents = !x->is_void && !x->checks_at_once,
                                   .expects_parents = expects_parents,
-                                  .is_rehearsal = x->earlier == NULL,
+                                  .orphans = x->orphans,
+                                  .is_rehearsal = x->is_rehearsal,
+                                  .disables_triggers = x->disables_triggers,
                                   .earlier = x->earlier,
                                   .had_triggers = x->had_triggers};
     for (size_t i = group->count; i-- > 0;) {

@@ -43,8 +43,8 @@ struct family_restorer {
     struct dr_sql_loader *loader;
     struct dr_restore restore;
     const char *schema;       /* replaces the archived ones, unless it is NULL */
-    json_t *purged, *earlier; /* see dr_sql_load; NULL in a rehearsal */
-    bool had_triggers;
+    json_t *purged, *earlier; /* these and the flags are for dr_sql_load */
+    bool had_triggers, disables_triggers, is_rehearsal;
     bool has_triggers; /* for INSERT, in one of the `studied` tables */
     struct dr_set studied;
     /* Is told each row that stays out. `marks`, if not NULL, has what the row added to `lost`. */
@@ -52,7 +52,7 @@ struct family_restorer {
                  json_t *marks);
     void *arg;
     /* The frame at hand. */
-    const json_t *links;
+    const json_t *links, *orphans;
     bool is_void;          /* its transaction seems not to have committed */
     bool follows_damage;   /* its parents may have been in a damaged frame */
     bool is_root_damaged;  /* it is a part of a family whose last part is damaged */

@@ -91,7 +91,7 @@ struct family_run {
     enum family_step step;
     json_t *job, *command;
     bool with_archive;
-    bool is_rehearsed; /* in a survey: the request's */
+    bool is_preview, is_rehearsed, assumes_consent; /* in a survey: the request's */
     struct family_model *model;
     dr_mono_ms model_until;
     /* collected keys */
@@ -249,8 +249,22 @@ enum dr_code family_survey_end(struct family_run *r, struct dr_err *err);
 /* ---- undo_check.c ---- */
 
 /* After the census: refuses a job whose rollback could not work, and rehearses it. Returns
- * {"warnings": [...], "rehearsed": ROWS, "obstacle": TEXT}; release it with json_decref. */
+ * {"warnings": [...], "rehearsed": ROWS, "obstacle": TEXT, "used_numbers": TEXT}, in which an
+ * obstacle says why some or all of the undo is untested. Release it with json_decref. */
 json_t *family_undo_check(struct family_run *r);
+
+/* ---- rehearse.c ---- */
+
+/* Texts are in db->x.arena, or NULL. */
+struct family_rehearsal {
+    uint64_t rows;
+    const char *obstacle, *used_numbers;
+};
+/* Whether the job sets references in rows of the table that stay. */
+bool family_is_changed(const struct family_table *t);
+void family_tell_misfits(struct dr_warnings *warnings, const char *table, const char *reason);
+/* Fails with DR_REFUSED if a row does not come back, unless the job allows misfits. */
+struct family_rehearsal family_rehearse(struct family_run *r, struct dr_warnings *warnings);
 
 /* ---- undo.c ---- */
 

@@ -374,7 +374,11 @@ static void add_warnings(struct family_model *m, const struct dr_request *r, con
 static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
                                   json_t *job, struct dr_survey *s, struct dr_err *err)
 {
-    struct family_run r = {.job = job, .step = FAMILY_ERASE, .is_rehearsed = request->is_rehearsed};
+    struct family_run r = {.job = job,
+                           .step = FAMILY_ERASE,
+                           .is_preview = request->is_preview,
+                           .is_rehearsed = request->is_rehearsed,
+                           .assumes_consent = request->assumes_consent};
     struct family_db *db = &r.db;
     family_db_open(db, request->store_url);
     db->commits_nothing = true;

@@ -16,6 +16,7 @@
 #include "engine/archive_registry/certificate.h"
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"
+#include "sql/rows/orphans.h"
 
 enum { TRIED_ROWS_MAX = 5000, TRIED_FRAMES_MAX = 50, SPLIT_FACTOR = 4 };
 
@@ -360,13 +361,14 @@ static struct family_sections restore_chosen(struct family_run *r, const struct 
     struct family_sections all = family_frame_sections(r, e);
     const bool has_children = !is_copying(r) || r->env->undo->choice->aim.table == NULL;
     x->links = json_object_get(e->manifest, "links");
+    x->orphans = json_object_get(e->manifest, DR_SQL_ORPHANS);
     x->is_part = has_flag(e, "after", "begun");
     x->had_triggers = dr_json_get_flag(r->job, "allow_triggers") &&
                       !json_is_false(json_object_get(e->manifest, "triggers"));
     family_mend_begin(x, has_children ? json_object_get(e->manifest, "originals") : NULL, &all);
     *awaiting_out = family_choose_rows(r, e, &all);
     family_restore(x, &all);
-    x->links = NULL;
+    x->links = x->orphans = NULL;
     return all;
 }
 
@@ -557,6 +559,9 @@ void family_undo_open(struct family_run *r)
     r->restorer.list = list_row;
     r->restorer.arg = r;
     r->restorer.earlier = json_object();
+    r->restorer.disables_triggers =
+        dr_json_get_flag(r->job, "undo_without_triggers") ||
+        dr_json_get_flag(r->env->undo->restore.fit, DR_FIT_WITHOUT_TRIGGERS);
     if (family_ok(db) && is_writing(r) && !is_restore) {
         db->x.rc = dr_certificate_withdraw(r->env->queue, r->lease->op_id, &db->err);
     }

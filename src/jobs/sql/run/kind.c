@@ -226,6 +226,9 @@ static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *e
             dr_warn(run->request->warnings, w->code, "%s: %s", p.plan->target, w->text);
         }
     }
+    if (rc == DR_OK) {
+        dr_child_note_rehearsal(run->request, p.plan);
+    }
     (void)json_object_set_new(run->current, "rows",
                               json_integer(rc == DR_OK ? (json_int_t)p.plan->estimated : 0));
     return rc;

@@ -17,6 +17,7 @@
 #include "sql/rows/mask.h"
 #include "sql/select/assign.h"
 #include "sql/select/purge_spec.h"
+#include "sql/text/sqlscan.h"
 #include "sql/text/sqltext.h"
 
 static const struct dr_option options[] = {
@@ -122,6 +123,19 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
     return DR_OK;
 }
 
+/* A rollback does not give those back, so the first rows would get other numbers than planned. */
+static bool draws_numbers(const struct dr_sql_set *s)
+{
+    for (struct dr_sql_token t = {s->text, 0}; (t = dr_sql_scan_after(s->dialect, t)).len > 0;) {
+        const struct dr_sql_token next = dr_sql_scan_after(s->dialect, t);
+        if (dr_sql_token_is(t, "nextval setval") ||
+            (dr_sql_token_is(t, "next") && dr_sql_token_is(next, "value"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void predict(const struct dr_request *r, const struct dr_sql_set *s, const json_t *moment)
 {
     struct sql_update *u = r->details;
@@ -131,6 +145,10 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s, cons
         dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
                 "updated rows may still match, and each run changes those again; let the condition "
                 "leave them out");
+    }
+    if (draws_numbers(s)) {
+        ((struct dr_request *)r)->no_rehearsal = "a rehearsal would use up numbers of a sequence";
+        return;
     }
     DR_AUTO(free) char *slice = NULL;
     const bool is_untried = u->survey.is_reader || dr_sql_table_fires(s->table, DR_SQL_ON_UPDATE);

@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps triggers from firing in an undo, and says how a login could.
+ *
+ * SQLite has a switch for the connection. PostgreSQL has session_replication_role, which needs a
+ * grant. Without it, a table's owner can disable the triggers and enable them again in the same
+ * transaction. No other session sees that, and a crash takes it back. But it keeps other writers
+ * out until the commit, so it needs an option. MariaDB and MySQL have no way. */
+#include <string.h>
+
+#include <text/sql/rows/postgres_switches.sql.h>
+
+#include "base/words.h"
+#include "sql/rows/rows_private.h"
+
+enum { POSTGRES_GRANTS_PARAMETERS = 150000 };
+enum { SWITCH_NAME, SWITCH_KIND, SWITCH_TABLE, SWITCH_IS_OWNED, SWITCH_OWNER, SWITCH_LOGIN };
+
+/* ---- for the session ---- */
+
+bool sql_rows_can_mute(struct sql_run *r)
+{
+    if (r->x.dialect != DR_SQL_POSTGRES) {
+        return r->x.dialect == DR_SQL_SQLITE;
+    }
+    dr_str_add(&r->x.text, "SELECT set_config('session_replication_role', "
+                           "current_setting('session_replication_role'), true)");
+    return sql_rows_attempt(r, NULL, NULL) == DR_OK;
+}
+
+void sql_rows_mute(struct sql_run *r, bool is_muted)
+{
+    if (r->is_muted == is_muted) {
+        return;
+    }
+    r->is_muted = is_muted;
+    if (r->x.dialect == DR_SQL_SQLITE) {
+        dr_sqldb_set_triggers(r->x.db, !is_muted);
+    } else {
+        dr_sql_command(&r->x, is_muted ? "SET LOCAL session_replication_role = replica"
+                                       : "SET LOCAL session_replication_role = DEFAULT");
+    }
+}
+
+enum dr_code dr_sql_loader_mute(struct dr_sql_loader *loader, bool is_muted, struct dr_err *err)
+{
+    struct sql_run r;
+    sql_rows_run_init(&r, loader, NULL);
+    r.is_muted = !is_muted;
+    if (is_muted ? sql_rows_can_mute(&r) : loader->is_muted) {
+        sql_rows_mute(&r, is_muted);
+    }
+    loader->is_muted = is_muted && r.is_muted;
+    return sql_rows_run_fini(&r, err);
+}
+
+/* ---- as the table's owner ---- */
+
+static bool is_ours(const struct dr_sql_table *t, const char *trigger)
+{
+    for (uint32_t i = 0; i < t->trigger_count; i++) {
+        if (strcmp(t->trigger[i].name, trigger) == 0) {
+            return t->trigger[i].is_ours;
+        }
+    }
+    return false;
+}
+
+/* No rows unless the server could disable triggers of this table. TimescaleDB cannot. */
+static struct dr_sql_rows read_switches(struct sql_run *r, const struct dr_sql_table *t,
+                                        enum dr_sql_event event)
+{
+    if (!r->x.is_pg || t->hypertable.time_column != NULL) {
+        return (struct dr_sql_rows){0};
+    }
+    sql_rows_bind(r, postgres_switches_sql, SQL_TEXTS(t->schema, t->name));
+    dr_sql_bind_int(&r->x, event);
+    return dr_sql_send_rows(&r->x);
+}
+
+static bool owns_all(const struct dr_sql_rows *switches)
+{
+    bool is_owner = switches->count > 0;
+    for (size_t i = 0; i < switches->count; i++) {
+        is_owner = is_owner && switches->at[i][SWITCH_IS_OWNED].number == 1;
+    }
+    return is_owner;
+}
+
+/* Workers that hold a weaker lock on the table would wait for each other. */
+void sql_rows_await_other_workers(struct sql_run *r)
+{
+    if (r->x.is_pg && r->load->disables_triggers) {
+        (void)dr_sql_count(&r->x, "SELECT pg_advisory_xact_lock(hashtext('drover triggers'))");
+    }
+}
+
+bool sql_rows_may_disable(struct sql_run *r, struct sql_target *t, enum dr_sql_event event)
+{
+    if (!r->load->disables_triggers || !dr_sql_table_fires_users(t->table, event)) {
+        return false;
+    }
+    const struct dr_sql_rows switches = read_switches(r, t->table, event);
+    if (owns_all(&switches)) {
+        t->switches = switches;
+    }
+    return t->switches.count > 0;
+}
+
+void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, bool is_on)
+{
+    const struct dr_sql_rows *switches = &t->switches;
+    if (switches->count == 0) {
+        return;
+    }
+    if (t->table->has_deferrable || t->table->has_deferrable_trigger) {
+        dr_sql_command(&r->x, "SET CONSTRAINTS ALL IMMEDIATE"); /* ALTER refuses pending events */
+    }
+    for (size_t i = 0; i < switches->count; i++) {
+        const char *name = dr_sql_cell(switches, i, SWITCH_NAME);
+        if (!is_ours(t->table, name)) {
+            dr_sql_run(&r->x, "ALTER TABLE ONLY %s %s %s %s",
+                       dr_sql_cell(switches, i, SWITCH_TABLE), is_on ? "ENABLE" : "DISABLE",
+                       dr_sql_cell(switches, i, SWITCH_KIND), dr_sql_name(&r->x, name));
+        }
+    }
+}
+
+/* ---- remedies ---- */
+
+static const char *name_triggers(struct sql_run *r, const struct dr_sql_table *t,
+                                 enum dr_sql_event event, bool *has_firm_out)
+{
+    struct dr_str names = {0};
+    *has_firm_out = false;
+    for (const struct dr_sql_trigger *g = t->trigger; g < t->trigger + t->trigger_count; g++) {
+        if (g->is_enabled && !g->is_ours && (g->events & event) != 0) {
+            dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", g->name);
+            *has_firm_out |= g->is_firm;
+        }
+    }
+    return dr_sql_keep(&r->x, &names);
+}
+
+static const char *name_grant(struct sql_run *r, const struct dr_sql_table *t,
+                              enum dr_sql_event event, const struct dr_sql_rows *switches)
+{
+    const char *login = dr_sql_cell(switches, 0, SWITCH_LOGIN);
+    if (event == DR_SQL_ON_INSERT && t->can_check_itself &&
+        r->x.info->version >= POSTGRES_GRANTS_PARAMETERS) {
+        return dr_sql_format(&r->x, "GRANT SET ON PARAMETER session_replication_role TO %s", login);
+    }
+    return dr_sql_format(&r->x, "GRANT %s TO %s, and add --undo-without-triggers",
+                         dr_sql_cell(switches, 0, SWITCH_OWNER), login);
+}
+
+struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql_table *t,
+                                          enum dr_sql_event event, bool is_disabling)
+{
+    bool has_firm = false;
+    const char *names = name_triggers(r, t, event, &has_firm);
+    if (names[0] == '\0') {
+        return (struct dr_sql_remedy){0};
+    }
+    const struct dr_sql_rows switches = read_switches(r, t, event);
+    const bool is_sqlite_update = r->x.dialect == DR_SQL_SQLITE && event == DR_SQL_ON_UPDATE;
+    const bool was_muted = event == DR_SQL_ON_INSERT && t->can_check_itself && sql_rows_can_mute(r);
+    const bool can_be_off = !has_firm && !was_muted;
+    if (can_be_off && !is_disabling && (owns_all(&switches) || is_sqlite_update)) {
+        return (struct dr_sql_remedy){
+            .text =
+                dr_sql_format(&r->x, "add --undo-without-triggers, so that %s will not run", names),
+            .is_option = true};
+    }
+    if (can_be_off && switches.count > 0 && !owns_all(&switches)) {
+        return (struct dr_sql_remedy){.text =
+                                          dr_sql_format(&r->x, "to keep %s from running, run %s",
+                                                        names, name_grant(r, t, event, &switches))};
+    }
+    return (struct dr_sql_remedy){
+        .text = dr_sql_format(
+            &r->x, "change the trigger (%s), or drop it for the time of a rollback", names)};
+}
+
+void sql_rows_add_remedies(struct sql_run *r, struct sql_list items, enum dr_sql_event event)
+{
+    struct dr_sql_remedy remedy = {0};
+    const char *reason = NULL;
+    const char *with_remedy = NULL;
+    for (size_t i = 0; !r->load->is_rehearsal && i < items.count; i++) {
+        struct sql_item *item = items.at[i];
+        if (item->state != SQL_REJECTED || !item->blames_trigger) {
+            continue;
+        }
+        if (reason == NULL) {
+            remedy =
+                sql_rows_find_remedy(r, item->target->table, event, r->load->disables_triggers);
+        }
+        if (reason == NULL || strcmp(reason, item->reason) != 0) {
+            reason = item->reason;
+            with_remedy = dr_sql_format(&r->x, "%s; %s", reason, dr_or_empty(remedy.text));
+        }
+        item->reason = remedy.text != NULL ? with_remedy : item->reason;
+    }
+}
+
+enum dr_code dr_sql_loader_find_remedy(struct dr_sql_loader *loader,
+                                       const struct dr_sql_shape *shape, enum dr_sql_event event,
+                                       bool is_disabling, struct dr_arena *a,
+                                       struct dr_sql_remedy *out, struct dr_err *err)
+{
+    struct sql_run r;
+    sql_rows_run_init(&r, loader, NULL);
+    const struct sql_known *k = sql_rows_know(&r, shape->schema, shape->table, false);
+    *out = (struct dr_sql_remedy){0};
+    if (k != NULL) {
+        *out = sql_rows_find_remedy(&r, k->table, event, is_disabling);
+    }
+    if (out->text != NULL) {
+        out->text = dr_arena_strdup(a, out->text);
+    }
+    return sql_rows_run_fini(&r, err);
+}

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A trial must meet the triggers that the real rollback will meet, but must not do anything for
+ * good. Code in the server's own language is rolled back with its transaction. The exceptions are
+ * what it calls in other languages, the tables without transactions that it writes, and the numbers
+ * that it draws. The first two forbid the trial. Numbers only leave a gap, so they are named. */
+#include "sql/rows/trial.h"
+
+#include <strings.h>
+
+#include <text/sql/rows/postgres_used_sequences.sql.h>
+
+#include "base/array.h"
+#include "base/words.h"
+#include "data/consent.h"
+#include "sql/rows/rows_private.h"
+#include "sql/text/sqltext.h"
+#include "sql/walk/undo_check.h"
+
+enum { WRITTEN_LACKS_TRANSACTIONS, WRITTEN_HAS_COUNTER };
+
+static void add_counter(struct dr_str *counters, const char *what, const char *name)
+{
+    if (!dr_sql_has_name(dr_str_text(counters), name)) {
+        dr_str_addf(counters, "%s%s %s", counters->len > 0 ? ", " : "", what, name);
+    }
+}
+
+/* Returns what the triggers do that no rollback takes back, or NULL. Appends to `counters`. */
+static const char *study_event(struct sql_run *r, const struct dr_sql_table *t,
+                               const struct sql_effects *e, struct dr_str *counters)
+{
+    if (e->outside != NULL) {
+        return dr_sql_format(&r->x, "its triggers run %s, which may act outside the transaction",
+                             e->outside);
+    }
+    if (e->draws_numbers && !r->x.is_pg) {
+        add_counter(counters, "the sequences in the triggers of", t->name);
+    }
+    for (const struct sql_write *w = e->at; w < e->at + e->count; w++) {
+        if (w->verb == SQL_SETS_NEW) {
+            continue;
+        }
+        sql_rows_bind(r, sql_rows_catalog(r->x.dialect)->written,
+                      SQL_TEXTS(w->table, t->schema, w->tables));
+        const struct dr_sql_rows found = dr_sql_send_rows(&r->x);
+        if (found.count > 0 && found.at[0][WRITTEN_LACKS_TRANSACTIONS].number > 0) {
+            return dr_sql_format(&r->x, "its triggers write to %s, which may not roll back",
+                                 w->table);
+        }
+        if (found.count > 0 && found.at[0][WRITTEN_HAS_COUNTER].number > 0 &&
+            w->verb == SQL_INSERTS) {
+            add_counter(counters, "the AUTO_INCREMENT of", w->table);
+        }
+    }
+    return NULL;
+}
+
+struct dr_sql_trial sql_rows_study_trial(struct sql_run *r, struct sql_known *k, unsigned events)
+{
+    struct dr_sql_trial trial = {0};
+    struct dr_str counters = {0};
+    if (r->x.dialect == DR_SQL_SQLITE || !dr_sql_table_fires_users(k->table, events)) {
+        return trial;
+    }
+    const struct sql_triggers *all = sql_rows_read_triggers(r, k);
+    /* What an INSERT trigger has changed is repaired with an UPDATE. */
+    trial.obstacle = study_event(r, k->table, &all->update, &counters);
+    if (trial.obstacle == NULL && (events & DR_SQL_ON_INSERT) != 0) {
+        trial.obstacle = study_event(r, k->table, &all->insert, &counters);
+    }
+    if (trial.obstacle == NULL && (events & DR_SQL_ON_DELETE) != 0) {
+        trial.obstacle = study_event(r, k->table, &all->delete, &counters);
+    }
+    const char *names = dr_sql_keep(&r->x, &counters);
+    trial.counters = names[0] != '\0' ? names : NULL;
+    return trial;
+}
+
+static const char *find_plain_obstacle(const struct dr_sql_table *t, unsigned events,
+                                       bool has_consent)
+{
+    if (t->dialect == DR_SQL_SQLITE) { /* nothing there outlasts a rollback */
+        return NULL;
+    }
+    if (t->hypertable.has_compressed_chunks) {
+        return "it would decompress chunks";
+    }
+    for (const struct dr_sql_trigger *g = t->trigger; g < t->trigger + t->trigger_count; g++) {
+        const bool fires = g->is_enabled && (g->events & events) != 0;
+        if (fires && g->is_ours && t->hypertable.time_column == NULL) {
+            return "drover's own triggers would copy the changes";
+        }
+        if (fires && !g->is_ours && !has_consent) {
+            return "it would run triggers";
+        }
+    }
+    return NULL;
+}
+
+/* A table that the undo's triggers fill again, such as a search index, loses nothing. */
+static void find_emptied(const struct sql_triggers *all, unsigned events, struct dr_arena *a,
+                         struct dr_sql_trial *out)
+{
+    const bool is_deleting = (events & DR_SQL_ON_DELETE) != 0;
+    const struct sql_effects *job = is_deleting ? &all->delete : &all->update;
+    const struct sql_effects *undo = is_deleting ? &all->insert : &all->update;
+    for (const struct sql_write *w = job->at; w < job->at + job->count; w++) {
+        bool is_new = w->verb == SQL_DELETES && !sql_rows_does(undo, SQL_INSERTS, w->table) &&
+                      !sql_rows_does(job, SQL_INSERTS, w->table);
+        for (size_t i = 0; i < out->emptied_count; i++) {
+            is_new = is_new && strcasecmp(out->emptied[i], w->table) != 0;
+        }
+        if (is_new) {
+            DR_ARRAY_GROW_IN(a, out->emptied, out->emptied_count, out->emptied_room);
+            out->emptied[out->emptied_count++] = dr_arena_strdup(a, w->table);
+        }
+    }
+}
+
+enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *t, unsigned events,
+                                bool has_consent, struct dr_arena *a, struct dr_sql_trial *out,
+                                struct dr_err *err)
+{
+    *out = (struct dr_sql_trial){.obstacle = find_plain_obstacle(t, events, has_consent)};
+    if (!dr_sql_table_fires_users(t, events)) {
+        return DR_OK;
+    }
+    struct dr_sql_loader *loader = dr_sql_loader_create(db);
+    struct sql_known known = {.table = (struct dr_sql_table *)t};
+    struct sql_run r;
+    sql_rows_run_init(&r, loader, NULL);
+    find_emptied(sql_rows_read_triggers(&r, &known), events, a, out);
+    if (out->obstacle == NULL) {
+        const struct dr_sql_trial trial = sql_rows_study_trial(&r, &known, events);
+        if (trial.obstacle != NULL) {
+            out->obstacle = dr_arena_strdup(a, trial.obstacle);
+        } else if (trial.counters != NULL) {
+            out->counters = dr_arena_strdup(a, trial.counters);
+        }
+    }
+    const enum dr_code rc = sql_rows_run_fini(&r, err);
+    dr_sql_loader_destroy(loader);
+    return rc;
+}
+
+void dr_sql_trial_warn_of_loss(struct dr_warnings *warnings, const char *table, const char *emptied)
+{
+    dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO,
+            "a trigger of %s deletes rows of %s, which a rollback does not bring back; a purge "
+            "archives them with --with-children and --relation",
+            table, emptied);
+}
+
+bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc)
+{
+    return rc != DR_OK && rc != DR_NOMEM && dr_sqldb_refusal(db).kind == DR_REFUSAL_TRIGGER;
+}
+
+enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err)
+{
+    const struct dr_err cause = *err;
+    return dr_fail(err, DR_REFUSED,
+                   "%s: in a rehearsal, a trigger refused the change of the first rows (%.400s); "
+                   "leave such rows out of the condition, or name the rows that must go first with "
+                   "--with-children and --relation",
+                   table, cause.msg);
+}
+
+enum dr_code dr_sql_trial_end_purge(struct dr_sqldb *db, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    if (x.is_pg) {
+        dr_sql_exec(&x, "SET CONSTRAINTS ALL IMMEDIATE");
+        dr_sql_exec(&x, "SET CONSTRAINTS ALL DEFERRED");
+    }
+    return x.rc;
+}
+
+const char *dr_sql_trial_sequences(struct dr_sqldb *db, struct dr_arena *a)
+{
+    struct dr_err ignored = {0};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, &ignored);
+    return x.is_pg ? dr_sql_string(&x, "%s", postgres_used_sequences_sql) : NULL;
+}
+
+bool dr_sql_trial_has_failed(enum dr_code rc)
+{
+    return rc == DR_DENIED || rc == DR_CONFLICT || rc == DR_EXISTS || rc == DR_INPUT ||
+           rc == DR_NOT_FOUND;
+}
+
+enum dr_code dr_sql_trial_refuse(const char *finding, struct dr_sql_remedy remedy,
+                                 const char *used_numbers, struct dr_err *err)
+{
+    const bool has_used = dr_or_empty(used_numbers)[0] != '\0';
+    return DR_REFUSE_WITHOUT(remedy.is_option ? DR_CONSENT_UNDO_WITHOUT_TRIGGERS
+                                              : DR_CONSENT_MISFITS,
+                             err, "%s; %s, " DR_SQL_MISFIT_OPTIONS "%s%s", finding,
+                             remedy.text != NULL ? remedy.text : "correct that",
+                             has_used ? ". The rehearsal may have used up a few numbers of " : "",
+                             dr_or_empty(used_numbers));
+}
+
+/* ---- the dry run of a rollback ---- */
+
+static void warn(struct sql_run *r, const struct sql_target *t, const char *text)
+{
+    if (sql_rows_ok(r)) {
+        r->x.rc = dr_restore_warn(r->load->restore, t->shown, NULL,
+                                  dr_sql_format(&r->x, "%s: %s", t->shown, text), &r->err);
+    }
+}
+
+bool sql_rows_may_try(struct sql_run *r, struct sql_target *t, enum dr_sql_event event)
+{
+    const struct dr_sql_trial trial =
+        t->fires ? sql_rows_study_trial(r, t->known, event) : (struct dr_sql_trial){0};
+    if (trial.obstacle != NULL) {
+        warn(r, t,
+             dr_sql_format(&r->x, "the dry run has tried no row, because %s", trial.obstacle));
+    }
+    t->counters = trial.obstacle == NULL ? trial.counters : NULL;
+    return trial.obstacle == NULL;
+}
+
+void sql_rows_tell_used_numbers(struct sql_run *r, const struct sql_target *t)
+{
+    const char *names = t->counters;
+    if (r->x.is_pg && sql_rows_ok(r) && (t->fires || t->has_default)) {
+        names = dr_sql_trial_sequences(r->x.db, r->x.arena);
+    }
+    if (names != NULL) {
+        warn(r, t, dr_sql_format(&r->x, "the dry run may have used up numbers of %s", names));
+    }
+}
