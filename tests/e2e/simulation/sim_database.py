@@ -156,7 +156,12 @@ class PostgresDatabase(ServerDatabase):
     TIME = "timestamp"
     TRIGGER = ["CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql"
                " AS 'BEGIN NEW.updated_at = clock_timestamp(); RETURN NEW; END'",
-               "CREATE TRIGGER touch BEFORE UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION touch()"]
+               "CREATE TRIGGER touch BEFORE UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION touch()",
+               # The model needs to know the application's ids, so only those of drover's session are replaced.
+               "CREATE FUNCTION give_id() RETURNS trigger LANGUAGE plpgsql"
+               " AS 'BEGIN NEW.id = NEW.id + 9000; RETURN NEW; END'",
+               "CREATE TRIGGER give_id BEFORE INSERT ON queue FOR EACH ROW"
+               " WHEN (current_setting('application_name') = 'drover') EXECUTE FUNCTION give_id()"]
     SCHEMA = ("SELECT relname || ' ' || relnatts FROM pg_class WHERE relnamespace = 'public'::regnamespace UNION ALL"
               " SELECT tgname || ' ' || tgenabled::text FROM pg_trigger")
     SHELL = 'sql() { psql -q "$URL" -c "$1"; }'

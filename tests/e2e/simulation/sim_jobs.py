@@ -125,6 +125,16 @@ class Purge(Job):
         return [delete_childless(self.selection, now)]
 
 
+class PurgePastTriggers(Purge):
+    """For the table whose trigger would give a restored row another id."""
+
+    def words(self):
+        return *super().words(), "--undo-without-triggers"
+
+    def as_json(self):
+        return super().as_json() | {"allow_triggers": True, "undo_without_triggers": True}
+
+
 class PolicyRun(Purge):
     def __init__(self):
         super().__init__(Selection("log", age_days=POLICY_AGE_DAYS))
@@ -371,7 +381,8 @@ REOPEN = Update(CANCELLED, ("status = 'open'",), lambda row: {"status": "open"})
 NOW = f"{STAMP} = CURRENT_TIMESTAMP"
 
 PURGES = [Purge(CANCELLED), Purge(Selection("orders", age_days=30)), Purge(equal("orders", "person_id", 1)),
-          Purge(even("log")), Purge(equal("queue", "state", "done")), Purge(equal("comments", "person_id", 1))]
+          Purge(even("log")), PurgePastTriggers(equal("queue", "state", "done")),
+          Purge(equal("comments", "person_id", 1))]
 FAMILY_PURGES = [FamilyPurge(equal("people", "id", 1)), FamilyPurge(equal("people", "team", 0)),
                  FamilyPurge(equal("posts", "person_id", 2))]
 UPDATES = [RAISE_PRICES, CANCEL,

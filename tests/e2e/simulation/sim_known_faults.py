@@ -3,17 +3,10 @@
 
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
-from sim_application import Application
 from sim_jobs import ERASURES, FILES, HOLDS, PURGES
-from sim_steps import (add_hold, clean_up, days_pass, erase, finalize, migrate, purge, roll_back, run_file,
-                       the_application_writes)
+from sim_steps import add_hold, clean_up, days_pass, erase, finalize, migrate, purge, roll_back, run_file
 
 KNOWN_FAULTS = {
-    # SQLite checks no foreign keys unless a connection asks for it.
-    "an orphan is put back on sqlite": ("sqlite", [
-        (purge, {"job": PURGES[2], "way": None}),
-        (the_application_writes, {"write": Application.closes_the_account, "person": 1})]),
-
     # The undo of the second statement runs the trigger, and the first then takes the new time for a conflict.
     "the undo of a file that sets updated_at leaves rows out": ("postgres", [
         (run_file, {"job": FILES[2], "way": None})]),
