@@ -181,10 +181,10 @@ struct dr_range {
     bool allows_triggers;         /* otherwise an erase that would run one is refused */
     bool undoes_without_triggers; /* a rollback may lock the table to disable its triggers */
     bool allows_misfits;          /* otherwise items that could not be put back stay */
+    bool keeps_partition; /* `partition` is only emptied. Older releases refuse such a range */
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
      * (store/partition.h); or NULL. */
     const char *partition;
-    bool keeps_partition;     /* it is only emptied. Older releases refuse a range with this key */
     struct dr_batch *updated; /* set by an update, which replaces its keys with the changed rows */
     const struct dr_commit_hooks *hooks; /* store/relational.h; may be NULL */
 };

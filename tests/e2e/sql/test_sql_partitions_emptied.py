@@ -8,12 +8,14 @@ import json
 import os
 import signal
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import paths  # noqa: F401
 from partition_facts import definition, is_pg, leftovers
 from sql_site import open_site
 from tcp_proxy import Rule, TcpProxy
-from harness import DROVER, INNODB, IS_LONG, KILLED, POOLS, SERVERS, case, run_cases, running
+from harness import DROVER, INNODB, IS_LONG, KILLED, POOLS, SERVERS, case, run_cases, running, until
 
 TWO = ("mariadb", "postgres")
 DUE = "created_at < '2021-01-01'"
@@ -148,6 +150,30 @@ def a_row_written_after_the_last_inspection_is_put_back(db):
         b.write(LATE)
     b.check_purged()
     b.roll_back()
+
+
+@case(*TWO, long=SERVERS)
+def an_application_that_writes_all_the_time_gets_no_error_and_loses_no_row(db):
+    b = Builds(db)
+    written = []
+
+    def write_until(ended):
+        while not ended.is_set():
+            ids = range(1000 + len(written), 1020 + len(written))
+            db.sql("".join(f"INSERT INTO builds (id, part) VALUES ({n}, 100);" for n in ids))
+            written.extend(ids)
+
+    ended = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        try:
+            with b.stopped("partition.inspected"):
+                writer = pool.submit(write_until, ended)
+                until(lambda: written)
+        finally:
+            ended.set()
+        writer.result()
+    assert sorted(map(int, db.rows("builds", columns="id"))) == [2, 3, *written]
+    assert db.items()["done"] == 198 and not leftovers(db)
 
 
 @case("mariadb", long=INNODB)
