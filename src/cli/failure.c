@@ -11,12 +11,16 @@
 #include "cli/reword.h"
 #include "engine/job/refusals.h"
 
+static const char *reword(const struct dr_cli *c, const char *message, char buf[DR_ERR_BYTES])
+{
+    return dr_cli_has_kind_config(c) ? message
+                                     : dr_cli_reword(c->command, message, buf, DR_ERR_BYTES);
+}
+
 static const char *print_message(const struct dr_cli *c, enum dr_code code, const char *message,
                                  char buf[DR_ERR_BYTES])
 {
-    if (!dr_cli_has_kind_config(c)) {
-        message = dr_cli_reword(c->command, message, buf, DR_ERR_BYTES);
-    }
+    message = reword(c, message, buf);
     const bool has_name = code == DR_USAGE && dr_starts_with(message, "drover ");
     dr_cli_print_error("%s", message + (has_name ? strlen("drover ") : 0));
     return message;
@@ -68,16 +72,26 @@ static bool list_options(const struct dr_cli *c, struct dr_str *out)
     return true;
 }
 
+static size_t count_keys(const json_t *refusals)
+{
+    size_t count = 0;
+    DR_JSON_EACH (refusal, refusals) {
+        count += dr_json_get_text(refusal, "key") != NULL;
+    }
+    return count;
+}
+
 static void print_consequences(const struct dr_cli *c, bool has_options)
 {
-    const size_t count = json_array_size(c->refusals);
-    const bool is_enough = dr_json_get_text(json_array_get(c->refusals, count - 1), "key") != NULL;
+    const bool is_enough = count_keys(c->refusals) == json_array_size(c->refusals);
     (void)fprintf(stderr, "\nNothing was changed. To go ahead, %sadd%s:\n",
-                  is_enough ? "" : "correct the last problem and ",
+                  is_enough ? "" : "correct what no option allows, and ",
                   has_options ? "" : " to the job");
-    for (size_t i = 0; i < count - !is_enough; i++) {
-        const json_t *refusal = json_array_get(c->refusals, i);
-        const char *key = dr_json_get_string(refusal, "key");
+    DR_JSON_EACH (refusal, c->refusals) {
+        const char *key = dr_json_get_text(refusal, "key");
+        if (key == NULL) {
+            continue;
+        }
         DR_AUTO(free)
         char *name =
             has_options
@@ -124,14 +138,30 @@ static void print_listed(const struct dr_cli *c, const char *message, struct dr_
     }
 }
 
+static void print_others(const struct dr_cli *c, const json_t *refusal)
+{
+    char text[DR_ERR_BYTES];
+    DR_AUTO(str) struct dr_str lines = {0};
+    DR_JSON_EACH (other, json_object_get(refusal, "others")) {
+        dr_str_addf(&lines, "  also: %s\n", reword(c, dr_or_empty(json_string_value(other)), text));
+    }
+    dr_cli_write(dr_str_text(&lines), stderr);
+}
+
 /* Leaves `line` empty if the keys belong into a job file. */
 static void print_refusals(const struct dr_cli *c, struct dr_str *line)
 {
     char text[DR_ERR_BYTES];
     DR_AUTO(str) struct dr_str options = {0};
-    for (size_t i = 1; i < json_array_size(c->refusals); i++) {
-        const char *message = dr_json_get_string(json_array_get(c->refusals, i), "message");
-        (void)print_message(c, DR_REFUSED, message, text);
+    for (size_t i = 0; i < json_array_size(c->refusals); i++) {
+        const json_t *refusal = json_array_get(c->refusals, i);
+        if (i > 0) {
+            (void)print_message(c, DR_REFUSED, dr_json_get_string(refusal, "message"), text);
+        }
+        print_others(c, refusal);
+    }
+    if (count_keys(c->refusals) == 0) {
+        return;
     }
     const bool has_options = list_options(c, &options);
     print_consequences(c, has_options);

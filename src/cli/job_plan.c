@@ -11,7 +11,7 @@
 
 enum { STEPS_SHOWN_DEFAULT = 20 };
 
-/* A client gets only the message, unless they are a list of things to accept. */
+/* An older client shows only the message. */
 static void collect_refusals(struct dr_cli *c, struct dr_prepared *p, struct dr_err *err)
 {
     DR_AUTO(json) json_t *refusals = dr_refusals_collect(&c->config.rules, &c->context, p, err);
@@ -19,7 +19,7 @@ static void collect_refusals(struct dr_cli *c, struct dr_prepared *p, struct dr_
     if (c->served != NULL || is_listed) {
         dr_refusals_append(refusals, err);
     }
-    if (c->refusals == NULL && (c->served == NULL || is_listed)) {
+    if (c->refusals == NULL) {
         c->refusals = json_incref(refusals);
     }
 }

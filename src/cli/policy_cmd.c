@@ -9,6 +9,7 @@
 #include "base/instant.h"
 #include "base/json_build.h"
 #include "base/shell.h"
+#include "engine/job/refusals.h"
 #include "engine/operation/question.h"
 #include "engine/plan/columns.h"
 #include "engine/plan/warnings.h"
@@ -267,6 +268,19 @@ static enum dr_code plan_policy(struct dr_cli *c, const struct dr_policy *policy
     return rc;
 }
 
+/* Unlike `why`, this has room for all refusals. */
+static json_t *error_json(enum dr_code rc, const struct dr_err *why, const json_t *refusals)
+{
+    DR_AUTO(str) struct dr_str message = {0};
+    if (refusals == NULL || dr_refusals_are_listed(refusals)) {
+        dr_str_add(&message, why->msg);
+    } else {
+        dr_refusals_print(refusals, &message);
+    }
+    return json_pack("{s:s, s:o}", "code", dr_code_name(rc), "message",
+                     dr_show_text_json(dr_str_text(&message)));
+}
+
 /* A failure is part of the answer. NULL on a failure. */
 static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *exit_out)
 {
@@ -278,8 +292,7 @@ static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *
     const enum dr_code rc = plan_policy(c, policy, &p, &summary, &objection, &why);
     if (rc != DR_OK) {
         *exit_out = *exit_out != DR_EXIT_DONE ? *exit_out : (int)dr_exit_of(rc, c->error_source);
-        error = json_pack("{s:s, s:o}", "code", dr_code_name(rc), "message",
-                          dr_show_text_json(why.msg));
+        error = error_json(rc, &why, p.refusals);
     }
     return json_pack("{s:s, s:b, s:s, s:o?, s:o, s:o}", "name", policy->name, "enabled",
                      policy->is_enabled, "timezone", dr_zone_name(policy->zone), "plan", summary,

@@ -175,8 +175,12 @@ static void adopt_failure(struct exchange *x, const json_t *json, const char *lo
         }
     }
     json_t *refusals = json_object_get(json_object_get(json, "error"), "refusals");
-    if (x->c->refusals == NULL && dr_refusals_are_listed(refusals)) {
+    if (x->c->refusals == NULL && json_array_size(refusals) > 0) {
         x->c->refusals = json_incref(refusals);
+        if (!dr_refusals_are_listed(refusals)) { /* the daemon's message repeats the list */
+            dr_copy_text(err->msg, sizeof err->msg,
+                         dr_json_get_string(json_array_get(refusals, 0), "message"));
+        }
     }
     const bool is_state_away = x->c->error_source == DR_AT_DATA &&
                                (err->code == DR_UNREACHABLE || err->code == DR_UNKNOWN);

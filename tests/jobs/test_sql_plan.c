@@ -97,6 +97,7 @@ static enum dr_code plan(struct world *w)
     dr_plan_destroy(w->plan);
     w->plan = NULL;
     dr_err_clear(&w->err);
+    w->request->causes = dr_causes_create(w->request->arena);
     return dr_plan_make(w->request, &w->survey, 0xffff, &w->plan, &w->err);
 }
 

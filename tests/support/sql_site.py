@@ -56,6 +56,17 @@ class Site(Database):
         self.sql(f"CREATE TABLE {table} ({columns}); INSERT INTO {table} WITH RECURSIVE s(n) AS"
                  f" (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < {rows}) SELECT {values} FROM s;")
 
+    def add_trigger(self, name, table):
+        """A DELETE trigger that changes nothing."""
+        head = f"CREATE TRIGGER {name} AFTER DELETE ON {table} FOR EACH ROW"
+        if self.dialect == "postgres":
+            self.sql("CREATE OR REPLACE FUNCTION idle() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';"
+                     f" {head} EXECUTE FUNCTION idle();")
+        elif self.dialect == "mariadb":
+            self.admin(f"{head} SET @seen = 1;")
+        else:
+            self.sql(f"{head} BEGIN SELECT 1; END;")
+
     def rows(self, table, where="1 = 1", columns="*"):
         return sorted(self.sql(f"SELECT {columns} FROM {table} WHERE {where};").splitlines())
 

@@ -19,7 +19,7 @@ export async function request(path, options) {
   if (response.status === 401 && session.role) signOut();
   const body = await response.json().catch(() => ({}));
   const message = body.error?.message ?? body.status?.error ?? `HTTP ${response.status}`;
-  throw Object.assign(new Error(message), {status: response.status});
+  throw Object.assign(new Error(message), {status: response.status, refusals: body.error?.refusals});
 }
 
 export const get = async path => (await request(path)).json();

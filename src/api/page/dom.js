@@ -45,7 +45,11 @@ export function render(parent, ...children) {
 
 export const card = (title, ...content) => h('section.card', h('h2', title), content);
 export const figure = (name, value, detail) => h('div', h('small', name), h('strong', value || '–'), h('small', detail));
-export const errorNote = error => h('p.note.bad', {role: 'alert'}, error.message);
+const refusalView = ({message, others}) => [h('p', message), others && h('ul', others.map(other => h('li', other)))];
+/** The message of a refused job has only as many of its causes as fit, so the list takes its place. */
+export const errorNote = error => (error.refusals?.some(refusal => refusal.others)
+  ? h('div.note.bad', {role: 'alert'}, error.refusals.map(refusalView))
+  : h('p.note.bad', {role: 'alert'}, error.message));
 export const field = (name, input, help) => h('label.field', h('span', name), input, help && h('small', help));
 export const facts = pairs => h('dl.facts', present(pairs.map(pair => pair?.[1] && [h('dt', pair[0]), h('dd', pair[1])])));
 

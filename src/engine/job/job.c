@@ -407,6 +407,7 @@ void dr_prepared_fini(struct dr_prepared *p)
     dr_session_close(&p->session);
     dr_request_destroy(p->request);
     json_decref(p->job);
+    json_decref(p->refusals);
     memset(p, 0, sizeof *p);
 }
 

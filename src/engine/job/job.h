@@ -24,6 +24,7 @@ struct dr_prepared {
     int64_t parent_id;       /* of a child that is planned in order to run, or 0 */
     bool is_erasing;         /* it is a part of an erasure */
     json_t *stored_as;       /* of a preview: the job of its earlier runs, or NULL; borrowed */
+    json_t *refusals;        /* of a policy whose plan has failed (refusals.h), or NULL */
 };
 
 /* Parses `job` with the configuration's defaults, then guards, surveys and plans. Only reads;

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A guard ends the plan, so it hides the guards after it. Consent can also change what there is to
- * refuse: only a purge with children meets the triggers of the children. So a copy of the job gets
- * the key that the guard has named, and is planned again as a dry run, until it passes. That costs
- * a survey for each key, and only when the job is refused. Those plans are never stored. */
+/* A refused plan knows only the causes that it came to (data/causes.h). Consent can also change
+ * what there is to refuse: only a purge with children meets the triggers of the children. So a copy
+ * of the job gets the key that a guard has named, and is planned again as a dry run, until it
+ * passes.
+ *
+ * By then an early key may cover more than its refusal has named. So a job on several tables is
+ * planned once more without each of those keys. All this costs up to two surveys for each key, and
+ * only when the job is refused. Those plans are never stored. */
 #include "engine/job/refusals.h"
 
 #include "base/json_build.h"
@@ -32,28 +36,78 @@ static const struct {
     [DR_CONSENT_MISFITS] = {"allow_misfits", "rows go although a rollback cannot put them back"},
 };
 
-/* Adds the key to `job`, and parses the result. False if it has the key, or cannot take it. */
-static bool give_consent(const struct dr_job_rules *rules, json_t *job, unsigned consent,
-                         struct dr_prepared *out)
+struct search {
+    const struct dr_job_rules *rules;
+    const struct dr_context *context;
+    const struct dr_request *refused;
+    json_t *job;      /* with the keys that were found so far */
+    json_t *refusals; /* the result */
+    json_t *heads;    /* {KEY: the cause in the message of its refusal}; "" stands for no key */
+    bool has_many_tables;
+};
+
+static void dr_auto_search(struct search *s)
 {
-    struct dr_err ignored = {0};
-    const struct dr_kind *kind = dr_kinds_find(dr_json_get_string(job, "kind"));
-    const char *key = consent < DR_CONSENT_COUNT ? consents[consent].key : NULL;
-    if (key == NULL || dr_json_get_flag(job, key)) {
-        return false;
-    }
-    (void)json_object_set_new(job, key, json_true());
-    if (consent == DR_CONSENT_CHILDREN && kind != NULL && kind->with_children != NULL) {
-        (void)json_object_set_new(job, "kind", json_string(kind->with_children));
-    }
-    return dr_job_parse(rules, json_deep_copy(job), "job", out, &ignored) == DR_OK;
+    json_decref(s->job);
+    json_decref(s->refusals);
+    json_decref(s->heads);
 }
 
-static json_t *refusal_json(const struct dr_err *why, unsigned consent, const char *kind)
+static const char *key_of(unsigned consent)
 {
-    return json_pack("{s:s, s:o, s:s?, s:s?, s:s*}", "code", dr_code_name(why->code), "message",
-                     dr_show_text_json(why->msg), "key", consents[consent].key, "consequence",
-                     consents[consent].consequence, "kind", kind);
+    return consent < DR_CONSENT_COUNT ? consents[consent].key : NULL;
+}
+
+/* Returns the job with the key that lifts the cause. NULL if it has that key, or cannot take it. */
+static json_t *with_consent(const struct search *s, const struct dr_refusal_cause *cause)
+{
+    const struct dr_kind *kind = dr_kinds_find(dr_json_get_string(s->job, "kind"));
+    const char *key = key_of(cause->consent);
+    /* A job without a store passes on the refusals of its parts, which its own keys do not lift. */
+    if (key == NULL || dr_json_get_flag(s->job, key) || s->refused->kind->fixed_store != NULL) {
+        return NULL;
+    }
+    DR_AUTO(prepared) struct dr_prepared parsed = {0};
+    DR_AUTO(json) json_t *job = json_copy(s->job);
+    (void)json_object_set_new(job, key, json_true());
+    if (cause->consent == DR_CONSENT_CHILDREN && kind != NULL && kind->with_children != NULL) {
+        (void)json_object_set_new(job, "kind", json_string(kind->with_children));
+    }
+    const enum dr_code rc =
+        dr_job_parse(s->rules, json_deep_copy(job), "job", &parsed, &(struct dr_err){0});
+    return rc == DR_OK ? json_incref(job) : NULL;
+}
+
+/* Sets the "others" of a refusal to the causes that its key lifts, or without a key to all causes.
+ * Keeps a longer list. */
+static void set_others(const struct search *s, json_t *refusal, const struct dr_causes *causes)
+{
+    const char *key = dr_json_get_text(refusal, "key");
+    const json_t *head = json_object_get(s->heads, dr_or_empty(key));
+    DR_AUTO(json) json_t *others = json_array();
+    for (const struct dr_refusal_cause *c = dr_causes_first(causes); c != NULL; c = c->next) {
+        DR_AUTO(json) json_t *message = dr_show_text_json(c->message);
+        if ((key == NULL || dr_is_same_text(key, key_of(c->consent))) &&
+            !json_equal(message, head)) {
+            dr_json_push(&others, dr_show_text_json(key == NULL ? c->message : c->brief));
+        }
+    }
+    if (json_array_size(others) > json_array_size(json_object_get(refusal, "others"))) {
+        (void)json_object_set(refusal, "others", others);
+    }
+}
+
+/* `message` is that of the cause, with the context that the error has got. Borrowed. */
+static json_t *add_refusal(struct search *s, const struct dr_refusal_cause *cause,
+                           const char *message, unsigned consent)
+{
+    const char *kind = consent == DR_CONSENT_CHILDREN ? s->refused->kind->with_children : NULL;
+    json_t *refusal = json_pack("{s:s, s:o, s:s?, s:s?, s:s*}", "code", dr_code_name(cause->code),
+                                "message", dr_show_text_json(message), "key", consents[consent].key,
+                                "consequence", consents[consent].consequence, "kind", kind);
+    dr_json_put(&s->heads, dr_or_empty(consents[consent].key), dr_show_text_json(cause->message));
+    dr_json_push(&s->refusals, refusal);
+    return refusal;
 }
 
 /* A nightly job passes although every selected row stays. Its author will still want the children.
@@ -89,66 +143,191 @@ bool dr_refusals_are_listed(const json_t *refusals)
     return json_object_get(json_array_get(refusals, 0), "accept") != NULL;
 }
 
+/* Plans a copy of `job` as a dry run. If that is refused, out->request->causes says why. */
+static bool is_refused(struct search *s, const json_t *job, struct dr_prepared *out,
+                       struct dr_err *why)
+{
+    enum dr_error_source error_source = DR_AT_NOTHING;
+    dr_err_clear(why);
+    if (dr_job_parse(s->rules, json_deep_copy(job), "job", out, why) != DR_OK) {
+        return false;
+    }
+    out->request->is_dry_run = true;
+    out->request->assumes_consent = true;
+    out->request->is_policy = s->refused->is_policy;
+    const enum dr_code rc = dr_job_plan(s->rules, s->context, out, &error_source, why);
+    const struct dr_request *r = out->request;
+    s->has_many_tables |= r->kind->runner != NULL || r->collections.count != 1;
+    if (rc == DR_OK && !needs_children(out, why)) {
+        return false;
+    }
+    if (dr_causes_first(r->causes) == NULL) {
+        dr_causes_add(r->causes, why, NULL);
+    }
+    return true;
+}
+
+/* The survey itself would make those scans, to which nobody has agreed yet. */
+static bool would_scan(const struct dr_refusal_cause *cause)
+{
+    const char *key = key_of(cause->consent);
+    for (; cause != NULL; cause = cause->next) {
+        if (cause->consent == DR_CONSENT_REPEATED_SCAN &&
+            dr_is_same_text(key, key_of(cause->consent))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds the refusal for one plan, which has failed with `why`. Returns true if the job has got a key
+ * and can be planned again. */
+static bool lift_one(struct search *s, const struct dr_causes *causes, const struct dr_err *why)
+{
+    const struct dr_refusal_cause *first = dr_causes_first(causes);
+    for (const struct dr_refusal_cause *c = first; c != NULL; c = c->next) {
+        DR_AUTO(json) json_t *job = with_consent(s, c);
+        if (job == NULL) {
+            continue;
+        }
+        if (c != first && json_array_size(s->refusals) == 0) { /* the list starts with the error */
+            (void)add_refusal(s, first, why->msg, DR_CONSENT_NONE);
+        }
+        set_others(s, add_refusal(s, c, c == first ? why->msg : c->message, c->consent), causes);
+        if (would_scan(c)) {
+            return false;
+        }
+        json_decref(s->job);
+        s->job = json_incref(job);
+        return true;
+    }
+    json_t *unlifted = json_array_get(s->refusals, 0);
+    if (unlifted == NULL || dr_json_get_text(unlifted, "key") != NULL) {
+        unlifted = add_refusal(s, first, why->msg, DR_CONSENT_NONE);
+    }
+    set_others(s, unlifted, causes);
+    return false;
+}
+
+/* The last key was refused with all the others in place, and the children are found first. */
+static void review_keys(struct search *s)
+{
+    json_t *earlier = NULL;
+    DR_JSON_EACH (refusal, s->refusals) {
+        const char *key = dr_json_get_text(refusal, "key");
+        if (key == NULL || !dr_json_get_flag(s->job, key)) {
+            continue;
+        }
+        if (earlier != NULL) {
+            DR_AUTO(prepared) struct dr_prepared without = {0};
+            DR_AUTO(json) json_t *job = json_copy(s->job);
+            (void)json_object_del(job, dr_json_get_text(earlier, "key"));
+            if (is_refused(s, job, &without, &(struct dr_err){0})) {
+                set_others(s, earlier, without.request->causes);
+            }
+        }
+        earlier = dr_is_same_text(key, key_of(DR_CONSENT_CHILDREN)) ? NULL : refusal;
+    }
+}
+
 json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_context *context,
                             struct dr_prepared *p, const struct dr_err *first)
 {
-    if (first != NULL && first->consent == DR_CONSENT_LISTED) {
-        return dr_refusals_list(p->request->warnings);
-    }
-    /* A job without a store passes on the refusals of its parts, which its own keys do not lift. */
-    if (first == NULL || first->consent == DR_CONSENT_NONE ||
-        p->request->kind->fixed_store != NULL) {
+    if (first == NULL) {
         return NULL;
     }
-    DR_AUTO(json) json_t *job = json_deep_copy(p->job);
-    DR_AUTO(json) json_t *list = json_array();
-    struct dr_err why = *first;
-    if (p->plan == NULL) { /* the login may have few connections */
+    if (first->consent == DR_CONSENT_LISTED) {
+        return dr_refusals_list(p->request->warnings);
+    }
+    DR_AUTO(search)
+    struct search s = {rules,
+                       context,
+                       p->request,
+                       .job = json_copy(p->job),
+                       .refusals = json_array(),
+                       .heads = json_object()};
+    if (dr_causes_first(p->request->causes) == NULL) {
+        dr_causes_add(p->request->causes, first, NULL);
+    }
+    bool is_lifted = lift_one(&s, p->request->causes, first);
+    if (is_lifted && p->plan == NULL) { /* the login may have few connections */
         dr_session_close(&p->session);
     }
-    for (bool is_refused = true; is_refused;) {
+    while (is_lifted) {
         DR_AUTO(prepared) struct dr_prepared next = {0};
-        enum dr_error_source error_source = DR_AT_NOTHING;
-        const bool is_lifted = give_consent(rules, job, why.consent, &next);
-        const unsigned consent = is_lifted ? why.consent : DR_CONSENT_NONE;
-        const char *kind = consent == DR_CONSENT_CHILDREN ? p->request->kind->with_children : NULL;
-        dr_json_push(&list, refusal_json(&why, consent, kind));
-        /* The survey itself would make those scans, to which nobody has agreed yet. */
-        is_refused = is_lifted && why.consent != DR_CONSENT_REPEATED_SCAN;
-        if (is_refused) {
-            next.request->is_dry_run = true;
-            next.request->assumes_consent = true;
-            next.request->is_policy = p->request->is_policy;
-            dr_err_clear(&why);
-            is_refused = dr_job_plan(rules, context, &next, &error_source, &why) != DR_OK ||
-                         needs_children(&next, &why);
-        }
+        struct dr_err why = {0};
+        is_lifted = is_refused(&s, s.job, &next, &why) && lift_one(&s, next.request->causes, &why);
     }
-    return dr_json_get_text(json_array_get(list, 0), "key") == NULL ? NULL : json_incref(list);
+    if (s.has_many_tables) {
+        review_keys(&s);
+    }
+    const json_t *head = json_array_get(s.refusals, 0);
+    const bool has_more = json_array_size(s.refusals) > 1 ||
+                          dr_json_get_text(head, "key") != NULL ||
+                          json_object_get(head, "others") != NULL;
+    return has_more ? json_incref(s.refusals) : NULL;
+}
+
+/* Appends the texts, each after the separator, and counts those that do not fit. */
+static void print_within(const json_t *texts, const char *separator, size_t bytes_max,
+                         struct dr_str *out)
+{
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        const char *text = json_string_value(json_array_get(texts, i));
+        if (out->len + strlen(text) > bytes_max) {
+            dr_str_addf(out, "%sand %zu more in \"refusals\"", separator,
+                        json_array_size(texts) - i);
+            return;
+        }
+        dr_str_addf(out, "%s%s", separator, text);
+    }
+}
+
+static void print_listed(const json_t *refusals, size_t bytes_max, struct dr_str *out)
+{
+    DR_AUTO(json) json_t *messages = json_array();
+    DR_JSON_EACH (refusal, refusals) {
+        (void)json_array_append(messages, json_object_get(refusal, "message"));
+    }
+    print_within(messages, "\n  ", bytes_max, out);
+}
+
+/* The keys come first, because they must fit. */
+static void print_keyed(const json_t *refusals, size_t bytes_max, struct dr_str *out)
+{
+    DR_AUTO(json) json_t *others = json_array();
+    for (size_t i = 0; i < json_array_size(refusals); i++) {
+        const json_t *refusal = json_array_get(refusals, i);
+        const char *key = dr_json_get_text(refusal, "key");
+        if (i > 0 && key == NULL) {
+            dr_str_addf(out, ". It then fails: %s", dr_json_get_string(refusal, "message"));
+        } else if (i > 0) {
+            dr_str_addf(out, "%s \"%s\": true (%s)", i == 1 ? ". It then also needs" : " and", key,
+                        dr_json_get_string(refusal, "consequence"));
+            (void)json_array_append(others, json_object_get(refusal, "message"));
+        }
+        (void)json_array_extend(others, json_object_get(refusal, "others"));
+    }
+    print_within(others, ". Also: ", bytes_max, out);
+}
+
+void dr_refusals_print(const json_t *refusals, struct dr_str *out)
+{
+    dr_str_add(out, dr_json_get_string(json_array_get(refusals, 0), "message"));
+    print_keyed(refusals, SIZE_MAX, out);
 }
 
 void dr_refusals_append(const json_t *refusals, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
-    const bool is_listed = dr_refusals_are_listed(refusals);
     if (refusals == NULL) {
         return;
     }
     dr_str_add(&text, err->msg);
-    for (size_t i = is_listed ? 0 : 1; i < json_array_size(refusals); i++) {
-        const json_t *refusal = json_array_get(refusals, i);
-        const char *message = dr_json_get_string(refusal, "message");
-        if (is_listed && text.len + strlen(message) > LISTED_BYTES_MAX) {
-            dr_str_addf(&text, "\n  and %zu more in \"refusals\"", json_array_size(refusals) - i);
-            break;
-        }
-        if (dr_json_get_text(refusal, "key") == NULL) {
-            dr_str_addf(&text, "%s%s", is_listed ? "\n  " : ". It then fails: ", message);
-        } else {
-            dr_str_addf(&text, "%s \"%s\": true (%s)", i == 1 ? ". It then also needs" : " and",
-                        dr_json_get_string(refusal, "key"),
-                        dr_json_get_string(refusal, "consequence"));
-        }
+    if (dr_refusals_are_listed(refusals)) {
+        print_listed(refusals, LISTED_BYTES_MAX, &text);
+    } else {
+        print_keyed(refusals, LISTED_BYTES_MAX, &text);
     }
     dr_copy_text(err->msg, sizeof err->msg, dr_str_text(&text));
 }

@@ -2,12 +2,16 @@
 /* Everything that a plan would refuse, found in one attempt. Runs on the planning thread. */
 #pragma once
 
+#include "base/str.h"
 #include "engine/job/job.h"
 
-/* Call it when dr_job_plan has failed with `first`; it closes the session of `p` unless that has a
- * plan. Returns NULL unless a key of the job lifts that refusal, and otherwise [{"code", "message",
- * "key", "consequence"}]. The last one has null for its key if no key lifts it. One has a "kind" if
- * its key needs that kind of job. Only reads; blocks for one dry run for each key. */
+/* Call it when dr_job_plan has failed with `first`; it may close the session of `p` unless that has
+ * a plan. Returns NULL if `first` is the only cause and no key of the job lifts it. Otherwise
+ * returns
+ * [{"code", "message", "key", "consequence"}], which starts with `first`. What no key lifts has
+ * null for its key, and is the first or the last. "others" lists the further causes of a refusal,
+ * if any. One has a "kind" if its key needs that kind of job. Only reads; blocks for up to two dry
+ * runs for each key. */
 json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_context *context,
                             struct dr_prepared *p, const struct dr_err *first);
 /* The form for DR_CONSENT_LISTED. None has a key; each has "accept", a name or null, and "warning",
@@ -18,5 +22,7 @@ bool dr_refusals_are_listed(const json_t *refusals);
  * children would need. Blocks like dr_refusals_collect. */
 void dr_refusals_predict(const struct dr_job_rules *rules, const struct dr_context *context,
                          struct dr_prepared *p);
+/* All of them as one paragraph, however long. Not for the listed form. */
+void dr_refusals_print(const json_t *refusals, struct dr_str *out);
 /* Appends the others to the message, as far as they fit. `refusals` may be NULL. */
 void dr_refusals_append(const json_t *refusals, struct dr_err *err);

@@ -105,6 +105,24 @@ bool dr_plan_may_keep_all(const struct dr_collection *c, uint64_t referenced)
                                               : c->referenced != DR_EXTENT_PART;
 }
 
+static enum dr_code refuse_hidden(const struct dr_plan *p, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < p->survey->collection_count; i++) {
+        const struct dr_collection *c = &p->survey->collection[i];
+        if (c->sight == DR_SEES_ALL || !dr_plan_is_wanted(p, c)) {
+            continue;
+        }
+        const enum dr_code rc = DR_REFUSE_WITHOUT(
+            DR_CONSENT_ROW_SECURITY, err,
+            "%s: row security shows this login no row at all, so rows may be due that "
+            "it cannot see; use a login that sees them, such as one with BYPASSRLS, or "
+            "set \"allow_row_security\": true if this login has no rows",
+            c->name);
+        DR_TRY(dr_causes_defer(p->request->causes, rc, err));
+    }
+    return dr_causes_raise(p->request->causes, err);
+}
+
 enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_err *err)
 {
     const struct dr_collection *first = NULL;
@@ -124,17 +142,12 @@ enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_er
     if (first == NULL) {
         return DR_OK;
     }
+    if (!is_believed) {
+        return refuse_hidden(p, err);
+    }
     const char *names = count == 1
                             ? first->name
                             : dr_plan_text(p, "%s and %" PRIu32 " more", first->name, count - 1);
-    if (!is_believed) {
-        return DR_REFUSE_WITHOUT(
-            DR_CONSENT_ROW_SECURITY, err,
-            "%s: row security shows this login no row at all, so rows may be due that "
-            "it cannot see; use a login that sees them, such as one with BYPASSRLS, or "
-            "set \"allow_row_security\": true if this login has no rows",
-            names);
-    }
     dr_warn(p->warnings, DR_WARN_ROW_SECURITY,
             "row security applies to %s: rows that are hidden from this login stay, and "
             "rows that it may only read block the run",
@@ -178,7 +191,8 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
         .children = c->keeps_parents ? DR_CHILDREN_KEEP_PARENTS : DR_CHILDREN_IGNORED,
         .allows_triggers = p->request->allow_triggers,
         .covers = is_erased_too,
-        .arg = p};
+        .arg = p,
+        .causes = p->request->causes};
     DR_TRY(dr_sql_guard(c->obstacles, c->name, &intent, err));
     if (c->has_triggers && !p->request->allow_triggers) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_TRIGGERS, err,

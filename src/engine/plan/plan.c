@@ -119,7 +119,8 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     p->warnings = dr_warnings_create(p->arena);
     DR_TRY(extra == NULL ? DR_OK : dr_json_parse("survey", extra, strlen(extra), &p->extra, err));
     dr_plan_tell_age(p);
-    DR_TRY(p->request->kind->plan(p, err));
+    DR_TRY(dr_causes_defer(p->request->causes, p->request->kind->plan(p, err), err));
+    DR_TRY(dr_causes_raise(p->request->causes, err));
     if (p->request->allow_misfits && !p->request->irreversible) {
         dr_plan_add_scope(p, "misfits",
                           "rows that could not be put back are archived and purged too; a rollback "

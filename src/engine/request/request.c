@@ -10,6 +10,7 @@
 #include "base/json_build.h"
 #include "base/secret.h"
 #include "base/spool.h"
+#include "base/words.h"
 #include "data/mongosh.h"
 #include "data/warning.h"
 #include "engine/key.h"
@@ -223,6 +224,25 @@ static void read_kind(struct dr_jr *jr, struct dr_request *r)
                      show_text(name, shown, sizeof shown), dr_kinds_names());
 }
 
+/* Only a plan writes these keys into a job, so the message about an unknown key must not offer
+ * them. */
+static void forget_stored_keys(struct dr_jr *jr)
+{
+    static const char stored[] = "among assignments before_ms ids_repeat last_key linked_tables "
+                                 "list_hash listed_keys moment "
+                                 "people_count planned planned_age planned_expiry planned_filter "
+                                 "planned_on resolved selection_version "
+                                 "selections set_earlier slices spared unmasked uuid";
+    unsigned count = 0;
+    for (unsigned i = 0; i < jr->known_count; i++) {
+        const char *key = jr->known[i];
+        if (!dr_is_listed(key, stored) || json_object_get(jr->object, key) != NULL) {
+            jr->known[count++] = key;
+        }
+    }
+    jr->known_count = count;
+}
+
 static enum dr_code fill_request(const json_t *job, const char *name, struct dr_request *r,
                                  struct dr_err *err)
 {
@@ -244,6 +264,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
             name, r->kind_name);
     }
     DR_TRY(dr_tuning_refuse_loose(&jr, err));
+    forget_stored_keys(&jr);
     DR_TRY(dr_jr_finish(&jr));
     if (r->json == NULL) {
         r->json = json_deep_copy(job);
@@ -258,8 +279,10 @@ enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_req
     *out = NULL;
     struct dr_arena *arena = dr_arena_create(ARENA_BLOCK_BYTES);
     struct dr_request *r = dr_arena_alloc(arena, sizeof *r);
-    *r = (struct dr_request){
-        .arena = arena, .drift = DR_DRIFT_DEFAULT, .warnings = dr_warnings_create(arena)};
+    *r = (struct dr_request){.arena = arena,
+                             .drift = DR_DRIFT_DEFAULT,
+                             .warnings = dr_warnings_create(arena),
+                             .causes = dr_causes_create(arena)};
     enum dr_code rc = fill_request(job, name, r, err);
     if (rc == DR_OK) {
         *out = r;

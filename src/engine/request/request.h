@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "data/causes.h"
 #include "data/filter.h"
 #include "engine/kind.h"
 #include "engine/request/tuning.h"
@@ -94,6 +95,7 @@ struct dr_request {
     size_t earlier_run_count;
     const char *spelling_hint;    /* the first warning about look-alike text, or NULL */
     struct dr_warnings *warnings; /* complete after dr_request_resolve */
+    struct dr_causes *causes;     /* why its plan is refused; they stay, so parse again to replan */
 };
 
 /* Names nobody may erase: built-in ones (admin, config, local, system*, sqlite_*, drover_*) and

@@ -95,7 +95,8 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
 {
     for (uint32_t i = 0; i < p->survey->collection_count; i++) {
-        DR_TRY(plan_collection(p, &p->survey->collection[i], err));
+        const enum dr_code rc = plan_collection(p, &p->survey->collection[i], err);
+        DR_TRY(dr_causes_defer(p->request->causes, rc, err));
     }
     dr_plan_hash_keys(p);
     return DR_OK;

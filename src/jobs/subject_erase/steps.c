@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/words.h"
+#include "data/consent.h"
 #include "data/warning.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/expiry/erasures.h"
@@ -120,6 +121,30 @@ static void take_summary(struct preparer *p, struct subject_site *site, const st
     }
 }
 
+/* A refusal goes to the request's causes, so that the other places are still previewed. */
+static bool plan_child(struct preparer *p, const struct subject_site *site, const json_t *job,
+                       struct dr_prepared *child)
+{
+    struct subject_search *s = p->search;
+    const enum dr_code rc = dr_child_preview(p->context, job, child, &s->err);
+    if (rc == DR_OK || !dr_causes_can_defer(&s->err)) {
+        return subject_check(s, site, rc);
+    }
+    const struct dr_refusal_cause *first =
+        child->request == NULL ? NULL : dr_causes_first(child->request->causes);
+    if (s->err.consent == DR_CONSENT_TRIGGERS || s->err.consent == DR_CONSENT_ROW_SECURITY ||
+        s->err.consent == DR_CONSENT_MISFITS) {
+        (void)dr_fail(&s->err, rc,
+                      "%s; that key goes under the \"options\" of this place in the map",
+                      s->err.msg);
+    }
+    dr_wrap(&s->err, "%s", site->place->where);
+    dr_causes_add(p->request->causes, &s->err, NULL);
+    dr_causes_add_from(p->request->causes, first == NULL ? NULL : first->next, site->place->where);
+    dr_err_clear(&s->err);
+    return false;
+}
+
 /* Returns the number of items. */
 static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *job)
 {
@@ -130,8 +155,7 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
     if (p->request->irreversible) {
         subject_put(s, job, "irreversible", json_true());
     }
-    if (subject_ok(s) &&
-        subject_check(s, site, dr_child_preview(p->context, job, &child, &s->err)) &&
+    if (subject_ok(s) && plan_child(p, site, job, &child) &&
         subject_check(s, site, dr_plan_to_json(child.plan, false, &summary, &s->err))) {
         take_summary(p, site, child.plan, summary);
         dr_child_note_rehearsal(p->request, child.plan);
@@ -314,6 +338,9 @@ static void add_all_steps(struct preparer *p)
                           is_again ? SUBJECT_STAGE_LOOK_AGAIN : (enum subject_stage)round);
             }
         }
+    }
+    if (dr_causes_first(p->request->causes) != NULL) {
+        s->rc = dr_causes_raise(p->request->causes, &s->err);
     }
     for (size_t i = 0; i < s->site_count; i++) { /* a held row keeps its whole family */
         struct subject_site *site = s->site[i];

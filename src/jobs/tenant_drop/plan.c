@@ -90,15 +90,17 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
     for (uint32_t i = 0; is_dropped && i < p->survey->collection_count; i++) {
         const struct dr_collection *c = &p->survey->collection[i];
         if (c->sight != DR_SEES_ALL && dr_plan_is_wanted(p, c)) {
-            return dr_fail(err, DR_REFUSED,
-                           "%s: row security may hide rows from this login, and dropping the table "
-                           "would lose them; use a login with BYPASSRLS, or leave out "
-                           "\"drop_when_empty\"",
-                           c->name);
+            const enum dr_code rc =
+                dr_fail(err, DR_REFUSED,
+                        "%s: row security may hide rows from this login, and dropping the table "
+                        "would lose them; use a login with BYPASSRLS, or leave out "
+                        "\"drop_when_empty\"",
+                        c->name);
+            DR_TRY(dr_causes_defer(p->request->causes, rc, err));
         }
     }
     DR_TRY(dr_plan_guard_names(p, err));
-    return dr_plan_guard_sight(p, true, err);
+    return dr_causes_defer(p->request->causes, dr_plan_guard_sight(p, true, err), err);
 }
 
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
@@ -113,11 +115,14 @@ enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
         if (dr_plan_is_wanted(p, c)) {
             has_data = has_data || (!c->is_view && !c->is_system);
             dr_walk_init(p, c, &walks[count]);
-            DR_TRY(dr_sql_family_is_linked(p, c) ? plan_linked(p, &walks[count], &linked, err)
-                                                 : plan_collection(p, &walks[count], err));
+            const enum dr_code rc = dr_sql_family_is_linked(p, c)
+                                        ? plan_linked(p, &walks[count], &linked, err)
+                                        : plan_collection(p, &walks[count], err);
+            DR_TRY(dr_causes_defer(p->request->causes, rc, err));
             count++;
         }
     }
+    DR_TRY(dr_causes_raise(p->request->causes, err));
     if (!has_data) {
         return dr_fail(err, DR_NOT_FOUND, "%s: no collection to delete in this database",
                        p->target);

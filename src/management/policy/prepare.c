@@ -20,8 +20,8 @@ enum dr_code dr_policy_prepare(const struct dr_job_rules *rules, const struct dr
     out->request->is_dry_run = is_dry_run;
     const enum dr_code rc = dr_policy_plan_parsed(rules, context, out, error_source_out, err);
     if (rc != DR_OK) {
-        DR_AUTO(json) json_t *refusals = dr_refusals_collect(rules, context, out, err);
-        dr_refusals_append(refusals, err);
+        out->refusals = dr_refusals_collect(rules, context, out, err);
+        dr_refusals_append(out->refusals, err);
     } else if (is_dry_run) {
         dr_refusals_predict(rules, context, out);
     }

@@ -209,42 +209,75 @@ static const char *explain(const struct dr_sql_obstacle *o, const struct dr_sql_
                  "children first";
 }
 
+static enum dr_consent consent_of(const struct dr_sql_obstacle *o,
+                                  const struct dr_sql_intent *intent)
+{
+    if (o->kind == DR_OBSTACLE_TRIGGER) {
+        return DR_CONSENT_TRIGGERS;
+    }
+    const bool is_followed =
+        intent->children == DR_CHILDREN_FOLLOWED || o->kind == DR_OBSTACLE_HIDDEN_CHILD;
+    return is_followed ? DR_CONSENT_NONE : DR_CONSENT_CHILDREN;
+}
+
+static const struct dr_sql_obstacle *find_in_the_way(const struct dr_sql_obstacle *o,
+                                                     const struct dr_sql_intent *intent)
+{
+    while (o != NULL && !is_in_the_way(o, intent)) {
+        o = o->next;
+    }
+    return o;
+}
+
+/* Sets `why` and adds a cause for `first`, and for those of its kind that follow it and fit into
+ * the message. Returns the next obstacle in the way, or NULL. */
+static const struct dr_sql_obstacle *refuse_group(const struct dr_sql_obstacle *first,
+                                                  const char *shown,
+                                                  const struct dr_sql_intent *intent,
+                                                  struct dr_err *why)
+{
+    enum { NAMES_BYTES_MAX = 300 };
+    const bool is_trigger = first->kind == DR_OBSTACLE_TRIGGER;
+    const struct dr_sql_obstacle *o = first;
+    DR_AUTO(str) struct dr_str fact = {0};
+    if (first->table == NULL && !is_trigger) {
+        (void)dr_fail(why, DR_REFUSED, "%s cannot be purged: %s", shown, first->text);
+        dr_causes_add(intent->causes, why, NULL);
+        return find_in_the_way(first->next, intent);
+    }
+    dr_str_addf(&fact, "%s %s", shown,
+                is_trigger ? "has triggers or rules (" : "cannot be purged because of ");
+    const size_t upto = fact.len + NAMES_BYTES_MAX;
+    for (; o != NULL && o->kind == first->kind && fact.len < upto;
+         o = find_in_the_way(o->next, intent)) {
+        dr_str_add(&fact, o == first ? "" : ", ");
+        if (is_trigger) {
+            dr_str_add(&fact, o->text);
+        } else {
+            dr_str_addf(&fact, "%s.%s", o->schema, o->table);
+        }
+    }
+    dr_str_add(&fact, is_trigger ? ")" : "");
+    (void)DR_REFUSE_WITHOUT(consent_of(first, intent), why, "%s: %s", fact.data,
+                            explain(first, intent));
+    dr_causes_add(intent->causes, why, is_trigger ? fact.data : NULL);
+    return o;
+}
+
 enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
                           const struct dr_sql_intent *intent, struct dr_err *err)
 {
-    enum { NAMES_MAX = 5 };
-    const struct dr_sql_obstacle *first = list;
-    DR_AUTO(str) struct dr_str names = {0};
-    uint32_t count = 0;
-    while (first != NULL && !is_in_the_way(first, intent)) {
-        first = first->next;
-    }
-    if (first == NULL) {
+    struct dr_err first = {0}, other = {0};
+    const struct dr_sql_obstacle *o = find_in_the_way(list, intent);
+    if (o == NULL) {
         return DR_OK;
     }
-    const bool is_trigger = first->kind == DR_OBSTACLE_TRIGGER;
-    if (first->table == NULL && !is_trigger) {
-        return dr_fail(err, DR_REFUSED, "%s cannot be purged: %s", shown, first->text);
+    const bool has_remedy = o->kind != DR_OBSTACLE_UNFIT;
+    o = refuse_group(o, shown, intent, &first);
+    while (o != NULL && has_remedy) {
+        o = refuse_group(o, shown, intent, &other);
     }
-    for (const struct dr_sql_obstacle *o = first; o != NULL; o = o->next) {
-        if (o->kind == first->kind && is_in_the_way(o, intent) && count++ < NAMES_MAX) {
-            dr_str_addf(&names, "%s%s%s%s", count > 1 ? ", " : "",
-                        o->table == NULL ? o->text : o->schema, o->table == NULL ? "" : ".",
-                        o->table == NULL ? "" : o->table);
-        }
-    }
-    if (count > NAMES_MAX) {
-        dr_str_addf(&names, " and %u more", count - NAMES_MAX);
-    }
-    const bool needs_children =
-        intent->children != DR_CHILDREN_FOLLOWED && first->kind != DR_OBSTACLE_HIDDEN_CHILD;
-    const enum dr_consent consent = is_trigger       ? DR_CONSENT_TRIGGERS
-                                    : needs_children ? DR_CONSENT_CHILDREN
-                                                     : DR_CONSENT_NONE;
-    return DR_REFUSE_WITHOUT(consent, err, "%s %s%s%s: %s", shown,
-                             is_trigger ? "has triggers or rules ("
-                                        : "cannot be purged because of ",
-                             dr_str_text(&names), is_trigger ? ")" : "", explain(first, intent));
+    return DR_REFUSE_WITHOUT(first.consent, err, "%s", first.msg);
 }
 
 static bool covers_all(const void *arg, const char *schema, const char *table)

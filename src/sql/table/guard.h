@@ -5,6 +5,7 @@
  * of that is in the way of what the job intends. */
 #pragma once
 
+#include "data/causes.h"
 #include "sql/table/table.h"
 
 /* Nothing shows in which zone the entries were made, and a write in another one corrupts them. */
@@ -51,14 +52,15 @@ struct dr_sql_intent {
      * or it has a relation for the partition that lacks a key. NULL: with none. */
     bool (*covers)(const void *arg, const char *schema, const char *table);
     const void *arg;
+    struct dr_causes *causes; /* gets every obstacle that is in the way; may be NULL */
 };
 
 /* Lists the obstacles of a table that was read with DR_SQL_FOR_GUARDS. They are copied into the
  * arena. *out is NULL if there are none. */
 void dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
                       struct dr_sql_obstacle **out);
-/* DR_REFUSED, with the reason and the remedy, if one of them is in the way. `shown` names the table
- * in that message. */
+/* DR_REFUSED, with the first reason and its remedy, if any of them is in the way. `shown` names the
+ * table in the messages. */
 DR_MUST enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
                                   const struct dr_sql_intent *intent, struct dr_err *err);
 /* The same for one batch, in case the table has changed since the plan. `keeps_parents` says that

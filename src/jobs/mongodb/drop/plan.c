@@ -300,6 +300,13 @@ static enum dr_code plan_surveyed(struct dr_plan *p, struct dr_walk *w, const ch
     return is_scan ? need_consent(p, c, why, err) : DR_OK;
 }
 
+/* Where no index can serve the filter, the consent to a scan applies. */
+static bool takes_temp_index(const struct dr_plan *p, const struct dr_collection *c)
+{
+    const json_t *filter = dr_mongodb_filter_of(p->request, dr_plan_short_name(p, c));
+    return wants(p)->temp_index && (first_field(filter) != NULL || !p->request->allow_scan);
+}
+
 static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
 {
     const struct dr_collection *c = w->part.surveyed;
@@ -316,8 +323,8 @@ static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct d
     if (is_series(p, c)) {
         walk_once(p, w, NULL, dr_json_get_text(evidence, "why"));
     } else {
-        DR_TRY(wants(p)->temp_index && !is_served ? plan_temp_index(p, w, err)
-                                                  : plan_surveyed(p, w, use, evidence, err));
+        DR_TRY(!is_served && takes_temp_index(p, c) ? plan_temp_index(p, w, err)
+                                                    : plan_surveyed(p, w, use, evidence, err));
     }
     if (c->is_counted && c->rows_matched == 0) {
         dr_walk_skip(p, w, "nothing matches the filter");
@@ -511,9 +518,11 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
         const struct dr_collection *c = &p->survey->collection[i];
         if (dr_plan_is_wanted(p, c)) {
             has_data = has_data || find_obstacle(p, c) == NULL;
-            DR_TRY(plan_collection(p, c, &walks[count++], err));
+            const enum dr_code rc = plan_collection(p, c, &walks[count++], err);
+            DR_TRY(dr_causes_defer(p->request->causes, rc, err));
         }
     }
+    DR_TRY(dr_causes_raise(p->request->causes, err));
     if (!has_data && !wants(p)->is_purge) { /* a purge has checked its names in the survey */
         return dr_fail(err, DR_NOT_FOUND, "%s: no collection to delete in this database",
                        p->request->database);

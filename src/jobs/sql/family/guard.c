@@ -39,8 +39,14 @@ static bool covers(const void *arg, const char *schema, const char *name)
     return (is_implied && is_covered) || family_heirs_cover(g->table, own);
 }
 
+void family_defer(struct family_db *db, struct dr_causes *causes)
+{
+    db->x.rc = dr_causes_defer(causes, db->x.rc, &db->err);
+}
+
 static void guard_table(const struct family_model *m, const json_t *job,
-                        const struct family_table *t, unsigned events, bool needs_key)
+                        const struct family_table *t, unsigned events, bool needs_key,
+                        struct dr_causes *causes)
 {
     struct family_db *db = m->db;
     struct dr_sql_obstacle *obstacles = NULL;
@@ -48,7 +54,8 @@ static void guard_table(const struct family_model *m, const json_t *job,
                                          .children = DR_CHILDREN_FOLLOWED,
                                          .allows_triggers = dr_json_get_flag(job, "allow_triggers"),
                                          .covers = covers,
-                                         .arg = &(struct guarded){m, t}};
+                                         .arg = &(struct guarded){m, t},
+                                         .causes = causes};
     if (t->described->has_unreadable_column && t->is_purged) {
         dr_sql_fail(&db->x, DR_DENIED, "the user must be allowed to read all columns of %s",
                     t->shown);
@@ -59,6 +66,7 @@ static void guard_table(const struct family_model *m, const json_t *job,
     if (family_ok(db)) {
         db->x.rc = dr_sql_guard(obstacles, t->shown, &intent, &db->err);
     }
+    family_defer(db, causes);
     if (needs_key && t->key.count == 0 && family_ok(db)) {
         const bool is_linked = t->seed == NULL || t->links != NULL || events == DR_SQL_ON_UPDATE;
         dr_sql_fail(&db->x, DR_REFUSED,
@@ -68,6 +76,7 @@ static void guard_table(const struct family_model *m, const json_t *job,
                     : db->x.is_pg ? "; or set \"allow_no_key\": true"
                                   : "; nothing refers to it, so leave out --with-children");
         db->err.consent = !is_linked && db->x.is_pg ? DR_CONSENT_NO_KEY : DR_CONSENT_NONE;
+        family_defer(db, causes);
     }
 }
 
@@ -98,9 +107,9 @@ bool family_can_reset(const struct family_link *l)
 }
 
 static void guard_reset(const struct family_model *m, const json_t *job,
-                        const struct family_link *l)
+                        const struct family_link *l, struct dr_causes *causes)
 {
-    guard_table(m, job, l->child, DR_SQL_ON_UPDATE, true);
+    guard_table(m, job, l->child, DR_SQL_ON_UPDATE, true, causes);
     if (!family_can_reset(l)) {
         dr_sql_fail(
             &m->db->x, DR_REFUSED,
@@ -128,13 +137,16 @@ static void guard_parent_index(struct family_db *db, const struct family_link *l
         l->child->shown, l->parent->shown, l->to.text);
 }
 
-static void guard_link(const struct family_model *m, const json_t *job, const struct family_link *l)
+static void guard_link(const struct family_model *m, const json_t *job, const struct family_link *l,
+                       struct dr_causes *causes)
 {
     if (l->action == FAMILY_SET_NULL || l->action == FAMILY_SET_DEFAULT) {
-        guard_reset(m, job, l);
+        guard_reset(m, job, l, causes);
+        family_defer(m->db, causes);
     }
     if (l->is_declared && m->db->x.dialect == DR_SQL_MARIADB) {
         guard_parent_index(m->db, l);
+        family_defer(m->db, causes);
     }
     for (size_t i = 0; !l->is_declared && i < l->from.count; i++) {
         if (l->from.at[i]->is_number && !l->to.at[i]->is_number &&
@@ -158,8 +170,11 @@ static void guard_zone(const struct family_model *m, const struct family_table *
     }
 }
 
-void family_model_guard(const struct family_model *m, const json_t *job)
+void family_model_guard(const struct family_model *m, const json_t *job, struct dr_causes *causes)
 {
+    if (!family_ok(m->db)) {
+        return;
+    }
     bool is_tenant = m->is_whole || json_object_get(job, "tenant") != NULL;
     const bool allows_no_key = m->db->x.is_pg && dr_json_get_flag(job, "allow_no_key");
     unsigned events =
@@ -171,17 +186,19 @@ void family_model_guard(const struct family_model *m, const json_t *job)
                 &m->db->x, DR_REFUSED,
                 "row security may hide rows of %s that refer to %s; use a login with BYPASSRLS",
                 t->shown, t->links_up->parent->shown);
+            family_defer(m->db, causes);
         }
     }
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         bool needs_key = t->links != NULL || (t->seed != NULL && !is_tenant && !allows_no_key);
-        guard_table(m, job, t, events, needs_key);
+        guard_table(m, job, t, events, needs_key, causes);
         if (m->db->x.dialect == DR_SQL_MARIADB && t->seed != NULL && m->zone != NULL) {
             guard_zone(m, t);
+            family_defer(m->db, causes);
         }
         for (const struct family_link *l = t->links; l != NULL; l = l->next) {
-            guard_link(m, job, l);
+            guard_link(m, job, l, causes);
         }
     }
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/set.h"
+#include "data/causes.h"
 #include "jobs/sql/family/db_private.h"
 #include "sql/legal/legal.h"
 #include "sql/rows/rows.h"
@@ -222,8 +223,11 @@ const char *family_has_value(struct family_db *db, const struct family_table *t,
 void family_model_order(struct family_model *m);
 /* Whether the link's SET NULL or SET DEFAULT changes no key and breaks no NOT NULL. */
 bool family_can_reset(const struct family_link *l);
-/* Refuses tables whose rows cannot be deleted or put back faithfully. */
-void family_model_guard(const struct family_model *m, const json_t *job);
+/* Refuses tables whose rows cannot be deleted or put back faithfully. Refusals go to `causes`,
+ * which the caller must raise. If that is NULL, the first one fails `db`. */
+void family_model_guard(const struct family_model *m, const json_t *job, struct dr_causes *causes);
+/* dr_causes_defer for the failure of `db`. */
+void family_defer(struct family_db *db, struct dr_causes *causes);
 /* A hash of the tables, their keys and their links. */
 const char *family_model_shape(const struct family_model *m);
 

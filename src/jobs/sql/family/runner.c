@@ -85,7 +85,7 @@ static void read_model(struct family_run *r)
     if (r->model == NULL) {
         return;
     }
-    family_model_guard(r->model, r->job);
+    family_model_guard(r->model, r->job, NULL);
     if (planned == NULL || strcmp(planned, family_model_shape(r->model)) != 0) {
         dr_sql_fail(
             &r->db.x, DR_CONFLICT,

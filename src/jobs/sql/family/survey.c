@@ -297,7 +297,10 @@ static struct family_model *create_model(struct family_db *db, const struct dr_r
     if (m != NULL) {
         family_unlink_check(m);
         family_guard_tenant(m, json_object_get(job, "tenant"));
-        family_model_guard(m, job);
+        family_model_guard(m, job, r->causes);
+    }
+    if (family_ok(db)) {
+        db->x.rc = dr_causes_raise(r->causes, &db->err);
     }
     return m;
 }
@@ -346,6 +349,34 @@ static void predict_privileges(struct family_model *m)
                     "login could not put them back; grant INSERT on it",
                     t->shown);
         }
+    }
+}
+
+/* A login that only reads may look at a plan, but its operation would be blocked at once. */
+static void guard_deletion(const struct family_model *m, const struct dr_request *r)
+{
+    struct family_db *db = m->db;
+    if (r->is_dry_run || is_erasure(r) || db->x.dialect == DR_SQL_SQLITE) {
+        return;
+    }
+    for (size_t i = 0; i < m->order_count && family_is_connected(db); i++) {
+        const struct family_table *t = m->order[i];
+        DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
+        if (t->rows == 0) {
+            continue;
+        }
+        db->x.rc = dr_sql_table_read(db->server, t->schema, t->name,
+                                     DR_SQL_STORAGE | DR_SQL_PRIVILEGES, &table, &db->err);
+        if (family_ok(db) && !table->privileges.may_delete) {
+            dr_sql_fail(&db->x, DR_REFUSED,
+                        "%s: this login may not delete its rows; use another login, or run GRANT "
+                        "INSERT, UPDATE, DELETE ON %s TO %s",
+                        t->shown, t->quoted, table->privileges.login);
+            family_defer(db, r->causes);
+        }
+    }
+    if (family_ok(db)) {
+        db->x.rc = dr_causes_raise(r->causes, &db->err);
     }
 }
 
@@ -399,6 +430,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         family_census_choose(r.model);
         family_census_count(r.model);
         family_heirs_measure(r.model, job, s->collection);
+        guard_deletion(r.model, request);
         json_t *extra = describe(r.model, job, family_undo_check(&r));
         add_warnings(r.model, request, job);
         warn_of_spellings(r.model, json_object_get(job, "tenant"), request->warnings);

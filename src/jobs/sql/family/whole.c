@@ -112,19 +112,24 @@ static void guard_whole(struct family_db *db, const json_t *job, const struct fa
     }
 }
 
-static json_t *survey_linked(struct family_run *r, const json_t *wanted)
+/* Leaves refusals in `causes`, to which the plan adds those of the other tables. */
+static json_t *survey_linked(struct family_run *r, const json_t *wanted, struct dr_causes *causes)
 {
     struct family_model *m = r->model = family_model_create(&r->db, r->job);
     if (m == NULL) {
         return NULL;
     }
     uint64_t rows = 0;
-    family_model_guard(m, r->job);
+    family_model_guard(m, r->job, causes);
     for (size_t i = 0; i < m->order_count; i++) {
         struct family_table *t = m->order[i];
         t->rows = t->chosen = t->seed == NULL ? 0 : dr_json_get_count(wanted, t->name);
         rows += t->rows;
         guard_whole(&r->db, r->job, t);
+        family_defer(&r->db, causes);
+    }
+    if (dr_causes_first(causes) != NULL) {
+        return json_pack("{s:O}", DR_LINKED_TABLES, json_object_get(r->job, DR_LINKED_TABLES));
     }
     return json_pack("{s:O, s:s, s:I, s:o, s:b}", DR_LINKED_TABLES,
                      json_object_get(r->job, DR_LINKED_TABLES), "shape", family_model_shape(m),
@@ -155,7 +160,7 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
         json_t *linked = find_linked(db, r->database, &l);
         if (linked != NULL &&
             family_have(db, json_object_set_new(run.job, DR_LINKED_TABLES, linked) == 0)) {
-            family_survey_keep(db, survey_linked(&run, l.wanted), s);
+            family_survey_keep(db, survey_linked(&run, l.wanted, r->causes), s);
         }
     }
     json_decref(l.wanted);

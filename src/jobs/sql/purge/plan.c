@@ -190,9 +190,8 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
     return w->part.strategy == DR_BY_FULL_SCAN ? need_consent(p, c, f, err) : DR_OK;
 }
 
-/* What is wrong with the table itself is refused even on a night when nothing is due. */
-static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c,
-                                const struct dr_sql_survey *f, struct dr_err *err)
+static enum dr_code guard_children(struct dr_plan *p, const struct dr_collection *c,
+                                   const struct dr_sql_survey *f, struct dr_err *err)
 {
     if (f->may_cascade) {
         DR_TRY(
@@ -211,9 +210,21 @@ static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c
         DR_TRY(guard_cascades(
             p, "use --with-children or --skip-referenced, or purge the children first", err));
     }
-    DR_TRY(dr_plan_guard_collection(p, c, err));
-    DR_TRY(dr_plan_guard_sight(p, false, err));
-    return guard_key(p, f, err);
+    return DR_OK;
+}
+
+/* What is wrong with the table itself is refused even on a night when nothing is due. Refusals go
+ * to the request's causes, so that the guards of the selection can add theirs. */
+static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c,
+                                const struct dr_sql_survey *f, struct dr_err *err)
+{
+    struct dr_causes *causes = p->request->causes;
+    DR_TRY(guard_children(p, c, f, err));
+    const enum dr_code rc = dr_plan_guard_collection(p, c, err);
+    const bool has_remedy = !c->is_view && !c->is_system && c->refusal == NULL;
+    DR_TRY(has_remedy ? dr_causes_defer(causes, rc, err) : rc);
+    DR_TRY(dr_causes_defer(causes, dr_plan_guard_sight(p, false, err), err));
+    return dr_causes_defer(causes, guard_key(p, f, err), err);
 }
 
 static void tell_tree(struct dr_plan *p, const struct dr_sql_survey *f, struct dr_plan_part *part)
@@ -297,7 +308,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
                     : "no row matches");
         return DR_OK;
     }
-    DR_TRY(guard_all(p, c, f, err));
+    DR_TRY(dr_causes_defer(p->request->causes, guard_all(p, c, f, err), err));
     if (is_all_dropped) {
         w->part.strategy = DR_BY_CHUNK_RANGE;
         w->part.why = "whole partitions are dropped; a walk takes what is written meanwhile";
@@ -393,11 +404,12 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
                        p->target, is_drop ? "to drop it" : "TRUNCATE");
     }
     if (c->sight != DR_SEES_ALL && c->rows_total == 0 && !p->request->allow_row_security) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: row security shows this login no row at all, but %s would destroy the "
-                       "hidden rows; use a login that sees them, or set \"allow_row_security\": "
-                       "true if that is intended",
-                       p->target, is_drop ? "dropping the table" : "TRUNCATE");
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ROW_SECURITY, err,
+            "%s: row security shows this login no row at all, but %s would destroy the "
+            "hidden rows; use a login that sees them, or set \"allow_row_security\": "
+            "true if that is intended",
+            p->target, is_drop ? "dropping the table" : "TRUNCATE");
     }
     /* One command removes every row, so nothing can stop it at the limit. */
     if (p->request->tuning.max_items > 0 &&

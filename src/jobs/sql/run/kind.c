@@ -31,6 +31,7 @@ struct run {
     json_t *current;    /* one of them */
     json_t *changed;    /* by earlier statements: {TABLE: whether one was a DELETE} */
     json_t *set; /* by earlier statements: {TABLE: "the columns as written, one to a line"} */
+    struct dr_causes *previewed; /* of the current statement's last preview, or NULL */
 };
 
 /* Runs a statement in the client's form. Returns its first value, or NULL. */
@@ -159,11 +160,6 @@ static enum dr_code make_job(struct run *run, json_t *job, struct dr_err *err)
         return dr_fail(err, DR_INPUT, "ONLY cannot be kept, because tables inherit from %s",
                        s.table);
     }
-    if (!s.has_condition && !run->request->whole_collection) {
-        return DR_REFUSE_WITHOUT(
-            DR_CONSENT_ALL, err,
-            "the statement has no WHERE; set \"whole_collection\": true if that is intended");
-    }
     const bool is_update = json_array_size(set) > 0;
     const bool is_family =
         !is_update && t->child_count > 0 && dr_json_get_flag(job, "with_children");
@@ -175,6 +171,11 @@ static enum dr_code make_job(struct run *run, json_t *job, struct dr_err *err)
                   t->listed_name, "set", is_update ? set : NULL, "where", s.where);
     DR_TRY(dr_json_set(run->current, "job", made, err));
     (void)json_object_update(job, made);
+    if (!s.has_condition && !run->request->whole_collection) {
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ALL, err,
+            "the statement has no WHERE; set \"whole_collection\": true if that is intended");
+    }
     if (s.is_grouped && run->request->tuning.batch_items_max >= GROUPED_ROWS) {
         /* Each batch may compute all groups again, so a smaller one would be no quicker. */
         json_t *tuning = json_pack("{s:i}", "batch_items_min", GROUPED_ROWS);
@@ -218,6 +219,10 @@ static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *e
     DR_AUTO(json) json_t *stored_as = dr_child_job(run->request, child_job);
     DR_AUTO(prepared) struct dr_prepared p = {.stored_as = stored_as};
     const enum dr_code rc = dr_child_preview(run->context, job, &p, err);
+    run->previewed = dr_causes_create(run->request->arena);
+    if (p.request != NULL) {
+        dr_causes_add_from(run->previewed, dr_causes_first(p.request->causes), NULL);
+    }
     for (const struct dr_warning *w =
              rc != DR_OK ? NULL : dr_warnings_first(dr_plan_warnings(p.plan, run->x.arena));
          w != NULL; w = w->next) {
@@ -295,6 +300,23 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     return preview(run, job, err);
 }
 
+/* Later statements are checked too, if it is known what the refused one would change. */
+static enum dr_code defer_refusal(struct run *run, const json_t *job, enum dr_code rc,
+                                  struct dr_err *err)
+{
+    struct dr_causes *causes = run->request->causes;
+    const struct dr_refusal_cause *first = dr_causes_first(run->previewed);
+    const char *line =
+        dr_sql_format(&run->x, "line %d", (int)dr_json_get_integer(run->current, "line"));
+    if (!run->request->is_rehearsed) { /* a child's step names its line */
+        dr_wrap(err, "%s", line);
+    }
+    DR_TRY(dr_causes_defer(causes, rc, err));
+    dr_causes_add_from(causes, first == NULL ? NULL : first->next, line);
+    const bool is_known = json_object_get(job, "where") != NULL && dr_sql_ok(&run->x);
+    return is_known ? DR_OK : dr_causes_raise(causes, err);
+}
+
 static enum dr_code read_statements(struct run *run, struct dr_err *err)
 {
     struct dr_request *r = run->request;
@@ -307,19 +329,17 @@ static enum dr_code read_statements(struct run *run, struct dr_err *err)
     }
     for (size_t i = 0; i < count; i++) {
         run->current = json_array_get(run->statements, i);
+        run->previewed = NULL;
         DR_AUTO(json) json_t *job = job_of(r, run->current);
         const enum dr_code rc =
             count == 1 ? make_job(run, job, err) : check_statement(run, job, err);
-        if (rc != DR_OK && !r->is_rehearsed) { /* a child's step names its line */
-            dr_wrap(err, "line %d", (int)dr_json_get_integer(run->current, "line"));
-        }
-        DR_TRY(rc);
-        if (count == 1) {
+        DR_TRY(rc == DR_OK ? DR_OK : defer_refusal(run, job, rc, err));
+        if (count == 1 && rc == DR_OK) {
             json_decref(r->json);
             r->json = json_incref(job);
         }
     }
-    return DR_OK;
+    return dr_causes_raise(r->causes, err);
 }
 
 static enum dr_code locate(struct dr_request *r, const struct dr_context *context,
