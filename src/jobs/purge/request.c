@@ -49,6 +49,12 @@ static enum dr_code parse_filter(struct dr_jr *jr, struct dr_request *r, const j
     DR_AUTO(json) json_t *neutral = NULL;
     DR_TRY(read_filter(jr, r, given, &neutral, err));
     enum dr_code rc = dr_filter_parse(neutral, r->arena, &r->filter, err);
+    if (rc == DR_REFUSED && json_object_size(neutral) == 0) {
+        (void)dr_fail(err, rc, "%s, or %s", err->msg,
+                      r->age != NULL
+                          ? "leave out \"filter\""
+                          : "empty the table with drover tenant drop (the kind tenant.drop)");
+    }
     if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "%s", jr->path); /* its message names the place */
     }

@@ -235,13 +235,14 @@ enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err
         return choose_temp_index(p, w, field, err);
     }
     if (wants_temp_index && !p->request->allow_scan) {
-        return dr_fail(err, field == NULL ? DR_REFUSED : DR_UNSUPPORTED,
-                       field == NULL
-                           ? "%s: no index can serve this filter (eq, in, lt, le, gt or ge on a "
-                             "field is needed); set \"allow_scan\": true to read every row"
-                           : "%s: this store cannot make a temporary index; set \"allow_scan\": "
-                             "true to read every row",
-                       c->name);
+        const enum dr_code rc = dr_fail(
+            err, field == NULL ? DR_REFUSED : DR_UNSUPPORTED,
+            field == NULL ? "%s: no index can serve this filter (eq, in, lt, le, gt or ge on a "
+                            "field is needed); set \"allow_scan\": true to read every row"
+                          : "%s: this store cannot make a temporary index; set \"allow_scan\": "
+                            "true to read every row",
+            c->name);
+        return dr_needs_consent(err, DR_CONSENT_SCAN, rc);
     }
     return choose_scan(p, w, field, err);
 }

@@ -5,6 +5,7 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/secret.h"
+#include "base/suggest.h"
 #include "base/url.h"
 #include "base/words.h"
 #include "engine/key.h"
@@ -281,6 +282,22 @@ const char *dr_policy_complete_job(const struct dr_policy_row *row, const char *
     return kept != NULL ? kept : job;
 }
 
+/* The job's reader does not know the policy's own keys, so it could not suggest them. */
+static enum dr_code check_spelling(const json_t *keys, struct dr_err *err)
+{
+    enum { TYPO_DISTANCE_MAX = 2 };
+    DR_JSON_MEMBERS (key, value, keys) {
+        for (const char *const *own = dr_policy_own_keys; *own != NULL; own++) {
+            const unsigned distance = dr_suggest_distance(key, *own);
+            if (distance > 0 && distance <= TYPO_DISTANCE_MAX) {
+                return dr_fail(err, DR_INPUT, "policy: unknown key \"%s\" (did you mean \"%s\"?)",
+                               key, *own);
+            }
+        }
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules *rules,
                                  const json_t *stores, struct dr_arena *a, struct dr_err *err)
 {
@@ -288,6 +305,7 @@ enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules 
     const bool is_guess = is_unknown_here(json_object_get(p->keys, "store"), stores) ||
                           is_unknown_here(json_object_get(p->keys, "dest"), stores);
     p->job = "";
+    DR_TRY(check_spelling(p->keys, err));
     DR_TRY(is_guess ? guess_job(p, rules, &job, err) : dr_policy_job(p, &job, err));
     if (!is_guess) {
         DR_TRY(parse(rules, job, err));

@@ -9,6 +9,7 @@ import contextlib
 import sys
 
 import paths  # noqa: F401
+import advice_cases  # noqa: F401
 import judge_cases  # noqa: F401
 import login_cases  # noqa: F401
 import product_cases  # noqa: F401

@@ -35,7 +35,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     }
     if (has_both || (query != NULL && json_object_size(query) != 1)) {
         return dr_fail(err, DR_INPUT,
-                       "%s.query: expected one clause, as in {\"term\": {\"tenant\": 42}}",
+                       "%s.query: expected one clause, as in {\"term\": {\"tenant\": 42}}, or "
+                       "{\"match_all\": {}} for every document",
                        jr->path);
     }
     if (drops && r->age == NULL) {
@@ -165,7 +166,8 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
                 c->drop_refusal);
     }
     if (c->rows_matched > 0 && block != NULL) {
-        const bool can_drop = c->rows_matched == c->rows_total && c->drop_refusal == NULL;
+        const bool can_drop =
+            p->request->age != NULL && c->rows_matched == c->rows_total && c->drop_refusal == NULL;
         return dr_fail(err, DR_REFUSED, "%s has %s, so nothing can be deleted; lift that%s", index,
                        block, can_drop ? ", or set \"drop_indices\": true" : "");
     }

@@ -36,3 +36,6 @@ enum dr_code dr_mongodb_drop_guard(const struct dr_request *r, struct dr_err *er
 enum dr_code dr_mongodb_drop_resolve(struct dr_request *r, const struct dr_survey *s,
                                      struct dr_err *err);
 enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err);
+/* What to do instead of giving an empty filter, or a purge no selection, as the end of a message.
+ */
+const char *dr_mongodb_empty_filter_remedy(const struct dr_request *r);

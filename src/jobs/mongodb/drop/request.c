@@ -92,14 +92,27 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, struct d
     return DR_OK;
 }
 
+const char *dr_mongodb_empty_filter_remedy(const struct dr_request *r)
+{
+    if (!dr_mongodb_drop_of(r)->is_purge) {
+        return "to delete them all, leave out \"filter\"";
+    }
+    if (r->age != NULL || json_object_get(r->json, "tenant_field") != NULL) {
+        return "to select only by age or tenant, leave out \"filter\"";
+    }
+    if (json_object_get(r->json, "mask") != NULL) {
+        return "to mask all documents, use the filter {\"_id\": {\"$exists\": true}} and set "
+               "\"whole_collection\": true";
+    }
+    return "to empty a collection, use drover mongodb drop (the kind mongodb.drop) with no filter";
+}
+
 static enum dr_code guard_filter(const struct dr_request *r, struct dr_err *err)
 {
     const json_t *filter = json_object_get(r->json, "filter");
     if (json_object_size(filter) == 0) {
-        return dr_fail(err, DR_REFUSED,
-                       "\"filter\": {} matches every document; leave the key out if all of %s.%s "
-                       "should be deleted",
-                       r->database, r->collections.name[0]);
+        return dr_fail(err, DR_REFUSED, "\"filter\": {} matches every document of %s.%s; %s",
+                       r->database, r->collections.name[0], dr_mongodb_empty_filter_remedy(r));
     }
     const char *bad = find_bad_operator(filter, 0);
     if (bad != NULL) {

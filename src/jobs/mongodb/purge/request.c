@@ -111,9 +111,9 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     DR_TRY(read_tenant(jr, r, err));
     if (r->age == NULL && !has(r, "tenant_field") && !has(r, "filter")) {
         return dr_fail(err, DR_INPUT,
-                       "%s: say what to delete with \"older_than\", \"keep_newest\", "
-                       "\"tenant_field\" or \"filter\"",
-                       jr->path);
+                       "%s: select documents with \"older_than\", \"keep_newest\", "
+                       "\"tenant_field\" or \"filter\"; %s",
+                       jr->path, dr_mongodb_empty_filter_remedy(r));
     }
     if (json_equal(json_object_get(r->json, "field"), json_object_get(r->json, "tenant_field"))) {
         return dr_fail(err, DR_INPUT, "%s: \"field\" and \"tenant_field\" must differ", jr->path);

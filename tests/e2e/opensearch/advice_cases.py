@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whoever does what a refusal says gets a plan. See support/advice.py."""
+from advice import Advice, dry_runs, follow_all
+from search_site import OLD, case
+
+TENANT = """--query '{"term": {"tenant": 1}}'"""
+EVERY_DOCUMENT = '{"match_all": {}}'
+PURGE = "opensearch purge --url $URL --index"
+
+TABLE = [
+    Advice("engine/plan/guard.c", "whole_collection", f"{PURGE} $PLAIN --query '{EVERY_DOCUMENT}'"),
+    Advice("adapters/opensearch/description/purge.c", "--query", f"{PURGE} $PLAIN --query {{}}", EVERY_DOCUMENT),
+    Advice("adapters/opensearch/description/purge.c", "irreversible", f"{PURGE} $BARE {TENANT}"),
+    Advice("adapters/opensearch/description/purge.c", "allow_misfits", f"{PURGE} $PARTIAL {TENANT}"),
+    Advice("adapters/opensearch/description/purge.c", "drop_indices",
+           f"{PURGE} $BLOCKED --older-than 90d --column at --allow-all"),
+]
+
+
+@case("opensearch")
+def advice_leads_on(s):
+    names = {word: f"{s.name}-{word.lower()}" for word in ("PLAIN", "BARE", "PARTIAL", "BLOCKED")}
+    s.create(index=names["PLAIN"])
+    s.create(index=names["BARE"], mappings={"_source": {"enabled": False}})
+    s.create(index=names["PARTIAL"], mappings={"_source": {"excludes": ["email"]}})
+    s.create({"1": {"at": OLD}}, names["BLOCKED"])
+    s.call("PUT", f"/{names['BLOCKED']}/_settings", {"index.blocks.write": True})
+    follow_all("opensearch", dry_runs(s.data, **s.variables), TABLE, URL=s.url, **names)
