@@ -65,6 +65,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     struct dr_job_rules rules = {0};
     enum dr_error_source error_source = DR_AT_NOTHING;
     const bool is_erasing = out->is_erasing;
+    const bool assumes_consent = out->assumes_consent;
     json_t *stored_as = out->stored_as;
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue) &&
         dr_logins_have_password(job)) {
@@ -84,6 +85,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     out->parent_id = parent_id;
     out->is_erasing = is_erasing;
     out->stored_as = stored_as;
+    out->request->assumes_consent = assumes_consent;
     out->request->is_preview = purpose == TO_PREVIEW;
     out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
     dr_sqldb_catalog_begin();

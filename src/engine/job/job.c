@@ -295,6 +295,7 @@ static enum dr_code locate(const struct dr_job_rules *rules, const struct dr_con
     DR_TRY(dr_request_parse(given->json, "job", &made, err));
     made->planned_at = given->planned_at;
     made->is_dry_run = given->is_dry_run;
+    made->assumes_consent = given->assumes_consent;
     dr_warnings_add_all(made->warnings, given->warnings);
     dr_request_destroy(given);
     p->request = made;

@@ -39,6 +39,9 @@ NOT_FOLLOWED = {
         "jobs/redis/stats/plan.c": "marked",
         "jobs/sql/family/guard.c": "allow_no_key",
     },
+    "the remedy depends on the code of a trigger": {
+        "sql/rows/trial.c": "--relation --with-children",
+    },
     "it takes very much data": {
         "adapters/qdrant/description/purge.c": "allow_scan",
         "jobs/qdrant/reshard/placement.c": "--dedicated",

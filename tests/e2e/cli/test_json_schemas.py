@@ -140,7 +140,7 @@ def the_schema_and_each_kind_know_the_same_keys():
     for kind, job in jobs.items():
         described = set(branch_of(kind)["properties"])
         refused = REFUSED["sql.purge-family"] if kind in ("sql.purge-family", "sql.mask", "sql.update") else set()
-        known = known_keys("job", job) - ((added | refused | {"linked_tables"}) - described)
+        known = known_keys("job", job) - ((refused | added & {"operation", *job}) - described)
         assert_same(kind, described, known)
         assert set(branch_of(kind)["required"]) <= set(job), kind
     keys = branch_of("sql.purge")["properties"]

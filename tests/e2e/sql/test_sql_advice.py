@@ -21,6 +21,7 @@ NEWEST = f"{PURGE} --table events --keep-newest 1 --newest-by id --newest-per n"
 RESET = f"{USERS} --with-children --set-null orders.user_id"
 CHAIN = f"{PURGE} --table posts --keep-newest 1 --newest-by id --with-children"
 BY_WRONG_KEY = f"{PURGE} --table events --where 'rank_n = 1' --order-by id"
+RENUMBERED = f"{PURGE} --table renumbered --where 'id < 9' --allow-triggers"
 NOT_ONE = json.dumps({"n": {"ne": 1}})
 
 EVERYWHERE = [
@@ -110,6 +111,8 @@ ONLY = {
         Advice("jobs/sql/purge/plan.c", "max_items",
                f"{PURGE} --table hidden --mode drop --irreversible --allow-row-security --max-items 9", LEAVE_OUT),
         Advice("jobs/tenant_drop/plan.c", "drop_when_empty", f"{TENANT} --table hidden --drop-when-empty", LEAVE_OUT),
+        Advice("sql/rows/batch.c", "undo_without_triggers", RENUMBERED),
+        Advice("sql/rows/batch.c", "allow_misfits", RENUMBERED),
         Advice("jobs/sql/family/whole.c", "allow_misfits", f"{TENANT} --table unchecked"),
     ],
     "mariadb": [
@@ -133,6 +136,10 @@ def make_tables(site):
     site.sql("CREATE INDEX ranks ON events (rank_n); CREATE VIEW recent AS SELECT * FROM large;")
     site.add_trigger("watch", "watched")
     if site.dialect == "postgres":
+        site.fill("renumbered", "id int PRIMARY KEY", "n")
+        site.sql("CREATE FUNCTION shift() RETURNS trigger LANGUAGE plpgsql"
+                 " AS 'BEGIN NEW.id := NEW.id + 1000; RETURN NEW; END';"
+                 " CREATE TRIGGER shift BEFORE INSERT ON renumbered FOR EACH ROW EXECUTE FUNCTION shift();")
         site.fill("hidden", "id int PRIMARY KEY", "n")
         site.fill("unchecked", "id int PRIMARY KEY, parent int REFERENCES unchecked", "n, nullif(1, n)")
         site.sql("ALTER TABLE hidden ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;"

@@ -132,6 +132,17 @@ def what_no_option_lifts_is_listed_with_the_rest(site):
 
 
 @case("postgres")
+def the_search_for_more_causes_runs_no_trigger(site):
+    site.fill("events", "id int PRIMARY KEY", "n")
+    site.sql("CREATE SEQUENCE runs; CREATE FUNCTION tick() RETURNS trigger LANGUAGE plpgsql"
+             " AS $$BEGIN PERFORM nextval('runs'); RETURN OLD; END$$;"
+             " CREATE TRIGGER tick AFTER DELETE ON events FOR EACH ROW EXECUTE FUNCTION tick();")
+    for sql in "DELETE FROM events WHERE id < 9", "DELETE FROM events WHERE id < 9; DELETE FROM events WHERE id = 9":
+        refuse(site, "sql", "run", "--url", site.url, sql)
+    same(site.rows("runs", columns="is_called::int"), ["0"])
+
+
+@case("postgres")
 def row_security_names_every_table(site):
     names = [f"hidden_{n}" for n in range(3)]
     for name in names:

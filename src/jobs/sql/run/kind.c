@@ -217,7 +217,9 @@ static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *e
 {
     DR_AUTO(json) json_t *child_job = child_job_of(run->request, run->current);
     DR_AUTO(json) json_t *stored_as = dr_child_job(run->request, child_job);
-    DR_AUTO(prepared) struct dr_prepared p = {.stored_as = stored_as};
+    DR_AUTO(prepared)
+    struct dr_prepared p = {.stored_as = stored_as,
+                            .assumes_consent = run->request->assumes_consent};
     const enum dr_code rc = dr_child_preview(run->context, job, &p, err);
     run->previewed = dr_causes_create(run->request->arena);
     if (p.request != NULL) {
