@@ -73,7 +73,7 @@ struct rehearsal {
     struct dr_range range;
     struct dr_batch *batch;
     struct dr_undo_check *check;
-    bool is_too_large, is_deleted, is_vetoed;
+    bool fires, is_too_large, is_deleted, is_vetoed;
 };
 
 static enum dr_code read_first(struct rehearsal *r, struct dr_err *err)
@@ -92,6 +92,7 @@ static enum dr_code read_first(struct rehearsal *r, struct dr_err *err)
     for (size_t i = 0; i < trial.emptied_count; i++) {
         dr_sql_trial_warn_of_loss(r->check->warnings, name, trial.emptied[i]);
     }
+    r->fires = dr_sql_table_fires_users(t->described, events);
     r->is_too_large = sqlite_has_hidden_rowid(t) && t->declared_key_count == 0 &&
                       dr_sql_number(&x, "SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted,
                                     DR_REHEARSED_KEYLESS_ROWS_MAX) != 0;
@@ -117,7 +118,7 @@ static enum dr_code rehearse(void *arg, struct dr_err *err)
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     DR_TRY(rc);
     DR_TRY(decode_batch(&b, r->store, r->node, &r->range, r->batch, err));
-    return dr_sql_batch_rehearse(&b, false, r->check, err);
+    return dr_sql_batch_rehearse(&b, r->fires, r->check, err);
 }
 
 enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,

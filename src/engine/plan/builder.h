@@ -91,7 +91,7 @@ struct dr_plan {
 
     /* Set by dr_plan_mark_untested. */
     const char *untested; /* the first reason */
-    uint32_t untested_count;
+    size_t untested_count;
 
     /* Set by dr_space_measure. */
     uint64_t free_bytes;

@@ -3,8 +3,6 @@
  * so a kind or store that knows nothing of rehearsals cannot promise too much. Pure. */
 #include "engine/plan/plan_private.h"
 
-#include <inttypes.h>
-
 void dr_plan_mark_untested(struct dr_plan *p, const char *reason)
 {
     if (p->untested_count++ == 0) {
@@ -38,7 +36,7 @@ bool dr_plan_explain_untested(const struct dr_plan *p, struct dr_str *out)
 {
     const struct dr_child_rehearsals *children = &p->request->children;
     const char *reason = p->untested != NULL ? p->untested : children->untested;
-    const uint32_t count = p->untested_count + children->untested_count;
+    const size_t count = p->untested_count + children->untested_count;
     if (!promises_archive(p) || p->request->is_rehearsed) {
         return false;
     }
@@ -47,7 +45,7 @@ bool dr_plan_explain_untested(const struct dr_plan *p, struct dr_str *out)
     }
     dr_str_add(out, reason != NULL ? reason : "nothing could be rehearsed");
     if (count > 1) {
-        dr_str_addf(out, " (and %" PRIu32 " more)", count - 1);
+        dr_str_addf(out, " (and %zu more)", count - 1);
     }
     return true;
 }

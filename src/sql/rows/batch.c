@@ -373,6 +373,8 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
 {
     const struct dr_batch *batch = b->batch;
     uint64_t equal = 0;
+    /* Such an undo reads its rows back itself, and knows which columns the triggers stamp. */
+    const bool is_judged = fires && b->range->mask != NULL;
     b->is_rehearsal = true;
     /* It undoes only its own changes, by which a row may have become held. */
     dr_sql_loader_obey(b->loader, (struct dr_sql_gate){0});
@@ -396,7 +398,9 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
         const bool is_back =
             row->outcome == DR_ROW_RESTORED ||
             (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED);
-        row->outcome = is_back ? DR_ROW_PENDING : row->outcome;
+        if (is_back) {
+            row->outcome = is_judged ? DR_ROW_SAME : DR_ROW_PENDING;
+        }
         row->twins = 0;
     }
     DR_TRY(run_loader(b, (struct dr_sql_load){0}, true, err));

@@ -254,8 +254,7 @@ def triggers_need_consent_and_cannot_undo_a_mask(site):
     assert "keep" in mask(site, "guarded", "id < 5", ("phone=null",), code=REFUSED)
     mask(site, "guarded", "id < 5", ("phone=null",), "--allow-triggers")
     site.drover("rollback", "1", "--yes")
-    assert "name" in mask(site, "guarded", "id < 5", ("name=null", "phone=null"), "--allow-triggers",
-                          code=REFUSED if site.kind == "sqlite" else BLOCKED)
+    assert "name" in mask(site, "guarded", "id < 5", ("name=null", "phone=null"), "--allow-triggers", code=REFUSED)
     assert site.rows("guarded") == whole
 
 

@@ -122,7 +122,7 @@ def a_table_with_triggers_has_examples(site):
     options = ["--allow-triggers"] + ["--where-timezone=+02:00"] * (site.dialect != "sqlite")
     body = {"postgres": "EXECUTE FUNCTION f()", "mariadb": "SET NEW.grp = 1", "sqlite": "BEGIN SELECT 1; END"}
     site.sql(f"CREATE TRIGGER stamps BEFORE UPDATE ON t FOR EACH ROW {body[site.dialect]};")
-    after = {"a": 4004, "note": "?"} | ({} if site.dialect == "mariadb" else {"b": 2002})
+    after = {"a": 4004, "note": "?", "b": 4004 if site.dialect == "mariadb" else 2002}
     for where in "id = 2", "id = (SELECT min(id) + 1 FROM t)":
         row, = update(site, "a = a * 2, b = a, note = '?'", *options, "--dry-run", where=where)["examples"]
         assert (json.loads(row["key"]), row["before"]["a"], row["after"]) == ({"id": 2}, 2002, after), row
