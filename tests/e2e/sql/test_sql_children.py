@@ -11,8 +11,8 @@ import shutil
 import sys
 
 import paths  # noqa: F401
-from harness import (ALL, INNODB, INPUT, KILLED, NOT_FOUND, REFUSED, SERVERS, STORE, USAGE, case, run_cases,
-                     run_drover, same)
+from harness import (ALL, BLOCKED, INNODB, INPUT, KILLED, NOT_FOUND, REFUSED, SERVERS, STORE, USAGE, case,
+                     run_cases, run_drover, same)
 from sql_site import open_site
 
 CHILDREN = "--with-children"
@@ -119,6 +119,21 @@ def a_child_that_a_trigger_unlinks_stays(site):
     create_trigger("relink", "4")
     same(options_in(site.purge("jobs", "id < 2", CHILDREN, "--allow-triggers", "--dry-run")),
          ["--set-null", "schedules.job"])
+
+
+@case("sqlite", "postgres")
+def a_parent_that_its_childs_trigger_deletes_is_not_lost(site):
+    site.fill("things", "id int PRIMARY KEY, copy_of int REFERENCES things", "n, CAST(NULL AS int)", 40)
+    site.fill("books", "id int PRIMARY KEY REFERENCES things", "n", 40)
+    body = "BEGIN DELETE FROM things WHERE id = OLD.id; END"
+    if site.dialect == "postgres":
+        site.sql(f"CREATE FUNCTION take() RETURNS trigger LANGUAGE plpgsql AS '{body[:-3]} RETURN OLD; END'")
+        body = "EXECUTE FUNCTION take()"
+    # The rehearsal does not get as far as this row.
+    site.sql(f"CREATE TRIGGER take AFTER DELETE ON books FOR EACH ROW WHEN (OLD.id = 15) {body};")
+    before = content(site, "things", "books")
+    site.purge("things", "id < 20", CHILDREN, "--allow-triggers", code=BLOCKED)
+    roll_back(site, before, "things", "books")
 
 
 @case("sqlite", "postgres", long=ALL)

@@ -314,6 +314,12 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
         const char *condition = family_by_key(db, g);
         struct recording what = recording_of(r, t);
         uint64_t count = record_where(&what, condition);
+        if (count < g->count && r->with_archive) {
+            dr_sql_fail(&db->x, DR_CONFLICT,
+                        "locked rows of %s went before they were archived; check for a child's "
+                        "trigger that deletes them, and for NULL in its key",
+                        t->shown);
+        }
         add_section(&what, count, recorded > 0, NULL);
         recorded += count;
         if (db->x.is_pg) {
