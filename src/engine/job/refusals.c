@@ -9,6 +9,8 @@
  * only when the job is refused. Those plans are never stored. */
 #include "engine/job/refusals.h"
 
+#include <assert.h>
+
 #include "base/json_build.h"
 #include "base/words.h"
 #include "data/consent.h"
@@ -185,6 +187,7 @@ static bool would_scan(const struct dr_refusal_cause *cause)
 static bool lift_one(struct search *s, const struct dr_causes *causes, const struct dr_err *why)
 {
     const struct dr_refusal_cause *first = dr_causes_first(causes);
+    assert(first != NULL);
     for (const struct dr_refusal_cause *c = first; c != NULL; c = c->next) {
         DR_AUTO(json) json_t *job = with_consent(s, c);
         if (job == NULL) {

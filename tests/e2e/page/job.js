@@ -108,6 +108,19 @@ await travel({
     await see('there is no map', '[role=alert]');
   },
 
+  async 'a refusal shows more triggers than its message has room for'() {
+    const names = Array.from({length: 80}, (_, n) => `watch_the_orders_${n}_times`);
+    sql('shop.db', names.map(name => `CREATE TRIGGER ${name} AFTER DELETE ON orders BEGIN SELECT 1; END;`).join(''));
+    await visit('new/sql.purge');
+    await see('New job: sql purge');
+    await fill({url: store, table: 'orders', where: 'id < 3'});
+    await press('Show the plan');
+    await see(names[0], '[role=alert]');
+    const shown = await page.locator('[role=alert]').innerText();
+    assert.deepEqual(names.filter(name => !shown.includes(name)), []);
+    await checkLayout('refusal');
+  },
+
   async 'no script error'() {
     assert.deepEqual(problems, []);
   },
