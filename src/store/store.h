@@ -166,13 +166,13 @@ struct dr_range {
     bool is_spec_of_request; /* spec is the operation's request, stored once and not per step */
     uint64_t offset, length; /* DR_BY_KEYS: slice of the key sequence of `spec` */
     uint64_t epoch;          /* the layout the plan was made for */
-    bool is_live;            /* matches written after the walk has passed may stay */
     /* JSON text (store/mask.h), or NULL. An erase then masks the items, which need their
      * values, and a restore takes the masks off. To a probe, a masked item is absent. */
     const char *mask;
     const struct dr_mask_keys *mask_keys; /* set by the step */
     const struct dr_parts *parts;         /* store/parts.h; NULL: values must fit into a batch */
     const struct dr_restore *restore;     /* for dr_store_restore; NULL: write, without options */
+    bool is_live;                         /* matches written after the walk has passed may stay */
 
     /* Only SQL stores read the rest. */
     /* Its items go to a history table (sql/dest/dest.h). A probe then waits for open transactions

@@ -69,12 +69,12 @@ struct dr_plan {
     bool (*add_details)(const struct dr_plan *p, bool with_steps, json_t *summary);
 
     /* Kept by the builder. */
-    bool has_failed;
     uint64_t step_count;
     uint64_t estimated, total;
-    bool is_estimate_known;
     int64_t no_return;
     enum dr_step_kind no_return_kind;
+    bool has_failed;
+    bool is_estimate_known;
     uint64_t hash;
     json_t *scope; /* [{"label", "text"}] */
     struct dr_step_source *source;

@@ -110,9 +110,12 @@ static enum dr_refusal_kind refusal_of(const PGresult *result, const char *state
         {"23", NULL, DR_REFUSAL_CHECK},
         {"22", NULL, DR_REFUSAL_VALUE},
         {"54000", NULL, DR_REFUSAL_SIZE},
+        {"20", NULL, DR_REFUSAL_TRIGGER},
         {"21", NULL, DR_REFUSAL_TRIGGER},
         {"27", NULL, DR_REFUSAL_TRIGGER},
+        {"2F", NULL, DR_REFUSAL_TRIGGER},
         {"38", NULL, DR_REFUSAL_TRIGGER},
+        {"39", NULL, DR_REFUSAL_TRIGGER},
         {"P0", NULL, DR_REFUSAL_TRIGGER},
         {"0A000", "ExecBRInsertTriggers", DR_REFUSAL_TRIGGER},
     };

@@ -346,14 +346,17 @@ enum dr_code dr_sql_batch_read_first(dr_sql_scan_fn scan, void *impl, struct dr_
     return scan(impl, range, &budget, NULL, batch, err);
 }
 
-enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const char *reason,
+enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const struct dr_reject *reject,
                                        struct dr_undo_check *check, struct dr_err *err)
 {
     const struct dr_range *range = b->range;
     const enum dr_sql_event event = range->mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_INSERT;
-    struct dr_sql_remedy remedy;
-    DR_TRY(dr_sql_loader_find_remedy(b->loader, &b->shape, event, range->undoes_without_triggers,
-                                     b->arena, &remedy, err));
+    const char *reason = reject->reason;
+    struct dr_sql_remedy remedy = dr_sql_trial_remedy_for_parent(range->allows_triggers);
+    if (reject->cause != DR_REJECT_PARENT_MISFIT) {
+        DR_TRY(dr_sql_loader_find_remedy(b->loader, &b->shape, event,
+                                         range->undoes_without_triggers, b->arena, &remedy, err));
+    }
     if (!range->allows_misfits) {
         const char *finding =
             dr_arena_printf(b->arena, "%s: in a rehearsal, rows did not come back (%.300s)",
@@ -407,9 +410,10 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
     for (uint64_t i = 0; i < batch->count; i++) {
         const struct dr_sql_row *row = &b->row[i];
         if (row->outcome != DR_ROW_SAME) {
-            return dr_sql_batch_judge_misfit(
-                b, row->outcome == DR_ROW_REJECTED ? row->reject.reason : "one was not found again",
-                check, err);
+            static const struct dr_reject unseen = {DR_REJECT_ALTERED,
+                                                    .reason = "one was not found again"};
+            const bool is_rejected = row->outcome == DR_ROW_REJECTED;
+            return dr_sql_batch_judge_misfit(b, is_rejected ? &row->reject : &unseen, check, err);
         }
         equal += !batch->item[i].has_stayed;
     }

@@ -83,5 +83,6 @@ DR_MUST enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i,
                                              struct dr_err *err);
 /* For rows that a rehearsal could not put back: DR_REFUSED unless the range allows misfits. If the
  * rehearsal's transaction has failed, roll it back first. */
-DR_MUST enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const char *reason,
+DR_MUST enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b,
+                                               const struct dr_reject *reject,
                                                struct dr_undo_check *check, struct dr_err *err);

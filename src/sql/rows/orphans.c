@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "data/value.h"
 #include "sql/rows/batch.h"
 #include "sql/rows/rows_private.h"
@@ -37,11 +38,10 @@ static void lookup_fini(struct lookup *l)
 }
 #define dr_auto_lookup lookup_fini
 
-/* SQLite accepts keys whose parent table, column or index does not exist. Nothing enforces those.
- */
-static void prepare_query(struct lookup *l, const struct dr_sql_foreign_key *key)
+/* The query for a parent. NULL if its table, column or index is missing: SQLite accepts such a key,
+ * but never enforces it. */
+static const char *prepare_query(struct dr_sql_script *x, const struct dr_sql_foreign_key *key)
 {
-    struct dr_sql_script *x = l->x;
     struct dr_str text = {0};
     dr_str_addf(&text, "SELECT 1 FROM %s drover_parent",
                 dr_sql_table_name(x, key->parent_schema, key->parent_table));
@@ -52,10 +52,9 @@ static void prepare_query(struct lookup *l, const struct dr_sql_foreign_key *key
     }
     const char *query = dr_sql_keep(x, &text);
     const struct dr_sql_rows plan = dr_sql_query(x, "EXPLAIN QUERY PLAN %s", query);
-    if (!dr_sql_ignore_error(x, DR_NOT_FOUND) && !dr_sql_ignore_error(x, DR_INPUT) &&
-        strncmp(dr_sql_cell(&plan, 0, PLAN_DETAIL), "SEARCH", strlen("SEARCH")) == 0) {
-        l->query = query;
-    }
+    (void)dr_sql_ignore_error(x, DR_NOT_FOUND);
+    (void)dr_sql_ignore_error(x, DR_INPUT);
+    return dr_starts_with(dr_sql_cell(&plan, 0, PLAN_DETAIL), "SEARCH") ? query : NULL;
 }
 
 /* Of the archived names and values, which outlast a migration. 0 if one of the values is NULL. */
@@ -116,7 +115,7 @@ static void record_key(struct dr_sql_script *x, const struct dr_sql_table *t,
         }
     }
     if (l.columns.count == key->columns.count) {
-        prepare_query(&l, key);
+        l.query = prepare_query(x, key);
     }
     for (size_t n = 0; l.query != NULL && n < part->row_count; n++) {
         const struct dr_value *value = part->row[n].value;
@@ -127,13 +126,70 @@ static void record_key(struct dr_sql_script *x, const struct dr_sql_table *t,
     }
 }
 
+static void record_part(struct dr_sql_script *x, const struct dr_sql_table *t,
+                        const struct dr_sql_part *part, json_t *record)
+{
+    for (uint32_t i = 0; dr_sql_ok(x) && part->row_count > 0 && i < t->foreign_key_count; i++) {
+        record_key(x, t, &t->foreign_key[i], part, record);
+    }
+}
+
+/* The + takes the child's affinity away, so that the values compare as parameters do. */
+static void add_orphan_test(struct dr_sql_script *x, const struct dr_sql_table *t,
+                            const struct dr_sql_foreign_key *key, struct dr_str *sql)
+{
+    dr_str_add(sql, sql->len > 0 ? " OR " : "");
+    for (uint32_t i = 0; i < key->columns.count; i++) {
+        dr_str_addf(sql, "%s IS NOT NULL AND ", t->column[key->columns.at[i]].quoted);
+    }
+    dr_str_addf(sql, "NOT EXISTS (SELECT 1 FROM %s drover_parent",
+                dr_sql_table_name(x, key->parent_schema, key->parent_table));
+    for (uint32_t i = 0; i < key->columns.count; i++) {
+        dr_str_addf(sql, " %s drover_parent.%s = +%s.%s", i == 0 ? "WHERE" : "AND",
+                    dr_sql_name(x, key->parent_column[i]), t->quoted,
+                    t->column[key->columns.at[i]].quoted);
+    }
+    dr_str_addc(sql, ')');
+}
+
+/* One statement finds the orphans, which are few, and reads only their references. */
 enum dr_code dr_sql_find_orphans(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                 const struct dr_sql_part *part, json_t *record, struct dr_err *err)
+                                 const char *condition, json_t *record, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
-    for (uint32_t i = 0; dr_sql_ok(&x) && i < t->foreign_key_count; i++) {
-        record_key(&x, t, &t->foreign_key[i], part, record);
+    DR_AUTO(str) struct dr_str reads = {0};
+    DR_AUTO(str) struct dr_str tests = {0};
+    struct dr_sql_shape shape = {.column =
+                                     dr_arena_alloc(x.arena, t->column_count * sizeof *t->column)};
+    DR_AUTO(set) struct dr_set names = {0};
+    for (const struct dr_sql_foreign_key *key = t->foreign_key;
+         key < t->foreign_key + t->foreign_key_count; key++) {
+        if (prepare_query(&x, key) == NULL) {
+            continue;
+        }
+        add_orphan_test(&x, t, key, &tests);
+        for (uint32_t i = 0; i < key->columns.count; i++) {
+            const struct dr_sql_column *c = &t->column[key->columns.at[i]];
+            if (dr_set_add_text(&names, c->name)) {
+                dr_str_addf(&reads, "%s%s", reads.len > 0 ? ", " : "", c->read);
+                shape.column[shape.column_count++] = *c;
+            }
+        }
     }
+    if (tests.len == 0) {
+        return x.rc;
+    }
+    const struct dr_sql_rows found = dr_sql_query(&x, "SELECT %s FROM %s WHERE (%s) AND (%s)",
+                                                  reads.data, t->quoted, condition, tests.data);
+    struct dr_sql_row *row = dr_arena_alloc(x.arena, (found.count + 1) * sizeof *row);
+    for (size_t n = 0; n < found.count; n++) {
+        struct dr_value *value = dr_arena_alloc(x.arena, shape.column_count * sizeof *value);
+        for (uint32_t i = 0; i < shape.column_count; i++) {
+            value[i] = found.at[n][i].value;
+        }
+        row[n] = (struct dr_sql_row){.value = value};
+    }
+    record_part(&x, t, &(struct dr_sql_part){&shape, row, found.count}, record);
     return x.rc;
 }
 
@@ -148,8 +204,9 @@ enum dr_code dr_sql_note_orphans(struct dr_sqldb *db, const struct dr_sql_table 
     DR_TRY(dr_sql_batch_decode(&b, t->schema, t->name, err));
     json_t *record = json_object();
     DR_TRY(dr_json_set(b.schema, DR_SQL_ORPHANS, record, err));
-    const struct dr_sql_part part = {&b.shape, b.row, batch->count};
-    DR_TRY(dr_sql_find_orphans(db, t, &part, record, err));
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    record_part(&x, t, &(struct dr_sql_part){&b.shape, b.row, batch->count}, record);
+    DR_TRY(x.rc);
     DR_AUTO(free) char *text = dr_json_text_in_order(b.schema);
     if (text == NULL) {
         return dr_fail_text(err);
@@ -190,7 +247,7 @@ void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
         }
         l.columns.at[l.columns.count++] = (uint32_t)pair;
     }
-    prepare_query(&l, key);
+    l.query = prepare_query(&r->x, key);
     for (size_t n = 0; l.query != NULL && n < items.count; n++) {
         struct sql_item *item = items.at[n];
         char reference[HASH_BYTES];

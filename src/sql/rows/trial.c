@@ -160,7 +160,7 @@ enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err)
 {
     const struct dr_err cause = *err;
     return dr_fail(err, DR_REFUSED,
-                   "%s: in a rehearsal, a trigger refused the change of the first rows (%.400s); "
+                   "%s: in a rehearsal, a trigger got in the way of the first rows (%.400s); "
                    "leave such rows out of the condition, or name the rows that must go first with "
                    "--with-children and --relation",
                    table, cause.msg);
@@ -187,6 +187,12 @@ bool dr_sql_trial_has_failed(enum dr_code rc)
 {
     return rc == DR_DENIED || rc == DR_CONFLICT || rc == DR_EXISTS || rc == DR_INPUT ||
            rc == DR_NOT_FOUND;
+}
+
+struct dr_sql_remedy dr_sql_trial_remedy_for_parent(bool had_triggers)
+{
+    static const char text[] = "check for a DELETE trigger that deletes the parent too";
+    return (struct dr_sql_remedy){.text = had_triggers ? text : NULL};
 }
 
 enum dr_code dr_sql_trial_refuse(const char *finding, struct dr_sql_remedy remedy,

@@ -30,6 +30,8 @@ DR_MUST enum dr_code dr_sql_trial_end_purge(struct dr_sqldb *db, struct dr_err *
 const char *dr_sql_trial_sequences(struct dr_sqldb *db, struct dr_arena *a);
 /* Whether this failure of a rehearsal's undo would also meet a real rollback. */
 bool dr_sql_trial_has_failed(enum dr_code rc);
+/* For a row whose parent was missing. No way past INSERT triggers helps with that. */
+struct dr_sql_remedy dr_sql_trial_remedy_for_parent(bool had_triggers);
 /* DR_REFUSED for a rehearsal in which rows did not come back. `finding` begins the message.
  * `used_numbers` may be NULL or empty. */
 enum dr_code dr_sql_trial_refuse(const char *finding, struct dr_sql_remedy remedy,

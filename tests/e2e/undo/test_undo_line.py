@@ -200,6 +200,27 @@ def a_trigger_that_forbids_the_delete_refuses_the_job(db):
         db.there_and_back("tags", "id > 9", "--allow-triggers", *form)
 
 
+@case("sqlite", "postgres")
+def a_trigger_that_deletes_the_parent_refuses_the_job(db):
+    db.fill("hosts", "id int PRIMARY KEY", "n", 20)
+    db.fill("static_hosts", "id int PRIMARY KEY REFERENCES hosts ON DELETE CASCADE", "n", 20)
+    add_trigger(db, "drop_host", "AFTER DELETE", "static_hosts", "DELETE FROM hosts WHERE id = OLD.id")
+    for form in FORMS:
+        assert OWNER_OPTION not in db.purge("static_hosts", "id < 9", "--allow-triggers", *form, code=REFUSED)
+    db.purge("hosts", "id < 9", "--allow-triggers", "--with-children", code=REFUSED)
+    assert len(db.rows("hosts")) == len(db.rows("static_hosts")) == 20
+
+
+@case("postgres", "mariadb")
+def any_error_of_a_trigger_keeps_only_its_row_out(db):
+    db.fill("scopes", "id int PRIMARY KEY", "n", 20)
+    nothing = "NULL" if db.kind == "postgres" else "DO 0"
+    add_trigger(db, "by_kind", "BEFORE INSERT", "scopes", f"CASE WHEN NEW.id <> 8 THEN {nothing}; END CASE")
+    db.purge("scopes", "id < 9", "--allow-triggers")
+    db.drover("rollback", "1", "--yes", code=BLOCKED)
+    assert conflicts(db)[0] == ["refused"] and len(db.rows("scopes")) == 19
+
+
 @case(*ENGINES)
 def the_plan_warns_of_rows_that_a_trigger_deletes_for_good(db):
     db.fill("books", "id int PRIMARY KEY", "n", 20)

@@ -106,7 +106,8 @@ static enum dr_code judge(struct rehearsal *r, enum dr_code rc, struct dr_err *e
     if (r->rows.loader != NULL && dr_sql_trial_has_failed(rc)) {
         const struct dr_err cause = *err;
         dr_err_clear(err);
-        return dr_sql_batch_judge_misfit(&r->rows, cause.msg, check, err);
+        const struct dr_reject reject = {DR_REJECT_REFUSED, .reason = cause.msg};
+        return dr_sql_batch_judge_misfit(&r->rows, &reject, check, err);
     }
     return rc;
 }

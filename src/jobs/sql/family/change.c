@@ -9,6 +9,7 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/rows/orphans.h"
 
 #define HASH_SUM_MODULUS (UINT64_C(1) << 62)
 
@@ -125,6 +126,19 @@ static struct recording recording_of(struct family_run *r, struct family_table *
                               r->with_archive || family_may_get_orphans(r, t)};
 }
 
+/* Call it before the rows are deleted, since a trigger may then delete their parents. */
+static void note_orphans(struct family_run *r, const struct family_table *t, const char *condition)
+{
+    struct family_db *db = &r->db;
+    if (db->x.dialect != DR_SQL_SQLITE || !r->with_archive || !family_is_connected(db)) {
+        return;
+    }
+    if (r->frame.orphans == NULL) {
+        r->frame.orphans = json_object();
+    }
+    db->x.rc = dr_sql_find_orphans(db->server, t->described, condition, r->frame.orphans, &db->err);
+}
+
 static uint64_t record_where(struct recording *what, const char *condition)
 {
     struct family_db *db = &what->run->db;
@@ -192,6 +206,7 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
     struct family_db *db = &r->db;
     struct recording what = recording_of(r, t);
     uint64_t count = 0;
+    note_orphans(r, t, condition);
     const bool is_unchecked = must_prevent_cascades(r, t, condition);
     const bool needs_setting = is_unchecked && db->unchecked_delete == NULL;
     const char *verb = is_unchecked && !needs_setting ? db->unchecked_delete : "DELETE";
@@ -225,6 +240,7 @@ bool family_delete_if_few(struct family_run *r, struct family_table *t, const ch
     if (count > rows_max) {
         return false;
     }
+    note_orphans(r, t, condition);
     delete_recorded(&r->db, "DELETE", t, condition, count);
     add_section(&what, count, false, NULL);
     return true;
@@ -320,6 +336,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
                         "trigger that deletes them, and for NULL in its key",
                         t->shown);
         }
+        note_orphans(r, t, condition);
         add_section(&what, count, recorded > 0, NULL);
         recorded += count;
         if (db->x.is_pg) {

@@ -153,6 +153,7 @@ static void release_frame(struct family_run *r)
     json_decref(r->frame.sections);
     json_decref(r->frame.tables);
     json_decref(r->frame.witnesses);
+    json_decref(r->frame.orphans);
     json_decref(r->frame.originals.groups);
     dr_set_fini(&r->frame.originals.by_key);
     json_decref(r->before);
@@ -173,24 +174,6 @@ static bool touches(const json_t *link, const json_t *entry)
     const char *table = dr_json_get_text(entry, "table");
     return family_end_is(json_object_get(link, "child"), schema, table) ||
            family_end_is(json_object_get(link, "parent"), schema, table);
-}
-
-/* SQLite: the references of the frame's deleted rows that have no parent now. */
-static json_t *find_orphans(struct family_run *r, const json_t *schema)
-{
-    struct family_db *db = &r->db;
-    struct family_sections all = family_sections_parse(db, schema);
-    json_t *record = json_object();
-    family_sections_fill(db, &all, r->frame.item, r->frame.item_count);
-    for (const struct family_section *s = all.at; s < all.at + all.count; s++) {
-        const struct family_table *t =
-            family_table_known(r->model, s->shape.schema, s->shape.table);
-        const struct dr_sql_part part = {&s->shape, s->row, s->count};
-        if (s->reset == NULL && family_is_connected(db)) {
-            db->x.rc = dr_sql_find_orphans(db->server, t->described, &part, record, &db->err);
-        }
-    }
-    return record;
 }
 
 json_t *family_frame_schema(struct family_run *r)
@@ -216,9 +199,8 @@ json_t *family_frame_schema(struct family_run *r)
                          : NULL;
     dr_json_put(&schema, "sections", json_incref(f->sections));
     dr_json_put(&schema, "links", links);
-    if (schema != NULL && r->db.x.dialect == DR_SQL_SQLITE && r->with_archive &&
-        f->item_count > 0) {
-        dr_json_put(&schema, DR_SQL_ORPHANS, find_orphans(r, schema));
+    if (f->orphans != NULL) {
+        dr_json_put(&schema, DR_SQL_ORPHANS, json_incref(f->orphans));
     }
     family_have(&r->db, schema != NULL);
     return schema;

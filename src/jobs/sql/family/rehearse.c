@@ -28,6 +28,7 @@ struct rehearsal {
     bool is_erased, is_vetoed;
     const struct family_section *failed; /* of the first row that did not come back, or NULL */
     const char *key, *reason;            /* of that row */
+    enum dr_reject_cause cause;
 };
 
 bool family_is_changed(const struct family_table *t)
@@ -119,6 +120,7 @@ static void take_reject(void *arg, const struct family_section *s, const struct 
                 reject->reason);
     } else if (h->failed == NULL) {
         h->failed = dr_arena_memdup(a, s, sizeof *s);
+        h->cause = reject->cause;
         h->key = dr_arena_strdup(a, reject->key);
         h->reason = dr_arena_strdup(a, reject->reason);
     }
@@ -228,7 +230,9 @@ static enum dr_code erase_and_put_back(void *arg, struct dr_err *err)
     if (h->fires && family_is_connected(db)) {
         db->x.rc = dr_sql_trial_end_purge(db->server, &db->err);
     }
-    h->is_vetoed = dr_sql_trial_is_veto(db->server, db->x.rc);
+    /* The purge itself fails in those ways if a trigger keeps or takes its rows. */
+    const bool is_disturbed = h->fires && (db->x.rc == DR_CONFLICT || db->x.rc == DR_REFUSED);
+    h->is_vetoed = is_disturbed || dr_sql_trial_is_veto(db->server, db->x.rc);
     h->is_erased = family_ok(db) && r->stop != FAMILY_HEAVY && r->frame.item_count > 0;
     if (h->is_erased) {
         json_t *schema = family_frame_schema(r);
@@ -248,7 +252,9 @@ static void judge_failure(struct rehearsal *h)
     const struct dr_sql_shape *shape = h->failed != NULL ? &h->failed->shape : &of_root;
     const char *shown = h->failed != NULL ? h->failed->shown : root->shown;
     struct dr_sql_remedy remedy = {0};
-    if (family_is_connected(db) && (h->failed == NULL || h->failed->reset == NULL)) {
+    if (h->failed != NULL && h->cause == DR_REJECT_PARENT_MISFIT) {
+        remedy = dr_sql_trial_remedy_for_parent(r->restorer.had_triggers);
+    } else if (family_is_connected(db) && (h->failed == NULL || h->failed->reset == NULL)) {
         db->x.rc = dr_sql_loader_find_remedy(r->restorer.loader, shape, DR_SQL_ON_INSERT,
                                              r->restorer.disables_triggers, db->x.arena, &remedy,
                                              &db->err);

@@ -41,6 +41,7 @@ struct family_frame {
     json_t *sections;  /* which items belong to which table */
     json_t *witnesses; /* [query, count after the commit] */
     json_t *tables;    /* the entries that the sections refer to */
+    json_t *orphans;   /* see sql/rows/orphans.h; may be NULL */
     struct family_originals originals;
 };
 
