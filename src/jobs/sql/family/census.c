@@ -415,7 +415,7 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
 const char *family_census_reached(struct family_model *m, const struct family_table *t)
 {
     for (const struct family_link *l = t->links_up; l != NULL && !m->is_whole; l = l->next_up) {
-        if (l->action == FAMILY_DELETE && l->rows > 0) {
+        if (l->action == FAMILY_DELETE && leads_to_rows(l) && l->rows > 0) {
             return is_reached(m, l, NULL);
         }
     }
