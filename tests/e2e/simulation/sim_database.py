@@ -166,6 +166,15 @@ class PostgresDatabase(ServerDatabase):
               " SELECT tgname || ' ' || tgenabled::text FROM pg_trigger")
     SHELL = 'sql() { psql -q "$URL" -c "$1"; }'
 
+    def create_statement(self, table):
+        """The log has partitions so small that a purge often selects all rows of one."""
+        statement = super().create_statement(table)
+        if table != "log":
+            return statement
+        partitions = (f"CREATE TABLE log_{n} PARTITION OF log FOR VALUES WITH (MODULUS 5, REMAINDER {n})"
+                      for n in range(5))
+        return "; ".join((f"{statement} PARTITION BY HASH (id)", *partitions))
+
     @staticmethod
     def hours_ago(hours):
         return f"localtimestamp(0) - interval '{hours} hours'"

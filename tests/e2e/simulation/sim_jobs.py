@@ -135,6 +135,14 @@ class PurgePastTriggers(Purge):
         return super().as_json() | {"allow_triggers": True, "undo_without_triggers": True}
 
 
+class PurgeByPartitions(Purge):
+    def words(self):
+        return *super().words(), "--drop-partitions"
+
+    def as_json(self):
+        return super().as_json() | {"drop_partitions": True}
+
+
 class PolicyRun(Purge):
     def __init__(self):
         super().__init__(Selection("log", age_days=POLICY_AGE_DAYS))
@@ -381,7 +389,7 @@ REOPEN = Update(CANCELLED, ("status = 'open'",), lambda row: {"status": "open"})
 NOW = f"{STAMP} = CURRENT_TIMESTAMP"
 
 PURGES = [Purge(CANCELLED), Purge(Selection("orders", age_days=30)), Purge(equal("orders", "person_id", 1)),
-          Purge(even("log")), PurgePastTriggers(equal("queue", "state", "done")),
+          PurgeByPartitions(even("log")), PurgePastTriggers(equal("queue", "state", "done")),
           Purge(equal("comments", "person_id", 1))]
 FAMILY_PURGES = [FamilyPurge(equal("people", "id", 1)), FamilyPurge(equal("people", "team", 0)),
                  FamilyPurge(equal("posts", "person_id", 2))]

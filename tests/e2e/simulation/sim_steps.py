@@ -25,6 +25,8 @@ MOMENTS = [
     (["queue.commit.after"], 12),
     (["worker.leased", "child.stored"], 3),
     (["archive.put.synced", "restore.before"], 3),
+    (["partition.detached", "partition.remade", "store.sqlite.erase.begun"], 1),
+    (["partition.dropped", "store.sqlite.restore.inserted"], 1),
     (["store.sql.erase.committed", "store.sqlite.erase.committed", "erase.after", "family.committed",
       "restore.after"], 3),
     (["worker.saved"], 3),
