@@ -295,7 +295,7 @@ struct dr_undo_check {
     bool is_first;      /* nothing runs before this range, so what stops it now will stop the run */
     bool has_consent;   /* the range's permissions are the user's own, so triggers may be run */
     uint64_t rehearsed; /* out: items that were erased and restored, and found equal */
-    char obstacle[200]; /* out: why nothing was rehearsed; "" if the store never does */
+    char obstacle[200]; /* out: why some or all of the undo is untested; may be "" */
     struct dr_warnings *warnings; /* for the plan, or NULL */
     json_t *examples;       /* gets an update's rows as {"key": TEXT, "before", "after"}; or NULL */
     char used_numbers[200]; /* out: sequences and counters that the rehearsal may have moved */

@@ -2,6 +2,7 @@
 /* Restores and probes archived rows with the loader of sql/rows/rows.h, and rehearses that for a
  * plan. Each call is one transaction. */
 #include "adapters/sqlite/sqlite_private.h"
+#include "base/words.h"
 #include "sql/rows/mask.h"
 #include "sql/rows/trial.h"
 
@@ -92,6 +93,7 @@ static enum dr_code read_first(struct rehearsal *r, struct dr_err *err)
     for (size_t i = 0; i < trial.emptied_count; i++) {
         dr_sql_trial_warn_of_loss(r->check->warnings, name, trial.emptied[i]);
     }
+    dr_copy_text(r->check->obstacle, sizeof r->check->obstacle, dr_or_empty(trial.doubt));
     r->fires = dr_sql_table_fires_users(t->described, events);
     r->is_too_large = sqlite_has_hidden_rowid(t) && t->declared_key_count == 0 &&
                       dr_sql_number(&x, "SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted,

@@ -94,13 +94,21 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     return rc;
 }
 
-void dr_child_note_rehearsal(const struct dr_request *parent, const struct dr_plan *child)
+void dr_child_note_untested(const struct dr_request *parent, const char *reason)
 {
     struct dr_child_rehearsals *all = &((struct dr_request *)parent)->children;
+    if (all->untested_count++ == 0) {
+        all->untested = dr_arena_strdup(parent->arena, reason);
+    }
+}
+
+void dr_child_note_rehearsal(const struct dr_request *parent, const struct dr_plan *child)
+{
     DR_AUTO(str) struct dr_str reason = {0};
-    all->is_rehearsed |= dr_plan_is_rehearsed(child);
-    if (dr_plan_explain_untested(child, &reason) && all->untested_count++ == 0) {
-        all->untested = dr_arena_printf(parent->arena, "%s: %s", child->target, reason.data);
+    ((struct dr_request *)parent)->children.is_rehearsed |= dr_plan_is_rehearsed(child);
+    dr_str_addf(&reason, "%s: ", child->target);
+    if (dr_plan_explain_untested(child, &reason)) {
+        dr_child_note_untested(parent, reason.data);
     }
 }
 

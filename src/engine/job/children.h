@@ -32,6 +32,8 @@ DR_MUST enum dr_code dr_child_preview(const struct dr_context *context, const js
 
 /* Adds the outcome of a preview's rehearsal to what the parent's undo line will say. */
 void dr_child_note_rehearsal(const struct dr_request *parent, const struct dr_plan *child);
+/* The same for a child that cannot be previewed. `reason` is copied. */
+void dr_child_note_untested(const struct dr_request *parent, const char *reason);
 
 bool dr_child_is_step(const struct dr_lease *lease);
 /* A copy of `given` with its parent's undo, as the child will get it. Release with json_decref. */

@@ -62,10 +62,10 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
         dr_warn(p->warnings, DR_WARN_INCOMPLETE_UNDO,
                 "rows of %s will be misfits in a rollback: %s", part->collection, check.misfit);
     }
-    if (check.obstacle[0] != '\0' && r->obstacle == NULL) {
+    if (check.rehearsed == 0 && check.obstacle[0] != '\0' && r->obstacle == NULL) {
         r->obstacle = dr_plan_text(p, "%s: %s", part->collection, check.obstacle);
     }
-    if (check.rehearsed == 0) {
+    if (check.rehearsed == 0 || check.obstacle[0] != '\0') {
         note_untested(p, part, name_obstacle(&check));
     }
     if (check.used_numbers[0] != '\0') {
@@ -95,7 +95,7 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
         r->asked == 1 ? ""
                       : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " tables", r->done, r->asked);
     dr_plan_add_scope(p, "rehearsal",
-                      "rehearsed on %" PRIu64 " row%s%s: %s, restored and found equal in a "
+                      "rehearsed on %" PRIu64 " row%s%s: %s, restored and compared in a "
                       "transaction that was rolled back%s%s",
                       r->items, r->items == 1 ? "" : "s", share,
                       p->request->mask != NULL ? p->request->kind->say.done : "deleted",

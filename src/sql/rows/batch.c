@@ -367,7 +367,7 @@ enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const struc
         reason = dr_arena_printf(b->arena, "%s; %s", reason, remedy.text);
     }
     dr_copy_text(check->misfit, sizeof check->misfit, reason);
-    dr_copy_text(check->obstacle, sizeof check->obstacle, "some of its first rows are misfits");
+    dr_copy_text(check->obstacle, sizeof check->obstacle, "the rehearsal has found misfits");
     return DR_OK;
 }
 
@@ -376,9 +376,11 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
 {
     const struct dr_batch *batch = b->batch;
     uint64_t equal = 0;
+    const char *changed = NULL; /* why a trigger has left a row different */
     /* Such an undo reads its rows back itself, and knows which columns the triggers stamp. */
     const bool is_judged = fires && b->range->mask != NULL;
     b->is_rehearsal = true;
+    b->loader->has_retried_without_triggers = false;
     /* It undoes only its own changes, by which a row may have become held. */
     dr_sql_loader_obey(b->loader, (struct dr_sql_gate){0});
     (void)json_array_clear(check->examples); /* those of a SELECT are less exact */
@@ -401,6 +403,10 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
         const bool is_back =
             row->outcome == DR_ROW_RESTORED ||
             (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED);
+        if (is_back && row->outcome == DR_ROW_REJECTED && changed == NULL) {
+            changed = row->reject.reason;
+            dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "a row in a rehearsal: %s", changed);
+        }
         if (is_back) {
             row->outcome = is_judged ? DR_ROW_SAME : DR_ROW_PENDING;
         }
@@ -416,6 +422,10 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
             return dr_sql_batch_judge_misfit(b, is_rejected ? &row->reject : &unseen, check, err);
         }
         equal += !batch->item[i].has_stayed;
+    }
+    if (dr_sql_loader_has_retried(b->loader)) {
+        dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO,
+                "in a rollback, " DR_SQL_RETRIED_WITHOUT_TRIGGERS);
     }
     check->rehearsed = equal;
     return DR_OK;

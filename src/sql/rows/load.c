@@ -67,11 +67,11 @@ static bool decide_triggers(struct sql_run *r)
             continue;
         }
         if (may_disable && sql_rows_may_disable(r, t, DR_SQL_ON_INSERT) && has_counterpart) {
-            t->switches.count = 0;
+            t->disabled = SQL_DISABLE_NON_WRITERS;
             r->fires_by_choice = true;
         }
-        const bool is_off = mutes || t->switches.count > 0;
-        const char *firing = is_off ? t->table->firm_triggers : t->table->triggers;
+        const bool is_any_off = mutes || t->switches.count > 0;
+        const char *firing = is_any_off ? sql_rows_name_firing(r, t) : t->table->triggers;
         const struct dr_difference d = {
             .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
         t->fires = firing != NULL;
@@ -420,14 +420,8 @@ static bool needs_muted_try(struct sql_run *r, const struct sql_target *t)
     for (size_t i = 0; i < t->item_count; i++) {
         needs |= deserves_muted_try(r, &t->item[i]);
     }
-    if (needs && sql_rows_ok(r)) {
-        r->x.rc =
-            dr_restore_warn(r->load->restore, t->shown, NULL,
-                            dr_sql_format(&r->x,
-                                          "%s: rows that were refused are tried again without "
-                                          "triggers, so counters and copies may lack them",
-                                          t->shown),
-                            &r->err);
+    if (needs) {
+        sql_rows_warn_of_retry(r, t);
     }
     return needs;
 }
@@ -564,8 +558,10 @@ enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load 
                          struct dr_err *err)
 {
     struct dr_sql_load own = *load;
-    own.expects_parents |= loader->has_untried_rows && load->restore != NULL &&
-                           load->restore->mode == DR_RESTORE_DRY_RUN;
+    if (loader->has_untried_rows && load->restore != NULL &&
+        load->restore->mode == DR_RESTORE_DRY_RUN) {
+        own.expects_parents = true;
+    }
     return run_load(loader, &own, TO_WRITE, err);
 }
 

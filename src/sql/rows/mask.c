@@ -642,6 +642,30 @@ static bool may_mute_sqlite(const struct masking *m)
     return may_mute;
 }
 
+/* Writes the rows that a trigger has kept out once more, with all triggers off. */
+static void retry_without_triggers(struct masking *m, struct sql_list due)
+{
+    struct sql_run *r = &m->run;
+    struct sql_target *t = &m->target;
+    struct sql_list again = {sql_rows_alloc(r, due.count, sizeof(struct sql_item *)), 0};
+    const bool can_be_off = t->switches.count > 0 || may_mute_sqlite(m);
+    for (size_t n = 0; can_be_off && sql_rows_ok(r) && n < due.count; n++) {
+        if (due.at[n]->state == SQL_REJECTED && due.at[n]->blames_trigger) {
+            due.at[n]->state = t->key.count > 0 ? SQL_SAME : SQL_TODO;
+            again.at[again.count++] = due.at[n];
+        }
+    }
+    if (again.count == 0) {
+        return;
+    }
+    sql_rows_warn_of_retry(r, t);
+    t->disabled = SQL_DISABLE_ALL;
+    sql_rows_switch_triggers(r, t, false);
+    sql_rows_mute(r, r->x.dialect == DR_SQL_SQLITE);
+    m->skips_triggers = true;
+    sql_mask_write(m, again);
+}
+
 /* Writes the old values of `due`, and with a key also those that triggers have changed. */
 static void write_back(struct masking *m, struct sql_list due)
 {
@@ -651,17 +675,18 @@ static void write_back(struct masking *m, struct sql_list due)
         return;
     }
     const bool is_dry_run = dr_sql_batch_mode(m->batch) == DR_RESTORE_DRY_RUN;
-    const bool is_disabled = due.count > 0 && sql_rows_may_disable(r, t, DR_SQL_ON_UPDATE);
-    if (is_dry_run && !is_disabled && !sql_rows_may_try(r, t, DR_SQL_ON_UPDATE)) {
+    if (is_dry_run && !sql_rows_may_try(r, t, DR_SQL_ON_UPDATE)) {
         for (size_t n = 0; n < due.count; n++) {
             due.at[n]->state = SQL_ASSUMED;
         }
         return;
     }
-    sql_rows_switch_triggers(r, t, false);
-    sql_rows_mute(r, may_mute_sqlite(m));
     if (due.count > 0) {
+        t->disabled = SQL_DISABLE_RAISERS;
+        m->skips_triggers = sql_rows_may_disable(r, t, DR_SQL_ON_UPDATE);
+        sql_rows_switch_triggers(r, t, false);
         sql_mask_write(m, due);
+        retry_without_triggers(m, due);
     }
     if (sql_rows_ok(r) && t->fires && m->batch->shape.key.count > 0) {
         sql_mask_restore_stamps(m, due);

@@ -59,6 +59,7 @@ struct masking {
     struct masked_row *row; /* one for each item of the batch */
     uint32_t rowid;         /* the pair that stands in for SQLite's missing key */
     bool is_update, is_undo, has_same_key;
+    bool skips_triggers; /* some of them may have been off while the undo wrote */
     struct dr_charsets charsets;
     struct dr_str text, key, token;
 };

@@ -52,6 +52,33 @@ static bool is_always_stamped(struct masking *m, uint32_t i)
            sql_rows_does(e, SQL_UPDATES, m->target.table->name);
 }
 
+/* Whether the column has missed the undo, because the trigger that sets it was off. */
+static bool is_stale(struct masking *m, const struct masked_row *row, uint32_t i)
+{
+    return m->skips_triggers && row->item.state == SQL_WRITTEN &&
+           !m->target.known->triggers.update.is_unclear &&
+           differs(m, i, row->item.value, row->now) && setting_of(m, i) != SQL_LEAVES;
+}
+
+/* Lists the row if a trigger that was off may have derived a column that keeps another value. */
+static void list_if_underived(struct masking *m, struct masked_row *row,
+                              const struct dr_value *value)
+{
+    const struct sql_target *t = &m->target;
+    for (uint32_t i = 0; m->skips_triggers && row->item.state == SQL_WRITTEN && i < t->pair_count;
+         i++) {
+        const bool has_stayed = row->before != NULL && !differs(m, i, row->before, value);
+        if (has_stayed && differs(m, i, row->item.value, value) && !is_time(m, i) &&
+            sql_rows_fills(&t->known->triggers.update, t->table->name, t->pair[i].to->name)) {
+            sql_rows_reject(&row->item, DR_REJECT_TRIGGERED,
+                            dr_sql_format(&m->run.x,
+                                          "its values are back, but %s is not as it was, "
+                                          "and a trigger that was off may set that column",
+                                          t->pair[i].to->name));
+        }
+    }
+}
+
 /* The values that the row should have; NULL if it has them. A time that has not moved may be the
  * trigger's or the application's, so it stays, and the row is listed. */
 static const struct dr_value *choose_values(struct masking *m, struct masked_row *row)
@@ -64,7 +91,8 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
     bool has_work = false;
     for (uint32_t i = 0; i < m->target.pair_count; i++) {
         is_edited |= m->target.pair[i].is_retyped;
-        if (differs(m, i, archived, before) && !differs(m, i, before, row->now)) {
+        if (differs(m, i, archived, before) && !differs(m, i, before, row->now) &&
+            !is_stale(m, row, i)) {
             is_edited |= setting_of(m, i) != SQL_STAMPS;
             doubtful = m->target.pair[i].to->name;
         }
@@ -79,8 +107,8 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
     }
     struct dr_value *value = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *value);
     for (uint32_t i = 0; value != NULL && i < m->target.pair_count; i++) {
-        const bool has_moved =
-            differs(m, i, before, row->now) || (row->before != NULL && is_always_stamped(m, i));
+        const bool has_moved = differs(m, i, before, row->now) || is_stale(m, row, i) ||
+                               (row->before != NULL && is_always_stamped(m, i));
         value[i] = has_moved && !is_edited      ? archived[i]
                    : has_moved && is_time(m, i) ? before[i]
                                                 : row->now[i];
@@ -93,6 +121,9 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
             row->item.state == SQL_WRITTEN && sql_mask_may_be_stamped(m, pair, false);
         value[pair] = is_stamped ? c->wanted : c->now;
         has_work |= !sql_rows_is_equal(&m->run, &m->target.pair[pair], &value[pair], &c->now);
+    }
+    if (value != NULL) {
+        list_if_underived(m, row, value);
     }
     return has_work ? value : NULL;
 }

@@ -11,9 +11,19 @@
 
 #include "base/words.h"
 #include "sql/rows/rows_private.h"
+#include "sql/text/sqltext.h"
 
 enum { POSTGRES_GRANTS_PARAMETERS = 150000 };
-enum { SWITCH_NAME, SWITCH_KIND, SWITCH_TABLE, SWITCH_IS_OWNED, SWITCH_OWNER, SWITCH_LOGIN };
+enum {
+    SWITCH_NAME,
+    SWITCH_KIND,
+    SWITCH_TABLE,
+    SWITCH_IS_OWNED,
+    SWITCH_OWNER,
+    SWITCH_LOGIN,
+    SWITCH_WRITES,
+    SWITCH_RAISES
+};
 
 /* ---- for the session ---- */
 
@@ -106,6 +116,52 @@ bool sql_rows_may_disable(struct sql_run *r, struct sql_target *t, enum dr_sql_e
     return t->switches.count > 0;
 }
 
+static bool is_chosen(const struct sql_target *t, size_t i)
+{
+    const struct dr_sql_cell *row = t->switches.at[i];
+    if (is_ours(t->table, row[SWITCH_NAME].text)) {
+        return false;
+    }
+    switch (t->disabled) {
+    case SQL_DISABLE_NON_WRITERS:
+        return row[SWITCH_WRITES].number == 0;
+    case SQL_DISABLE_RAISERS:
+        return row[SWITCH_RAISES].number == 1;
+    case SQL_DISABLE_ALL:
+        break;
+    }
+    return true;
+}
+
+const char *sql_rows_name_firing(struct sql_run *r, const struct sql_target *t)
+{
+    struct dr_str names = {0};
+    dr_str_add(&names, dr_or_empty(t->table->firm_triggers));
+    for (size_t i = 0; i < t->switches.count; i++) {
+        const char *name = dr_sql_cell(&t->switches, i, SWITCH_NAME);
+        if (!is_chosen(t, i) && !is_ours(t->table, name) &&
+            !dr_sql_has_name(dr_str_text(&names), name)) {
+            dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", name);
+        }
+    }
+    const char *text = dr_sql_keep(&r->x, &names);
+    return text[0] != '\0' ? text : NULL;
+}
+
+void sql_rows_warn_of_retry(struct sql_run *r, const struct sql_target *t)
+{
+    const char *text = dr_sql_format(&r->x, "%s: " DR_SQL_RETRIED_WITHOUT_TRIGGERS, t->shown);
+    r->loader->has_retried_without_triggers = true;
+    if (sql_rows_ok(r)) {
+        r->x.rc = dr_restore_warn(r->load->restore, t->shown, NULL, text, &r->err);
+    }
+}
+
+bool dr_sql_loader_has_retried(const struct dr_sql_loader *loader)
+{
+    return loader->has_retried_without_triggers;
+}
+
 void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, bool is_on)
 {
     const struct dr_sql_rows *switches = &t->switches;
@@ -117,7 +173,7 @@ void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, boo
     }
     for (size_t i = 0; i < switches->count; i++) {
         const char *name = dr_sql_cell(switches, i, SWITCH_NAME);
-        if (!is_ours(t->table, name)) {
+        if (is_chosen(t, i)) {
             dr_sql_run(&r->x, "ALTER TABLE ONLY %s %s %s %s",
                        dr_sql_cell(switches, i, SWITCH_TABLE), is_on ? "ENABLE" : "DISABLE",
                        dr_sql_cell(switches, i, SWITCH_KIND), dr_sql_name(&r->x, name));
@@ -162,13 +218,19 @@ struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql
         return (struct dr_sql_remedy){0};
     }
     const struct dr_sql_rows switches = read_switches(r, t, event);
+    if (r->x.dialect == DR_SQL_MARIADB) {
+        return (struct dr_sql_remedy){
+            .text = dr_sql_format(&r->x,
+                                  "this server cannot disable a trigger (%s), so change it, or "
+                                  "drop it for the time of a rollback",
+                                  names)};
+    }
     const bool is_sqlite_update = r->x.dialect == DR_SQL_SQLITE && event == DR_SQL_ON_UPDATE;
     const bool was_muted = event == DR_SQL_ON_INSERT && t->can_check_itself && sql_rows_can_mute(r);
     const bool can_be_off = !has_firm && !was_muted;
     if (can_be_off && !is_disabling && (owns_all(&switches) || is_sqlite_update)) {
         return (struct dr_sql_remedy){
-            .text =
-                dr_sql_format(&r->x, "add --undo-without-triggers, so that %s will not run", names),
+            .text = dr_sql_format(&r->x, "add --undo-without-triggers, which gets past %s", names),
             .is_option = true};
     }
     if (can_be_off && switches.count > 0 && !owns_all(&switches)) {

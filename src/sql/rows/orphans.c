@@ -232,7 +232,9 @@ static void warn_of_orphans(struct sql_run *r, const struct sql_target *t,
 void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
                              const struct dr_sql_foreign_key *key, struct sql_list items)
 {
-    if (r->x.dialect != DR_SQL_SQLITE || r->load->expects_parents || r->load->is_history) {
+    const struct dr_sql_load *load = r->load;
+    const bool expects_all = load->expects_parents && load->expects_parent == NULL;
+    if (r->x.dialect != DR_SQL_SQLITE || expects_all || load->is_history) {
         return;
     }
     if (sql_rows_lacks_parent(r->load->restore, key)) {
@@ -253,6 +255,10 @@ void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
         char reference[HASH_BYTES];
         if (item->state == SQL_REJECTED ||
             !lacks_parent(&l, item->row->value, item->value, reference)) {
+            continue;
+        }
+        if (load->expects_parents &&
+            load->expects_parent(load->arg, item->row, key->parent_table)) {
             continue;
         }
         if (r->load->orphans == NULL) {

@@ -147,6 +147,9 @@ struct dr_sql_load {
     bool follows_parents;
     /* For a dry run: a row that is refused for a missing parent counts as RESTORED. */
     bool expects_parents;
+    /* Optional, for SQLite: narrows that to the parents in some tables. */
+    bool (*expects_parent)(void *arg, const struct dr_sql_row *row, const char *parent_table);
+    void *arg;
     const json_t *orphans; /* the schema's record of them (orphans.h), or NULL */
     /* The table is a history table. Its triggers fire, and a key that it does not enforce may be
      * shared by different rows. */
@@ -207,6 +210,11 @@ DR_MUST enum dr_code dr_sql_loader_location(struct dr_sql_loader *loader,
                                             const struct dr_sql_shape *shape,
                                             const struct dr_restore *restore, struct dr_arena *a,
                                             struct dr_sql_location *out, struct dr_err *err);
+#define DR_SQL_RETRIED_WITHOUT_TRIGGERS                                                            \
+    "rows that were refused are tried again without triggers, so counters and copies may lack "    \
+    "them"
+/* Whether the loader has ever had to do that. */
+bool dr_sql_loader_has_retried(const struct dr_sql_loader *loader);
 /* How to get past the triggers of a table. */
 struct dr_sql_remedy {
     const char *text; /* NULL: it has none for that event */

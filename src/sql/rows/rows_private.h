@@ -62,6 +62,9 @@ struct sql_fill {
 
 struct sql_known;
 
+/* Which of a table's triggers its owner disables. The others keep counters and derived values. */
+enum sql_disabled { SQL_DISABLE_ALL, SQL_DISABLE_NON_WRITERS, SQL_DISABLE_RAISERS };
+
 /* An archived part, mapped to today's table. */
 struct sql_target {
     const struct dr_sql_part *part;
@@ -86,7 +89,8 @@ struct sql_target {
     bool needs_triggers; /* to fill such a column, or one of a relative */
     bool is_looked_at;
     bool needs_reading;          /* what was written may differ from what was sent */
-    struct dr_sql_rows switches; /* the triggers that are disabled for the write; see mute.c */
+    enum sql_disabled disabled;  /* of `switches` */
+    struct dr_sql_rows switches; /* the triggers that may be disabled for the write; see mute.c */
     const char *counters;        /* that its triggers may move in a dry run, or NULL */
     struct sql_item *item;
     size_t item_count;
@@ -303,7 +307,8 @@ struct dr_sql_loader {
     struct sql_known *known;
     size_t known_count;
     uint64_t call;
-    bool is_muted;         /* by dr_sql_loader_mute */
+    bool is_muted; /* by dr_sql_loader_mute */
+    bool has_retried_without_triggers;
     bool has_untried_rows; /* a dry run has left rows out, to which later ones may refer */
     struct dr_sql_gate gate;
 };
@@ -324,6 +329,9 @@ void sql_rows_mute(struct sql_run *r, bool is_muted); /* only if it can */
 void sql_rows_await_other_workers(struct sql_run *r);
 /* Whether the load and the login may disable the table's triggers. If so, sets t->switches. */
 bool sql_rows_may_disable(struct sql_run *r, struct sql_target *t, enum dr_sql_event event);
+/* The INSERT triggers that still fire while those are disabled, or NULL. */
+const char *sql_rows_name_firing(struct sql_run *r, const struct sql_target *t);
+void sql_rows_warn_of_retry(struct sql_run *r, const struct sql_target *t); /* without triggers */
 /* Disables or enables t->switches, if there are any. They must be on again before a commit. */
 void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, bool is_on);
 struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql_table *t,

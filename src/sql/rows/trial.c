@@ -7,6 +7,8 @@
 
 #include <strings.h>
 
+#include <text/sql/rows/postgres_outside.sql.h>
+#include <text/sql/rows/postgres_partition_triggers.sql.h>
 #include <text/sql/rows/postgres_used_sequences.sql.h>
 
 #include "base/array.h"
@@ -25,6 +27,12 @@ static void add_counter(struct dr_str *counters, const char *what, const char *n
     }
 }
 
+static bool is_auto_increment(const struct dr_sql_table *t, const char *column)
+{
+    const struct dr_sql_column *c = dr_sql_table_column(t, column);
+    return t->dialect == DR_SQL_MARIADB && c != NULL && dr_is_same_text(c->default_sql, "DEFAULT");
+}
+
 /* Returns what the triggers do that no rollback takes back, or NULL. Appends to `counters`. */
 static const char *study_event(struct sql_run *r, const struct dr_sql_table *t,
                                const struct sql_effects *e, struct dr_str *counters)
@@ -38,6 +46,9 @@ static const char *study_event(struct sql_run *r, const struct dr_sql_table *t,
     }
     for (const struct sql_write *w = e->at; w < e->at + e->count; w++) {
         if (w->verb == SQL_SETS_NEW) {
+            if (is_auto_increment(t, w->column)) {
+                add_counter(counters, "the AUTO_INCREMENT of", w->table);
+            }
             continue;
         }
         sql_rows_bind(r, sql_rows_catalog(r->x.dialect)->written,
@@ -55,11 +66,27 @@ static const char *study_event(struct sql_run *r, const struct dr_sql_table *t,
     return NULL;
 }
 
+/* A trigger can reach such a function in too many ways to follow: through dynamic SQL, a cascade,
+ * or the trigger of another table. So any use of one in the database counts. */
+static const char *find_outside_function(struct sql_run *r)
+{
+    const char *name = r->x.is_pg ? dr_sql_string(&r->x, "%s", postgres_outside_sql) : NULL;
+    if (name == NULL) {
+        return NULL;
+    }
+    return dr_sql_format(&r->x, "its triggers may reach %s, which can act outside the transaction",
+                         name);
+}
+
 struct dr_sql_trial sql_rows_study_trial(struct sql_run *r, struct sql_known *k, unsigned events)
 {
     struct dr_sql_trial trial = {0};
     struct dr_str counters = {0};
     if (r->x.dialect == DR_SQL_SQLITE || !dr_sql_table_fires_users(k->table, events)) {
+        return trial;
+    }
+    trial.obstacle = find_outside_function(r);
+    if (trial.obstacle != NULL) {
         return trial;
     }
     const struct sql_triggers *all = sql_rows_read_triggers(r, k);
@@ -117,6 +144,33 @@ static void find_emptied(const struct sql_triggers *all, unsigned events, struct
     }
 }
 
+/* After find_emptied. */
+static const char *find_doubt(struct sql_run *r, const struct dr_sql_table *t, unsigned events,
+                              const struct dr_sql_trial *trial, struct dr_arena *a)
+{
+    for (size_t n = 0; n < trial->emptied_count; n++) {
+        for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+            if (!t->foreign_key[i].is_self &&
+                strcasecmp(t->foreign_key[i].parent_table, trial->emptied[n]) == 0) {
+                return dr_arena_printf(
+                    a, "a trigger may delete parents in %s, without which rows cannot come back",
+                    trial->emptied[n]);
+            }
+        }
+    }
+    if (!t->is_partitioned) {
+        return NULL;
+    }
+    sql_rows_bind(r, postgres_partition_triggers_sql, SQL_TEXTS(t->schema, t->name));
+    dr_sql_bind_int(&r->x, events & ~(unsigned)DR_SQL_ON_DELETE);
+    const struct dr_sql_rows found = dr_sql_send_rows(&r->x);
+    if (found.count == 0) {
+        return NULL;
+    }
+    return dr_arena_printf(a, "the rehearsal may have missed the triggers of its partition %s",
+                           dr_sql_cell(&found, 0, 0));
+}
+
 enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *t, unsigned events,
                                 bool has_consent, struct dr_arena *a, struct dr_sql_trial *out,
                                 struct dr_err *err)
@@ -131,6 +185,7 @@ enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *
     sql_rows_run_init(&r, loader, NULL);
     find_emptied(sql_rows_read_triggers(&r, &known), events, a, out);
     if (out->obstacle == NULL) {
+        out->doubt = find_doubt(&r, t, events, out, a);
         const struct dr_sql_trial trial = sql_rows_study_trial(&r, &known, events);
         if (trial.obstacle != NULL) {
             out->obstacle = dr_arena_strdup(a, trial.obstacle);

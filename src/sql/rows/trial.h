@@ -9,6 +9,7 @@
 /* Texts in the caller's arena, or NULL. */
 struct dr_sql_trial {
     const char *obstacle; /* why the table's triggers must not be run in a trial */
+    const char *doubt;    /* why a trial of a few rows says little about the others */
     const char *counters; /* MariaDB, MySQL: the counters that they may move */
     const char **emptied; /* tables from which they delete rows that the undo does not bring back */
     size_t emptied_count, emptied_room;
@@ -23,7 +24,8 @@ void dr_sql_trial_warn_of_loss(struct dr_warnings *warnings, const char *table,
 bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc);
 /* Turns that error, met by the job's own change, into DR_REFUSED. */
 enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err);
-/* Between a trial's DELETE and its undo: runs the deferred triggers, as a commit would. */
+/* Between a trial's DELETE and its undo: runs the deferred triggers, as a commit would. Their
+ * refusal is no veto, since they may only miss the rows that a larger batch would have. */
 DR_MUST enum dr_code dr_sql_trial_end_purge(struct dr_sqldb *db, struct dr_err *err);
 /* PostgreSQL: the sequences that the open transaction has used. NULL if there are none, or if it
  * has failed and cannot be asked. */

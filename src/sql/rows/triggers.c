@@ -17,7 +17,6 @@ struct piece {
     const char *code; /* "" if it is hidden */
     unsigned events;
     bool is_before, is_reached, is_read;
-    bool is_outside; /* it is in a language that may act outside the transaction */
 };
 
 struct reader {
@@ -52,7 +51,6 @@ static enum dr_code take_piece(void *arg, const struct dr_value *v, uint32_t cou
                     : dr_sql_token_is(t, "delete") ? DR_SQL_ON_DELETE
                                                    : 0;
         p.events |= dr_sql_token_is(t, "routine") ? ON_CALL : 0;
-        p.is_outside |= dr_sql_token_is(t, "outside");
         p.is_before |= dr_sql_token_is(t, "before") && x->run->x.dialect != DR_SQL_SQLITE;
     }
     DR_ARRAY_GROW_IN(x->run->x.arena, x->piece, x->count, x->room);
@@ -175,19 +173,13 @@ static void read_code(struct reader *x, const struct piece *p, const char *code)
     }
 }
 
-/* Names what the piece runs that a ROLLBACK may not take back, or returns NULL. */
-static const char *find_outside(struct reader *x, const struct piece *p, const char *code)
+/* Names what the code runs that a ROLLBACK may not take back, or returns NULL. */
+static const char *find_outside(struct reader *x, const char *code)
 {
     static const char lasting[] = "setval lo_export program pg_advisory_lock pg_cancel_backend "
                                   "pg_terminate_backend pg_logical_emit_message get_lock outfile "
                                   "sys_exec sys_eval http_get http_post gman_do_background";
     const enum dr_dialect dialect = x->run->x.dialect;
-    if (p->is_outside && (p->events & ON_CALL) != 0) {
-        return keep(x, p->name, strchr(p->name, '\0'));
-    }
-    if (p->is_outside) {
-        return "code in another language";
-    }
     if (code[0] == '\0' || (dialect == DR_SQL_MARIADB && x->effects->is_unclear)) {
         return "code that this login cannot read";
     }
@@ -216,7 +208,7 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
     read_code(x, p, code);
     x->effects->draws_numbers |= dr_sql_scan_find(dialect, code, "nextval next") != NULL;
     if (x->effects->outside == NULL) {
-        x->effects->outside = find_outside(x, p, code);
+        x->effects->outside = find_outside(x, code);
     }
     for (; *code != '\0'; code++) {
         const char *byte = *code == '\'' ? " " : code;

@@ -191,6 +191,82 @@ def an_update_that_a_trigger_would_not_let_go_back_is_refused(db):
     assert db.rows("orders") == whole
 
 
+@case("postgres")
+def the_option_leaves_counters_on(db):
+    whole = fill_builds(db)
+    db.fill("total", "n int", "20", 1)
+    add_trigger(db, "up", "AFTER INSERT", "builds", "UPDATE total SET n = n + 1")
+    add_trigger(db, "down", "AFTER DELETE", "builds", "UPDATE total SET n = n - 1")
+    for form in FORMS:
+        db.there_and_back("builds", "id < 9", "--allow-triggers", OWNER_OPTION, *form)
+        assert (db.rows("builds"), db.rows("total"), next_id(db)) == (whole, ["20"], 1000)
+
+
+@case("sqlite", "postgres")
+def an_update_without_triggers_gets_its_derived_columns_back(db):
+    db.fill("orders", "id int PRIMARY KEY, state int, title text, loud text, words text", "n, 1, 'a', 'A', NULL", 20)
+    if db.kind == "postgres":
+        db.sql("ALTER TABLE orders ALTER words TYPE tsvector USING to_tsvector('simple', title); CREATE TRIGGER search"
+               " BEFORE UPDATE ON orders FOR EACH ROW"
+               " EXECUTE FUNCTION tsvector_update_trigger(words, 'pg_catalog.simple', title);")
+    derive = {"postgres": "NEW.loud := upper(NEW.title)",
+              "sqlite": "UPDATE orders SET loud = upper(NEW.title) WHERE id = NEW.id"}[db.kind]
+    add_trigger(db, "forward", "BEFORE UPDATE" if db.kind == "postgres" else "AFTER UPDATE OF state, title", "orders",
+                f"{refuse_if(db, 'NEW.state < OLD.state')}; {derive}")
+    whole = db.rows("orders")
+    db.drover(*update(db, "orders", "state = 2, title = 'b'"), "--allow-triggers", OWNER_OPTION)
+    assert db.rows("orders", "id = 1", "loud") == ["B"]
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("orders") == whole
+
+
+@case("postgres")
+def a_trigger_of_one_partition_leaves_the_undo_in_doubt(db):
+    db.sql("CREATE TABLE builds (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE SEQUENCE ids START 500;"
+           "CREATE TABLE early PARTITION OF builds FOR VALUES FROM (0) TO (10);"
+           "CREATE TABLE late PARTITION OF builds DEFAULT; INSERT INTO builds SELECT generate_series(1, 30);")
+    add_trigger(db, "give_id", "BEFORE INSERT", "late", GIVE_ID[db.kind])
+    for form in FORMS:
+        assert "late" in plan(db, "builds", "id < 20", "--allow-triggers", *form)["undo_untested"]
+
+
+@case("postgres")
+def a_trigger_that_only_marks_rows_refuses_the_job(db):
+    db.fill("notes", "id int PRIMARY KEY, gone bool", "n, false", 20)
+    add_trigger(db, "mark", "BEFORE DELETE", "notes", "UPDATE notes SET gone = true WHERE id = OLD.id; RETURN NULL")
+    for form in FORMS:
+        db.purge("notes", "id < 9", "--allow-triggers", *form, code=REFUSED)
+    assert db.rows("notes", "gone") == []
+
+
+@case("sqlite", "postgres")
+def a_trigger_that_may_delete_the_parent_leaves_the_undo_in_doubt(db):
+    db.fill("albums", "id int PRIMARY KEY", "n", 3)
+    db.fill("photos", "id int PRIMARY KEY, album int REFERENCES albums", "n, 1 + (n - 1) / 10", 30)
+    add_trigger(db, "drop_empty", "AFTER DELETE", "photos", "DELETE FROM albums WHERE id = OLD.album"
+                " AND NOT EXISTS (SELECT 1 FROM photos WHERE album = OLD.album)")
+    for form in FORMS:
+        assert "albums" in plan(db, "photos", "id < 15", "--allow-triggers", *form)["undo_untested"]
+
+
+@case("postgres")
+def a_deferred_trigger_that_needs_more_rows_refuses_nothing(db):
+    db.fill("entries", "id int PRIMARY KEY, amount int", "n, 1 - 2 * (n % 2)", 20)
+    db.sql("CREATE FUNCTION balance() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
+           f" {refuse_if(db, '(SELECT sum(amount) FROM entries) <> 0')}; RETURN NULL; END $$; CREATE CONSTRAINT TRIGGER"
+           " balance AFTER DELETE ON entries INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION balance();")
+    for form in FORMS:
+        assert plan(db, "entries", "id <= 10", "--allow-triggers", *form)["undo_untested"]
+    db.there_and_back("entries", "id <= 10", "--allow-triggers", "--batch-min", "100")
+
+
+@case("mariadb")
+def a_used_counter_of_the_table_itself_is_named(db):
+    db.fill("docs", "id int AUTO_INCREMENT PRIMARY KEY", "n", 20)
+    add_trigger(db, "renumber", "BEFORE INSERT", "docs", "SET NEW.id = NULL")
+    assert "AUTO_INCREMENT of docs" in db.purge("docs", "id < 9", "--allow-triggers", code=REFUSED)  # wording: a name
+
+
 @case(*ENGINES)
 def a_trigger_that_forbids_the_delete_refuses_the_job(db):
     db.fill("tags", "id int PRIMARY KEY", "n", 20)
@@ -294,6 +370,12 @@ def a_trigger_that_calls_another_server_is_not_tried(db):
     db.fill("items", "id int PRIMARY KEY", "n", 20)
     add_trigger(db, "tell", "AFTER DELETE", "items", "PERFORM dblink_exec('never_opened', 'SELECT 1')")
     assert "dblink_exec" in plan(db, "items", "id < 9", "--allow-triggers")["undo_untested"]
+    db.fill("outer_items", "id int PRIMARY KEY", "n", 20)
+    add_trigger(db, "pass_on", "AFTER DELETE", "outer_items", "EXECUTE 'DELETE FROM it' || 'ems'")
+    for form in FORMS:
+        assert "dblink_exec" in plan(db, "outer_items", "id < 9", "--allow-triggers", *form)["undo_untested"]
+    db.sql("DROP FUNCTION tell CASCADE;")  # an extension that nothing uses is harmless
+    assert is_tested(plan(db, "outer_items", "id < 9", "--allow-triggers"))
     db.admin("DROP EXTENSION dblink;")
 
 
@@ -320,6 +402,14 @@ def a_file_of_statements_passes_on_what_is_untested(db):
         reason = answer(db, *job)["undo_untested"]
         assert "busy" in reason and reason in undo_line(db.drover(*job))
         assert "undo_untested" not in plan(db, "busy", "id = 1", "--irreversible")
+
+
+@case("sqlite")
+def a_statement_that_cannot_be_checked_yet_is_untested(db):
+    db.fill("notes", "id int PRIMARY KEY", "n", 20)
+    db.fill("tags", "id int PRIMARY KEY REFERENCES notes ON DELETE CASCADE", "n", 20)
+    text = "DELETE FROM tags WHERE id < 5; DELETE FROM notes WHERE id < 5"
+    assert answer(db, "sql", "run", "--url", db.url, text, "--dry-run")["undo_untested"]
 
 
 sys.exit(run_cases(open_site))

@@ -13,6 +13,7 @@ struct rehearsal {
     struct dr_undo_check *check;
     struct dr_batch *batch;
     struct dr_sql_batch rows; /* the batch as the loader has it, once it is deleted */
+    const char *doubt;        /* see dr_sql_trial */
     bool fires, is_deleted, is_vetoed;
 };
 
@@ -28,10 +29,13 @@ static enum dr_code run_rehearsal(void *arg, struct dr_err *err)
     struct rehearsal *r = arg;
     struct sql_store *s = r->change.store;
     enum dr_code rc = sql_store_delete_for_rehearsal(s, &r->range, r->batch, err);
+    /* A trigger may also keep a row without an error, as one that only marks it as deleted. */
+    const bool is_kept = r->fires && r->range.mask == NULL && rc == DR_CONFLICT &&
+                         dr_sqldb_refusal(s->db).kind != DR_REFUSAL_PARENT;
+    r->is_vetoed = is_kept || dr_sql_trial_is_veto(s->db, rc);
     if (rc == DR_OK && r->fires) {
         rc = dr_sql_trial_end_purge(s->db, err);
     }
-    r->is_vetoed = dr_sql_trial_is_veto(s->db, rc);
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     DR_TRY(rc);
     DR_TRY(sql_store_batch_init(&r->rows, s, &r->range, r->batch, err));
@@ -42,10 +46,14 @@ static enum dr_code run_rehearsal(void *arg, struct dr_err *err)
 /* What keeps rows from being deleted is for the run to wait for or to report. */
 static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
 {
+    if (rc == DR_OK && r->check->rehearsed > 0) {
+        return dr_or_empty(r->doubt);
+    }
+    if (rc == DR_OK && r->check->obstacle[0] != '\0') {
+        return "";
+    }
     if (rc == DR_OK) {
-        return r->check->rehearsed > 0 || r->check->obstacle[0] != '\0' ? ""
-               : r->batch->count == 0 ? "no row can be changed now"
-                                      : "its first rows are in use";
+        return r->batch->count == 0 ? "no row can be changed now" : "its first rows are in use";
     }
     if (rc == DR_BUSY) {
         return "its first rows are in use, or took too long to find";
@@ -56,18 +64,17 @@ static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
     if (r->is_deleted || rc == DR_NOMEM || rc == DR_UNREACHABLE) {
         return NULL;
     }
-    return rc == DR_CONFLICT ? "other rows refer to its first rows"
-                             : "its first rows cannot be changed now";
+    return rc == DR_CONFLICT && !r->fires ? "other rows refer to its first rows"
+                                          : "its first rows cannot be changed now";
 }
 
-/* Sets r->fires and the check's obstacle or used numbers. */
-static enum dr_code study_table(struct rehearsal *r, struct dr_err *err)
+/* Sets r->fires, r->doubt and the check's obstacle or used numbers. */
+static enum dr_code study_table(struct rehearsal *r, struct dr_arena *a, struct dr_err *err)
 {
     const struct sql_store_table *t = r->change.table;
     struct dr_undo_check *check = r->check;
     const unsigned events =
         r->range.mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     struct dr_sql_trial trial = {0};
     DR_TRY(dr_sql_trial_study(r->change.store->db, t->described, events,
                               check->has_consent && r->range.allows_triggers, a, &trial, err));
@@ -78,6 +85,7 @@ static enum dr_code study_table(struct rehearsal *r, struct dr_err *err)
         t->rows_estimate > DR_REHEARSED_KEYLESS_ROWS_MAX) {
         trial = (struct dr_sql_trial){.obstacle = DR_OBSTACLE_KEYLESS};
     }
+    r->doubt = trial.doubt;
     r->fires = dr_sql_table_fires_users(t->described, events);
     dr_copy_text(check->obstacle, sizeof check->obstacle, dr_or_empty(trial.obstacle));
     dr_copy_text(check->used_numbers, sizeof check->used_numbers, dr_or_empty(trial.counters));
@@ -119,7 +127,8 @@ enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *rang
     struct dr_sql_transaction trial = {
         .is_rehearsal = true, .read = read_first, .change = run_rehearsal};
     DR_TRY(sql_store_table_get(s, range->collection, &r.change.table, err));
-    DR_TRY(study_table(&r, err));
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    DR_TRY(study_table(&r, a, err));
     if (check->obstacle[0] != '\0') {
         return DR_OK;
     }

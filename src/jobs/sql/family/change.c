@@ -194,6 +194,7 @@ static void delete_recorded(struct family_db *db, const char *verb, const struct
     if (deleted != count) { /* more: the application has added one */
         bool is_by_trigger = deleted < count && db->x.dialect != DR_SQL_MARIADB &&
                              dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+        db->has_missed_rows |= is_by_trigger && family_ok(db);
         dr_sql_fail(&db->x, is_by_trigger ? DR_REFUSED : DR_BUSY,
                     is_by_trigger ? "a trigger of %s changes which rows a DELETE removes"
                                   : "rows of %s changed while they were being archived",
@@ -331,6 +332,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
         struct recording what = recording_of(r, t);
         uint64_t count = record_where(&what, condition);
         if (count < g->count && r->with_archive) {
+            db->has_missed_rows |= family_ok(db);
             dr_sql_fail(&db->x, DR_CONFLICT,
                         "locked rows of %s went before they were archived; check for a child's "
                         "trigger that deletes them, and for NULL in its key",
@@ -357,6 +359,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
     }
     family_set(db, db->x.syntax->checks_on);
     if (deleted != recorded || deleted == 0) {
+        db->has_missed_rows |= family_ok(db);
         dr_sql_fail(&db->x, DR_CONFLICT,
                     "locked rows were not deleted; check for triggers that prevent it");
     }
@@ -397,6 +400,7 @@ static void update(struct recording *what, const struct family_link *l, const ch
             db, l->child->described, DR_SQL_ON_UPDATE,
             dr_sql_format(&db->x, "UPDATE %s SET %s", l->child->quoted, dr_sql_keep(&db->x, &set)),
             condition) != count) {
+        db->has_missed_rows |= family_ok(db);
         dr_sql_fail(
             &db->x, DR_CONFLICT,
             "locked rows of %s were not updated; check for triggers that prevent it, and for "

@@ -24,6 +24,7 @@ struct family_db {
     dr_mono_ms locked_at, unlocked_at;
     dr_mono_ms begun_at;   /* the last of the transactions between those two */
     uint64_t data_version; /* when the file was opened */
+    bool has_missed_rows;  /* it has failed because a statement took fewer rows than were locked */
     bool has_bad_text;     /* it would stop the real run too, so a rehearsal must not forgive it */
     struct dr_err err;     /* of `x` */
 };

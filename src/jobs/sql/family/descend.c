@@ -250,6 +250,7 @@ void family_purge_rows(struct family_run *r, struct family_rows locked)
         return;
     }
     if (family_delete_where(r, part.table, family_by_key(&r->db, &part)) != part.count) {
+        r->db.has_missed_rows |= family_ok(&r->db);
         dr_sql_fail(
             &r->db.x, DR_CONFLICT,
             "locked rows of %s were not deleted; check for triggers that prevent it, and for "

@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/hash.h"
 #include "engine/undo/undo.h"
@@ -320,12 +321,14 @@ bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
 }
 
 bool family_has_assumed_parent(struct family_restorer *x, const struct family_section *s,
-                               const struct dr_sql_row *row)
+                               const struct dr_sql_row *row, const char *table)
 {
     for (const struct family_reference *ref = s->parents; ref != NULL && x->assumed.count > 0;
          ref = ref->next) {
         uint64_t hash = family_parent_hash(x->db, s, ref, row);
-        if (hash != 0 && family_counts_get(&x->assumed, hash) > 0) {
+        const char *parent = dr_json_get_string(json_object_get(ref->link, "parent"), "table");
+        const bool is_asked = table == NULL || strcasecmp(parent, table) == 0;
+        if (is_asked && hash != 0 && family_counts_get(&x->assumed, hash) > 0) {
             return true;
         }
     }

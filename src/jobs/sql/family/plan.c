@@ -158,7 +158,7 @@ static void add_undo_check(struct dr_plan *p)
     dr_warnings_add_json(p->warnings, json_object_get(undo_check, "warnings"));
     if (dr_json_get_count(undo_check, "rehearsed") > 0) {
         dr_plan_add_scope(p, "rehearsal",
-                          "rehearsed on %s of the rows: deleted, restored and found equal in a "
+                          "rehearsed on %s of the rows: deleted, restored and compared in a "
                           "transaction that was rolled back",
                           dr_plan_count_text(p, dr_json_get_count(undo_check, "rehearsed")));
     } else if (obstacle != NULL) {

@@ -21,7 +21,8 @@ struct rehearsal {
     struct dr_warnings *warnings;
     struct family_rehearsal result;
     bool fires;
-    bool *is_tried; /* for each table of the model */
+    const char *doubt; /* see dr_sql_trial */
+    bool *is_tried;    /* for each table of the model */
 
     /* The round at hand. */
     struct family_table *root;
@@ -96,6 +97,9 @@ static void study_triggers(struct rehearsal *h)
             if (emptied == NULL || !emptied->is_purged) {
                 dr_sql_trial_warn_of_loss(h->warnings, t->shown, trial.emptied[n]);
             }
+        }
+        if (trial.doubt != NULL && h->doubt == NULL) {
+            h->doubt = dr_sql_format(&db->x, "%s: %s", t->shown, trial.doubt);
         }
         h->fires |= fires(t);
         note_numbers(h, trial.counters);
@@ -184,6 +188,10 @@ static void put_back(struct rehearsal *h, const json_t *schema)
         db->x.rc = dr_sql_undo_check_deferred(db->server, &db->err);
     }
     family_mend(x, &all, "");
+    if (family_ok(db) && dr_sql_loader_has_retried(x->loader)) {
+        dr_warn(h->warnings, DR_WARN_INCOMPLETE_UNDO,
+                "in a rollback, " DR_SQL_RETRIED_WITHOUT_TRIGGERS);
+    }
     x->links = x->orphans = NULL;
     x->arg = NULL;
 }
@@ -226,13 +234,12 @@ static enum dr_code erase_and_put_back(void *arg, struct dr_err *err)
     r->stop = FAMILY_GOING;
     family_frame_begin(r);
     erase_first(h);
+    h->is_vetoed = (db->has_missed_rows && family_fires_triggers(r->model)) ||
+                   dr_sql_trial_is_veto(db->server, db->x.rc);
     family_originals_complete(r);
     if (h->fires && family_is_connected(db)) {
         db->x.rc = dr_sql_trial_end_purge(db->server, &db->err);
     }
-    /* The purge itself fails in those ways if a trigger keeps or takes its rows. */
-    const bool is_disturbed = h->fires && (db->x.rc == DR_CONFLICT || db->x.rc == DR_REFUSED);
-    h->is_vetoed = is_disturbed || dr_sql_trial_is_veto(db->server, db->x.rc);
     h->is_erased = family_ok(db) && r->stop != FAMILY_HEAVY && r->frame.item_count > 0;
     if (h->is_erased) {
         json_t *schema = family_frame_schema(r);
@@ -264,7 +271,7 @@ static void judge_failure(struct rehearsal *h)
                                  ? h->reason
                                  : dr_sql_format(&db->x, "%s; %s", h->reason, remedy.text);
         family_tell_misfits(h->warnings, shown, reason);
-        h->result.obstacle = "some of the first rows are misfits";
+        h->result.obstacle = "the rehearsal has found misfits";
     } else if (family_ok(db)) {
         const char *rows =
             h->failed == NULL ? "rows" : dr_sql_format(&db->x, "the row %.200s", dr_redact(h->key));
@@ -353,6 +360,9 @@ struct family_rehearsal family_rehearse(struct family_run *r, struct dr_warnings
         if (fires(m->table[i]) && !h.is_tried[i]) {
             note_obstacle(&h, m->table[i], "the rehearsal has not met its triggers");
         }
+    }
+    if (h.result.obstacle == NULL) {
+        h.result.obstacle = h.doubt;
     }
     return h.result;
 }

@@ -228,7 +228,7 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     dr_sql_exec(&db->x, "SAVEPOINT reset");
     const char *rows = locate(u, row, count);
     write_texts(u, row, count, &t);
-    bool is_assumed = family_has_assumed_parent(u->restorer, u->section, row[0]);
+    bool is_assumed = family_has_assumed_parent(u->restorer, u->section, row[0], NULL);
     if (!is_assumed) {
         updated =
             family_change(db, u->location.table, DR_SQL_ON_UPDATE,

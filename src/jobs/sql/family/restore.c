@@ -59,15 +59,34 @@ static void add_relations(struct family_restorer *x, struct dr_sql_load *request
     }
 }
 
+struct loading {
+    struct family_restorer *restorer;
+    const struct family_sections *group;
+};
+
+/* Whether an earlier frame of the dry run would have put back the row's parent in that table. */
+static bool expects_parent(void *arg, const struct dr_sql_row *row, const char *parent_table)
+{
+    const struct loading *l = arg;
+    const struct family_section *s = l->group->at;
+    while (row < s->row || row >= s->row + s->count) {
+        s++;
+    }
+    return family_has_assumed_parent(l->restorer, s, row, parent_table);
+}
+
 static void load(struct family_restorer *x, const struct family_sections *group,
                  bool expects_parents)
 {
     struct family_db *db = x->db;
+    struct loading loading = {x, group};
     struct dr_sql_load request = {.part = family_alloc(db, group->count, sizeof *request.part),
                                   .restore = &x->restore,
                                   .arena = db->x.arena,
                                   .follows_parents = !x->is_void && !x->checks_at_once,
                                   .expects_parents = expects_parents,
+                                  .expects_parent = expects_parent,
+                                  .arg = &loading,
                                   .orphans = x->orphans,
                                   .is_rehearsal = x->is_rehearsal,
                                   .disables_triggers = x->disables_triggers,
@@ -151,7 +170,7 @@ static bool has_assumed_parents(struct family_restorer *x, const struct family_s
 {
     for (size_t n = 0; n < group->count && x->assumed.count > 0; n++) {
         for (size_t i = 0; i < group->at[n].count; i++) {
-            if (family_has_assumed_parent(x, &group->at[n], &group->at[n].row[i])) {
+            if (family_has_assumed_parent(x, &group->at[n], &group->at[n].row[i], NULL)) {
                 return true;
             }
         }

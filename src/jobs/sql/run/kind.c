@@ -294,9 +294,11 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     if (rc == DR_OK || !may_pass) {
         return rc;
     }
-    dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED,
-            "line %d can be counted and checked only after the statements before it",
-            (int)dr_json_get_integer(run->current, "line"));
+    const char *unchecked = dr_sql_format(
+        &run->x, "line %d can be counted and checked only after the statements before it",
+        (int)dr_json_get_integer(run->current, "line"));
+    dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED, "%s", unchecked);
+    dr_child_note_untested(run->request, unchecked);
     dr_err_clear(err);
     DR_TRY(dr_json_set(job, "where", json_sprintf("1 = 0 AND %s", where), err));
     return preview(run, job, err);
