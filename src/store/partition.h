@@ -24,7 +24,7 @@ struct dr_partition_ops {
     /* Asks the server. The calls below work on the rows where this has last found them. */
     enum dr_code (*find)(struct dr_partition *p, enum dr_partition_state *out, struct dr_err *err);
     /* DR_REFUSED if it is no longer as planned, or holds rows that are not selected. Counts the
-     * rows unless `rows_out` is NULL. */
+     * selected rows unless `rows_out` is NULL, or it is refused before that. */
     enum dr_code (*inspect)(struct dr_partition *p, uint64_t *rows_out, struct dr_err *err);
     /* As dr_store_scan with values; only the last batch is empty. The cursor also sums up what has
      * been read. */
@@ -33,11 +33,9 @@ struct dr_partition_ops {
     /* Whether the detached rows are exactly the `rows` that were read up to the cursor. */
     enum dr_code (*compare)(struct dr_partition *p, const struct dr_cursor *cursor, uint64_t rows,
                             bool *is_same_out, struct dr_err *err);
-    /* DR_BUSY if the table could not be locked in a moment. */
+    /* DR_BUSY if the table could not be locked in a moment. DR_REFUSED if a partition that is to be
+     * emptied holds a row that is not selected, or takes too long to search. */
     enum dr_code (*detach)(struct dr_partition *p, struct dr_err *err);
-    /* Moves the detached rows that are not selected back into an emptied partition. DR_REFUSED if
-     * the table rejects one. NULL for a store that empties none. */
-    enum dr_code (*put_back)(struct dr_partition *p, struct dr_err *err);
     /* For a store whose server does not show DETACHED, or NULL. The archive shows that an earlier
      * try has got that far. */
     void (*recall_detached)(struct dr_partition *p);

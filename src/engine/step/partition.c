@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Erases a whole partition, and makes it again for a rollback. Runs on the step's thread.
  *
- *   archive batch by batch -> detach -> put back -> compare -> note as deleted + fsync -> drop
+ *   archive batch by batch -> detach -> compare -> note the frames as deleted + fsync -> drop
  *
  * A frame is first noted as "probably stayed". It becomes void ("stayed") if the cursor does not
  * account for it, or if the rows have changed; they are then archived again from the detached
@@ -211,28 +211,11 @@ static enum dr_code insist(struct dr_step_run *run,
     return rc;
 }
 
-/* A row that is not selected can have arrived between the last inspection and the detaching. If the
- * table rejects it, a rollback goes on: it archives the row, and then lists it as a conflict. */
-static enum dr_code put_back(struct dr_step_run *run, struct dr_err *err)
-{
-    if (run->partition_ops->put_back == NULL) {
-        return DR_OK;
-    }
-    const enum dr_code rc = insist(run, run->partition_ops->put_back, err);
-    dr_fault_point("partition.put_back");
-    if (rc == DR_REFUSED && run->lease->is_undo) {
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    return rc;
-}
-
 /* Takes a detached partition to the point where it may be dropped. */
 static enum dr_code prepare_drop(struct dr_step_run *run, struct dr_err *err)
 {
     DR_TRY(insist(run, run->partition_ops->detach, err)); /* it may be half done */
     dr_fault_point("partition.detached");
-    DR_TRY(put_back(run, err));
     DR_TRY(run->spec.with_archive ? secure_detached(run, err) : count_rows(run, err));
     dr_fault_point("partition.secured");
     return DR_OK;
@@ -300,11 +283,30 @@ static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
     return find(run, err);
 }
 
+/* An emptied partition is attached again after the drop. If the rows that an earlier try counted
+ * have left it, it is treated like one that is gone, so that their number is kept. */
+static enum dr_code recall_emptied(struct dr_step_run *run, struct dr_err *err)
+{
+    uint64_t rows = counted_rows(run);
+    if (rows == 0 || run->partition_state != DR_PARTITION_ATTACHED) {
+        return DR_OK;
+    }
+    const enum dr_code rc = run->partition_ops->inspect(run->partition, &rows, err);
+    if (rc != DR_OK && rc != DR_REFUSED) {
+        return rc;
+    }
+    dr_err_clear(err);
+    run->partition_state = rows == 0 ? DR_PARTITION_GONE : DR_PARTITION_ATTACHED;
+    return DR_OK;
+}
+
 static enum dr_code begin_partition(struct dr_step_run *run, struct dr_err *err)
 {
     DR_TRY(open_partition(run, err));
     if (run->spec.with_archive) {
         DR_TRY(open_segment(run, err));
+    } else if (run->spec.range.keeps_partition) {
+        DR_TRY(recall_emptied(run, err));
     }
     run->lease->needs_probe = false;
     return DR_OK;
@@ -394,7 +396,9 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
         report->note_code = DR_NOTE_WARNING;
         dr_err_clear(err);
         rc = find(run, err);
-        report->note = run->partition_state == DR_PARTITION_DETACHED ? NULL : report->note;
+        if (run->partition_state == DR_PARTITION_DETACHED && !run->spec.range.keeps_partition) {
+            report->note = NULL; /* of an emptied one, only some sub-partitions may be detached */
+        }
         is_over = true;
     }
     DR_TRY(rc);

@@ -19,8 +19,9 @@ from harness import DROVER, INNODB, IS_LONG, KILLED, POOLS, SERVERS, case, run_c
 
 TWO = ("mariadb", "postgres")
 DUE = "created_at < '2021-01-01'"
-LATE = ("INSERT INTO builds (id, part, created_at, v) VALUES (900, 100, '2030-01-01', 'new'), (901, 100, NULL, 'none'),"
-        " (-1, 100, '2020-01-01', 'old'); UPDATE builds SET created_at = '2031-01-01' WHERE id = 4;")
+OLD = "INSERT INTO builds (id, part, created_at, v) VALUES (-1, 100, '2020-01-01', 'old');"
+LATE = (f"{OLD} INSERT INTO builds (id, part, created_at) VALUES (900, 100, '2030-01-01'), (901, 100, NULL);"
+        "UPDATE builds SET created_at = '2031-01-01' WHERE id = 4;")
 
 
 class Builds:
@@ -58,15 +59,22 @@ class Builds:
         return self.db.purge("builds", DUE, "--drop-partitions", *options, batch=20, **expected)
 
     @contextlib.contextmanager
-    def stopped(self, point, then="", url=None, more=(), code=0):
-        """The block runs while the purge stands at the point."""
-        job = self.db.job("builds", DUE, url)
+    def stopped(self, point, then="", url=None, more=(), code=0, where=DUE):
+        """The block runs while the purge stands at the point. It gets a function that goes on to the next stop."""
+        job = self.db.job("builds", where, url)
         with running(DROVER, "--data", self.db.data, *job, "--drop-partitions", "--lanes", "1", *more,
                      fault=f"{point}=stop{then}") as purge:
+            def go_on():
+                purge.send_signal(signal.SIGCONT)
+                assert os.WIFSTOPPED(os.waitpid(purge.pid, os.WUNTRACED)[1])
+
             assert os.WIFSTOPPED(os.waitpid(purge.pid, os.WUNTRACED)[1])
-            yield
+            yield go_on
             purge.send_signal(signal.SIGCONT)
             assert purge.wait() in ((code, -signal.SIGKILL) if code == KILLED else (code,))
+
+    def is_noted(self, number):
+        return any(f"builds{number}" in note for note in json.loads(self.db.drover("--json", "report", "1"))["notes"])
 
     def check_purged(self):
         assert self.db.rows("builds") == self.kept
@@ -111,13 +119,12 @@ def a_partition_of_old_rows_is_emptied_and_takes_new_ones(db):
 
 
 @case(*TWO, long=SERVERS)
-def any_condition_can_empty_a_partition(db):
+def any_condition_without_a_subquery_can_empty_a_partition(db):
     Builds(db)
     db.sql("CREATE TABLE ended (part int PRIMARY KEY); INSERT INTO ended VALUES (101), (104);")
     expected = {"builds.id <> 4": "101 102 103", "v = 'a' AND id > 200": "", "part < 101": "",
-                "created_at IS NULL OR id <> 3": "100 101 102 103", "part IN (SELECT part FROM ended)": "101"}
+                "created_at IS NULL OR id <> 3": "100 101 102 103", "part IN (SELECT part FROM ended)": ""}
     assert {where: emptied(db, where) for where in expected} == expected
-    db.there_and_back("builds", "part IN (SELECT part FROM ended)", "--drop-partitions")
 
 
 @case(*TWO, long=SERVERS)
@@ -144,12 +151,45 @@ def a_row_written_during_the_archiving_leaves_the_partition_to_the_batches(db):
 
 
 @case(*SERVERS, long=POOLS)
-def a_row_written_after_the_last_inspection_is_put_back(db):
+def a_row_written_after_the_inspection_never_leaves_the_table(db):
+    for sub in (False,) if is_pg(db) else (False, True):
+        b = Builds(db, sub=sub)
+        with b.stopped("partition.inspected", ",partition.detached=stop") as go_on:
+            b.write("INSERT INTO builds (id, part) VALUES (900, 100), (902, 100);")
+            go_on()
+            assert db.rows("builds", "id >= 900", "id") == ["900", "902"]
+            db.sql("UPDATE builds SET v = 'changed' WHERE id = 900; DELETE FROM builds WHERE id = 902;")
+        assert db.rows("builds", columns="id") == ["2", "3", "900"]
+        assert db.rows("builds", "id = 900", "v") == ["changed"]
+        assert db.items()["done"] == 198 and b.is_noted(100) and not leftovers(db)
+
+
+@case("mariadb", long=INNODB)
+def a_late_row_keeps_only_its_own_sub_partition(db):
     b = Builds(db, sub=True)
+    db.sql(f"INSERT INTO builds (id, part, created_at) SELECT 300 + seq, 100, '2020-01-01' FROM {db.series(9)};")
+    last = db.rows("builds PARTITION (builds100sp1)", columns="id")[0]
+    before = storage_of(db, "100#sp#builds100sp0"), storage_of(db, "100#sp#builds100sp1")
     with b.stopped("partition.inspected"):
-        b.write(LATE)
+        b.write(f"UPDATE builds SET created_at = NULL WHERE id = {last};")
+    assert storage_of(db, "100#sp#builds100sp0") != before[0] and storage_of(db, "100#sp#builds100sp1") == before[1]
+    assert b.is_noted(100)
     b.check_purged()
     b.roll_back()
+
+
+@case(*TWO, long=SERVERS)
+def a_slow_search_under_the_lock_leaves_the_partition_to_the_batches(db):
+    b = Builds(db)
+    before = storage_of(db, 100), storage_of(db, 101)
+    slow = f"{DUE} AND md5(lpad('x', id * id, 'x')) <> ''"
+    with b.stopped("partition.inspected", ",partition.dropped=stop", where=slow) as go_on:
+        db.sql("INSERT INTO builds (id, part, created_at)"
+               f" SELECT 2000 + seq, 100, '2020-01-01' FROM {db.series(2000)};")
+        go_on()
+        db.sql("DELETE FROM builds WHERE id > 2000;")
+    assert storage_of(db, 100) == before[0] and storage_of(db, 101) != before[1] and b.is_noted(100)
+    b.check_purged()
 
 
 @case(*TWO, long=SERVERS)
@@ -177,22 +217,23 @@ def an_application_that_writes_all_the_time_gets_no_error_and_loses_no_row(db):
 
 
 @case("mariadb", long=INNODB)
-def rows_are_put_back_when_the_url_names_another_database(db):
+def a_partition_is_emptied_when_the_url_names_another_database(db):
     b = Builds(db)
     db.admin("CREATE DATABASE other; GRANT SELECT ON other.* TO drover;")
     with b.stopped("partition.inspected", url=db.url.removesuffix("drover") + "other", more=("--database", "drover")):
-        b.write(LATE)
+        b.write(OLD)
     b.check_purged()
+    assert not b.is_noted(100)
 
 
 @case(*TWO, long=SERVERS)
 def a_killed_run_keeps_the_rows_that_do_not_match(db):
-    points = ["partition.detached", "partition.put_back"] + ["partition.secured", "partition.dropped"] * IS_LONG
+    points = ["partition.detached"] + ["partition.secured", "partition.dropped"] * IS_LONG
     for point in points + ["store.sql.partition.exchanged"] * (not is_pg(db)):
         for goes_on in True, False:
             b = Builds(db, sub=True)
             with b.stopped("partition.inspected", f",{point}=kill", code=KILLED):
-                b.write(LATE)
+                b.write(OLD)
             db.sql("INSERT INTO builds (id, part) VALUES (998, 100), (999, 100);")
             newest = db.rows("builds", "id >= 998")
             b.whole, b.kept = sorted(b.whole + newest), sorted(b.kept + newest)
@@ -204,35 +245,33 @@ def a_killed_run_keeps_the_rows_that_do_not_match(db):
 
 @case(*TWO)
 def lost_replies_keep_the_rows_that_do_not_match(db):
-    for statement in (rb"COMMIT", rb"DROP TABLE \S*(IF EXISTS )?\S*detached", rb"INSERT INTO|EXCHANGE PARTITION \""):
-        for nth in (1, 2) if statement == rb"COMMIT" and is_pg(db) else (1,):
-            b = Builds(db)
-            with contextlib.closing(TcpProxy(db.port)) as proxy:
-                with b.stopped("partition.inspected", url=db.url.replace(f":{db.port}/", f":{proxy.port}/")):
-                    b.write(LATE)
-                    proxy.set(rule := Rule("cut_after", statement, nth=nth))
-                assert rule.done == 1, statement
-                b.check_purged()
-                b.roll_back()
+    for statement in (rb"COMMIT", rb"DROP TABLE \S*(IF EXISTS )?\S*detached",
+                      rb'DETACH PARTITION|EXCHANGE PARTITION "'):
+        b = Builds(db)
+        with contextlib.closing(TcpProxy(db.port)) as proxy:
+            with b.stopped("partition.inspected", url=db.url.replace(f":{db.port}/", f":{proxy.port}/")):
+                b.write(OLD)
+                proxy.set(rule := Rule("cut_after", statement))
+            assert rule.done == 1, statement
+            b.check_purged()
+            b.roll_back()
 
 
 @case(*TWO, long=SERVERS)
-def a_row_whose_key_was_taken_meanwhile_is_kept_aside(db):
-    b = Builds(db)
-    with b.stopped("partition.inspected", ",partition.detached=kill", code=KILLED):
-        b.write(LATE)
-    db.sql("INSERT INTO builds (id, part, v) VALUES (900, 100, 'rival');")
-    assert leftovers(db)[0] in db.drover("run", "1", "--yes", code=None)
-    assert db.rows(leftovers(db)[0], "id = 900", "v") == ["new"]
-    db.sql("DELETE FROM builds WHERE id = 900;")
-    b.roll_back()
+def without_an_archive_a_kill_after_the_drop_keeps_the_count(db):
+    for meanwhile in "SELECT 1;", "INSERT INTO builds (id, part) VALUES (900, 100);":
+        b = Builds(db)
+        b.run("--irreversible", "--lanes", "1", code=KILLED, fault="partition.dropped=kill")
+        db.sql(meanwhile)
+        db.drover("run", "1", "--yes")
+        assert db.rows("builds", "id < 900") == b.kept and db.items()["done"] == 198
 
 
 @case("postgres")
-def the_new_partition_equals_the_old_and_no_trigger_runs_twice(db):
+def the_new_partition_equals_the_old(db):
     b = Builds(db)
     db.admin("CREATE ROLE reader;")
-    db.sql("""CREATE TABLE kinds (v varchar(9) PRIMARY KEY); INSERT INTO kinds VALUES ('a'), ('new'), ('none'), ('old');
+    db.sql("""CREATE TABLE kinds (v varchar(9) PRIMARY KEY); INSERT INTO kinds VALUES ('a'), ('old');
         ALTER TABLE builds ADD FOREIGN KEY (v) REFERENCES kinds DEFERRABLE INITIALLY DEFERRED;
         CREATE TABLE buildsrest PARTITION OF builds DEFAULT; CREATE SEQUENCE ids START 5000;
         CREATE FUNCTION assign() RETURNS trigger LANGUAGE plpgsql
@@ -243,7 +282,7 @@ def the_new_partition_equals_the_old_and_no_trigger_runs_twice(db):
         ALTER DEFAULT PRIVILEGES GRANT INSERT ON TABLES TO reader;""")
     before = storage_of(db, 100)
     with b.stopped("partition.inspected", more=("--irreversible", "--allow-triggers")):
-        b.write(LATE)
+        b.write(OLD)
     b.check_purged()
     assert storage_of(db, 100) != before
 
@@ -280,10 +319,10 @@ def sub_partitions_and_the_default_partition_are_emptied_one_by_one(db):
 
 
 @case("mariadb", long=INNODB)
-def a_trigger_on_insert_leaves_a_partition_to_the_batches(db):
+def on_mariadb_any_trigger_leaves_a_partition_to_the_batches(db):
     Builds(db)
-    db.admin("CREATE TRIGGER g BEFORE INSERT ON builds FOR EACH ROW SET @a = 1;")
-    assert emptied(db, DUE, "--allow-triggers") == ""
+    db.admin("CREATE TRIGGER g BEFORE UPDATE ON builds FOR EACH ROW SET @a = 1;")
+    assert emptied(db, DUE, "--allow-triggers") == ("100 101" if db.kind == "mysql" else "")
 
 
 @case(*TWO)

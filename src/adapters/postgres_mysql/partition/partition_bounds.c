@@ -373,7 +373,10 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
                                          bool may_empty, struct dr_arena *a,
                                          struct dr_sql_whole_partitions *out, struct dr_err *err)
 {
-    struct search search = {.arena = a, .found = out, .may_empty = may_empty};
+    struct search search = {.arena = a, .found = out};
+    /* A subquery may have another value later, and its tables are not locked. */
+    search.may_empty = may_empty && !dr_sql_has_name(w->spec.where, "select") &&
+                       !dr_sql_has_name(w->spec.where, "table");
     partition_init(&search.p, s, w->table->shown, err);
     search.p.walked = w->table;
     search.p.spec = w->spec;

@@ -138,6 +138,12 @@ static bool has_instant_columns(struct dr_partition *p)
     return !partition_ignore_error(p, NULL) && rows.count > 0;
 }
 
+/* MariaDB's exchange waits for itself if a third table is locked, as those of triggers are. */
+static bool must_unlock_to_exchange(const struct dr_partition *p)
+{
+    return !p->store->info->is_mysql && p->table->trigger_count > 0;
+}
+
 static const char *find_obstacle(struct dr_partition *p)
 {
     const struct dr_sql_table *t = p->table;
@@ -150,12 +156,11 @@ static const char *find_obstacle(struct dr_partition *p)
     if (dr_sql_table_fires(t, DR_SQL_ON_DELETE)) {
         return "a drop would not run the table's triggers";
     }
-    if (p->is_emptied && dr_sql_table_fires(t, DR_SQL_ON_INSERT)) {
-        return "the table's triggers would run again for a row that has to be put back";
+    if (p->is_emptied && must_unlock_to_exchange(p)) {
+        return "MariaDB cannot keep writers out of a table with triggers while it is replaced";
     }
-    if (p->is_emptied && (!t->is_transactional || t->is_versioned)) {
-        return t->is_versioned ? "it also holds the history of its rows"
-                               : "its engine has no transactions";
+    if (p->is_emptied && t->is_versioned) {
+        return "it also holds the history of its rows";
     }
     if (!may_run(p, dr_sql_format(&p->x, "ALTER TABLE %s EXCHANGE PARTITION p WITH TABLE %s_0",
                                   absent, absent)) ||
@@ -348,17 +353,19 @@ static void spread_counter(struct dr_partition *p, uint64_t least)
     }
 }
 
-/* MariaDB's exchange waits for itself if a third table is locked, as those of triggers are. */
 static void exchange(struct dr_partition *p, size_t i)
 {
-    const bool must_unlock = !p->store->info->is_mysql && p->table->trigger_count > 0;
+    const bool must_unlock = must_unlock_to_exchange(p);
     lock(p, table_name(p), staged_name(p, i));
     spread_counter(p, read_counter(p, staged_name(p, i)));
     if (p->is_emptied && p->state == DR_PARTITION_DETACHED) {
-        return; /* it may hold rows by now that nobody has inspected */
+        return; /* the other pieces are left to the batches */
     }
     if (!has_rows(p, piece_source(p, i)) || has_rows(p, staged_name(p, i))) {
         return;
+    }
+    if (p->is_emptied) {
+        partition_check_locked_rows(p, piece_source(p, i));
     }
     if (must_unlock) {
         dr_sql_run(&p->x, "UNLOCK TABLES");
@@ -409,36 +416,6 @@ static void detach(struct dr_partition *p)
     }
 }
 
-/* The first statement locks all that the expression reads, so both select the same rows. */
-static void move_unselected(struct dr_partition *p, const char *staged)
-{
-    struct dr_sql_script *x = &p->x;
-    const char *columns = partition_written_columns(p);
-    dr_sql_run(x, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-    dr_sql_begin(x);
-    dr_str_addf(&x->text, "INSERT INTO %s (%s) SELECT %s", table_name(p), columns, columns);
-    partition_add_unselected(p, staged);
-    dr_sql_send(x, NULL, NULL);
-    const uint64_t copied = x->count;
-    dr_str_addf(&x->text, "DELETE %s", dr_sql_name(x, p->table->name));
-    partition_add_unselected(p, staged);
-    dr_sql_send(x, NULL, NULL);
-    x->zone = NULL;
-    if (x->count != copied) {
-        dr_sql_fail(x, DR_REFUSED, "the expression selects other rows each time");
-    }
-    dr_sql_end(x);
-}
-
-static void put_back(struct dr_partition *p)
-{
-    for (size_t i = 0; i < count_pieces(p); i++) {
-        if (partition_has_unselected(p, staged_name(p, i))) {
-            move_unselected(p, staged_name(p, i));
-        }
-    }
-}
-
 /* The server refuses every neighbour but the right one before it copies a row. */
 static void remake(struct dr_partition *p, struct dr_err *difference)
 {
@@ -478,5 +455,5 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     (void)partition_ignore_error(p, difference);
 }
 
-const struct partition_dialect partition_mariadb = {list,   define,   source, find,
-                                                    detach, put_back, drop,   remake};
+const struct partition_dialect partition_mariadb = {list,   define, source, find,
+                                                    detach, drop,   remake};

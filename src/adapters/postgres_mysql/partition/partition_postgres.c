@@ -9,18 +9,18 @@
 #include <text/adapters/postgres_mysql/partition/partition_outdated.sql.h>
 #include <text/adapters/postgres_mysql/partition/partition_renames.sql.h>
 #include <text/adapters/postgres_mysql/partition/partition_swap_obstacles.sql.h>
-#include <text/adapters/postgres_mysql/partition/partition_triggers.sql.h>
 
 #include "adapters/postgres_mysql/partition/partition_private.h"
+#include "base/clock.h"
 #include "base/json_build.h"
 #include "base/words.h"
 #include "sql/dest/dest.h"
 #include "sql/text/sqltext.h"
 
 enum {
-    LOCK_MS = 200,        /* while drover waits for the table, the application waits too */
-    VACUUM_MS = 3000,     /* autovacuum gives way to a lock after deadlock_timeout */
-    PUT_BACK_ROWS = 5000, /* in one transaction */
+    LOCK_MS = 200,    /* while drover waits for the table, the application waits too */
+    VACUUM_MS = 3000, /* autovacuum gives way to a lock after deadlock_timeout */
+    SLOW_MS = 500,    /* a search that kept writers out for longer is not repeated */
 };
 
 static const char *member(const struct dr_partition *p, const char *key)
@@ -281,11 +281,12 @@ static void attach_empty(struct dr_partition *p)
     partition_check_definition(p);
 }
 
-static void run_column(struct dr_partition *p, const struct dr_sql_rows *statements, size_t column)
+/* Keeps writers out until the commit. The parent comes first, as it does for them: one that held
+ * the parent while it waited for the partition would block the detaching. */
+static void lock_and_check_rows(struct dr_partition *p)
 {
-    for (size_t i = 0; i < statements->count; i++) {
-        dr_sql_run(&p->x, "%s", dr_sql_cell(statements, i, column));
-    }
+    dr_sql_run(&p->x, "LOCK TABLE ONLY %s, %s IN SHARE MODE", member(p, "parent"), member(p, "id"));
+    partition_check_locked_rows(p, member(p, "id"));
 }
 
 /* The tables are renamed, so that nothing can write to them by their names either. */
@@ -303,45 +304,24 @@ static void detach(struct dr_partition *p)
     dr_sql_run(&p->x, "SET LOCAL lock_timeout = %d", LOCK_MS);
     dr_sql_bind_text(&p->x, p->is_emptied ? "true" : "false");
     const struct dr_sql_rows renames = partition_ask(p, partition_renames_sql, p->staging, id);
+    const int64_t locked_at_us = dr_mono_us();
+    if (p->is_emptied) {
+        lock_and_check_rows(p);
+    }
+    const bool was_slow = dr_sql_ok(&p->x) && (dr_mono_us() - locked_at_us) / 1000 > SLOW_MS;
     dr_sql_run(&p->x, "ALTER TABLE %s DETACH PARTITION %s", member(p, "parent"), id);
-    run_column(p, &renames, 0);
+    for (size_t i = 0; i < renames.count; i++) {
+        dr_sql_run(&p->x, "%s", dr_sql_cell(&renames, i, 0));
+    }
     if (p->is_emptied) {
         attach_empty(p);
+    }
+    if (was_slow && dr_sql_ignore_error(&p->x, DR_BUSY)) {
+        dr_sql_fail(&p->x, DR_REFUSED,
+                    "other sessions use the table, and each try would make its writers wait");
     }
     dr_sql_end(&p->x);
 }
 
-/* An array of some of their addresses, or NULL. This scan blocks nobody. */
-static const char *find_unselected(struct dr_partition *p)
-{
-    dr_str_add(&p->x.text, "SELECT array_agg(ctid)::text FROM (SELECT ctid");
-    partition_add_unselected(p, staged_name(p));
-    const char *addresses = dr_sql_string(&p->x, " LIMIT %d) drover_rows", PUT_BACK_ROWS);
-    p->x.zone = NULL;
-    return addresses;
-}
-
-/* The triggers have seen these rows before, so they are off for this transaction. */
-static void put_back(struct dr_partition *p)
-{
-    const char *columns = partition_written_columns(p);
-    const char *addresses;
-    while ((addresses = find_unselected(p)) != NULL) {
-        begin(p, VACUUM_MS);
-        dr_sql_run(&p->x, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", member(p, "id"));
-        dr_sql_run(&p->x, "SET LOCAL lock_timeout = %d", LOCK_MS);
-        const struct dr_sql_rows triggers =
-            partition_ask(p, partition_triggers_sql, member(p, "id"), NULL);
-        run_column(p, &triggers, 0);
-        dr_sql_run(&p->x, "SET CONSTRAINTS ALL IMMEDIATE");
-        dr_sql_run(&p->x,
-                   "WITH moved AS (DELETE FROM %s WHERE ctid = ANY ('%s') RETURNING %s) "
-                   "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM moved",
-                   staged_name(p), addresses, columns, member(p, "id"), columns, columns);
-        run_column(p, &triggers, 1);
-        dr_sql_end(&p->x);
-    }
-}
-
-const struct partition_dialect partition_postgres = {list,   define,   source, find,
-                                                     detach, put_back, drop,   remake};
+const struct partition_dialect partition_postgres = {list,   define, source, find,
+                                                     detach, drop,   remake};

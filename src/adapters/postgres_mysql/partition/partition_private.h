@@ -60,7 +60,6 @@ struct partition_dialect {
     const char *(*source)(struct dr_partition *p, size_t i);
     void (*find)(struct dr_partition *p); /* sets `state` */
     void (*detach)(struct dr_partition *p);
-    void (*put_back)(struct dr_partition *p); /* only if `is_emptied` and detached */
     void (*drop)(struct dr_partition *p);
     void (*remake)(struct dr_partition *p, struct dr_err *difference);
 };
@@ -81,11 +80,10 @@ uint64_t partition_number(const struct dr_sql_rows *rows, size_t column); /* of 
 bool partition_ignore_error(struct dr_partition *p, struct dr_err *why);
 /* Fails with DR_REFUSED unless the attached partition is as planned, and free of obstacles. */
 void partition_check_definition(struct dr_partition *p);
-/* Appends " FROM ... WHERE ..." for the rows that must not be deleted, and sets the script's zone.
- */
-void partition_add_unselected(struct dr_partition *p, const char *from);
 bool partition_has_unselected(struct dr_partition *p, const char *from);
-const char *partition_written_columns(struct dr_partition *p); /* "a, b" */
+/* The last search, while writers are kept out. Fails with DR_REFUSED if it finds a row that must
+ * not be deleted, or would make them wait too long. */
+void partition_check_locked_rows(struct dr_partition *p, const char *from);
 /* Counts the rows of all sources, and with `unexpected_rows_out` those that must not be deleted. */
 uint64_t partition_count(struct dr_partition *p, uint64_t *unexpected_rows_out);
 

@@ -8,6 +8,8 @@
 #include "sql/text/sqltext.h"
 #include "store/restore.h"
 
+enum { LOCKED_SEARCH_S = 2 };
+
 /* ---- statements ---- */
 
 struct dr_sql_rows partition_ask(struct dr_partition *p, const char *sql, const char *a,
@@ -47,30 +49,33 @@ static void add_is_unselected(struct dr_partition *p)
     dr_str_addf(&p->x.text, " AND %s) IS NOT TRUE", p->restorable == NULL ? "TRUE" : p->restorable);
 }
 
-void partition_add_unselected(struct dr_partition *p, const char *from)
-{
-    dr_str_addf(&p->x.text, " FROM %s AS %s WHERE ", from, dr_sql_name(&p->x, p->table->name));
-    add_is_unselected(p);
-}
-
 bool partition_has_unselected(struct dr_partition *p, const char *from)
 {
-    dr_str_add(&p->x.text, "SELECT 1");
-    partition_add_unselected(p, from);
+    dr_str_addf(&p->x.text, "SELECT 1 FROM %s AS %s WHERE ", from,
+                dr_sql_name(&p->x, p->table->name));
+    add_is_unselected(p);
     const bool is_found = dr_sql_number(&p->x, " LIMIT 1") != 0;
     p->x.zone = NULL;
     return is_found;
 }
 
-const char *partition_written_columns(struct dr_partition *p)
+void partition_check_locked_rows(struct dr_partition *p, const char *from)
 {
-    struct dr_str names = {0};
-    for (uint32_t i = 0; i < p->table->column_count; i++) {
-        if (!p->table->column[i].is_generated) {
-            dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", p->table->column[i].quoted);
-        }
+    struct dr_sql_script *x = &p->x;
+    const char *limit = x->is_pg            ? "LOCAL statement_timeout"
+                        : x->info->is_mysql ? "max_execution_time"
+                                            : "max_statement_time";
+    const int units_per_s = x->is_pg || x->info->is_mysql ? 1000 : 1;
+    if (dr_sql_run(x, "SET %s = %d", limit, LOCKED_SEARCH_S * units_per_s) != DR_OK) {
+        return;
     }
-    return dr_sql_keep(&p->x, &names);
+    if (partition_has_unselected(p, from)) {
+        dr_sql_fail(x, DR_REFUSED, "it got a row that is not selected");
+    } else if (dr_sql_ignore_error(x, DR_BUSY)) {
+        dr_sql_fail(x, DR_REFUSED, "checking its rows would make writers wait for over %d seconds",
+                    LOCKED_SEARCH_S);
+    }
+    dr_sql_finally(x, dr_sql_format(x, "SET %s = 0", limit));
 }
 
 uint64_t partition_count(struct dr_partition *p, uint64_t *unexpected_rows_out)
@@ -219,8 +224,8 @@ static enum dr_code inspect_partition(struct dr_partition *p, uint64_t *rows_out
     if (dr_sql_ok(&p->x) && (must_recheck || rows_out != NULL)) {
         rows = partition_count(p, must_recheck && p->spec.where != NULL ? &unexpected_rows : NULL);
     }
-    if (rows_out != NULL) {
-        *rows_out = rows;
+    if (dr_sql_ok(&p->x) && rows_out != NULL) {
+        *rows_out = rows - unexpected_rows;
     }
     if (!dr_sql_ok(&p->x) || unexpected_rows == 0) {
         return p->x.rc;
@@ -268,27 +273,6 @@ static enum dr_code detach_partition(struct dr_partition *p, struct dr_err *err)
     p->dialect->detach(p);
     return partition_ignore_error(p, &why) ? dr_fail(err, DR_REFUSED, "%s", why.msg)
                                            : explain_wait(p, "detached");
-}
-
-static enum dr_code put_back_rows(struct dr_partition *p, struct dr_err *err)
-{
-    struct dr_err why = {0};
-    begin_call(p, err);
-    if (!p->is_emptied) {
-        return DR_OK;
-    }
-    partition_load_table(p);
-    DR_TRY(p->x.rc);
-    p->dialect->put_back(p);
-    if (partition_ignore_error(p, &why)) {
-        return dr_fail(
-            err, DR_REFUSED,
-            "partition %s is detached, and rows that are not selected could not be put "
-            "back (%.160s). Its rows are kept in the table %s; remove the cause and retry "
-            "the step, or roll the operation back",
-            name_partition(p), why.msg, p->dialect->source(p, 0));
-    }
-    return explain_wait(p, "given back its unselected rows");
 }
 
 static enum dr_code drop_partition(struct dr_partition *p, struct dr_err *err)
@@ -339,7 +323,6 @@ const struct dr_partition_ops sql_store_partition_ops = {
     .read = read_partition,
     .compare = compare_partition,
     .detach = detach_partition,
-    .put_back = put_back_rows,
     .drop = drop_partition,
     .follow = follow_table,
     .remake = remake_partition,
