@@ -91,7 +91,7 @@ static enum dr_code read_first(struct rehearsal *r, struct dr_err *err)
         r->range.mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
     DR_TRY(dr_sql_trial_study(r->node->db, t->described, events, true, x.arena, &trial, err));
     for (size_t i = 0; i < trial.emptied_count; i++) {
-        dr_sql_trial_warn_of_loss(r->check->warnings, name, trial.emptied[i]);
+        dr_sql_trial_tell_loss(&trial, name, trial.emptied[i], r->check->warnings, x.arena);
     }
     dr_copy_text(r->check->obstacle, sizeof r->check->obstacle, dr_or_empty(trial.doubt));
     r->fires = dr_sql_table_fires_users(t->described, events);

@@ -257,8 +257,7 @@ void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
             !lacks_parent(&l, item->row->value, item->value, reference)) {
             continue;
         }
-        if (load->expects_parents &&
-            load->expects_parent(load->arg, item->row, key->parent_table)) {
+        if (load->expects_parents && load->expects_parent(load->arg, item->row, l.columns)) {
             continue;
         }
         if (r->load->orphans == NULL) {

@@ -147,8 +147,9 @@ struct dr_sql_load {
     bool follows_parents;
     /* For a dry run: a row that is refused for a missing parent counts as RESTORED. */
     bool expects_parents;
-    /* Optional, for SQLite: narrows that to the parents in some tables. */
-    bool (*expects_parent)(void *arg, const struct dr_sql_row *row, const char *parent_table);
+    /* Optional, for SQLite: narrows that to some references, given by their columns in the shape.
+     */
+    bool (*expects_parent)(void *arg, const struct dr_sql_row *row, struct dr_sql_columns columns);
     void *arg;
     const json_t *orphans; /* the schema's record of them (orphans.h), or NULL */
     /* The table is a history table. Its triggers fire, and a key that it does not enforce may be

@@ -144,20 +144,9 @@ static void find_emptied(const struct sql_triggers *all, unsigned events, struct
     }
 }
 
-/* After find_emptied. */
 static const char *find_doubt(struct sql_run *r, const struct dr_sql_table *t, unsigned events,
-                              const struct dr_sql_trial *trial, struct dr_arena *a)
+                              struct dr_arena *a)
 {
-    for (size_t n = 0; n < trial->emptied_count; n++) {
-        for (uint32_t i = 0; i < t->foreign_key_count; i++) {
-            if (!t->foreign_key[i].is_self &&
-                strcasecmp(t->foreign_key[i].parent_table, trial->emptied[n]) == 0) {
-                return dr_arena_printf(
-                    a, "a trigger may delete parents in %s, without which rows cannot come back",
-                    trial->emptied[n]);
-            }
-        }
-    }
     if (!t->is_partitioned) {
         return NULL;
     }
@@ -185,7 +174,7 @@ enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *
     sql_rows_run_init(&r, loader, NULL);
     find_emptied(sql_rows_read_triggers(&r, &known), events, a, out);
     if (out->obstacle == NULL) {
-        out->doubt = find_doubt(&r, t, events, out, a);
+        out->doubt = find_doubt(&r, t, events, a);
         const struct dr_sql_trial trial = sql_rows_study_trial(&r, &known, events);
         if (trial.obstacle != NULL) {
             out->obstacle = dr_arena_strdup(a, trial.obstacle);
@@ -198,12 +187,15 @@ enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *
     return rc;
 }
 
-void dr_sql_trial_warn_of_loss(struct dr_warnings *warnings, const char *table, const char *emptied)
+void dr_sql_trial_tell_loss(struct dr_sql_trial *trial, const char *table, const char *emptied,
+                            struct dr_warnings *warnings, struct dr_arena *a)
 {
     dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO,
-            "a trigger of %s deletes rows of %s, which a rollback does not bring back; a purge "
-            "archives them with --with-children and --relation",
+            "a trigger of %s deletes rows of %s, which a rollback does not bring back; if they are "
+            "its children, a purge archives them with --with-children and --relation",
             table, emptied);
+    trial->doubt =
+        dr_arena_printf(a, "a trigger deletes rows of %s, which no archive holds", emptied);
 }
 
 bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc)
@@ -214,11 +206,12 @@ bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc)
 enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err)
 {
     const struct dr_err cause = *err;
-    return dr_fail(err, DR_REFUSED,
-                   "%s: in a rehearsal, a trigger got in the way of the first rows (%.400s); "
-                   "leave such rows out of the condition, or name the rows that must go first with "
-                   "--with-children and --relation",
-                   table, cause.msg);
+    return dr_fail(
+        err, DR_REFUSED,
+        "%s: in a rehearsal, a trigger got in the way of the first rows (%.400s); change "
+        "the trigger, or leave such rows out of the condition. If it waits for other rows to go "
+        "first, name them with --with-children and --relation",
+        table, cause.msg);
 }
 
 enum dr_code dr_sql_trial_end_purge(struct dr_sqldb *db, struct dr_err *err)

@@ -9,7 +9,7 @@
 /* Texts in the caller's arena, or NULL. */
 struct dr_sql_trial {
     const char *obstacle; /* why the table's triggers must not be run in a trial */
-    const char *doubt;    /* why a trial of a few rows says little about the others */
+    const char *doubt;    /* what a successful trial does not show */
     const char *counters; /* MariaDB, MySQL: the counters that they may move */
     const char **emptied; /* tables from which they delete rows that the undo does not bring back */
     size_t emptied_count, emptied_room;
@@ -18,8 +18,9 @@ struct dr_sql_trial {
 DR_MUST enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *t,
                                         unsigned events, bool has_consent, struct dr_arena *a,
                                         struct dr_sql_trial *out, struct dr_err *err);
-void dr_sql_trial_warn_of_loss(struct dr_warnings *warnings, const char *table,
-                               const char *emptied);
+/* For one of trial->emptied that the job does not archive: warns, and sets trial->doubt. */
+void dr_sql_trial_tell_loss(struct dr_sql_trial *trial, const char *table, const char *emptied,
+                            struct dr_warnings *warnings, struct dr_arena *a);
 /* Whether `rc`, the result of the last statement, is a trigger's refusal. */
 bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc);
 /* Turns that error, met by the job's own change, into DR_REFUSED. */

@@ -130,9 +130,11 @@ def the_permission_for_triggers_outlasts_a_kill_and_a_new_trigger_stops_the_purg
 @case("sqlite", "postgres")
 def rows_that_a_trigger_keeps_are_never_reported_as_erased(db):
     db.fill("note", "id int PRIMARY KEY", "n", 8)
-    db.trigger("keep", "BEFORE DELETE", "note", "SELECT RAISE(IGNORE)" if db.kind == "sqlite" else "NULL")
+    unrehearsed = "OLD.id = 7"
+    db.trigger("keep", "BEFORE DELETE", "note", f"SELECT RAISE(IGNORE) WHERE {unrehearsed}" if db.kind == "sqlite"
+               else f"IF NOT {unrehearsed} THEN RETURN OLD; END IF")
     for command in COMMANDS:
-        db.ask(command, "note", "--allow-triggers", code=BLOCKED)
+        db.ask(command, "note", "--allow-triggers", last=7, code=BLOCKED)
         assert (db.items()["done"], len(db.rows("note"))) == (0, 8), command
 
 

@@ -304,8 +304,10 @@ def the_plan_warns_of_rows_that_a_trigger_deletes_for_good(db):
     add_trigger(db, "tidy", "AFTER DELETE", "books", "DELETE FROM notes WHERE book = OLD.id")
 
     def losses(*options):
-        warnings = plan(db, "books", "id < 9", "--allow-triggers", *options)["warnings"]
-        return [w for w in warnings if w["code"] == "incomplete_undo" and "notes" in w["message"]]
+        planned = plan(db, "books", "id < 9", "--allow-triggers", *options)
+        found = [w for w in planned["warnings"] if w["code"] == "incomplete_undo" and "notes" in w["message"]]
+        assert is_tested(planned) == (not found)
+        return found
 
     assert losses() and losses("--with-children")
     assert not losses("--with-children", "--relation", "notes.book=books")

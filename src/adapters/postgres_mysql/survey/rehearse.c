@@ -79,7 +79,7 @@ static enum dr_code study_table(struct rehearsal *r, struct dr_arena *a, struct 
     DR_TRY(dr_sql_trial_study(r->change.store->db, t->described, events,
                               check->has_consent && r->range.allows_triggers, a, &trial, err));
     for (size_t i = 0; i < trial.emptied_count; i++) {
-        dr_sql_trial_warn_of_loss(check->warnings, t->name, trial.emptied[i]);
+        dr_sql_trial_tell_loss(&trial, t->name, trial.emptied[i], check->warnings, a);
     }
     if (t->key_count == 0 && t->by_enum == NULL &&
         t->rows_estimate > DR_REHEARSED_KEYLESS_ROWS_MAX) {

@@ -8,7 +8,6 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/hash.h"
 #include "engine/undo/undo.h"
@@ -320,14 +319,18 @@ bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
     return reason != NULL;
 }
 
+static bool are_same_columns(const struct dr_sql_columns *a, const struct dr_sql_columns *b)
+{
+    return a->count == b->count && memcmp(a->at, b->at, a->count * sizeof *a->at) == 0;
+}
+
 bool family_has_assumed_parent(struct family_restorer *x, const struct family_section *s,
-                               const struct dr_sql_row *row, const char *table)
+                               const struct dr_sql_row *row, const struct dr_sql_columns *columns)
 {
     for (const struct family_reference *ref = s->parents; ref != NULL && x->assumed.count > 0;
          ref = ref->next) {
         uint64_t hash = family_parent_hash(x->db, s, ref, row);
-        const char *parent = dr_json_get_string(json_object_get(ref->link, "parent"), "table");
-        const bool is_asked = table == NULL || strcasecmp(parent, table) == 0;
+        const bool is_asked = columns == NULL || are_same_columns(columns, &ref->columns);
         if (is_asked && hash != 0 && family_counts_get(&x->assumed, hash) > 0) {
             return true;
         }

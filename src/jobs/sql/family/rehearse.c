@@ -95,7 +95,8 @@ static void study_triggers(struct rehearsal *h)
             const struct family_table *emptied =
                 family_table_known(r->model, t->schema, trial.emptied[n]);
             if (emptied == NULL || !emptied->is_purged) {
-                dr_sql_trial_warn_of_loss(h->warnings, t->shown, trial.emptied[n]);
+                dr_sql_trial_tell_loss(&trial, t->shown, trial.emptied[n], h->warnings,
+                                       db->x.arena);
             }
         }
         if (trial.doubt != NULL && h->doubt == NULL) {

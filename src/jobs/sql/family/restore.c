@@ -64,15 +64,16 @@ struct loading {
     const struct family_sections *group;
 };
 
-/* Whether an earlier frame of the dry run would have put back the row's parent in that table. */
-static bool expects_parent(void *arg, const struct dr_sql_row *row, const char *parent_table)
+/* Whether an earlier frame of the dry run would have put back the parent that these columns name.
+ */
+static bool expects_parent(void *arg, const struct dr_sql_row *row, struct dr_sql_columns columns)
 {
     const struct loading *l = arg;
     const struct family_section *s = l->group->at;
     while (row < s->row || row >= s->row + s->count) {
         s++;
     }
-    return family_has_assumed_parent(l->restorer, s, row, parent_table);
+    return family_has_assumed_parent(l->restorer, s, row, &columns);
 }
 
 static void load(struct family_restorer *x, const struct family_sections *group,

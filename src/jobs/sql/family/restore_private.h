@@ -127,9 +127,9 @@ void family_find_parents(struct family_restorer *x, const struct family_section 
  * the row's reject, but not its outcome. */
 bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
                       struct dr_sql_row *row);
-/* In that table, or with NULL in any. */
+/* By the reference in those columns, or with NULL by any. */
 bool family_has_assumed_parent(struct family_restorer *x, const struct family_section *s,
-                               const struct dr_sql_row *row, const char *table);
+                               const struct dr_sql_row *row, const struct dr_sql_columns *columns);
 /* Adds a rejected row to x->lost, and appends the hashes to `marks` unless that is NULL. */
 void family_lose(struct family_restorer *x, const struct family_section *s,
                  const struct dr_sql_row *row, json_t *marks);
