@@ -156,7 +156,8 @@ def ages_are_read_as_in_other_stores(site):
                              [*texts(29.98), iso(29.98, 5)[:10], "", "1999 or so", "2001-13-45 10:00:00"])):
         site.fill(name, [{"_id": i, "at": value} for i, value in enumerate(old + kept)], "at")
         age = {"field": "at", "age": "30d", "timezone": "+05:00"}
-        same(run_job(site, name, "--dry-run", older_than=age)["oldest_overdue"], iso(90)[:19] + ".000Z")
+        plan = run_job(site, name, "--dry-run", older_than=age)
+        same((plan["oldest_overdue"], "undo_untested" in plan), (iso(90)[:19] + ".000Z", True))
         run_job(site, name, older_than=age)
         same(site.values(name), list(range(len(old), len(old + kept))))
     site.fill("expiring", [{"_id": days, "at": date(days)} for days in (-1, 1, 50, 70)], "at")

@@ -98,6 +98,7 @@ class Site:
         job.write_text(json.dumps({"kind": "s3.purge", "store": f"s3://{self.bucket}", "prefixes": ["a"]}))
         plan = json.loads(run_drover(f"{self.data}.{next(numbers)}", "plan", job, "--save", "--json",
                                      variables=self.variables).stdout)
+        same("undo_untested" in plan, not plan["rehearsed"])
         return plan["rehearsed"], [warning["code"] for warning in plan["warnings"]]
 
     def count(self):
