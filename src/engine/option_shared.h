@@ -22,7 +22,7 @@
      DR_OPT_FLAG, .key = "allow_row_security", .traits = DR_KEY_PLAIN}, \
     {"allow-misfits", NULL, "also take rows that a rollback could not put back", \
      DR_OPT_FLAG, .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
-    {"undo-without-triggers", NULL, "let a rollback disable triggers; writers wait for its batches", \
+    {"undo-without-triggers", NULL, "let the undo disable triggers; writers wait for its batches", \
      DR_OPT_FLAG, .key = "undo_without_triggers", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
     {"analyze", NULL, "refresh the statistics of the changed tables at the end", DR_OPT_FLAG, \
      .key = "analyze", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}, \
@@ -80,7 +80,7 @@
      .is_many = true}, \
     {"rename-table", "OLD=NEW", "put the rows of an archived table into one of another name", \
      .type = DR_OPT_TEXT, .is_many = true}, \
-    {"undo-without-triggers", NULL, "disable the triggers of own tables; writers wait for each batch", \
+    {"undo-without-triggers", NULL, "let the undo disable triggers; writers wait for its batches", \
      .type = DR_OPT_FLAG}
 
 /* What a restore takes, and where it goes. */

@@ -144,7 +144,7 @@ static void print_is_aligned_and_hides_secrets(void **state)
         "   ... and 9 more\n"
         "\n"
         "total: 12 steps, 1,234,972 of 1,234,972 items to delete\n"
-        "undo: from the archive, kept 30 days\n"
+        "undo: from the archive, kept 30 days; untested: nothing could be rehearsed\n"
         "speed: at most 100 items/s: 3h 25m 49s or longer; 1 step at once per node, batches of up "
         "to 10,000\n"
         "plan hash: %016llx\n",

@@ -100,7 +100,8 @@ static bool owns_all(const struct dr_sql_rows *switches)
 void sql_rows_await_other_workers(struct sql_run *r)
 {
     if (r->x.is_pg && r->load->disables_triggers) {
-        (void)dr_sql_count(&r->x, "SELECT pg_advisory_xact_lock(hashtext('drover triggers'))");
+        (void)sql_rows_ask(r, "SELECT pg_advisory_xact_lock(hashtext('drover triggers'))",
+                           SQL_TEXTS(NULL));
     }
 }
 

@@ -228,7 +228,16 @@ const char *dr_sql_trial_sequences(struct dr_sqldb *db, struct dr_arena *a)
 {
     struct dr_err ignored = {0};
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, &ignored);
-    return x.is_pg ? dr_sql_string(&x, "%s", postgres_used_sequences_sql) : NULL;
+    if (!x.is_pg) {
+        return NULL;
+    }
+    dr_sql_exec(&x, "SAVEPOINT drover_sequences");
+    const char *names = dr_sql_string(&x, "%s", postgres_used_sequences_sql);
+    if (dr_sql_ignore_error(&x, DR_DENIED)) { /* some hosts hide pg_locks */
+        dr_sql_exec(&x, "ROLLBACK TO SAVEPOINT drover_sequences");
+    }
+    dr_sql_exec(&x, "RELEASE SAVEPOINT drover_sequences");
+    return names;
 }
 
 bool dr_sql_trial_has_failed(enum dr_code rc)

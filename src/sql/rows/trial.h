@@ -28,8 +28,8 @@ enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err);
 /* Between a trial's DELETE and its undo: runs the deferred triggers, as a commit would. Their
  * refusal is no veto, since they may only miss the rows that a larger batch would have. */
 DR_MUST enum dr_code dr_sql_trial_end_purge(struct dr_sqldb *db, struct dr_err *err);
-/* PostgreSQL: the sequences that the open transaction has used. NULL if there are none, or if it
- * has failed and cannot be asked. */
+/* PostgreSQL: the sequences that the open transaction has used. NULL if there are none, or if
+ * that cannot be asked. */
 const char *dr_sql_trial_sequences(struct dr_sqldb *db, struct dr_arena *a);
 /* Whether this failure of a rehearsal's undo would also meet a real rollback. */
 bool dr_sql_trial_has_failed(enum dr_code rc);

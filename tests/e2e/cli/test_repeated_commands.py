@@ -153,8 +153,8 @@ def a_repeat_that_finds_nothing_supersedes_but_a_dry_run_does_not(db):
 @case("sqlite")
 def queued_paused_and_blocked_operations_are_superseded_but_a_saved_plan_is_not(db):
     job = db.write("job.json", db.job_of())
-    db.sql("CREATE TRIGGER refuses BEFORE DELETE ON t BEGIN SELECT raise(ABORT, 'no'); END")
-    db.drover(*db.words("--allow-triggers"), code=None)
+    db.sql("CREATE TRIGGER refuses BEFORE DELETE ON t WHEN OLD.id > 5 BEGIN SELECT raise(ABORT, 'no'); END")
+    db.drover(*db.words("--allow-triggers"), code=None)  # its rehearsal takes only the first rows
     same(db.status(1)["status"], "blocked")
     db.sql("DROP TRIGGER refuses")
     db.drover("submit", job, "--yes")

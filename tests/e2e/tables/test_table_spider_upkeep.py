@@ -45,6 +45,7 @@ def the_links_need_not_be_readable(shop):
     shop.drover.must("table", "create", "bills", "--columns", "id BIGINT AUTO_INCREMENT PRIMARY KEY, v INT",
                      "--shards", 2, "--rf", 1, *shop.nodes(), "--front", shop.url("shop").replace("root", "modest"),
                      *YES)
+    shop.last_number = 0
     shop.write()
     dump = shop.dump()
     shop.change("rebalance", "--remove", "n1")
