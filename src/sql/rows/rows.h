@@ -212,8 +212,8 @@ DR_MUST enum dr_code dr_sql_loader_location(struct dr_sql_loader *loader,
                                             const struct dr_restore *restore, struct dr_arena *a,
                                             struct dr_sql_location *out, struct dr_err *err);
 #define DR_SQL_RETRIED_WITHOUT_TRIGGERS                                                            \
-    "rows that were refused are tried again without triggers, so counters and copies may lack "    \
-    "them"
+    "rows that were refused are tried again without triggers, "                                    \
+    "so counters and copies may lack them"
 /* Whether the loader has ever had to do that. */
 bool dr_sql_loader_has_retried(const struct dr_sql_loader *loader);
 /* How to get past the triggers of a table. */
