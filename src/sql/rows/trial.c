@@ -124,16 +124,28 @@ static const char *find_plain_obstacle(const struct dr_sql_table *t, unsigned ev
     return NULL;
 }
 
-/* A table that the undo's triggers fill again, such as a search index, loses nothing. */
-static void find_emptied(const struct sql_triggers *all, unsigned events, struct dr_arena *a,
-                         struct dr_sql_trial *out)
+static bool is_parent(const struct dr_sql_table *t, const char *name)
+{
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        if (!t->foreign_key[i].is_self && strcasecmp(t->foreign_key[i].parent_table, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A table that triggers fill again, such as a search index, loses nothing. A parent that they make
+ * anew has still lost its other values and children. */
+static void find_emptied(const struct dr_sql_table *t, const struct sql_triggers *all,
+                         unsigned events, struct dr_arena *a, struct dr_sql_trial *out)
 {
     const bool is_deleting = (events & DR_SQL_ON_DELETE) != 0;
     const struct sql_effects *job = is_deleting ? &all->delete : &all->update;
     const struct sql_effects *undo = is_deleting ? &all->insert : &all->update;
     for (const struct sql_write *w = job->at; w < job->at + job->count; w++) {
-        bool is_new = w->verb == SQL_DELETES && !sql_rows_does(undo, SQL_INSERTS, w->table) &&
-                      !sql_rows_does(job, SQL_INSERTS, w->table);
+        const bool is_refilled =
+            sql_rows_does(undo, SQL_INSERTS, w->table) || sql_rows_does(job, SQL_INSERTS, w->table);
+        bool is_new = w->verb == SQL_DELETES && (!is_refilled || is_parent(t, w->table));
         for (size_t i = 0; i < out->emptied_count; i++) {
             is_new = is_new && strcasecmp(out->emptied[i], w->table) != 0;
         }
@@ -172,7 +184,7 @@ enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *
     struct sql_known known = {.table = (struct dr_sql_table *)t};
     struct sql_run r;
     sql_rows_run_init(&r, loader, NULL);
-    find_emptied(sql_rows_read_triggers(&r, &known), events, a, out);
+    find_emptied(t, sql_rows_read_triggers(&r, &known), events, a, out);
     if (out->obstacle == NULL) {
         out->doubt = find_doubt(&r, t, events, a);
         const struct dr_sql_trial trial = sql_rows_study_trial(&r, &known, events);

@@ -245,8 +245,12 @@ def a_trigger_that_may_delete_the_parent_leaves_the_undo_in_doubt(db):
     db.fill("photos", "id int PRIMARY KEY, album int REFERENCES albums", "n, 1 + (n - 1) / 10", 30)
     add_trigger(db, "drop_empty", "AFTER DELETE", "photos", "DELETE FROM albums WHERE id = OLD.album"
                 " AND NOT EXISTS (SELECT 1 FROM photos WHERE album = OLD.album)")
-    for form in FORMS:
-        assert "albums" in plan(db, "photos", "id < 15", "--allow-triggers", *form)["undo_untested"]
+    for is_made_anew in False, True:
+        if is_made_anew:
+            add_trigger(db, "make_album", "BEFORE INSERT", "photos", "INSERT INTO albums SELECT NEW.album"
+                        " WHERE NOT EXISTS (SELECT 1 FROM albums WHERE id = NEW.album)")
+        for form in FORMS:
+            assert "albums" in plan(db, "photos", "id < 15", "--allow-triggers", *form)["undo_untested"]
 
 
 @case("postgres")
