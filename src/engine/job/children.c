@@ -349,5 +349,6 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     return dr_child_batch(impl, env, lease, report, NULL, err);
 }
 
-const struct dr_runner dr_child_runner = {JOB_KEY, .needs_folder = true, .obeys_legal_holds = true,
-                                          .open = dr_child_open, .batch = run_batch};
+const struct dr_runner dr_child_runner = {JOB_KEY, .starts_children = true,
+                                          .obeys_legal_holds = true, .open = dr_child_open,
+                                          .batch = run_batch};

@@ -19,7 +19,7 @@
 bool dr_admit_kind_needs_folder(const struct dr_kind *kind)
 {
     return kind == NULL || kind->fixed_store != NULL ||
-           (kind->runner != NULL && kind->runner->needs_folder);
+           (kind->runner != NULL && (kind->runner->needs_folder || kind->runner->starts_children));
 }
 
 bool dr_admit_needs_folder(const struct dr_op *op)
