@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -129,6 +130,136 @@ static void test_what_is_not_understood_is_marked(void **state)
                      "(query(select(items from(table:t(?)))))");
 }
 
+static void test_keywords_and_strings_may_be_names(void **state)
+{
+    check_expression(DR_SQL_SQLITE, "CASE WHEN a LIKE end AND b THEN match END OR c",
+                     "or((case(and((a end) (b)) (match))) (c))");
+    check_expression(DR_SQL_SQLITE, "'t'.a = t.'b' AND c IN 'u'", "and((a b) (c ?))");
+    check_statement(DR_SQL_MARIADB, "SELECT a 'x', DATE '2020-01-01', x'ff', 'a' 'b', n 'y'",
+                    "query(select(items(item/x((a)) item(()) item(()) item(()) item/y((n)))))");
+    check_statement(DR_SQL_POSTGRES, "SELECT t.order, inet '::1', 1::double precision FROM t",
+                    "query(select(items(item((order)) item(()) item((precision))) from(table:t)))");
+}
+
+/* What each column or each table stands for: the text of that node, or - for nothing. */
+static void check_names(enum dr_dialect dialect, enum dr_node_kind kind, const char *sql,
+                        const char *expected)
+{
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
+    DR_AUTO(str) struct dr_str found = {0};
+    struct dr_syntax s;
+    assert_int_equal(dr_syntax_read_statement(dialect, sql, a, &s, NULL), DR_OK);
+    DR_NODE_ALL (n, s.root) {
+        if (n->kind != kind) {
+            continue;
+        }
+        const struct dr_node *meant =
+            kind == DR_NODE_COLUMN ? dr_node_table_of(&s, n) : dr_node_cte_of(&s, n);
+        const char *text = meant == NULL ? "-" : dr_syntax_text(&s, meant->from, meant->upto);
+        dr_str_addf(&found, "%s%s", found.len > 0 ? "|" : "", text);
+    }
+    assert_string_equal(dr_str_text(&found), expected);
+}
+
+static void check_tables(enum dr_dialect dialect, const char *sql, const char *expected)
+{
+    check_names(dialect, DR_NODE_COLUMN, sql, expected);
+}
+
+static void test_a_qualifier_names_the_nearest_visible_table(void **state)
+{
+    const enum dr_dialect pg = DR_SQL_POSTGRES;
+    check_tables(pg, "DELETE FROM a t WHERE EXISTS (SELECT t.x FROM b t) AND t.x = a.x + y",
+                 "b t|a t|-|-");
+    check_tables(pg, "DELETE FROM a t WHERE EXISTS (SELECT FROM (SELECT t.x) d, b t)", "a t");
+    check_tables(pg, "DELETE FROM a t WHERE EXISTS (SELECT FROM b t, LATERAL (SELECT t.x) d)",
+                 "b t");
+    check_tables(pg, "DELETE FROM a t WHERE EXISTS (SELECT FROM LATERAL (SELECT t.x) t)", "a t");
+    check_tables(pg, "DELETE FROM a t WHERE EXISTS (SELECT FROM unnest(t.x) t)", "a t");
+    check_tables(pg, "WITH c AS (SELECT t.x) DELETE FROM t", "-");
+    check_tables(pg, "DELETE FROM a t WHERE EXISTS (WITH c AS (SELECT t.x) SELECT FROM b t)",
+                 "a t");
+    check_tables(pg, "SELECT FROM (s.a CROSS JOIN b) ORDER BY s.a.x, b.x", "s.a|CROSS JOIN b");
+    check_tables(pg, "SELECT a.x FROM a UNION SELECT a.x FROM b", "a|-");
+}
+
+static void test_only_postgres_tells_capitals_in_quotes(void **state)
+{
+    const char *sql = "SELECT T.x, \"T\".x, \"a\"\"b\".x FROM t, u \"a\"\"b\"";
+    check_tables(DR_SQL_POSTGRES, sql, "t|-|, u \"a\"\"b\"");
+    check_tables(DR_SQL_SQLITE, sql, "t|t|, u \"a\"\"b\"");
+}
+
+static void test_a_table_names_the_nearest_visible_cte(void **state)
+{
+    const char *sql = "WITH a AS (SELECT FROM a) SELECT FROM a, s.a";
+    check_names(DR_SQL_POSTGRES, DR_NODE_TABLE, sql, "-|a AS (SELECT FROM a)|-");
+    check_names(DR_SQL_SQLITE, DR_NODE_TABLE, sql, "a AS (SELECT FROM a)|a AS (SELECT FROM a)|-");
+    check_names(DR_SQL_POSTGRES, DR_NODE_TABLE,
+                "WITH RECURSIVE a AS (SELECT FROM b), b AS (SELECT 1) SELECT", "b AS (SELECT 1)");
+    check_names(DR_SQL_POSTGRES, DR_NODE_TABLE,
+                "WITH a AS (SELECT 1) SELECT (WITH a AS (SELECT FROM a) SELECT FROM a) FROM a",
+                "a AS (SELECT 1)|a AS (SELECT FROM a)|a AS (SELECT 1)");
+}
+
+static enum dr_code read_repeated(const char *start, const char *open, const char *close, int times)
+{
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(65536);
+    DR_AUTO(str) struct dr_str sql = {0};
+    struct dr_syntax s;
+    dr_str_add(&sql, start);
+    for (int i = 0; i < 2 * times; i++) {
+        dr_str_add(&sql, i < times ? open : close);
+    }
+    const enum dr_code rc = dr_syntax_read_statement(DR_SQL_MARIADB, sql.data, a, &s, NULL);
+    assert_true(rc == DR_OK || s.root->kind == DR_NODE_UNKNOWN);
+    return rc;
+}
+
+static void test_nesting_is_limited(void **state)
+{
+    static const char *const pairs[][2] = {{"(", ")"},
+                                           {"(SELECT ", ")"},
+                                           {"f(", ")"},
+                                           {"CASE WHEN a THEN 1 + ", " 1 END"},
+                                           {"1 FROM (SELECT ", ") t"}};
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+        const char *open = pairs[i][0], *close = pairs[i][1];
+        assert_int_equal(read_repeated("SELECT ", open, close, DR_SYNTAX_DEPTH_MAX), DR_OK);
+        assert_int_equal(read_repeated("SELECT ", open, close, DR_SYNTAX_DEPTH_MAX + 1), DR_INPUT);
+    }
+    assert_int_equal(read_repeated("SELECT ", "(", "", 1), DR_INPUT);
+    assert_int_equal(read_repeated("SELECT ", "", ")", 1), DR_INPUT);
+}
+
+static clock_t time_reading(const char *start, const char *part, int times)
+{
+    const clock_t began = clock();
+    assert_int_equal(read_repeated(start, part, "", times), DR_OK);
+    return clock() - began;
+}
+
+/* A text that is 16 times as long would take 256 times as long if the time were quadratic. */
+static void test_the_time_is_linear(void **state)
+{
+    static const char *const texts[][2] = {{"SELECT ", "a AND "},
+                                           {"SELECT ", "a | b || "},
+                                           {"SELECT ", "a BETWEEN "},
+                                           {"SELECT ", "a b, "},
+                                           {"SELECT ", "@a."},
+                                           {"", "SELECT 1 UNION "},
+                                           {"WITH ", "a AS (SELECT 1), "},
+                                           {"SELECT 1 FROM ", "a JOIN "},
+                                           {"SELECT 1 FROM a ", "ON b "},
+                                           {"SELECT 1 ", "LIMIT 1 "},
+                                           {"UPDATE t SET ", "a = 1, "}};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        const clock_t brief = time_reading(texts[i][0], texts[i][1], 300);
+        assert_true(time_reading(texts[i][0], texts[i][1], 16 * 300) <
+                    80 * brief + CLOCKS_PER_SEC / 20);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -136,6 +267,12 @@ int main(void)
         cmocka_unit_test(test_conditions_are_split_as_the_server_binds_them),
         cmocka_unit_test(test_subqueries_and_windows_are_read),
         cmocka_unit_test(test_what_is_not_understood_is_marked),
+        cmocka_unit_test(test_keywords_and_strings_may_be_names),
+        cmocka_unit_test(test_a_qualifier_names_the_nearest_visible_table),
+        cmocka_unit_test(test_only_postgres_tells_capitals_in_quotes),
+        cmocka_unit_test(test_a_table_names_the_nearest_visible_cte),
+        cmocka_unit_test(test_nesting_is_limited),
+        cmocka_unit_test(test_the_time_is_linear),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,8 +8,6 @@
 #define OPERATORS                                                                                  \
     "all and as asc between by collate default desc distinct else exists false from in is not "    \
     "null or order select then true using when where"
-/* Names of functions or columns, except after an operand. */
-#define INFIXES "div escape glob ilike like match mod regexp rlike similar xor"
 
 static void read_each(const struct dr_syntax *s, struct dr_node *parent, long from, long upto,
                       const char *separators)
@@ -40,13 +38,13 @@ static bool ends_operand(const struct dr_syntax *s, long i)
     }
     const bool is_constant =
         syntax_is_string(s, i) || isdigit((unsigned char)*dr_syntax_token(s, i).at);
-    return is_constant ||
-           (syntax_is_word(s, i) && !dr_syntax_is(s, i, OPERATORS " " INFIXES " binary interval"));
+    return is_constant || (syntax_is_word(s, i) &&
+                           !dr_syntax_is(s, i, OPERATORS " " SYNTAX_INFIXES " binary interval"));
 }
 
 static bool is_operator(const struct dr_syntax *s, long i, long from)
 {
-    if (dr_syntax_is(s, i, INFIXES)) {
+    if (dr_syntax_is(s, i, SYNTAX_INFIXES)) {
         return i > from && ends_operand(s, i - 1 - dr_syntax_is(s, i - 1, "not"));
     }
     return dr_syntax_is(s, i, OPERATORS) ||
@@ -103,13 +101,26 @@ static long read_call(const struct dr_syntax *s, struct dr_node *term, long from
     return i;
 }
 
-/* A type, a collation, a field of a composite value, or the prefix of a constant. */
+/* As in DATE '2020-01-01' or x'ff'. Outside PostgreSQL, a string may also be a column's alias. */
+static bool is_prefix_of_constant(const struct dr_syntax *s, long i)
+{
+    const struct dr_sql_token t = dr_syntax_token(s, i);
+    if (!syntax_is_string(s, i + 1) || s->dialect == DR_SQL_POSTGRES) {
+        return syntax_is_string(s, i + 1);
+    }
+    if (dr_syntax_is(s, i, "x b n")) {
+        return t.at[1] == '\'';
+    }
+    return s->dialect == DR_SQL_MARIADB &&
+           (*t.at == '_' || dr_syntax_is(s, i, "date time timestamp interval binary separator"));
+}
+
+/* A type, a collation, or a field of a composite value. */
 static bool is_other_name(const struct dr_syntax *s, long from, long name)
 {
     const bool is_cast = dr_syntax_is(s, from - 1, ":") && dr_syntax_is(s, from - 2, ":");
     return is_cast || dr_syntax_is(s, from - 1, "as collate") ||
-           (dr_syntax_is(s, from - 1, ".") && !dr_syntax_is(s, name + 1, "(")) ||
-           syntax_is_string(s, name + 1);
+           (dr_syntax_is(s, from - 1, ".") && !dr_syntax_is(s, name + 1, "("));
 }
 
 static long read_name(const struct dr_syntax *s, struct dr_node *term, long from)
@@ -122,9 +133,7 @@ static long read_name(const struct dr_syntax *s, struct dr_node *term, long from
     if (has_parenthesis) {
         return read_call(s, term, from, name);
     }
-    if (s->dialect == DR_SQL_SQLITE && from > term->from && dr_syntax_is(s, from - 1, "in")) {
-        (void)syntax_add(s, term, DR_NODE_UNKNOWN, from, name + 1); /* a IN table */
-    } else if (name + 1 == term->upto || !syntax_is_string(s, name + 1)) {
+    if (name + 1 == term->upto || !is_prefix_of_constant(s, name)) {
         syntax_add(s, term, DR_NODE_COLUMN, from, name + 1)->name = name;
     }
     return name + 1;
@@ -159,6 +168,9 @@ static long read_operand(const struct dr_syntax *s, struct dr_node *term, long i
     } else if (dr_syntax_is(s, i, "select")) {
         (void)syntax_add(s, term, DR_NODE_UNKNOWN, i, term->upto);
         return term->upto;
+    } else if (s->dialect == DR_SQL_SQLITE && i > term->from && dr_syntax_is(s, i - 1, "in")) {
+        const long name = syntax_end_of_name(s, i, term->upto); /* a IN table */
+        return syntax_add(s, term, DR_NODE_UNKNOWN, i, name + 1)->upto;
     } else if (dr_syntax_is(s, i, "*") && i == term->from && after == term->upto) {
         syntax_add(s, term, DR_NODE_COLUMN, i, after)->name = i;
     } else if (syntax_is_word(s, i) && !is_operator(s, i, term->from)) {
@@ -249,10 +261,28 @@ struct dr_node *syntax_read_expression(const struct dr_syntax *s, struct dr_node
 
 /* ---- the items of a SELECT ---- */
 
+/* As in a::double precision. */
+static bool ends_with_type(const struct dr_syntax *s, long last)
+{
+    return s->dialect == DR_SQL_POSTGRES &&
+           ((dr_syntax_is(s, last, "precision") && dr_syntax_is(s, last - 1, "double")) ||
+            (dr_syntax_is(s, last, "varying") && dr_syntax_is(s, last - 1, "character bit")) ||
+            (dr_syntax_is(s, last, "zone") && dr_syntax_is(s, last - 1, "time")));
+}
+
+/* Whether the token ends parentheses, brackets or a CASE. */
+static bool closes_operand(const struct dr_syntax *s, long from, long last)
+{
+    while (from < last) {
+        from = syntax_skip(s, from);
+    }
+    return from > last;
+}
+
 static bool ends_with_alias(const struct dr_syntax *s, long from, long upto)
 {
     const long last = upto - 1;
-    if (last <= from || s->end[last] != last) {
+    if (last <= from || s->end[last] != last || closes_operand(s, from, last)) {
         return false;
     }
     if (dr_syntax_is(s, last - 1, "as")) {
@@ -260,9 +290,12 @@ static bool ends_with_alias(const struct dr_syntax *s, long from, long upto)
     }
     const bool ends_interval = dr_syntax_find(s, from, upto, "interval") < upto &&
                                dr_syntax_is(s, last, "second minute hour day week month year");
-    return syntax_is_word(s, last) && ends_operand(s, last - 1) && !ends_interval &&
-           !dr_syntax_is(s, last, OPERATORS " end isnull notnull") &&
-           !dr_syntax_is(s, last - 1, "over zone");
+    const bool is_string_alias = s->dialect != DR_SQL_POSTGRES && syntax_is_string(s, last) &&
+                                 !syntax_is_string(s, last - 1) &&
+                                 !is_prefix_of_constant(s, last - 1);
+    return (syntax_is_word(s, last) || is_string_alias) && ends_operand(s, last - 1) &&
+           !ends_interval && !dr_syntax_is(s, last, OPERATORS " isnull notnull") &&
+           !dr_syntax_is(s, last - 1, "over zone") && !ends_with_type(s, last);
 }
 
 void syntax_read_items(const struct dr_syntax *s, struct dr_node *parent, enum dr_node_kind kind,

@@ -139,14 +139,23 @@ long dr_node_label(const struct dr_node *table)
     return table->alias != DR_NO_TOKEN ? table->alias : name;
 }
 
+/* A lateral query or a function does not see its own alias. */
+static bool is_defined_by(const struct dr_node *table, const struct dr_node *column)
+{
+    const struct dr_node *rows = table->first;
+    return rows != NULL && (rows->kind == DR_NODE_QUERY || rows->kind == DR_NODE_CALL) &&
+           rows->from <= column->from && column->from < rows->upto;
+}
+
 static const struct dr_node *find_table(const struct dr_syntax *s, const struct dr_node *tables,
-                                        const char *label)
+                                        const struct dr_node *column, const char *label)
 {
     DR_NODE_CHILDREN (table, tables) {
-        if (dr_syntax_is_named(s, dr_node_label(table), label)) {
+        if (dr_syntax_is_named(s, dr_node_label(table), label) && !is_defined_by(table, column)) {
             return table;
         }
-        const struct dr_node *inner = find_table(s, dr_node_child(table, DR_NODE_FROM), label);
+        const struct dr_node *inner =
+            find_table(s, dr_node_child(table, DR_NODE_FROM), column, label);
         if (inner != NULL) {
             return inner;
         }
@@ -183,9 +192,10 @@ const struct dr_node *dr_node_table_of(const struct dr_syntax *s, const struct d
                               scope->kind == DR_NODE_DELETE);
         if (has_tables && !is_hidden) {
             const struct dr_node *table =
-                find_table(s, dr_node_child(scope, DR_NODE_TABLES), label);
-            table =
-                table != NULL ? table : find_table(s, dr_node_child(scope, DR_NODE_FROM), label);
+                find_table(s, dr_node_child(scope, DR_NODE_TABLES), column, label);
+            table = table != NULL
+                        ? table
+                        : find_table(s, dr_node_child(scope, DR_NODE_FROM), column, label);
             if (table != NULL) {
                 return table;
             }

@@ -90,7 +90,8 @@ struct dr_syntax {
 };
 
 /* These read up to the first semicolon. The text is in a client's form, or checked. It must outlive
- * the tree, which lives in the arena. DR_INPUT if parentheses do not match, or nest too deeply. */
+ * the tree, which lives in the arena. DR_INPUT if parentheses do not match, or nest too deeply.
+ * The tokens are there even then, and the root is UNKNOWN. */
 
 /* The root is an UPDATE, a DELETE, a QUERY or UNKNOWN. */
 DR_MUST enum dr_code dr_syntax_read_statement(enum dr_dialect dialect, const char *text,

@@ -5,6 +5,9 @@
 
 #include "sql/parse/parse.h"
 
+/* Names of functions or columns, except after an operand. */
+#define SYNTAX_INFIXES "div escape glob ilike like match mod regexp rlike similar xor"
+
 /* ---- tokens.c ---- */
 
 DR_MUST enum dr_code syntax_read_tokens(struct dr_syntax *s, const char *text, struct dr_err *err);

@@ -353,9 +353,10 @@ static enum dr_code read_text(enum dr_dialect dialect, const char *text, struct 
                               struct dr_syntax *out, struct dr_err *err)
 {
     *out = (struct dr_syntax){.dialect = dialect, .arena = a};
-    DR_TRY(syntax_read_tokens(out, text, err));
-    out->root = read_root(out, NULL, 0, out->count);
-    return DR_OK;
+    const enum dr_code rc = syntax_read_tokens(out, text, err);
+    out->root = rc == DR_OK ? read_root(out, NULL, 0, out->count)
+                            : syntax_add(out, NULL, DR_NODE_UNKNOWN, 0, out->count);
+    return rc;
 }
 
 enum dr_code dr_syntax_read_statement(enum dr_dialect dialect, const char *text, struct dr_arena *a,

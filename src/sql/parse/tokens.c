@@ -2,7 +2,6 @@
 /* Splits a text into tokens, and pairs what opens and closes. Pure. */
 #include <ctype.h>
 #include <string.h>
-#include <strings.h>
 
 #include "sql/parse/parse_private.h"
 #include "sql/text/sqlscan.h"
@@ -39,12 +38,19 @@ long dr_syntax_find(const struct dr_syntax *s, long from, long upto, const char 
     return i < upto ? i : upto;
 }
 
+/* SQLite reads 't'.a and t.'a' as names. */
+static bool is_string_as_name(const struct dr_syntax *s, long i)
+{
+    return s->dialect == DR_SQL_SQLITE &&
+           (dr_syntax_is(s, i + 1, ".") || dr_syntax_is(s, i - 1, "."));
+}
+
 bool syntax_is_string(const struct dr_syntax *s, long i)
 {
     const struct dr_sql_token t = dr_syntax_token(s, i);
     const bool has_prefix = s->dialect == DR_SQL_POSTGRES && t.len > 1 &&
                             (*t.at == '$' || t.at[1] == '\'') && *t.at != '"';
-    return *t.at == '\'' || has_prefix;
+    return (*t.at == '\'' && !is_string_as_name(s, i)) || has_prefix;
 }
 
 bool syntax_is_word(const struct dr_syntax *s, long i)
@@ -57,7 +63,7 @@ bool syntax_is_word(const struct dr_syntax *s, long i)
         return s->dialect == DR_SQL_MARIADB && strspn(t.at, "0123456789eE") < t.len &&
                strncmp(t.at, "0x", 2) != 0 && strncmp(t.at, "0b", 2) != 0;
     }
-    return dr_sql_is_name_byte(*t.at) || (t.len > 1 && strchr("\"`[", *t.at) != NULL);
+    return dr_sql_is_name_byte(*t.at) || (t.len > 1 && strchr("\"`['", *t.at) != NULL);
 }
 
 long syntax_end_of_name(const struct dr_syntax *s, long i, long upto)
@@ -74,30 +80,52 @@ long dr_syntax_qualifier(const struct dr_syntax *s, long name)
     return dr_syntax_is(s, name - 1, ".") && syntax_is_word(s, name - 2) ? name - 2 : DR_NO_TOKEN;
 }
 
+static char to_lower(char byte)
+{
+    return byte >= 'A' && byte <= 'Z' ? (char)(byte - 'A' + 'a') : byte;
+}
+
+/* The byte of a name at *position, which begins at 0 and is advanced. NUL at the end. */
+static char next_name_byte(const struct dr_syntax *s, struct dr_sql_token t, size_t *position)
+{
+    const bool is_quoted = t.len > 1 && strchr("\"`['", *t.at) != NULL;
+    if (*position + is_quoted + is_quoted >= t.len) {
+        return '\0';
+    }
+    const char byte = t.at[*position + is_quoted];
+    const bool is_doubled = is_quoted && byte == t.at[t.len - 1];
+    *position += 1U + is_doubled;
+    return s->dialect == DR_SQL_POSTGRES && !is_quoted ? to_lower(byte) : byte;
+}
+
 const char *dr_syntax_name(const struct dr_syntax *s, long i)
 {
     const struct dr_sql_token t = dr_syntax_token(s, i);
-    const size_t quotes = t.len > 1 && strchr("\"`['", *t.at) != NULL;
-    const bool is_folded = s->dialect == DR_SQL_POSTGRES && quotes == 0;
     char *name = dr_arena_alloc(s->arena, t.len + 1);
+    size_t position = 0;
     size_t len = 0;
-    for (size_t k = quotes; k + quotes < t.len; k++) {
-        const bool is_ascii = (unsigned char)t.at[k] <= 'z';
-        name[len++] = is_folded && is_ascii ? (char)tolower((unsigned char)t.at[k]) : t.at[k];
-        k += quotes > 0 && t.at[k] == t.at[t.len - 1]; /* a doubled quote */
-    }
-    name[len] = '\0';
+    do {
+        name[len] = next_name_byte(s, t, &position);
+    } while (name[len++] != '\0');
     return name;
 }
 
 bool dr_syntax_is_named(const struct dr_syntax *s, long i, const char *name)
 {
     const struct dr_sql_token t = dr_syntax_token(s, i);
-    if (name == NULL || t.len == 0 || t.len < strlen(name)) {
+    if (name == NULL || t.len == 0) {
         return false;
     }
-    const char *own = dr_syntax_name(s, i);
-    return s->dialect == DR_SQL_POSTGRES ? strcmp(own, name) == 0 : strcasecmp(own, name) == 0;
+    const bool ignores_case = s->dialect != DR_SQL_POSTGRES;
+    for (size_t position = 0;; name++) {
+        const char byte = next_name_byte(s, t, &position);
+        if (ignores_case ? to_lower(byte) != to_lower(*name) : byte != *name) {
+            return false;
+        }
+        if (byte == '\0') {
+            return true;
+        }
+    }
 }
 
 const char *dr_syntax_text(const struct dr_syntax *s, long from, long upto)
@@ -109,12 +137,23 @@ const char *dr_syntax_text(const struct dr_syntax *s, long from, long upto)
     return dr_arena_printf(s->arena, "%.*s", (int)(last.at + last.len - first.at), first.at);
 }
 
-/* MySQL and SQLite allow a column to be called "end". */
+/* MySQL and SQLite allow a column to be called "end", or "match". */
+static bool ends_case(const struct dr_syntax *s, long i)
+{
+    if (!dr_syntax_is(s, i, "end") || s->dialect == DR_SQL_POSTGRES) {
+        return dr_syntax_is(s, i, "end");
+    }
+    if (dr_syntax_is(s, i - 1, SYNTAX_INFIXES)) {
+        return dr_syntax_is(s, i - 2, "then else");
+    }
+    return !dr_syntax_is(
+        s, i - 1, "case when then else and or not between is from = < > + - * / % | & ^ ~ !");
+}
+
 static bool closes(const struct dr_syntax *s, long open, long i)
 {
     if (dr_syntax_is(s, open, "case")) {
-        return dr_syntax_is(s, i, "end") &&
-               !dr_syntax_is(s, i - 1, "case when then else and or not between = < > + - * / |");
+        return ends_case(s, i);
     }
     return dr_syntax_is(s, i, dr_syntax_is(s, open, "(") ? ")" : "]");
 }
@@ -155,5 +194,9 @@ enum dr_code syntax_read_tokens(struct dr_syntax *s, const char *text, struct dr
     for (s->count = 0; s->count < (long)count; t = dr_sql_scan_after(s->dialect, t)) {
         s->token[s->count++] = t;
     }
-    return pair_tokens(s, err);
+    const enum dr_code rc = pair_tokens(s, err);
+    for (long i = 0; rc != DR_OK && i < s->count; i++) {
+        s->end[i] = i;
+    }
+    return rc;
 }
