@@ -15,7 +15,8 @@ static bool owns_url(const struct dr_runner *r, const char *url)
 
 static bool owns_command(const struct dr_runner *r, const char *text)
 {
-    return dr_json_scan_has_key(text, r->name);
+    return dr_json_scan_has_key(text, r->name) ||
+           (r->other_key != NULL && dr_json_scan_has_key(text, r->other_key));
 }
 
 const struct dr_runner *dr_runner_find(const char *url, const char *command)

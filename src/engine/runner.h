@@ -27,9 +27,10 @@ struct dr_context {
 
 struct dr_runner {
     const char *name;
-    bool obeys_choice;    /* its undo can serve a restore (undo/choice.h) */
-    bool needs_folder;    /* it uses files in the data folder of its plan */
-    bool starts_children; /* whose tables are not known before, so it shares no local state */
+    const char *other_key; /* it also gets the commands with this key; may be NULL */
+    bool obeys_choice;     /* its undo can serve a restore (undo/choice.h) */
+    bool needs_folder;     /* it uses files in the data folder of its plan */
+    bool starts_children;  /* whose tables are not known before, so it shares no local state */
     bool needs_catalog;
     /* It destroys nothing, or skips held items (store/legal_hold.h). Any other runner is refused
      * under a legal hold. */

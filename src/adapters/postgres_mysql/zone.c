@@ -87,6 +87,7 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
                               .from = w->table->from,
                               .written = w->spec.written,
                               .named_zone = w->spec.named_zone,
+                              .at_us = w->spec.clock_us,
                               .warnings = dr_warnings_create(a)};
     DR_TRY(dr_sql_moment_fix(&m, a, err));
     w->spec.zone = dr_purge_zone(m.clock.zone);

@@ -112,7 +112,8 @@ enum dr_code sqlite_add_zone_functions(struct dr_sqlite *sql, struct dr_err *err
 enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
 {
     struct dr_sql_moment m = {.written = dr_json_get_text(job, "where"),
-                              .named_zone = dr_json_get_text(job, "where_timezone")};
+                              .named_zone = dr_json_get_text(job, "where_timezone"),
+                              .at_us = dr_json_get_integer(job, "clock_us")};
     if (m.written == NULL || json_object_get(job, "slice") != NULL) {
         return DR_OK;
     }

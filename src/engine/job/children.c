@@ -341,14 +341,3 @@ enum dr_code dr_child_open(const struct dr_context *context, struct dr_store *st
     *impl_out = dr_memdup(context != NULL ? context : &(struct dr_context){0}, sizeof *context);
     return DR_OK;
 }
-
-static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
-                              const struct dr_budget *budget, struct dr_cursor *cursor,
-                              struct dr_step_report *report, struct dr_err *err)
-{
-    return dr_child_batch(impl, env, lease, report, NULL, err);
-}
-
-const struct dr_runner dr_child_runner = {JOB_KEY, .starts_children = true,
-                                          .obeys_legal_holds = true, .open = dr_child_open,
-                                          .batch = run_batch};

@@ -47,7 +47,6 @@ json_t *dr_child_repeated_job(const struct dr_lease *lease);
 DR_MUST enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_step_env *env,
                                     struct dr_lease *lease, struct dr_step_report *report,
                                     json_t **summary_out, struct dr_err *err);
-/* A runner's `open`, which keeps the context; and the runner of a parent that has only children. */
+/* A runner's `open`, which keeps the context. */
 enum dr_code dr_child_open(const struct dr_context *context, struct dr_store *store,
                            void **impl_out, struct dr_err *err);
-extern const struct dr_runner dr_child_runner;

@@ -142,6 +142,7 @@ static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, ch
                                size_t buf_bytes, struct dr_err *err)
 {
     DR_AUTO(json) json_t *copy = json_copy((json_t *)asked);
+    (void)json_object_del(copy, "clock_us"); /* a file's statement is the same job in each run */
     const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
     DR_AUTO(free) char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
     if (text == NULL) {

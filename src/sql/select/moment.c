@@ -78,6 +78,25 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
     return DR_OK;
 }
 
+/* Selects the moment in microseconds, and the offset that the session's zone has then. */
+static const char *clock_query(const struct dr_sql_moment *m, struct dr_arena *a)
+{
+    const long long us = m->at_us, seconds = us / 1000000;
+    if (us == 0) {
+        return is_postgres(m) ? "SELECT (extract(epoch FROM now()) * 1000000)::bigint, "
+                                "extract(timezone FROM now())::int"
+                              : "SELECT CAST(UNIX_TIMESTAMP() * 1000000 + MICROSECOND(NOW(6)) AS "
+                                "SIGNED), TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW())";
+    }
+    if (is_postgres(m)) {
+        return dr_arena_printf(
+            a, "SELECT %lld::bigint, extract(timezone FROM to_timestamp(%lld))::int", us, seconds);
+    }
+    return dr_arena_printf(
+        a, "SELECT %lld, TIMESTAMPDIFF(SECOND, '1970-01-01', FROM_UNIXTIME(%lld)) - %lld", us,
+        seconds, seconds);
+}
+
 static enum dr_code read_server_clock(struct dr_sql_moment *m, struct dr_arena *a,
                                       struct dr_err *err)
 {
@@ -87,13 +106,8 @@ static enum dr_code read_server_clock(struct dr_sql_moment *m, struct dr_arena *
                        "the time zone \"%.80s\" cannot be used; name one with \"where_timezone\"",
                        m->clock.zone);
     }
-    enum dr_code rc = dr_sql_query_in(
-        m->db, dr_purge_zone(m->clock.zone), NULL,
-        is_postgres(m) ? "SELECT (extract(epoch FROM now()) * 1000000)::bigint, "
-                         "extract(timezone FROM now())::int"
-                       : "SELECT CAST(UNIX_TIMESTAMP() * 1000000 + MICROSECOND(NOW(6)) AS "
-                         "SIGNED), TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW())",
-        take_clock, &m->clock, err);
+    enum dr_code rc = dr_sql_query_in(m->db, dr_purge_zone(m->clock.zone), NULL, clock_query(m, a),
+                                      take_clock, &m->clock, err);
     if (is_rejected(rc) && m->named_zone != NULL) {
         return dr_fail(err, DR_INPUT,
                        "\"where_timezone\": the server does not know the zone %s; %sgive an offset "
@@ -120,7 +134,7 @@ static enum dr_code read_own_clock(struct dr_sql_moment *m, struct dr_arena *a, 
                        "such as Europe/Berlin or +01:00",
                        m->named_zone == NULL ? zone.name : m->named_zone);
     }
-    const dr_wall_ms now = dr_wall_now();
+    const dr_wall_ms now = m->at_us != 0 ? m->at_us / 1000 : dr_wall_now();
     m->clock.at_us = now * 1000;
     m->clock.offset_s = dr_zone_offset_s(&zone, now / DR_SECOND_MS);
     m->clock.zone = dr_arena_strdup(a, dr_zone_name(&zone));
@@ -210,14 +224,20 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
     return rc;
 }
 
+enum dr_code dr_sql_moment_read_clock(struct dr_sql_moment *m, struct dr_arena *a,
+                                      struct dr_err *err)
+{
+    const enum dr_dialect dialect = m->db == NULL ? DR_SQL_SQLITE : dr_sqldb_info(m->db)->dialect;
+    m->clock = (struct dr_sql_clock){.dialect = dialect, .accepts = accepts, .arg = m};
+    return dialect == DR_SQL_SQLITE ? read_own_clock(m, a, err) : read_server_clock(m, a, err);
+}
+
 enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a, struct dr_err *err)
 {
     const struct dr_sql_reading sqlite = {.dialect = DR_SQL_SQLITE};
-    const enum dr_dialect dialect = m->db == NULL ? DR_SQL_SQLITE : dr_sqldb_info(m->db)->dialect;
-    const bool is_file = dialect == DR_SQL_SQLITE;
-    m->clock = (struct dr_sql_clock){.dialect = dialect, .accepts = accepts, .arg = m};
-    DR_TRY(is_file ? read_own_clock(m, a, err) : read_server_clock(m, a, err));
-    DR_TRY(is_file ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
-                   : translate(m, a, &m->translated, err));
+    DR_TRY(dr_sql_moment_read_clock(m, a, err));
+    DR_TRY(m->clock.dialect == DR_SQL_SQLITE
+               ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
+               : translate(m, a, &m->translated, err));
     return dr_sql_clock_fix(&m->clock, m->translated, a, &m->fixed, err);
 }

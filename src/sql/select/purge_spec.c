@@ -161,6 +161,7 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
     out->listed_index = index == NULL ? NULL : dr_arena_strdup(a, index);
     index = dr_json_get_text(moment, "finding_index");
     out->finding_index = index == NULL ? NULL : dr_arena_strdup(a, index);
+    out->clock_us = dr_json_get_integer(job, "clock_us");
     out->must_not_sort = dr_json_get_flag(moment, "must_not_sort");
     out->zone = dr_purge_zone(zone);
     return json_array_size(last_row) == 0 ? DR_OK

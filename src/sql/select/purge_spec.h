@@ -16,6 +16,7 @@ struct dr_purge_spec {
     const char *assignments;  /* of an update: the checked text after SET. Otherwise NULL */
     const char *set_earlier;  /* the columns that earlier statements of its file set, or NULL */
     const char *named_zone;   /* what the job asks for; NULL: the server's */
+    int64_t clock_us;         /* the moment of its file of statements, or 0 */
     const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
     struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
     uint32_t key_count;

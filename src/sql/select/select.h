@@ -42,13 +42,14 @@ char *dr_sql_token_name(struct dr_sql_token t, struct dr_arena *a); /* without i
 struct dr_sql_column;
 struct dr_sql_table;
 
-/* Set the first five fields. */
+/* Set the first six fields. */
 struct dr_sql_moment {
     struct dr_sqldb *db; /* may be NULL for SQLite */
     const char *from;    /* the table, as SQL */
     const char *written;
     const char *named_zone;       /* NULL: that of a new session */
     struct dr_warnings *warnings; /* may be NULL */
+    int64_t at_us;                /* since 1970 UTC; 0: now */
     struct dr_sql_clock clock;
     const char *translated;
     const char *fixed; /* the same with constants in place of the clock */
@@ -56,6 +57,9 @@ struct dr_sql_moment {
 /* Reads an expression as the database's own client would now. Texts live in the arena. Blocks. */
 DR_MUST enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a,
                                        struct dr_err *err);
+/* Sets only m->clock, and needs no expression. Blocks. */
+DR_MUST enum dr_code dr_sql_moment_read_clock(struct dr_sql_moment *m, struct dr_arena *a,
+                                              struct dr_err *err);
 /* Rewrites m->translated or m->fixed so that its names need no search path or default database, and
  * its times in quotes no zone. What it computes from times still depends on the zone. Blocks. */
 DR_MUST enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_table *t,

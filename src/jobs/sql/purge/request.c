@@ -295,6 +295,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
     (void)dr_jr_any(jr, "last_key", false, &ignored);
     (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */
+    (void)dr_jr_i64(jr, "clock_us", false, 1, INT64_MAX, &(int64_t){0}); /* from sql.run */
     DR_TRY(jr->rc);
     DR_TRY(r->mask != NULL ? check_change(jr, r, err) : DR_OK);
     DR_TRY(dr_sql_purge_read_sharded(jr, r, err));

@@ -1,42 +1,268 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Splits a file into its statements. Pure. */
+/* Splits a file into statements and the client's own commands. Pure.
+ *
+ * A statement ends at the delimiter, unless that stands in the body of a trigger or a routine. A
+ * command ends with its line. */
+#include "jobs/sql/run/split.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/array.h"
 #include "base/words.h"
-#include "data/warning.h"
-#include "jobs/sql/run/statement.h"
 #include "sql/text/sqlscan.h"
 
-enum dr_code dr_sql_run_split(const struct dr_sql_run_reader *r, const char *text, json_t *list,
-                              struct dr_warnings *warnings, struct dr_err *err)
+#define BLANKS " \t\r\n\f\v"
+
+enum { HEAD_TOKENS_MAX = 12 };
+
+struct splitter {
+    const struct dr_sql_reading *reading;
+    enum dr_dialect dialect;
+    struct dr_arena *arena;
+    struct dr_sql_run_entries entries;
+    const char *at;      /* what is left */
+    const char *counted; /* `line` is the number of this byte's line */
+    int line;
+    const char *delimiter;
+};
+
+static const char *trimmed(const struct splitter *s, const char *from, const char *upto)
 {
-    int line = 1, begun_at = 0;
-    text += dr_starts_with(text, "\xEF\xBB\xBF") ? 3 : 0;
-    struct dr_sql_token t = dr_sql_scan_after(r->reading.dialect, (struct dr_sql_token){text, 0});
-    while (t.len > 0) {
-        const struct dr_sql_token first = t;
-        bool is_wrapper = dr_sql_token_is(t, "begin start commit end");
-        for (; text < t.at; text++) {
-            line += *text == '\n';
+    while (upto > from && isspace((unsigned char)upto[-1])) {
+        upto--;
+    }
+    return dr_arena_printf(s->arena, "%.*s", (int)(upto - from), from);
+}
+
+static void add_entry(struct splitter *s, const char *from, struct dr_sql_run_entry entry)
+{
+    for (; s->counted < from; s->counted++) {
+        s->line += *s->counted == '\n' || (*s->counted == '\r' && s->counted[1] != '\n');
+    }
+    entry.line = s->line;
+    if (entry.text[0] != '\0') {
+        DR_ARRAY_GROW_IN(s->arena, s->entries.at, s->entries.count, s->entries.room);
+        s->entries.at[s->entries.count++] = entry;
+    }
+}
+
+static bool is_executable(const struct splitter *s, const char *at)
+{
+    return s->dialect == DR_SQL_MARIADB &&
+           (dr_starts_with(at, "/*!") || dr_starts_with(at, "/*M!"));
+}
+
+/* Whether the server skips this executable comment, because it is for another server. */
+static bool is_skipped(const struct splitter *s, const char *comment)
+{
+    const bool is_for_mariadb = comment[2] == 'M';
+    const char *digits = comment + 3 + is_for_mariadb;
+    const unsigned long version = dr_is_digit(*digits) ? strtoul(digits, NULL, 10) : 0;
+    if (s->reading->is_mysql) {
+        return is_for_mariadb || version > s->reading->version;
+    }
+    const bool is_for_mysql = !is_for_mariadb && version >= 50700 && version < 100000;
+    return is_for_mysql || version > s->reading->version;
+}
+
+/* The length of the comment at `at`, or 0. One that is not closed is left for the server to
+ * reject, because the file was probably cut off. */
+static size_t comment_bytes(const struct splitter *s, const char *at)
+{
+    if (!dr_starts_with(at, "/*")) {
+        return dr_sql_scan_line(s->dialect, at);
+    }
+    const char *end = dr_sql_scan_block(s->dialect, at);
+    return end == NULL || (is_executable(s, at) && !is_skipped(s, at)) ? 0 : (size_t)(end - at);
+}
+
+static void skip_gap(struct splitter *s)
+{
+    for (size_t bytes = 1; bytes > 0; s->at += bytes) {
+        s->at += strspn(s->at, BLANKS);
+        bytes = dr_starts_with(s->at, "\xEF\xBB\xBF") ? 3 : comment_bytes(s, s->at);
+    }
+}
+
+/* ---- commands ---- */
+
+/* psql allows several commands in a line. */
+static const char *end_of_command(const struct splitter *s, const char *at)
+{
+    const char *end = at + strcspn(at, "\r\n");
+    bool is_quoted = false;
+    for (at++; s->dialect == DR_SQL_POSTGRES && at < end; at++) {
+        if (*at == '\\' && !is_quoted) {
+            return at;
         }
-        for (bool has_ended = false; t.len > 0 && (!has_ended || *t.at == ';');
-             t = dr_sql_scan_after(r->reading.dialect, t)) {
-            has_ended = *t.at == ';';
-            is_wrapper &= t.at == first.at ||
-                          dr_sql_token_is(t, "; transaction work deferred immediate exclusive");
-        }
-        if (is_wrapper) {
-            begun_at = dr_sql_token_is(first, "begin start") ? line : 0;
-            dr_warn(warnings, DR_WARN_AFFECTS_APPLICATION,
-                    "BEGIN and COMMIT are left out: each batch commits, and drover rollback undoes "
-                    "all");
-        } else if (dr_sql_token_is(first, "update delete with")) {
-            json_t *sql = json_stringn(text, (size_t)(t.at - text));
-            DR_TRY(dr_json_add(list, json_pack("{s:i, s:o}", "line", line, "sql", sql), err));
-        } else if (*first.at != ';') {
-            return dr_fail(err, DR_INPUT,
-                           "line %d: only DELETE and UPDATE can be run, not %.*s; remove it "
-                           "(drover sets its own timeouts, and the URL names the database)",
-                           line, (int)first.len, first.at);
+        is_quoted ^= *at == '\'';
+        at += *at == '\\';
+    }
+    return end;
+}
+
+static bool is_command(const struct splitter *s)
+{
+    const struct dr_sql_token word = {s->at, strcspn(s->at, BLANKS ";")};
+    switch (s->dialect) {
+    case DR_SQL_POSTGRES:
+        return *s->at == '\\';
+    case DR_SQL_SQLITE:
+        return *s->at == '.';
+    case DR_SQL_MARIADB:
+        break;
+    }
+    if (*s->at == '\\' || dr_sql_token_is(word, "delimiter")) {
+        return true;
+    }
+    const bool has_delimiter = memchr(s->at, ';', strcspn(s->at, "\r\n")) != NULL;
+    return dr_sql_token_is(word, "charset connect exit nopager notee nowarning pager prompt quit "
+                                 "source status system tee warnings") ||
+           (dr_sql_token_is(word, "use") && !has_delimiter);
+}
+
+static void read_command(struct splitter *s)
+{
+    const char *from = s->at;
+    const char *end = end_of_command(s, from);
+    const struct dr_sql_token word = {from, strcspn(from, BLANKS)};
+    const char *semicolon = memchr(from, ';', (size_t)(end - from));
+    const bool is_mysql = s->dialect == DR_SQL_MARIADB;
+    s->at = end + (dr_starts_with(end, "\\\\") ? 2 : 0);
+    if (is_mysql && dr_sql_token_is(word, "delimiter")) {
+        const char *given = from + word.len + strspn(from + word.len, " \t");
+        const size_t bytes = strcspn(given, BLANKS);
+        s->delimiter = bytes > 0 ? trimmed(s, given, given + bytes) : s->delimiter;
+        return;
+    }
+    if (is_mysql && semicolon != NULL) {
+        end = semicolon;
+        s->at = semicolon + 1;
+    }
+    const bool is_sql = is_mysql && dr_sql_token_is(word, "use");
+    add_entry(s, from, (struct dr_sql_run_entry){0, trimmed(s, from, end), !is_sql, NULL});
+}
+
+/* ---- statements ---- */
+
+/* Whether the statement creates something whose BEGIN ... END holds semicolons. */
+static bool may_have_body(const struct splitter *s)
+{
+    struct dr_sql_token t = dr_sql_scan_after(s->dialect, (struct dr_sql_token){s->at, 0});
+    if (strcmp(s->delimiter, ";") != 0) {
+        return false;
+    }
+    if (dr_sql_token_is(t, "begin")) { /* MariaDB's BEGIN NOT ATOMIC */
+        return s->dialect == DR_SQL_MARIADB &&
+               dr_sql_token_is(dr_sql_scan_after(s->dialect, t), "not");
+    }
+    const bool is_create = dr_sql_token_is(t, "create");
+    for (int i = 0; is_create && i < HEAD_TOKENS_MAX && t.len > 0; i++) {
+        t = dr_sql_scan_after(s->dialect, t);
+        if (dr_sql_token_is(t, "trigger function procedure event table index view ( ;")) {
+            return dr_sql_token_is(t, "trigger function procedure event");
         }
     }
-    return begun_at == 0 ? DR_OK : dr_fail(err, DR_INPUT, "line %d: BEGIN has no COMMIT", begun_at);
+    return false;
+}
+
+/* How a token of such a body changes the number of open blocks. */
+static int depth_change(const struct splitter *s, struct dr_sql_token before, struct dr_sql_token t)
+{
+    if (dr_sql_token_is(t, "begin case")) {
+        return dr_sql_token_is(before, "end .") ? 0 : 1;
+    }
+    const bool ends_block =
+        dr_sql_token_is(t, "end") && !dr_sql_token_is(before, ".") &&
+        !dr_sql_token_is(dr_sql_scan_after(s->dialect, t), "if loop while repeat for");
+    return ends_block ? -1 : 0;
+}
+
+/* The length of the next piece of a statement. A delimiter such as $$ may follow a word at once. */
+static size_t piece_bytes(const struct splitter *s, const char *at)
+{
+    const size_t bytes = dr_sql_scan_bytes(s->dialect, at);
+    const char *inner = s->dialect == DR_SQL_MARIADB && dr_sql_is_name_byte(*at)
+                            ? memmem(at + 1, bytes - 1, s->delimiter, strlen(s->delimiter))
+                            : NULL;
+    return inner != NULL ? (size_t)(inner - at) : bytes;
+}
+
+static bool is_sending_command(const struct splitter *s, const char *at)
+{
+    return *at == '\\' && (s->dialect == DR_SQL_POSTGRES ||
+                           (s->dialect == DR_SQL_MARIADB && (at[1] == 'g' || at[1] == 'G')));
+}
+
+static const char *end_of_statement(const struct splitter *s)
+{
+    const bool has_body = may_have_body(s);
+    struct dr_sql_token before = {s->at, 0};
+    const char *at = s->at;
+    int depth = 0;
+    while (*at != '\0' && !is_sending_command(s, at) &&
+           (depth > 0 || !dr_starts_with(at, s->delimiter))) {
+        const struct dr_sql_token t = {at, piece_bytes(s, at)};
+        if (has_body && !isspace((unsigned char)*at)) {
+            depth += depth_change(s, before, t);
+            before = t;
+        }
+        at += t.len;
+    }
+    return at;
+}
+
+/* A dump wraps whole statements in executable comments. */
+static const char *unwrap(const struct splitter *s, const char *text)
+{
+    const char *close = is_executable(s, text) ? strstr(text, "*/") : NULL;
+    if (close == NULL || close[2] != '\0') {
+        return text;
+    }
+    const char *code = text + dr_sql_scan_bytes(s->dialect, text);
+    code += strspn(code, BLANKS);
+    return trimmed(s, code, close);
+}
+
+/* The rows of a dump's COPY ... FROM stdin are not SQL. */
+static void skip_copied_rows(struct splitter *s, const char *text)
+{
+    const struct dr_sql_token first = {text, dr_sql_scan_bytes(s->dialect, text)};
+    if (s->dialect == DR_SQL_POSTGRES && dr_sql_token_is(first, "copy") &&
+        dr_sql_scan_find(s->dialect, text, "stdin") != NULL) {
+        const char *end = strstr(s->at, "\n\\.");
+        s->at = end != NULL ? end + strlen("\n\\.") : s->at + strlen(s->at);
+    }
+}
+
+static void read_statement(struct splitter *s)
+{
+    const char *from = s->at;
+    const char *end = end_of_statement(s);
+    struct dr_sql_run_entry entry = {.text = unwrap(s, trimmed(s, from, end))};
+    if (is_sending_command(s, end)) {
+        s->at = s->dialect == DR_SQL_POSTGRES ? end_of_command(s, end) : end + 2;
+        entry.end = trimmed(s, end, s->at);
+    } else {
+        s->at = *end == '\0' ? end : end + strlen(s->delimiter);
+    }
+    add_entry(s, from, entry);
+    skip_copied_rows(s, entry.text);
+}
+
+struct dr_sql_run_entries dr_sql_run_split(const struct dr_sql_reading *reading, const char *text,
+                                           struct dr_arena *a)
+{
+    struct splitter s = {reading,   reading->dialect, a, .at = text, .counted = text,
+                         .line = 1, .delimiter = ";"};
+    for (skip_gap(&s); *s.at != '\0'; skip_gap(&s)) {
+        if (is_command(&s)) {
+            read_command(&s);
+        } else {
+            read_statement(&s);
+        }
+    }
+    return s.entries;
 }

@@ -27,11 +27,6 @@ struct dr_sql_run_statement {
     bool is_grouped; /* a partner is computed from many rows */
 };
 
-/* Appends {"line", "sql"} for each statement. Warns of BEGIN and COMMIT, and refuses other kinds.
- */
-DR_MUST enum dr_code dr_sql_run_split(const struct dr_sql_run_reader *r, const char *text,
-                                      json_t *list, struct dr_warnings *warnings,
-                                      struct dr_err *err);
-/* Reads one of those. The result is right only if the server accepts the statement. */
+/* Reads one statement. The result is right only if the server accepts the statement. */
 DR_MUST enum dr_code dr_sql_run_parse(const struct dr_sql_run_reader *r, const char *text,
                                       struct dr_sql_run_statement *out, struct dr_err *err);

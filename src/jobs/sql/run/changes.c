@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Previews each DELETE and UPDATE of a file, as the child that it will be. Planning thread. */
+#include <string.h>
+
+#include "data/consent.h"
+#include "engine/job/children.h"
+#include "engine/plan/builder.h"
+#include "engine/plan/warnings.h"
+#include "jobs/sql/run/run_private.h"
+
+/* The job of one change, with its text as it is stored. */
+static json_t *job_of(const struct dr_request *r, const json_t *step)
+{
+    json_t *job = json_copy(r->json);
+    (void)json_object_del(job, "moment");
+    (void)json_object_update(job, json_object_get(step, "keys"));
+    (void)json_object_set(job, "sql", json_object_get(step, "sql"));
+    return job;
+}
+
+/* These guards have seen the preview, and stop a file half way only if it has no undo. */
+json_t *run_child_job(const struct dr_request *r, const json_t *step)
+{
+    json_t *job = job_of(r, step);
+    const bool allows_all = r->whole_collection || !r->irreversible;
+    (void)json_object_update_new(job, json_pack("{s:b, s:b, s:i, s:{}}", "allow_scan", 1,
+                                                "whole_collection", allows_all, "max_items", 0,
+                                                "tuning"));
+    (void)json_object_del(job, "set_earlier");
+    if (json_object_get(step, "set_earlier") != NULL) {
+        (void)json_object_set(job, "set_earlier", json_object_get(step, "set_earlier"));
+    }
+    return job;
+}
+
+static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *child_job = run_child_job(run->request, run->current);
+    DR_AUTO(json) json_t *stored_as = dr_child_job(run->request, child_job);
+    DR_AUTO(prepared)
+    struct dr_prepared p = {.stored_as = stored_as,
+                            .assumes_consent = run->request->assumes_consent};
+    const enum dr_code rc = dr_child_preview(run->context, job, &p, err);
+    run->previewed = dr_causes_create(run->request->arena);
+    if (p.request != NULL) {
+        dr_causes_add_from(run->previewed, dr_causes_first(p.request->causes), NULL);
+    }
+    for (const struct dr_warning *w =
+             rc != DR_OK ? NULL : dr_warnings_first(dr_plan_warnings(p.plan, run->x.arena));
+         w != NULL; w = w->next) {
+        if (!w->is_hint &&
+            (w->code != DR_WARN_REFERENCED_ROWS || json_object_size(run->changed) == 0)) {
+            dr_warn(run->request->warnings, w->code, "%s: %s", p.plan->target, w->text);
+        }
+    }
+    if (rc == DR_OK) {
+        dr_child_note_rehearsal(run->request, p.plan);
+    }
+    (void)json_object_set_new(run->current, "rows",
+                              json_integer(rc == DR_OK ? (json_int_t)p.plan->estimated : 0));
+    return rc;
+}
+
+/* Tells an update which columns of its table earlier statements set (sql/rows/update.h), and adds
+ * its own. */
+static enum dr_code note_set_columns(struct run *run, const json_t *job, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str columns = {0};
+    const json_t *set = json_object_get(job, "set");
+    if (set == NULL) {
+        return DR_OK;
+    }
+    const char *table = dr_json_get_text(job, "table");
+    json_t *earlier = json_object_get(run->set, table);
+    if (earlier != NULL) {
+        DR_TRY(dr_json_set(run->current, "set_earlier", json_incref(earlier), err));
+    }
+    dr_str_add(&columns, dr_json_get_text_or(run->set, table, "\n"));
+    for (size_t i = 0; i < json_array_size(set); i++) {
+        const char *text = json_string_value(json_array_get(set, i));
+        DR_AUTO(free) char *line = dr_asprintf("\n%.*s\n", (int)strcspn(text, "="), text);
+        if (strstr(dr_str_text(&columns), line) == NULL) {
+            dr_str_add(&columns, line + 1);
+        }
+    }
+    return dr_json_set(run->set, table, json_string(dr_str_text(&columns)), err);
+}
+
+/* Earlier statements may remove the cause of a refusal, unless it also holds without any row. */
+static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err *err)
+{
+    const enum dr_code made = run_make_job(run, job, err);
+    DR_TRY(note_set_columns(run, job, err));
+    const enum dr_code rc = made == DR_OK ? preview(run, job, err) : made;
+    const char *table, *where = dr_json_get_text(job, "where");
+    json_t *unused;
+    bool depends = false;
+    DR_TRY(where == NULL ? rc : run->x.rc);
+    json_object_foreach(run->changed, table, unused)
+    {
+        depends |= dr_sql_has_name(dr_json_get_text(run->current, "sql"), table);
+    }
+    const bool may_pass = err->consent == DR_CONSENT_CHILDREN
+                              ? made == DR_OK && json_object_size(run->changed) > 0
+                              : err->consent == DR_CONSENT_NONE && depends;
+    if (depends) {
+        DR_TRY(dr_json_set(run->current, "is_dependent", json_true(), err));
+        dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED,
+                "later statements read what earlier ones change, so their counts may change");
+    }
+    table = dr_json_get_text(job, "table");
+    const bool has_deleted =
+        json_object_get(job, "set") == NULL || dr_json_get_flag(run->changed, table);
+    DR_TRY(dr_json_set(run->changed, table, json_boolean(has_deleted), err));
+    if (rc == DR_OK || !may_pass) {
+        return rc;
+    }
+    const char *unchecked = dr_sql_format(
+        &run->x, "line %d can be counted and checked only after the statements before it",
+        (int)dr_json_get_integer(run->current, "line"));
+    dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED, "%s", unchecked);
+    dr_child_note_untested(run->request, unchecked);
+    dr_err_clear(err);
+    DR_TRY(dr_json_set(run->current, "is_dependent", json_true(), err));
+    DR_TRY(dr_json_set(job, "where", json_sprintf("1 = 0 AND %s", where), err));
+    return preview(run, job, err);
+}
+
+enum dr_code run_plan_change(struct run *run, struct dr_err *err)
+{
+    struct dr_request *r = run->request;
+    DR_AUTO(json) json_t *job = job_of(r, run->current);
+    if (!run->is_plain) {
+        DR_TRY(dr_json_set(job, "clock_us", json_integer(run->clock_us), err));
+        return check_statement(run, job, err);
+    }
+    DR_TRY(run_make_job(run, job, err));
+    run->plain_job = json_incref(job);
+    return DR_OK;
+}
