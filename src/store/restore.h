@@ -14,7 +14,7 @@
     X(KEY_TAKEN, "key_taken", CONFLICT)             /* another item has its key */                 \
     X(UNIQUE_TAKEN, "unique_taken", CONFLICT)       /* or one of its unique values */              \
     X(PARENT_CONFLICT, "parent_conflict", CONFLICT) /* it belongs to an item in conflict */        \
-    X(MASK_CHANGED, "mask_changed", CONFLICT)       /* a masked value has been overwritten */      \
+    X(MASK_CHANGED, "mask_changed", CONFLICT)       /* a masked or updated value has changed */    \
     X(GONE, "gone", CONFLICT)                       /* a masked item has been deleted */           \
     X(PARENT_MISFIT, "parent_misfit", MISFIT)       /* its parent is a misfit, damaged or gone */  \
     X(TABLE_MISSING, "table_missing", MISFIT)                                                      \
@@ -58,6 +58,8 @@ enum dr_restore_mode {
     DR_RESTORE_COMPARE, /* only reports differences; tries no item and rejects none */
 };
 
+struct dr_sql_versions;
+
 struct dr_restore {
     enum dr_restore_mode mode;
     bool is_repeat;      /* the items may have been back before */
@@ -74,6 +76,7 @@ struct dr_restore {
     /* The deleted rows that the other parts have not put back, or NULL: {"[schema.]table": {KEY:
      * true}}. KEY is dr_json_text of a reject's key. */
     json_t *lost;
+    struct dr_sql_versions *versions; /* see sql/rows/versions.h; may be NULL */
     /* Optional. What later operations did: {"key_field"} by which one gave out the collection's
      * shard keys, and the {"successor"} into which one is copying it. *out is borrowed. */
     enum dr_code (*find_copies)(void *arg, const char *collection, const json_t **out,

@@ -393,6 +393,7 @@ struct dr_rollback_order {
     const char *dest_url;  /* the same for the "dest" of its job */
     const char *identity;  /* with store_url: the same for the words of its database */
     const char *by, *reason;
+    bool resets_fit; /* children forget their own options too */
 };
 /* Asks for a rollback, or for another round of one that has ended or is blocked. One that is under
  * way goes on with the new options and URL. DR_REFUSED as for DR_DESIRED_ROLLBACK, and when a step

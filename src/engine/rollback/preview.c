@@ -16,8 +16,9 @@
 #include "engine/rollback/rollback.h"
 #include "engine/step/step.h"
 #include "engine/undo/conflicts.h"
-#include "engine/undo/later.h"
 #include "engine/undo/lost.h"
+#include "engine/undo/statements.h"
+#include "sql/rows/versions.h"
 
 enum { LINES_MAX = 1000, HEALTH_WAIT_MS = 1000, HEALTH_WAITS_MAX = 60 };
 
@@ -25,6 +26,7 @@ struct preview {
     const struct dr_rollback *rollback;
     struct dr_step_env env;
     struct dr_undo undo;
+    struct dr_sql_versions versions;
     struct dr_budget budget;
     struct dr_checkpoint sum;
     char *request;
@@ -152,7 +154,6 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
     p->env.archive = dr_registry_step_location(r->queue, l);
     p->undo.step_id = l->step_id;
     p->undo.round = l->undo_round;
-    p->undo.restore.is_repeat = r->op.desired_state == DR_DESIRED_ROLLBACK;
     p->healthy_until = 0;
     DR_TRY(dr_step_begin(&p->env, l, &run, err));
     const enum dr_code rc = try_batches(p, run, node, err);
@@ -175,6 +176,11 @@ static enum dr_code try_steps(struct preview *p, struct dr_err *err)
     const bool is_comparing = p->undo.restore.mode == DR_RESTORE_COMPARE;
     enum dr_code rc = DR_OK;
     int64_t after = r->to_step;
+    p->undo.restore.is_repeat = r->op.desired_state == DR_DESIRED_ROLLBACK;
+    if (!is_comparing && r->choice == NULL) {
+        p->undo.restore.versions = &p->versions;
+        DR_TRY(dr_statements_aim(r->queue, &p->undo, err));
+    }
     do {
         struct dr_lease lease;
         rc = dr_encryption_peek_undo(r->queue, &r->op, after, &lease, err);
@@ -247,6 +253,7 @@ static void fini(struct preview *p)
     dr_layout_destroy(p->env.layout);
     dr_session_close(&p->env.session);
     dr_undo_fini(&p->undo);
+    dr_sql_versions_fini(&p->versions);
     dr_free(p->request);
     json_decref(p->undo.restore.differences);
     json_decref(p->undo.restore.parents);
@@ -255,6 +262,20 @@ static void fini(struct preview *p)
     json_decref(p->holds);
     json_decref(p->lines);
     json_decref(p->lost);
+}
+
+/* A dry run has stored neither the parent's new URL nor its options. */
+static void take_options(const struct dr_rollback *parent, struct dr_rollback *child, json_t **fit)
+{
+    if (parent->has_new_url) {
+        dr_copy_text(child->op.store_url, sizeof child->op.store_url, parent->op.store_url);
+        child->has_new_url = true;
+    }
+    if (*fit == NULL || parent->resets_fit) {
+        json_decref(*fit);
+        *fit = json_object();
+    }
+    (void)json_object_update(*fit, parent->fit);
 }
 
 static enum dr_code try_child(struct preview *p, const struct dr_op *child, struct dr_err *err)
@@ -266,11 +287,7 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
         return DR_OK;
     }
     enum dr_code rc = dr_queue_undo_facts(r.queue, child->id, &facts, err);
-    json_t *until = json_object_get(parent->fit, DR_LATER_OPTION);
-    if (until != NULL) { /* a dry run has not stored it */
-        facts.fit = facts.fit != NULL ? facts.fit : json_object();
-        dr_json_put(&facts.fit, DR_LATER_OPTION, json_incref(until));
-    }
+    take_options(parent, &r, &facts.fit);
     dr_session_close(&p->env.session);
     dr_layout_destroy(p->env.layout);
     dr_free(p->request);
@@ -282,7 +299,7 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
     p->undo.restore.fit = facts.fit;
     json_decref(p->undo.lost);
     p->undo.lost = json_copy(p->lost);
-    dr_lost_aim(&p->undo, child->store_url);
+    dr_lost_aim(&p->undo, r.op.store_url);
     if (rc == DR_OK) {
         dr_layout_create(&p->env.layout);
         rc = try_steps(p, err);
@@ -311,13 +328,6 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
         DR_JSON_MEMBERS (table, is_absent, p->undo.restore.parents) {
             (void)json_object_set_new(p->undo.restore.parents, table, json_true());
         }
-    }
-    if (p->sum.conflicts > 0 && !dr_uid_is_private(p->rollback->op.uid)) {
-        const char *note = "a dry run tries each statement alone, so it also lists as conflicts "
-                           "the rows that a later one changed; the rollback puts those back";
-        dr_json_push(&p->undo.restore.differences,
-                     json_pack("{ss ss ss sn sn sn sb}", "kind", "parts", "warning", note, "table",
-                               "", "column", "from", "to", "settled", 1));
     }
     return DR_OK;
 }

@@ -104,6 +104,12 @@ static const char *count_of(const json_t *object, const char *key, char buf[COUN
     return dr_human_count(dr_json_get_count(object, key), buf, COUNT_BYTES);
 }
 
+/* JSON keeps the name from the time when only masks had this cause. */
+static const char *word_for(const char *cause)
+{
+    return strcmp(cause, dr_reject_cause_name(DR_REJECT_MASK_CHANGED)) == 0 ? "overwritten" : cause;
+}
+
 void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
 {
     char a[COUNT_BYTES];
@@ -124,7 +130,7 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
         dr_str_addf(out, "left out:  %s of erased people\n", count_of(items, "left_out", a));
     }
     DR_JSON_MEMBERS (cause, count, causes) {
-        dr_str_addf(out, "%s%s %s", separator, count_of(causes, cause, a), cause);
+        dr_str_addf(out, "%s%s %s", separator, count_of(causes, cause, a), word_for(cause));
         separator = ", ";
     }
     if (json_object_size(causes) > 0) {

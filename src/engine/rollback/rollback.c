@@ -101,6 +101,12 @@ static enum dr_code check_own_url(const struct dr_rollback *r,
     return r->op.origin.op_id != 0 ? dr_address_check_login(&r->op, err) : DR_OK;
 }
 
+/* The parts of an erasure lie in several stores. A file passes its options on to its statements. */
+static bool has_unlike_parts(const struct dr_op *op)
+{
+    return op->has_children && dr_uid_is_private(op->uid);
+}
+
 static enum dr_code refuse_options(const struct dr_op *parent, struct dr_err *err)
 {
     return dr_fail(err, DR_REFUSED,
@@ -117,7 +123,7 @@ static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_req
         return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
                                          : check_own_url(r, planned, error_source_out, err);
     }
-    if (r->op.has_children) {
+    if (has_unlike_parts(&r->op)) {
         return refuse_options(&r->op, err);
     }
     if (dr_runner_find(r->op.store_url, NULL) != NULL) {
@@ -242,6 +248,7 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               .context = context,
                               .op = *op,
                               .to_step = request->to_step,
+                              .resets_fit = request->resets_fit,
                               .is_stop = request->is_stop};
     *error_source_out = DR_AT_STORE;
     DR_TRY(dr_undo_follow_shard(q, op, request->url, request->fit, &home, err));
@@ -276,7 +283,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     if (r->is_stop && (r->op.status == DR_O_ROLLED_BACK || dr_op_is_incomplete(&r->op))) {
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is rolled back already", r->op.id);
     }
-    if (r->op.has_children &&
+    if (has_unlike_parts(&r->op) &&
         json_object_size(r->fit) > (json_object_get(r->fit, DR_LATER_OPTION) != NULL)) {
         return refuse_options(&r->op, err);
     }
@@ -291,6 +298,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     }
     const struct dr_rollback_order desired_state = {.to_step = r->to_step,
                                                     .fit_json = fit,
+                                                    .resets_fit = r->resets_fit,
                                                     .store_url =
                                                         r->has_new_url ? r->op.store_url : NULL,
                                                     .identity = r->words,

@@ -28,7 +28,7 @@ struct dr_rollback {
     json_t *fit;                         /* all options that apply, or NULL */
     json_t *job;                         /* with a new URL of the history table, or NULL */
     char words[DR_STORE_IDENTITY_BYTES]; /* of the database at the new URL */
-    bool has_new_fit, has_new_url, is_stop;
+    bool has_new_fit, resets_fit, has_new_url, is_stop;
     const struct dr_choice *choice; /* for the preview of a restore; otherwise NULL */
 };
 

@@ -15,6 +15,8 @@
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"
 #include "engine/undo/shard.h"
+#include "engine/undo/statements.h"
+#include "sql/rows/versions.h"
 
 static enum dr_code find_copies(void *arg, const char *collection, const json_t **out,
                                 struct dr_err *err)
@@ -35,7 +37,15 @@ static enum dr_code put_back(struct dr_step_run *run, struct dr_tally *tally, st
     how.find_copies = run->env->queue != NULL ? find_copies : NULL;
     how.arg = run;
     range.restore = &how;
-    return dr_store_restore(run->env->session.store, &range, run->env->batch, tally, err);
+    struct dr_store *store = run->env->session.store;
+    const enum dr_code rc = dr_store_restore(store, &range, run->env->batch, tally, err);
+    if (rc != DR_BUSY || how.versions == NULL || !how.versions->is_wanted) {
+        return rc;
+    }
+    dr_err_clear(err);
+    DR_TRY(dr_statements_read(run->env->queue, how.versions, err)); /* while no row is locked */
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    return dr_store_restore(store, &range, run->env->batch, tally, err);
 }
 
 /* Frames whose outcome nobody noted when the rollback was requested: what they erased must be

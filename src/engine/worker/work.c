@@ -15,6 +15,7 @@
 #include "engine/undo/history.h"
 #include "engine/undo/later.h"
 #include "engine/undo/lost.h"
+#include "engine/undo/statements.h"
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_fence.h"
 #include "sql/db/sqldb_spare.h"
@@ -514,6 +515,7 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
     undo.shared = dr_queue_is_shared(q) ? q : NULL;
     undo.restore.fit = facts.fit;
     undo.restore.differences = l->is_undo ? json_array() : NULL;
+    undo.restore.versions = l->is_undo ? &w->versions : NULL;
     undo.later = w->later;
     /* An operation without one store stays with its data folder, so nobody takes it over. */
     const struct dr_sqldb_fence fence = {
@@ -522,9 +524,10 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
         w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
     dr_sqldb_set_fence(is_fenced ? &fence : NULL);
     dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
-    enum dr_code rc = DR_OK;
-    if (l->is_undo && l->kind == DR_STEP_ERASE) {
-        rc = dr_lost_find(q, &undo, err);
+    const bool is_restoring = l->is_undo && l->kind == DR_STEP_ERASE;
+    enum dr_code rc = is_restoring ? dr_lost_find(q, &undo, err) : DR_OK;
+    if (rc == DR_OK && is_restoring) {
+        rc = dr_statements_aim(q, &undo, err);
     }
     if (rc == DR_OK) {
         rc = run_in_store(w, l, &undo, err);
@@ -793,4 +796,5 @@ void dr_worker_fini(struct worker *w)
     dr_free(w->request);
     dr_batch_destroy(w->batch);
     dr_later_destroy(w->later);
+    dr_sql_versions_fini(&w->versions);
 }

@@ -12,6 +12,7 @@
 #include "engine/step/step.h"
 #include "engine/worker/probe.h"
 #include "engine/worker/worker.h"
+#include "sql/rows/versions.h"
 
 enum {
     CONTROL_OPS_MAX = 128,
@@ -275,9 +276,10 @@ struct worker {
     dr_mono_ms silent_until; /* no brake is logged before then */
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
     dr_mono_ms turn_until;   /* then a policy makes way for another; 0 before the first batch */
-    struct dr_later *later;  /* kept from one step of a rollback to the next */
-    int64_t marked_op;       /* for which the generation was last checked */
-    int64_t request_op;      /* whose request is kept */
+    struct dr_sql_versions versions; /* kept from one statement of a file to the next */
+    struct dr_later *later;          /* kept from one step of a rollback to the next */
+    int64_t marked_op;               /* for which the generation was last checked */
+    int64_t request_op;              /* whose request is kept */
     char *request;
     unsigned store_count;
     struct worker_store {

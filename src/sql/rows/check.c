@@ -68,12 +68,37 @@ static bool claim_row(struct sql_item *item)
     return !item->target->may_collide || !is_claimed;
 }
 
+/* Whether the row with the item's key differs only by what the server has done to it in the undo of
+ * an earlier update. */
+static bool is_further_back(struct sql_run *r, struct sql_item *item)
+{
+    const struct sql_target *t = item->target;
+    if (item->differs == NULL || !sql_rows_may_be_further_back(r, item)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < t->pair_count; i++) {
+        const struct dr_sql_column *c = t->pair[i].to;
+        if (item->differs[i] && !c->is_generated && !c->is_stamped &&
+            !sql_rows_is_moved_by_update(r, t, c)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_there(struct sql_run *r, struct sql_item *item)
+{
+    return item->found > 0 || sql_rows_is_only_touched(r, item) || is_further_back(r, item);
+}
+
 void sql_rows_look(struct sql_run *r, struct sql_target *t)
 {
     struct sql_list items = sql_rows_select(r, t, SQL_TODO);
     bool checks_itself = r->checks_itself;
     r->checks_itself = false;
+    r->accepts_earlier = true;
     sql_rows_scan(r, t, items);
+    r->accepts_earlier = false;
     r->checks_itself = checks_itself;
     t->is_looked_at = true;
     t->known->has_rows_there = false;
@@ -83,7 +108,7 @@ void sql_rows_look(struct sql_run *r, struct sql_target *t)
             if (item->first == item) {
                 count_twins(r, item);
             }
-        } else if ((item->found > 0 || sql_rows_is_only_touched(r, item)) && claim_row(item)) {
+        } else if (is_there(r, item) && claim_row(item)) {
             item->state = SQL_SAME;
         } else if (item->found > 0 || (item->differs != NULL && !shares_keys(r, t))) {
             sql_rows_reject(item, DR_REJECT_KEY_TAKEN, key_taken);

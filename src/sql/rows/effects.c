@@ -26,6 +26,17 @@ enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, c
     return found == SQL_LEAVES && is_named ? SQL_DERIVES : found;
 }
 
+bool sql_rows_is_moved_by_update(struct sql_run *r, const struct sql_target *t,
+                                 const struct dr_sql_column *c)
+{
+    if (!dr_sql_table_fires_users(t->table, DR_SQL_ON_UPDATE)) {
+        return false;
+    }
+    const struct sql_effects *e = &sql_rows_read_triggers(r, t->known)->update;
+    const bool is_time = c->logical == DR_LOGICAL_TIMESTAMP || c->logical == DR_LOGICAL_TIMESTAMPTZ;
+    return sql_rows_sets(e, t->table->name, c->name) != SQL_LEAVES || (e->is_unclear && is_time);
+}
+
 bool sql_rows_does(const struct sql_effects *e, enum sql_verb verb, const char *table)
 {
     bool is_found = false;

@@ -546,6 +546,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
             sql_rows_add_remedies(r, sql_rows_select(r, t, SQL_REJECTED), DR_SQL_ON_INSERT);
             give_results(r, t, tries_again);
             sql_rows_note_parents(r, t);
+            sql_rows_note_inserted(r, t);
         }
     }
     struct dr_sql_load muted = *load;

@@ -157,6 +157,7 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     if (is_undo && restore != NULL) { /* after the fit, which also sees the other columns */
         m->options.parents = restore->parents;
         m->options.lost = restore->lost;
+        m->options.versions = restore->versions;
         m->options.differences = restore->differences;
     }
     if (is_undo && has_rows) {
@@ -521,31 +522,6 @@ enum dr_code dr_sql_mask_look(struct dr_sql_batch *b, struct dr_err *err)
     return finish(&m, err);
 }
 
-/* Sets `wanted` for the undo. A stamp says nothing about the other columns, and stays if the
- * application has moved it. */
-static enum sql_update_state judge_update(struct masking *m, struct sql_item *item)
-{
-    bool is_new = item->found == 1, is_old = is_new, was_equal = true;
-    for (uint32_t i = 0; i < m->count; i++) {
-        const struct masked_column *c = &m->column[i];
-        const struct sql_pair *p = &m->target.pair[c->pair];
-        const struct dr_value *old = &item->value[c->pair], *after = &item->value[c->after];
-        struct masked_cell *cell = &sql_mask_row(item)->cell[i];
-        const bool is_written = sql_rows_is_equal(&m->run, p, after, &cell->now);
-        cell->wanted = is_written ? *old : cell->now;
-        if (!c->is_stamp) {
-            is_new = is_new && is_written;
-            is_old = is_old && (sql_rows_is_equal(&m->run, p, old, &cell->now) ||
-                                (m->count > 1 && sql_mask_may_be_stamped(m, c->pair, true)));
-            was_equal = was_equal && sql_rows_is_equal(&m->run, p, old, after);
-        }
-    }
-    return was_equal ? SQL_WAS_EQUAL
-           : is_new  ? SQL_HAS_NEW
-           : is_old  ? SQL_HAS_OLD
-                     : SQL_HAS_NEITHER;
-}
-
 enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, struct dr_err *err)
 {
     struct masking m;
@@ -554,31 +530,12 @@ enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, stru
     rows[SQL_HAS_NEITHER] = b->batch->count - items.count;
     sql_mask_read(&m, items, true);
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
-        rows[judge_update(&m, items.at[n])]++;
+        rows[sql_mask_judge_update(&m, items.at[n])]++;
     }
     return finish(&m, err);
 }
 
 /* ---- undoing ---- */
-
-/* As plan_undo, for all values of the row or none. A trigger may have changed a row whose values
- * stayed the same, and writing it again shows where. */
-static bool plan_update_undo(struct masking *m, struct sql_item *item)
-{
-    enum sql_update_state state = judge_update(m, item);
-    if (state == SQL_HAS_NEW && sql_mask_row(item)->has_changed_witness) {
-        state = SQL_HAS_NEITHER;
-    }
-    item->state = SQL_SAME;
-    if (state == SQL_HAS_NEITHER) {
-        sql_rows_reject(item, item->found == 0 ? DR_REJECT_GONE : DR_REJECT_MASK_CHANGED,
-                        item->found == 0
-                            ? "the row has been deleted since the update"
-                            : "the row no longer has the values that the update wrote");
-    }
-    return state == SQL_HAS_NEW || (state == SQL_WAS_EQUAL && m->target.fires && m->count > 0 &&
-                                    sql_mask_row(item)->has_other_changes);
-}
 
 /* Sets `wanted`, and returns whether there is something to write. A row with an overwritten value
  * may be a new one under the same key, in which NULL proves nothing. */
@@ -740,12 +697,15 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
         /* A later row of an update may have taken the unique value of an earlier one. */
         struct sql_item *item = items.at[m.is_update ? items.count - 1 - n : n];
         struct masked_row *row = sql_mask_row(item);
-        row->is_due = m.is_update ? plan_update_undo(&m, item) : plan_undo(&m, item);
+        row->is_due = m.is_update ? sql_mask_plan_update_undo(&m, item) : plan_undo(&m, item);
         if (row->is_due) {
             masked.at[masked.count++] = item;
         }
     }
-    write_back(&m, spare_held(&m, items, masked));
+    write_back(&m, sql_mask_assume_inserted(&m, spare_held(&m, items, masked)));
+    if (m.is_update && dr_sql_batch_mode(b) == DR_RESTORE_DRY_RUN) {
+        sql_mask_note_tried(&m, items);
+    }
     for (uint64_t i = 0; sql_rows_ok(&m.run) && m.row != NULL && i < b->batch->count; i++) {
         struct masked_row *row = &m.row[i];
         if (row->overwritten != NULL && row->item.state != SQL_REJECTED) {

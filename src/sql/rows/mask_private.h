@@ -32,6 +32,7 @@ struct masked_column {
 
 struct masked_cell {
     struct dr_value now, wanted;
+    bool is_replaced;  /* it has the value that the update wrote, and gets the old one */
     bool has_no_value; /* by the server: it is NULL, or what the mask writes */
 };
 
@@ -41,7 +42,9 @@ struct masked_row {
     const char *overwritten;  /* the first column that no longer holds its mask, or NULL */
     bool is_due;              /* its undo has something to write */
     bool has_other_changes;   /* in columns without a mask */
+    bool is_edited;           /* among those, in one that no trigger sets */
     bool has_changed_witness; /* among those, in a repeated undo (update.h) */
+    bool has_foreign_witness; /* and to a value that it had before no statement of the file */
     /* With triggers: the row as it was last read for an undo, and before that was written. */
     struct dr_value *now, *before;
 };
@@ -90,6 +93,19 @@ enum sql_update_state {
     SQL_UPDATE_STATES
 };
 enum { SQL_SESSION_SERVER, SQL_SESSION_TRANSACTION, SQL_SESSION_MODE };
+
+/* ---- mask_update.c ---- */
+
+/* Sets `wanted` for the undo. */
+enum sql_update_state sql_mask_judge_update(struct masking *m, struct sql_item *item);
+/* Returns whether the undo has something to write: all values of the row, or none. */
+bool sql_mask_plan_update_undo(struct masking *m, struct sql_item *item);
+/* Around the write of a dry run. The first settles the rows that only the undo of a later statement
+ * would insert, and returns the rest of `due`. The second notes what would be written. */
+struct sql_list sql_mask_assume_inserted(struct masking *m, struct sql_list due);
+void sql_mask_note_tried(struct masking *m, struct sql_list items);
+
+/* ---- update_outcome.c ---- */
 
 struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x); /* one row */
 /* Waits for the rows' locks, and counts the rows in each state. */

@@ -13,7 +13,7 @@ struct reading {
     struct masking *masking;
     struct sql_index index;
     bool is_for_undo;
-    bool *is_witness; /* by pair */
+    bool *is_witness, *is_moved; /* by pair */
 };
 
 static struct sql_item *find_key(struct reading *x, const struct dr_value *key,
@@ -54,6 +54,51 @@ static bool *find_witnesses(struct masking *m)
     return is_witness;
 }
 
+/* By pair: the columns of an update that a trigger sets. May ask the server too. */
+static bool *find_moved(struct masking *m)
+{
+    bool *is_moved = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *is_moved);
+    const bool is_asked = m->is_update && m->is_undo && m->target.fires;
+    for (uint32_t i = 0; sql_rows_ok(&m->run) && is_asked && i < m->target.pair_count; i++) {
+        is_moved[i] = sql_mask_is_other(m, i) &&
+                      sql_rows_is_moved_by_update(&m->run, &m->target, m->target.pair[i].to);
+    }
+    return is_moved;
+}
+
+/* Compares a column without a mask with the archive. */
+static void compare_other(struct reading *x, struct sql_item *item, uint32_t pair,
+                          const struct dr_value *now)
+{
+    struct sql_run *r = &x->masking->run;
+    struct masked_row *row = sql_mask_row(item);
+    if (sql_rows_has_value(r, item, pair, &item->value[pair], now)) {
+        return;
+    }
+    row->has_other_changes = true;
+    row->is_edited |= !x->is_moved[pair];
+    if (x->is_witness[pair]) {
+        row->has_changed_witness = true;
+        row->has_foreign_witness |= !sql_rows_is_earlier_value(r, item, pair, now);
+    }
+}
+
+/* A dry run has not inserted the rows that a later statement has deleted. */
+static void compare_inserted(struct reading *x, struct sql_list items)
+{
+    static const struct dr_value unread = {.type = DR_V_NULL};
+    struct masking *m = x->masking;
+    for (size_t n = 0; sql_rows_ok(&m->run) && n < items.count; n++) {
+        struct sql_item *item = items.at[n];
+        const bool is_inserted = item->found == 0 && sql_rows_history(&m->run, item)->is_inserted;
+        for (uint32_t i = 0; is_inserted && i < m->target.pair_count; i++) {
+            if (sql_mask_is_other(m, i)) {
+                compare_other(x, item, i, &unread);
+            }
+        }
+    }
+}
+
 static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,
                              struct dr_err *err)
 {
@@ -79,10 +124,8 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     }
     for (uint32_t i = 0; x->is_for_undo && i < m->target.pair_count; i++) {
         const struct dr_value *now = sql_mask_is_other(m, i) ? v++ : &item->value[i];
-        if (now != &item->value[i] &&
-            !sql_rows_is_equal(&m->run, &m->target.pair[i], &item->value[i], now)) {
-            row->has_other_changes = true;
-            row->has_changed_witness |= x->is_witness[i];
+        if (now != &item->value[i]) {
+            compare_other(x, item, i, now);
         }
         if (row->now != NULL) {
             row->now[i] = *now;
@@ -124,7 +167,9 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
 {
     struct sql_run *r = &m->run;
     struct reading x = {.masking = m, .is_for_undo = is_for_undo};
+    const struct sql_list all = items;
     x.is_witness = is_for_undo ? find_witnesses(m) : NULL;
+    x.is_moved = is_for_undo ? find_moved(m) : NULL;
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         items.at[i]->found = 0;
         (void)find_key(&x, NULL, items.at[i]);
@@ -136,6 +181,9 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
         dr_str_add(&r->x.text, is_for_undo && r->x.dialect != DR_SQL_SQLITE ? " FOR UPDATE" : "");
         dr_sql_send(&r->x, take_row, &x);
         items = (struct sql_list){items.at + some.count, items.count - some.count};
+    }
+    if (is_for_undo) {
+        compare_inserted(&x, all);
     }
     sql_rows_index_fini(&x.index);
 }

@@ -113,6 +113,18 @@ struct sql_copy {
     struct dr_value locator;
 };
 
+struct sql_cells;
+
+/* What the other statements of its file have done to a row; see versions.h. */
+struct sql_history {
+    const struct sql_cells *earlier; /* the old values of the updates before this statement */
+    bool is_updated_later;
+    /* In a dry run, by the undo of the later statements: */
+    const struct sql_cells *tried; /* the values that it would write, the last ones first */
+    bool is_inserted;
+    const char *hold; /* under which the inserted row would be, or NULL */
+};
+
 struct sql_item {
     struct dr_sql_row *row;
     struct sql_target *target;
@@ -134,7 +146,8 @@ struct sql_item {
     int64_t found;            /* equal rows that the last scan saw */
     struct sql_copy *copy;    /* those rows, newest first, if the scan had a locator */
     int32_t violation;        /* foreign key N - 1, or unique index -N - 1; 0: none */
-    bool *differs;            /* if its key was seen with other values: for each pair */
+    const struct sql_history *history; /* kept by sql_rows_history */
+    bool *differs;                     /* if its key was seen with other values: for each pair */
 };
 
 struct sql_list {
@@ -161,6 +174,7 @@ struct sql_run {
     bool is_feed_off;
     bool fires_by_choice; /* triggers could be off, but make up for those of the purge */
     bool has_repaired;
+    bool accepts_earlier;          /* a scan takes the old values of earlier statements for equal */
     uint64_t rows_seen;            /* by the last scan */
     const char *locator;           /* an expression that scans read as well, or NULL */
     const char *scan_end;          /* what follows their condition, or NULL */
@@ -180,6 +194,30 @@ bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql
 void sql_rows_assume_parents(struct sql_run *r, const struct sql_target *t);
 /* Notes that the table gets rows back. */
 void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t);
+
+/* ---- versions.c: none of these sends a statement, except the last ---- */
+
+const struct sql_history *sql_rows_history(struct sql_run *r, struct sql_item *item); /* not NULL */
+/* Fails the run with DR_BUSY if the other statements have yet to be read. */
+bool sql_rows_is_updated_later(struct sql_run *r, struct sql_item *item);
+/* Whether an earlier round may have undone an earlier update of the row too; and whether the column
+ * had this value before such an update. */
+bool sql_rows_may_be_further_back(struct sql_run *r, struct sql_item *item);
+bool sql_rows_is_earlier_value(struct sql_run *r, struct sql_item *item, uint32_t pair,
+                               const struct dr_value *value);
+/* Whether a column that was read as `now` has `value`, once the later statements are undone. */
+bool sql_rows_has_value(struct sql_run *r, struct sql_item *item, uint32_t pair,
+                        const struct dr_value *value, const struct dr_value *now);
+/* In a dry run: whether the undo of a later statement would free a unique value of the item. */
+bool sql_rows_is_freed(struct sql_run *r, const struct sql_item *item);
+/* Note what a dry run has written. `replaced` has, by pair, the value that gave way to the archived
+ * one, or NULL. */
+void sql_rows_note_updated(struct sql_run *r, struct sql_item *item,
+                           const struct dr_value *const *replaced);
+/* Whether the undo of a later statement would also write columns that are not `replaced`. */
+bool sql_rows_awaits_other_columns(struct sql_run *r, struct sql_item *item,
+                                   const struct dr_value *const *replaced);
+void sql_rows_note_inserted(struct sql_run *r, const struct sql_target *t); /* notes them too */
 
 /* ---- run.c ---- */
 
@@ -273,6 +311,10 @@ const struct sql_effects *sql_rows_read_any_triggers(struct sql_run *r, struct s
 enum sql_setting { SQL_LEAVES, SQL_STAMPS /* with the current time */, SQL_DERIVES };
 
 enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, const char *column);
+/* Whether an UPDATE trigger sets the column of today's table, or is hidden and may set that time.
+ * May ask the server. */
+bool sql_rows_is_moved_by_update(struct sql_run *r, const struct sql_target *t,
+                                 const struct dr_sql_column *c);
 /* `table` may be NULL for any. */
 bool sql_rows_does(const struct sql_effects *e, enum sql_verb verb, const char *table);
 /* Whether the triggers may set a column of the row for which they fire. */

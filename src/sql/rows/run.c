@@ -330,7 +330,8 @@ void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
     const struct sql_pair *p = kind == DR_REFUSAL_VALUE ? find_retyped(item->target, name) : NULL;
     if (p != NULL) {
         sql_rows_reject_altered(r, item, p);
-    } else if (kind == DR_REFUSAL_PARENT && r->load->expects_parents) {
+    } else if ((kind == DR_REFUSAL_PARENT && r->load->expects_parents) ||
+               (kind == DR_REFUSAL_UNIQUE && sql_rows_is_freed(r, item))) {
         item->state = SQL_ASSUMED;
     } else if (kind == DR_REFUSAL_PARENT &&
                dr_sql_awaits_parent(r->load->restore, item->target->table, name)) {

@@ -132,7 +132,9 @@ static void compare_row(struct scan *s, struct sql_item *item, const struct dr_v
     bool *differs = NULL;
     for (uint32_t k = 0; sql_rows_ok(s->run) && k < t->compared.count; k++) {
         uint32_t pair = t->compared.at[k];
-        if (!sql_rows_is_equal(s->run, &t->pair[pair], &item->value[pair], &value[pair])) {
+        if (!sql_rows_is_equal(s->run, &t->pair[pair], &item->value[pair], &value[pair]) &&
+            !(s->run->accepts_earlier &&
+              sql_rows_is_earlier_value(s->run, item, pair, &value[pair]))) {
             differs = item->differs != NULL ? item->differs
                                             : sql_rows_alloc(s->run, t->pair_count, sizeof(bool));
             item->differs = differs;

@@ -3,18 +3,10 @@
 
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
-from sim_jobs import ERASURES, FILES, HOLDS, PURGES
-from sim_steps import add_hold, clean_up, days_pass, erase, finalize, migrate, purge, roll_back, run_file
+from sim_jobs import ERASURES, HOLDS, PURGES
+from sim_steps import add_hold, clean_up, days_pass, erase, finalize, migrate, purge, roll_back
 
 KNOWN_FAULTS = {
-    # The undo of the second statement runs the trigger, and the first then takes the new time for a conflict.
-    "the undo of a file that sets updated_at leaves rows out": ("postgres", [
-        (run_file, {"job": FILES[2], "way": None})]),
-
-    # The dry run tries each statement on today's rows, not on what the undo of the next one leaves.
-    "the undo of a file differs from its dry run": ("sqlite", [
-        (run_file, {"job": FILES[2], "way": None})]),
-
     "health is silent about an erasure that is not verified": ("sqlite", [
         (migrate, {"what": "table outside the map", "is_reviewed": False}),
         (erase, {"job": ERASURES[0], "way": None})]),

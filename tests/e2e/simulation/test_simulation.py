@@ -28,7 +28,7 @@ import sim_steps  # noqa: E402
 from fake_clock import Clock  # noqa: E402
 from harness import BUILD, IS_LONG, Failed, case, must, run_cases, run_command, same  # noqa: E402
 from sim_game import Game, draw, shrink  # noqa: E402
-from sim_jobs import HOLDS, MASKS, Purge, Selection  # noqa: E402
+from sim_jobs import FILES, HOLDS, MASKS, Purge, Selection  # noqa: E402
 from sim_known_faults import KNOWN_FAULTS  # noqa: E402
 from sim_places import open_places  # noqa: E402
 from sql_site import Site  # noqa: E402
@@ -93,6 +93,17 @@ def known_faults_still_show(site):
         if kind == site.kind:
             game = Game(site, moves, lambda other: other in KNOWN_FAULTS)
             same((game.violation, name in game.passed), (None, True), name)
+
+
+@case("sqlite", "postgres", long=("mariadb",))
+def every_file_meets_kills_holds_and_rollbacks(site):
+    """The seeds of the short form draw few of them."""
+    hold, back = (sim_steps.add_hold, {"hold": HOLDS[0]}), (sim_steps.roll_back, {"which": 0, "way": None})
+    for job in FILES:
+        run, killed = ((sim_steps.run_file, {"job": job, "way": way}) for way in (None, "erase.after@2=kill"))
+        for moves in [run, back, back], [run, hold, back], [hold, killed, (sim_steps.resume, {"back": 0, "way": None})]:
+            game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
+            same(game.violation, None, game.script)
 
 
 @case("sqlite", "postgres")

@@ -140,7 +140,7 @@ def a_file_is_one_operation(site):
     site.drover("run", "1", "--yes")
     after = site.sql(dump())
     assert after == on_twin(site, sql)
-    assert '"parts"' in site.drover("rollback", "1", "--dry-run", "--json")  # the warning about its conflicts
+    assert json.loads(site.drover("rollback", "1", "--dry-run", "--json"))["items"]["conflicts"] == 0
     assert site.sql(dump()) == after
     for _ in range(2):
         site.drover("rollback", "last", "--yes")

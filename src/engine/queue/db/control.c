@@ -324,6 +324,9 @@ static enum dr_code ask_rollback(struct dr_queue *q, const struct dr_op *op,
                                    .reason = desired_state->reason,
                                    .trigger = QUEUE_BY_PERSON};
     DR_TRY(dr_q_set_undo(q, op->id, desired_state, err));
+    if (op->has_children && !dr_uid_is_private(op->uid)) {
+        DR_TRY(dr_q_pass_undo(q, op->id, desired_state, err));
+    }
     if (desired_state->to_step != 0) {
         return dr_q_rollback_to(q, op->id, desired_state->to_step, desired_state->by,
                                 desired_state->reason, err);

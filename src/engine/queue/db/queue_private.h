@@ -289,6 +289,9 @@ DR_MUST enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, cons
 DR_MUST enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id,
                                    const struct dr_rollback_order *desired_state,
                                    struct dr_err *err);
+/* The same for each of its children. */
+enum dr_code dr_q_pass_undo(struct dr_queue *q, int64_t parent_id,
+                            const struct dr_rollback_order *desired_state, struct dr_err *err);
 
 /* Puts quarantined undo steps back, and where an archive allows it begins another round. No step
  * may be leased. */

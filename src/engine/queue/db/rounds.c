@@ -266,6 +266,32 @@ enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id,
     return desired_state->store_url != NULL ? set_url(q, op_id, desired_state, err) : DR_OK;
 }
 
+/* A child keeps the options that were given to it alone, unless the parent's replace them. */
+static enum dr_code pass_undo(struct dr_queue *q, const struct dr_op *child, void *arg,
+                              struct dr_err *err)
+{
+    struct dr_rollback_order order = *(const struct dr_rollback_order *)arg;
+    DR_AUTO(json) json_t *own = NULL;
+    DR_AUTO(free) char *joined = NULL;
+    if (order.fit_json != NULL && !order.resets_fit) {
+        DR_TRY(dr_q_each(&q->w, take_job, &own, err, "SELECT undo_fit FROM texts WHERE op_id=?",
+                         "i", child->id));
+    }
+    if (own != NULL) {
+        (void)json_object_update_new(own, json_loads(order.fit_json, 0, NULL));
+        order.fit_json = joined = dr_json_text(own);
+        DR_TRY(joined == NULL ? dr_fail_text(err) : DR_OK);
+    }
+    return dr_q_set_undo(q, child->id, &order, err);
+}
+
+enum dr_code dr_q_pass_undo(struct dr_queue *q, int64_t parent_id,
+                            const struct dr_rollback_order *desired_state, struct dr_err *err)
+{
+    struct dr_rollback_order order = *desired_state;
+    return dr_q_each_child(q, parent_id, 0, pass_undo, &order, err);
+}
+
 struct undo_row {
     struct dr_store_identity *store;
     char *fit;
