@@ -15,6 +15,7 @@ struct dr_job_rules;
 struct dr_lease;
 struct dr_queue;
 struct dr_step_env;
+struct dr_step_fate;
 struct dr_step_report;
 
 /* What the process lends to surveys and runners. The engine only passes it on. */
@@ -58,6 +59,9 @@ struct dr_runner {
     /* As dr_step_recount, for its erase steps. May be NULL. */
     enum dr_code (*recount)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
                             struct dr_err *err);
+    /* As dr_step_find_fate, for its erase steps. May be NULL. */
+    enum dr_code (*find_fate)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                              struct dr_step_fate *out, struct dr_err *err);
     /* Called before each command of a step, with its operation. May be NULL. */
     enum dr_code (*begin)(void *impl, struct dr_queue *queue, int64_t op_id, struct dr_err *err);
     /* Called when the lease ends, whatever the outcome: releases what its batches kept. May be

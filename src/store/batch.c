@@ -39,6 +39,7 @@ void dr_batch_reset(struct dr_batch *b)
     b->may_read_on = false;
     b->is_sparse = false;
     b->is_suspect = false;
+    b->counts_rows = false;
     b->read_token = 0;
     b->looked = 0;
     b->scanned = 0;

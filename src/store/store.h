@@ -243,6 +243,7 @@ struct dr_batch {
     uint64_t search_us; /* with `scanned`: how much of the call's time went into finding items */
     bool is_proven;     /* the store's acknowledgements make a full verification needless */
     bool is_suspect;    /* for the probe of an update: the values of its rows prove nothing */
+    bool counts_rows;   /* for that probe too: it only counts the rows, and gives no verdict */
     uint64_t unclear;   /* candidates that may be meant but could not be parsed; they stay */
     const char *unclear_example; /* the first of them, in the arena */
 };
@@ -283,6 +284,9 @@ struct dr_store_identity {
     char database[DR_STORE_IDENTITY_BYTES];
     /* Changes whenever the node may have lost acknowledged writes: restart, failover, restore. */
     char history[DR_STORE_IDENTITY_BYTES];
+    /* Of a file, which can be overwritten in place; else 0. Copying a backup over it makes `writes`
+     * smaller, and loading one changes `schema_version`. */
+    uint64_t writes, schema_version;
     /* "host:port" of other members, through which the cluster can be found as well. */
     char hosts[DR_STORE_IDENTITY_BYTES];
 };
@@ -473,7 +477,8 @@ void dr_store_rest(struct dr_store *s);
  *
  * An update's batch is judged whole. Set is_proven if its commit was acknowledged. It is committed
  * unless tally.is_undone, though without witnesses nothing shows that. DR_CONFLICT if unknown.
- * tally.conflicts counts the rows that were seen to lack the new values, also then. */
+ * tally.conflicts counts the rows that were seen to lack the new values, also then. With
+ * counts_rows, .absent have the new values, .same the old ones, and .changed neither. */
 DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,
                                     struct dr_err *err);

@@ -130,6 +130,26 @@ static enum dr_code name_file(const char *path, char out[DR_STORE_IDENTITY_BYTES
     return DR_OK;
 }
 
+/* The header is read through SQLite's own descriptor, because closing another one would release the
+ * locks of the process. With a write-ahead log, the file's counter of changes stands still. */
+static enum dr_code read_versions(struct sqlite_node *n, struct dr_store_identity *out,
+                                  struct dr_err *err)
+{
+    enum { COUNTER_AT = 24, COUNTER_BYTES = 4 };
+    uint8_t counter[COUNTER_BYTES] = {0};
+    sqlite3_file *file = NULL;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    out->schema_version = dr_sql_count(&x, "PRAGMA schema_version");
+    (void)sqlite3_file_control(n->sql.db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    if (file != NULL && file->pMethods != NULL) {
+        (void)file->pMethods->xRead(file, counter, sizeof counter, COUNTER_AT);
+    }
+    for (size_t i = 0; i < sizeof counter; i++) {
+        out->writes = out->writes << 8 | counter[i];
+    }
+    return x.rc;
+}
+
 static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
                              struct dr_err *err)
 {
@@ -146,7 +166,8 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
     }
     DR_TRY(sqlite_node_find(s, node, &n, err));
     DR_TRY(name_file(n->path, out->history, &is_unique, err));
-    return sqlite_node_follow_path(n, err);
+    DR_TRY(sqlite_node_follow_path(n, err));
+    return read_versions(n, out, err);
 }
 
 static const struct dr_shard_ops shard_ops = {

@@ -2,54 +2,18 @@
 /* Implements engine/job/recount.h. Runs on the caller's thread, beside any owner of the folder. */
 #include "engine/job/recount.h"
 
-#include "engine/address/address.h"
-#include "engine/encryption/encryption.h"
+#include "engine/job/peek.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/archives.h"
 #include "engine/queue/recount.h"
-#include "engine/step/step.h"
-
-struct recount {
-    struct dr_lease lease;
-    struct dr_step_env env;
-    struct dr_undo undo;
-    char *request;
-};
-
-static void dr_auto_recount(struct recount *r)
-{
-    dr_batch_destroy(r->env.batch);
-    dr_session_close(&r->env.session);
-    dr_undo_fini(&r->undo);
-    dr_lease_fini(&r->lease);
-    dr_free(r->request);
-}
-
-static enum dr_code give_request(void *arg, const char **text_out, struct dr_err *err)
-{
-    *text_out = ((const struct recount *)arg)->request;
-    return DR_OK;
-}
 
 static enum dr_code recount_step(struct dr_queue *q, const struct dr_op *op, int64_t step_id,
                                  struct dr_err *err)
 {
-    struct dr_address_plan plan;
-    DR_AUTO(recount) struct recount r = {.undo = {.restore = {.mode = DR_RESTORE_DRY_RUN}}};
-    DR_TRY(dr_encryption_peek_undo(q, op, step_id - 1, &r.lease, err));
-    DR_TRY(dr_encryption_request(q, op->id, &r.request, err));
-    r.env = (struct dr_step_env){.data_dir = dr_queue_data_dir(q),
-                                 .queue = q,
-                                 .archive = dr_registry_step_location(q, &r.lease),
-                                 .undo = &r.undo,
-                                 .request = give_request,
-                                 .arg = &r};
-    DR_TRY(dr_batch_create(&r.env.batch, err));
-    DR_TRY(dr_address_open(q, NULL, &r.lease, &r.env.session, err));
-    DR_TRY(dr_address_read_plan(q, op->id, &plan, err));
-    DR_TRY(dr_address_confirm(&plan, r.env.session.store, err));
-    DR_TRY(dr_step_recount(&r.env, &r.lease, err));
-    return dr_queue_note_recount(q, &r.lease, err);
+    DR_AUTO(peek) struct dr_peek p = {0};
+    DR_TRY(dr_peek_open(q, op, step_id, &p, err));
+    DR_TRY(dr_step_recount(&p.env, &p.lease, err));
+    return dr_queue_note_recount(q, &p.lease, err);
 }
 
 /* Ends at the first failure, since each step could wait for a store that is down. */

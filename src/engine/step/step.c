@@ -162,6 +162,21 @@ enum dr_code dr_step_recount(const struct dr_step_env *env, struct dr_lease *lea
     return rc;
 }
 
+enum dr_code dr_step_find_fate(const struct dr_step_env *env, struct dr_lease *lease,
+                               bool may_count, struct dr_step_fate *out, struct dr_err *err)
+{
+    const struct dr_session *s = &env->session;
+    *out = (struct dr_step_fate){0};
+    if (s->runner != NULL) {
+        return s->runner->find_fate != NULL ? s->runner->find_fate(s->impl, env, lease, out, err)
+                                            : DR_OK;
+    }
+    struct dr_step_run *run = create_run(env, lease);
+    const enum dr_code rc = dr_step_find_range_fate(run, may_count, out, err);
+    dr_step_end(run);
+    return rc;
+}
+
 enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease,
                            struct dr_step_run **out, struct dr_err *err)
 {

@@ -4,6 +4,7 @@
 
 #include "archive/remote/remote.h"
 #include "base/set.h"
+#include "engine/step/fate.h"
 #include "engine/step/step.h"
 #include "store/partition.h"
 #include "store/parts.h"
@@ -177,6 +178,9 @@ DR_MUST enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct d
 DR_MUST enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err);
 /* At the end of a verification: records how many items of the range are held. */
 DR_MUST enum dr_code dr_step_note_held(struct dr_step_run *run, struct dr_err *err);
+/* dr_step_find_fate for a step without a runner. */
+DR_MUST enum dr_code dr_step_find_range_fate(struct dr_step_run *run, bool may_count,
+                                             struct dr_step_fate *out, struct dr_err *err);
 
 /* --- slices.c: a range without slices counts as one slice --- */
 

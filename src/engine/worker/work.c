@@ -275,6 +275,7 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
     }
     DR_TRY(ask_health(w, s, l, err));
     DR_TRY(dr_worker_confirm_store(s, err));
+    DR_TRY(dr_continuity_confirm(w, s->session.store, l, err));
     return ask_query(w, s->session.store, l, o, err);
 }
 
@@ -412,6 +413,9 @@ static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct
     for (bool is_done = false; !is_done;) {
         DR_TRY(one_batch(w, s, l, *run_out, &is_done, err));
     }
+    /* Otherwise the next step makes the check. This one may have been the cause, as VACUUM is. */
+    w->continuity.is_checked &=
+        dr_continuity_confirm(w, s->session.store, l, &(struct dr_err){0}) == DR_OK;
     return DR_OK;
 }
 
@@ -422,6 +426,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
     struct ask ask = {.worker = w, .lease = l};
     struct op_control o = {0};
     DR_TRY(ask_brakes(w, s, l, &o, err));
+    DR_TRY(dr_continuity_begin(w, s->session.store, l, err));
     DR_TRY(dr_history_begin(w->pool->config->queue, s->session.store, l, err));
     DR_TRY(dr_registry_begin(w->pool->config->queue, l, err));
     struct dr_step_env env = {.session = s->session,
@@ -720,6 +725,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     if (rc == DR_STOPPED) {
         dr_governor_exchange(w, l->op_id, true);
     }
+    dr_continuity_end(w, rc);
     dr_worker_note_outcome(w, l, rc);
     finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - w->leased_at));
     release_lease(w);

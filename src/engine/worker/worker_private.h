@@ -22,6 +22,7 @@ enum {
     WORKER_THREADS_MAX = 64,
     WORKER_STORES_MAX = 8,
     POOL_PACES_MAX = 64,
+    POOL_CONTINUITIES_MAX = 256,
 };
 
 #define LOST_REQUEST                                                                               \
@@ -255,6 +256,15 @@ void dr_worker_watch_bucket(struct worker_bucket *b);
 /* Returns the step's result: DR_BRAKED instead of `rc` if it has failed for want of the bucket. */
 enum dr_code dr_worker_leave_bucket(struct worker_bucket *b, enum dr_code rc, struct dr_err *err);
 
+/* The state of a node in which it had all the work of a parent's children. */
+struct continuity {
+    int64_t parent_id; /* 0: none */
+    uint64_t history;  /* a hash */
+    uint64_t writes;
+    dr_mono_ms seen_at;
+    bool is_checked;
+};
+
 struct worker {
     struct worker_bucket bucket;
     struct pool *pool;
@@ -272,6 +282,7 @@ struct worker {
     struct dr_pace pace;
     struct dr_probe *probe; /* while a step yields; or NULL */
     struct dr_scan_notes scan;
+    struct continuity continuity; /* of the step at hand */
     dr_mono_ms leased_at;
     dr_mono_ms silent_until; /* no brake is logged before then */
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
@@ -362,11 +373,21 @@ struct pool {
     struct dr_err fatal; /* the first failure that ends the pool */
     struct dr_pace
         paces[POOL_PACES_MAX]; /* of steps that were given back, by operation; under the mutex */
+    struct continuity continuities[POOL_CONTINUITIES_MAX]; /* under the mutex */
     struct worker worker[WORKER_THREADS_MAX];
 };
 
 void *dr_worker_main(void *arg); /* arg: struct worker */
 void dr_worker_fini(struct worker *w);
+
+/* continuity.c. Before a step begins: DR_CONFLICT if the database has lost what earlier children of
+ * its parent did. May reset the lease's cursor. */
+DR_MUST enum dr_code dr_continuity_begin(struct worker *w, struct dr_store *store,
+                                         struct dr_lease *l, struct dr_err *err);
+/* Before each batch: DR_STOPPED if the step must begin again for that check. */
+DR_MUST enum dr_code dr_continuity_confirm(struct worker *w, struct dr_store *store,
+                                           const struct dr_lease *l, struct dr_err *err);
+void dr_continuity_end(struct worker *w, enum dr_code outcome); /* after every lease */
 
 /* supersede.c. DR_STOPPED if another operation has done the work of the step's. */
 DR_MUST enum dr_code dr_worker_check_superseded(struct worker *w, const struct dr_lease *l,

@@ -85,8 +85,21 @@ static enum dr_code judge_rows(struct dr_sql_batch *b, struct dr_tally *tally, s
     return tally->is_undone ? DR_OK : report_doubt(b, rows, err);
 }
 
+static enum dr_code count_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
+{
+    uint64_t rows[SQL_UPDATE_STATES] = {0};
+    DR_TRY(sql_mask_count_updated(b, rows, err));
+    tally->absent = rows[SQL_HAS_NEW];
+    tally->same = rows[SQL_HAS_OLD];
+    tally->changed = rows[SQL_HAS_NEITHER];
+    return DR_OK;
+}
+
 enum dr_code dr_sql_update_probe(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
 {
+    if (b->batch->counts_rows) {
+        return count_rows(b, tally, err);
+    }
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(b->loader->db, NULL, err);
     const char *status = ask_status(&x, b);
     DR_TRY(x.rc);

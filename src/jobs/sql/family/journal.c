@@ -419,10 +419,15 @@ static json_int_t read_history(struct family_run *r)
     return (json_int_t)(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)) >> 1);
 }
 
+bool family_journal_has_new_history(struct family_run *r)
+{
+    return r->history != 0 && r->history != read_history(r);
+}
+
 bool family_journal_has_lost_commits(struct family_run *r)
 {
     DR_AUTO(json) json_t *before = family_state_json(r);
-    if (r->history != 0 && r->history != read_history(r)) {
+    if (family_journal_has_new_history(r)) {
         void_lost_frames(r);
     }
     DR_AUTO(json) json_t *after = family_state_json(r);

@@ -2,6 +2,7 @@
 /* What the runner keeps while it holds the lease of one step. One worker thread. */
 #pragma once
 
+#include "engine/step/fate.h"
 #include "engine/step/step.h"
 #include "jobs/sql/family/restore_private.h"
 
@@ -144,6 +145,8 @@ void family_journal_open(struct family_run *r);
 bool family_journal_inspect(struct family_run *r);
 /* After that, whether a failover has lost some of the purge. Corrects r->state. */
 bool family_journal_has_lost_commits(struct family_run *r);
+/* Whether the server was restarted or replaced since the last frame. */
+bool family_journal_has_new_history(struct family_run *r);
 /* After that, whether the last transaction was in doubt and did not commit. Corrects r->state. */
 bool family_journal_is_last_void(struct family_run *r);
 /* After that, records the answer, that a rollback has begun, and the twins that it has found. */
@@ -169,6 +172,7 @@ void family_witness_complete(struct family_run *r);
 bool family_witness_says_committed(struct family_db *db, const json_t *witnesses);
 /* Looks at all rows of the frames in doubt (engine/step/verdict.h), and asks for one result. */
 void family_witness_judge(struct family_run *r);
+enum dr_fate family_witness_find_fate(struct family_run *r); /* see engine/step/fate.h */
 bool family_witness_has_voided(const struct family_run *r, uint64_t n);
 /* Whether no row of the frame is missing. This holds after a migration that misleads witnesses. */
 bool family_witness_finds_all(struct family_run *r, uint64_t n);

@@ -166,6 +166,20 @@ static enum dr_code recount(void *impl, const struct dr_step_env *env, struct dr
     return rc;
 }
 
+static enum dr_code find_fate(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                              struct dr_step_fate *out, struct dr_err *err)
+{
+    struct family_run *r = impl;
+    open_step(r, env, lease);
+    if (family_ok(&r->db) && r->with_archive && family_journal_inspect(r)) {
+        out->fate = family_witness_find_fate(r);
+        out->repair = family_journal_has_new_history(r) ? DR_REPAIR_ITSELF : DR_REPAIR_NONE;
+    }
+    const enum dr_code rc = family_result(&r->db, err);
+    end_step(r);
+    return rc;
+}
+
 const struct dr_runner dr_sql_family_runner = {
     .name = "family",
     .obeys_choice = true,
@@ -173,5 +187,6 @@ const struct dr_runner dr_sql_family_runner = {
     .open = open_runner,
     .batch = run_batch,
     .recount = recount,
+    .find_fate = find_fate,
     .end = end_step,
 };

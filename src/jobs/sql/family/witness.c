@@ -174,6 +174,18 @@ void family_witness_judge(struct family_run *r)
     }
 }
 
+enum dr_fate family_witness_find_fate(struct family_run *r)
+{
+    const struct dr_step_doubt frames = {r->env, r->lease, r->reader, NULL, probe_frame, r, false};
+    enum dr_fate fate = DR_FATE_UNKNOWN;
+    struct dr_err err = {0};
+    const enum dr_code rc = dr_step_judge_fate(&frames, &fate, &err);
+    if (rc != DR_OK) {
+        dr_sql_fail(&r->db.x, rc, "%s", err.msg);
+    }
+    return fate;
+}
+
 bool family_witness_has_voided(const struct family_run *r, uint64_t n)
 {
     return family_ok(&r->db) && n < dr_archive_frame_count(r->reader) &&

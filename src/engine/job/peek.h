@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opens an erase step for looking at it, without a lease and with a connection of its own. Blocks;
+ * any thread. */
+#pragma once
+
+#include "engine/step/step.h"
+
+struct dr_peek { /* zeroed it is closed */
+    struct dr_lease lease;
+    struct dr_step_env env; /* its undo is a dry run */
+    struct dr_undo undo;
+    char *request;
+};
+
+/* Release *out in any case, and do not move it. */
+DR_MUST enum dr_code dr_peek_open(struct dr_queue *q, const struct dr_op *op, int64_t step_id,
+                                  struct dr_peek *out, struct dr_err *err);
+void dr_peek_fini(struct dr_peek *p);
+#define dr_auto_peek dr_peek_fini
