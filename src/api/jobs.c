@@ -67,9 +67,9 @@ static bool reveals_rows(const struct dr_request *r)
 static enum dr_code may_choose_destination(const struct dr_call *c, const struct dr_request *r,
                                            struct dr_err *err)
 {
-    return reveals_rows(r)
-               ? dr_call_need(c, DR_ROLE_ROWS, "writing rows to another store or table", err)
-               : DR_OK;
+    return reveals_rows(r) ? dr_call_need(c, DR_ROLE_ROWS,
+                                          "copying rows to another store, table or variable", err)
+                           : DR_OK;
 }
 
 /* `asked` is the part of the job that came from the sender. */

@@ -81,8 +81,8 @@ static void clean_lines(char *text, size_t length)
     memset(to, 0, (size_t)(text + length - to));
 }
 
-enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, char **out,
-                            struct dr_err *err)
+enum dr_code dr_text_convert(const char *name, const char *data, size_t bytes, char **out,
+                             struct dr_err *err)
 {
     const char *encoding = wide_encoding(data, bytes);
     size_t length = bytes;
@@ -104,8 +104,15 @@ enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, ch
                              name, encoding)
                    : dr_fail(err, DR_INPUT, "%s: holds a NUL byte; save it as UTF-8 text", name);
     }
-    clean_lines(text, length);
     *out = text;
+    return DR_OK;
+}
+
+enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, char **out,
+                            struct dr_err *err)
+{
+    DR_TRY(dr_text_convert(name, data, bytes, out, err));
+    clean_lines(*out, strlen(*out));
     return DR_OK;
 }
 

@@ -16,6 +16,9 @@ bool dr_text_needs_decoding(const char *data, size_t bytes);
  * UTF-16 and for a NUL character. `name` is shown in messages. */
 DR_MUST enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, char **out,
                                     struct dr_err *err);
+/* Only the conversion to UTF-8, with the same errors. Marks, blanks and line ends stay. */
+DR_MUST enum dr_code dr_text_convert(const char *name, const char *data, size_t bytes, char **out,
+                                     struct dr_err *err);
 /* Reads and decodes a file; "-" is standard input. DR_REFUSED above `bytes_max`. */
 DR_MUST enum dr_code dr_text_load(const char *path, size_t bytes_max, char **out,
                                   struct dr_err *err);

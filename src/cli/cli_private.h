@@ -296,6 +296,10 @@ DR_MUST enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *s
 DR_MUST enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err);
 /* After an erasure, and before its certificate is shown. A failure is a warning. */
 void dr_cli_call_parties(struct dr_cli *c, int64_t op_id);
+/* Removes what the operation's checks have read from this process's memory. NULL if there is
+ * nothing, or if the client may not read rows. Release it with json_decref. */
+json_t *dr_cli_take_glimpses(struct dr_cli *c, int64_t op_id);
+void dr_cli_print_glimpses(const json_t *list); /* on standard output; accepts NULL */
 /* The table of collections and nodes, on standard error. */
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id);
 /* Strategies, warnings and sums by shard into the log, if there is one already. */

@@ -159,6 +159,15 @@ static void report_pause(struct watcher *w)
     }
 }
 
+static void show_glimpses(struct watcher *w)
+{
+    DR_AUTO(json) json_t *list = w->c->is_json ? NULL : dr_cli_take_glimpses(w->c, w->op_id);
+    if (list != NULL) {
+        close_line(w);
+        dr_cli_print_glimpses(list);
+    }
+}
+
 static void on_tick(void *arg)
 {
     struct watcher *w = arg;
@@ -174,6 +183,7 @@ static void on_tick(void *arg)
     if (!w->is_seen) {
         return;
     }
+    show_glimpses(w);
     report_pause(w);
     if (w->is_paused) {
         return;
@@ -609,9 +619,12 @@ static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
     }
 }
 
-static json_t *ending_json(struct dr_queue *q, const struct dr_op *op)
+static json_t *ending_json(struct dr_queue *q, const struct dr_op *op, json_t *glimpses)
 {
     json_t *j = dr_show_op_json(q, op);
+    if (glimpses != NULL) {
+        (void)json_object_set(j, "checks", glimpses);
+    }
     DR_AUTO(json) json_t *reclaimed = dr_queue_reclaimed(q, op->id);
     if (json_array_size(reclaimed) > 0) {
         (void)json_object_set(j, "reclaimed", reclaimed);
@@ -649,6 +662,8 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
+    DR_AUTO(json) json_t *glimpses = dr_cli_take_glimpses(c, op_id);
+    dr_cli_print_glimpses(c->is_json ? NULL : glimpses);
     supersede_now(c, &op);
     dr_cli_warn_of_run(c, op_id, is_undo_asked, "");
     say_ending(c, &op);
@@ -672,5 +687,5 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     if (op.status == DR_O_DONE && !is_undo_asked) {
         warn_unless_verified(c, op_id, exit_out);
     }
-    return c->is_json ? dr_cli_put_json(ending_json(c->queue, &op), err) : DR_OK;
+    return c->is_json ? dr_cli_put_json(ending_json(c->queue, &op, glimpses), err) : DR_OK;
 }

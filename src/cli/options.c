@@ -258,6 +258,20 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     return keep_option(a, o, argv[*at], err);
 }
 
+/* -f FILE and -fFILE, as in psql. */
+static enum dr_code take_file(int argc, const char *const *argv, int *at,
+                              const struct dr_option *file, struct dr_args *a, struct dr_err *err)
+{
+    if (argv[*at][2] != '\0') {
+        return keep_option(a, file, argv[*at] + 2, err);
+    }
+    if (*at + 1 >= argc || (argv[*at + 1][0] == '-' && argv[*at + 1][1] != '\0')) {
+        return dr_fail(err, DR_USAGE, "-f needs a value: -f %s", file->value);
+    }
+    *at += 1;
+    return keep_option(a, file, argv[*at], err);
+}
+
 enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_option *global,
                            dr_options_of options_of, void *arg, struct dr_args *out,
                            struct dr_err *err)
@@ -286,8 +300,12 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
         }
         const struct dr_option *own = options_of(arg, out->word, out->word_count);
         const struct dr_option *letter = find_letter(global, own, text);
+        const struct dr_option *file =
+            dr_starts_with(text, "-f") ? dr_option_find(own, "file") : NULL;
         if (letter != NULL) {
             DR_TRY(keep_option(out, letter, NULL, err));
+        } else if (file != NULL) {
+            DR_TRY(take_file(argc, argv, &i, file, out, err));
         } else if (text[1] != '-') {
             return fail_unknown(text, out, err);
         } else {

@@ -68,6 +68,7 @@ enum dr_lifetime {
     X(STORED_PASSWORD, "stored_password", SERVICE, JOB, true)                                      \
     X(ONLY_THIS_HOST, "only_this_host", SERVICE, JOB, true)                                        \
     X(HEALTH_UNWATCHED, "health_unwatched", SERVICE, RUN, true)                                    \
+    X(PASSED_OVER, "passed_over", NONE, PLAN, false)                                               \
     X(CHANGES_CERTIFICATE, "changes_certificate", NONE, PLAN, true)                                \
     X(SKIPPED, "skipped", NONE, PLAN, true)                                                        \
     X(ESTIMATED, "estimated", NONE, PLAN, true)                                                    \

@@ -5,7 +5,7 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "sql/text/sqlscan.h"
 
-enum { CACHED_SQL_BYTES_MAX = 8192 };
+enum { CACHED_SQL_BYTES_MAX = 8192, STEPS_BETWEEN_CLOCKS = 1000 };
 
 static enum dr_code open_node(const char *path, void **impl, struct dr_sqldb_info *info,
                               struct dr_err *err)
@@ -172,6 +172,18 @@ static void set_triggers(void *impl, bool is_on)
     (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_ENABLE_TRIGGER, (int)is_on, NULL);
 }
 
+static int is_overdue(void *impl)
+{
+    return dr_mono_now() > ((const struct sqlite_node *)impl)->deadline;
+}
+
+static void limit_time(void *impl, int64_t ms)
+{
+    struct sqlite_node *n = impl;
+    n->deadline = dr_mono_now() + ms;
+    sqlite3_progress_handler(n->sql.db, ms > 0 ? STEPS_BETWEEN_CLOCKS : 0, is_overdue, n);
+}
+
 const struct dr_sqldb_driver *dr_sqldb_sqlite(void)
 {
     static const struct dr_sqldb_driver driver = {
@@ -181,6 +193,7 @@ const struct dr_sqldb_driver *dr_sqldb_sqlite(void)
         .is_alive = is_node_alive,
         .refusal = last_refusal,
         .set_triggers = set_triggers,
+        .limit_time = limit_time,
     };
     return &driver;
 }

@@ -103,6 +103,7 @@ struct sqlite_node {
     struct dr_key_list keys;         /* of a listed walk */
     struct sqlite_twins *twins;      /* see twins.c */
     struct dr_sqldb_refusal refusal; /* see driver.c */
+    dr_mono_ms deadline;             /* of dr_sqldb_limit_time */
     struct dr_legal_holds *holds;    /* NULL until there are any */
 };
 

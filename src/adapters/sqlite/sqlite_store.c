@@ -18,7 +18,7 @@
 #include "sql/select/select.h"
 #include "store/relational.h"
 
-enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 5000, GAUGE_MS = 2000, GAUGE_STEPS = 1000 };
+enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 5000, GAUGE_MS = 2000 };
 
 static const uint64_t disk_free_bytes_min = UINT64_C(64) << 20;
 static const uint64_t wal_bytes_max = UINT64_C(512) << 20;
@@ -197,21 +197,16 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
     return dr_sql_table_measure(n->db, size, err);
 }
 
-static int is_overdue(void *deadline)
-{
-    return dr_mono_now() > *(dr_mono_ms *)deadline;
-}
-
 static enum dr_code gauge(void *impl, const char *collection, const char *query, double *out,
                           struct dr_err *err)
 {
     struct sqlite_node *n = ((struct sqlite_store *)impl)->layout;
-    dr_mono_ms deadline = dr_mono_now() + GAUGE_MS;
+    const dr_mono_ms deadline = dr_mono_now() + GAUGE_MS;
     DR_TRY(n == NULL ? sqlite_node_find(impl, "main", &n, err) : DR_OK);
-    sqlite3_progress_handler(n->sql.db, GAUGE_STEPS, is_overdue, &deadline);
+    dr_sqldb_limit_time(n->db, GAUGE_MS);
     const enum dr_code rc = dr_sql_gauge(n->db, query, out, err);
-    sqlite3_progress_handler(n->sql.db, 0, NULL, NULL);
-    return rc != DR_OK && is_overdue(&deadline) ? dr_fail(err, DR_BUSY, "it timed out") : rc;
+    dr_sqldb_limit_time(n->db, 0);
+    return rc != DR_OK && dr_mono_now() > deadline ? dr_fail(err, DR_BUSY, "it timed out") : rc;
 }
 
 static const struct dr_store_ops ops = {

@@ -130,6 +130,8 @@ struct dr_sqldb_refusal {
 struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db);
 /* SQLite only: switches all triggers of this connection on or off. */
 void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on);
+/* SQLite only: statements of this connection fail once so much time has passed. 0: no limit. */
+void dr_sqldb_limit_time(struct dr_sqldb *db, int64_t ms);
 /* PostgreSQL only: appends the variables with which another client reaches this very server as this
  * user, each as NAME=value and a NUL. They may hold a password. None if the connection is lost. */
 void dr_sqldb_export_login(struct dr_sqldb *db, struct dr_str *out);
@@ -210,6 +212,7 @@ struct dr_sqldb_driver {
                          uint64_t *affected, struct dr_err *err);
     struct dr_sqldb_refusal *(*refusal)(void *impl); /* set when a statement fails */
     void (*set_triggers)(void *impl, bool is_on);
+    void (*limit_time)(void *impl, int64_t ms);
     void (*export_login)(void *impl, struct dr_str *out);
     /* Appends "&name=value" for dr_sqldb_complete_url. May be NULL. */
     enum dr_code (*complete)(const char *url, struct dr_str *options, struct dr_err *err);

@@ -211,6 +211,17 @@ static enum dr_code set_schemas(const struct reader *r, const char *list, bool i
     return DR_OK;
 }
 
+/* The search path that a file of statements has set. The URL's schema stays the default of jobs. */
+static enum dr_code replace_path(const struct reader *r, const char *list)
+{
+    char *schema = r->u->schema;
+    r->u->schema = NULL;
+    const enum dr_code rc = set_schemas(r, list, false);
+    dr_text_wipe(r->u->schema);
+    r->u->schema = schema;
+    return rc;
+}
+
 /* "-c search_path=a,b -c ...", where a backslash keeps a space. The last one counts. */
 static enum dr_code find_schemas(const struct reader *r, const char *options)
 {
@@ -347,6 +358,9 @@ static enum dr_code set_option(struct reader *r, const char *name, char *value)
         if ((rules[i].dialects & (1U << r->u->dialect)) != 0 && is_among(name, rules[i].names)) {
             return apply_rule(r, &rules[i], name, value);
         }
+    }
+    if (strcmp(name, "drover.search_path") == 0) {
+        return replace_path(r, value);
     }
     if (dr_starts_with(name, "drover.") || (r->is_jdbc && is_harmless_to_skip(name))) {
         return DR_OK;

@@ -7,6 +7,8 @@
 #include "engine/plan/builder.h"
 #include "engine/plan/warnings.h"
 #include "jobs/sql/run/run_private.h"
+#include "sql/select/purge_spec.h"
+#include "sql/table/table.h"
 
 /* The job of one change, with its text as it is stored. */
 static json_t *job_of(const struct dr_request *r, const json_t *step)
@@ -36,6 +38,7 @@ json_t *run_child_job(const struct dr_request *r, const json_t *step)
 static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *err)
 {
     DR_AUTO(json) json_t *child_job = run_child_job(run->request, run->current);
+    run_fill_job(child_job, run->x.dialect, run->values, run->x.arena);
     DR_AUTO(json) json_t *stored_as = dr_child_job(run->request, child_job);
     DR_AUTO(prepared)
     struct dr_prepared p = {.stored_as = stored_as,
@@ -89,16 +92,18 @@ static enum dr_code note_set_columns(struct run *run, const json_t *job, struct 
 /* Earlier statements may remove the cause of a refusal, unless it also holds without any row. */
 static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err *err)
 {
+    const char *sql = dr_arena_strdup(run->x.arena, dr_json_get_string(job, "sql"));
     const enum dr_code made = run_make_job(run, job, err);
     DR_TRY(note_set_columns(run, job, err));
     const enum dr_code rc = made == DR_OK ? preview(run, job, err) : made;
     const char *table, *where = dr_json_get_text(job, "where");
     json_t *unused;
-    bool depends = false;
+    bool depends =
+        run_uses_late_value(run, json_object_get(json_object_get(run->current, "keys"), "uses"));
     DR_TRY(where == NULL ? rc : run->x.rc);
     json_object_foreach(run->changed, table, unused)
     {
-        depends |= dr_sql_has_name(dr_json_get_text(run->current, "sql"), table);
+        depends |= dr_sql_has_name(sql, table);
     }
     const bool may_pass = err->consent == DR_CONSENT_CHILDREN
                               ? made == DR_OK && json_object_size(run->changed) > 0
@@ -126,15 +131,91 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     return preview(run, job, err);
 }
 
+/* Gives the planning connection the time zone and the search path of the current statement. */
+static enum dr_code enter_place(struct run *run, struct dr_err *err)
+{
+    struct dr_sql_script *x = &run->x;
+    const json_t *settings = json_object_get(run->current, "settings");
+    const char *path = dr_json_get_text(settings, "search_path");
+    struct dr_sql_moment m = {x->db, .named_zone = dr_json_get_text(settings, "zone")};
+    x->zone = NULL;
+    if (path != NULL && run->usual_path == NULL) {
+        run->usual_path = dr_sql_string(x, RUN_SCHEMAS_SQL);
+    }
+    if (run->usual_path != NULL) {
+        (void)dr_sql_run(x, "SET search_path = %s", path != NULL ? path : run->usual_path);
+    }
+    x->zone = x->info->zone[0] != '\0' ? x->info->zone : NULL;
+    if (m.named_zone != NULL && x->dialect != DR_SQL_SQLITE) {
+        DR_TRY(dr_sql_moment_read_clock(&m, x->arena, err));
+        x->zone = dr_purge_zone(m.clock.zone);
+    }
+    return x->rc;
+}
+
+static bool sets_column(const json_t *set, const char *column)
+{
+    DR_JSON_EACH (assignment, set) {
+        const char *text = json_string_value(assignment);
+        DR_AUTO(free) char *target = dr_strndup(text, strcspn(text, "="));
+        if (dr_sql_has_name(target, column)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the job deletes rows that a foreign key refers to, or sets a column of one. */
+static bool meets_foreign_key(const struct dr_sql_table *t, const json_t *set)
+{
+    bool meets = set == NULL && t->child_count > 0;
+    for (uint32_t i = 0; i < t->child_count + t->foreign_key_count; i++) {
+        const bool is_parent = i < t->child_count;
+        const struct dr_sql_foreign_key *k =
+            is_parent ? &t->child[i] : &t->foreign_key[i - t->child_count];
+        for (uint32_t c = 0; c < k->columns.count; c++) {
+            meets |= sets_column(set, is_parent ? k->parent_column[c] : k->child_column[c]);
+        }
+    }
+    return meets;
+}
+
+/* Turning foreign keys off can be passed over only where they play no part. */
+static enum dr_code check_ignored_keys(struct run *run, struct dr_err *err)
+{
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    const json_t *job = json_object_get(run->current, "job");
+    const int line =
+        (int)dr_json_get_integer(json_object_get(run->current, "settings"), "ignores_keys");
+    if (line == 0 || job == NULL || !dr_sql_ok(&run->x)) {
+        return DR_OK;
+    }
+    DR_TRY(dr_sql_table_read(run->x.db, dr_json_get_text(job, "database"),
+                             dr_json_get_text(job, "table"), DR_SQL_FOR_GUARDS, &t, err));
+    if (!meets_foreign_key(t, json_object_get(job, "set"))) {
+        return DR_OK;
+    }
+    dr_err_clear(err);
+    run->previewed = NULL;
+    return dr_fail(err, DR_INPUT,
+                   "line %d turns off a foreign key of %s, which drover always respects; remove "
+                   "that line, and delete children before their parents",
+                   line, t->name);
+}
+
 enum dr_code run_plan_change(struct run *run, struct dr_err *err)
 {
-    struct dr_request *r = run->request;
-    DR_AUTO(json) json_t *job = job_of(r, run->current);
-    if (!run->is_plain) {
+    DR_AUTO(json) json_t *job = job_of(run->request, run->current);
+    DR_TRY(enter_place(run, err));
+    run_fill_job(job, run->x.dialect, run->values, run->x.arena);
+    if (run->clock_us != 0) {
         DR_TRY(dr_json_set(job, "clock_us", json_integer(run->clock_us), err));
-        return check_statement(run, job, err);
     }
-    DR_TRY(run_make_job(run, job, err));
-    run->plain_job = json_incref(job);
-    return DR_OK;
+    const enum dr_code rc =
+        run->is_plain ? run_make_job(run, job, err) : check_statement(run, job, err);
+    DR_TRY(check_ignored_keys(run, err));
+    if (rc == DR_OK && run->is_plain) {
+        run->plain_job = json_incref(job);
+    }
+    return rc;
 }

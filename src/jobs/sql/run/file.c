@@ -1,10 +1,251 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the entries of a file into steps, and collects the refusals of all of them. Planning
- * thread. */
+ * thread.
+ *
+ * The first pass follows the lines as the client would, and gives each step the settings and
+ * variables of its place. The second previews the changes. */
+#include <string.h>
+
 #include "base/words.h"
-#include "jobs/sql/run/run_private.h"
-#include "jobs/sql/run/split.h"
+#include "jobs/sql/run/file_private.h"
+#include "jobs/sql/run/variables.h"
+#include "sql/db/sqldb_url.h"
 #include "sql/text/sqlscan.h"
+
+enum { NAMED_LINES_MAX = 12, STEPS_MAX = 3 * DR_SQL_RUN_STATEMENTS_MAX };
+
+/* ---- for the readers of lines ---- */
+
+enum dr_code run_pass_over(struct run_file *f, const char *reason)
+{
+    if (json_object_get(f->passed_over, reason) == NULL) {
+        (void)json_object_set_new(f->passed_over, reason, json_array());
+    }
+    json_t *lines = json_object_get(f->passed_over, reason);
+    if (json_integer_value(json_array_get(lines, json_array_size(lines) - 1)) != f->entry->line) {
+        (void)json_array_append_new(lines, json_integer(f->entry->line));
+    }
+    return DR_OK;
+}
+
+enum dr_code run_add_own_step(struct run_file *f, const char *type, const char *sql, json_t **out,
+                              struct dr_err *err)
+{
+    DR_AUTO(json) json_t *uses = NULL;
+    DR_TRY(run_find_uses(f, sql, &uses, err));
+    *out = json_pack("{s:s, s:i, s:s, s:O, s:o}", RUN_STEP_KEY, type, "line", f->entry->line, "sql",
+                     sql, "uses", uses, "settings", json_copy(f->settings));
+    return dr_json_add(f->run->steps, *out, err);
+}
+
+enum dr_code run_file_session(struct run_file *f, struct dr_err *err)
+{
+    if (f->session.x.db != NULL) {
+        return DR_OK;
+    }
+    DR_TRY(run_fix_clock(f->run, err));
+    return run_session_open(f->run->request->store_url, f->settings, f->run->clock_us, f->arena,
+                            &f->session, err);
+}
+
+static void set_or_remove(json_t *settings, const char *key, json_t *value)
+{
+    (void)(value != NULL ? json_object_set(settings, key, value) : json_object_del(settings, key));
+}
+
+void run_change_setting(struct run_file *f, const char *key, json_t *value, bool is_local)
+{
+    set_or_remove(f->settings, key, value);
+    if (!is_local) {
+        set_or_remove(f->lasting_settings, key, value);
+    }
+    json_decref(value);
+    run_session_close(&f->session);
+}
+
+/* ---- DELETE and UPDATE ---- */
+
+static bool is_assigned(const struct dr_sql_run_mentions *list, const char *name)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->at[i].is_assigned && strcmp(list->at[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An unset variable is NULL to MySQL, but more likely a mistake, or was set in another file. */
+static enum dr_code follow_variables(struct run_file *f, const json_t *uses, struct dr_err *err)
+{
+    const struct dr_sql_run_mentions list =
+        dr_sql_run_find_variables(f->dialect, f->entry->text, f->arena);
+    for (size_t i = 0; f->dialect == DR_SQL_MARIADB && i < list.count; i++) {
+        const char *name = list.at[i].name;
+        if (list.at[i].is_assigned) {
+            (void)json_object_set_new(f->variables, name, json_null());
+        } else if (json_object_get(uses, name) == NULL && !is_assigned(&list, name)) {
+            return dr_fail(err, DR_INPUT, "@%s has no value; SET it in an earlier line", name);
+        }
+    }
+    return DR_OK;
+}
+
+/* What the place of a change adds to its job. The search path travels in the URL, so that it also
+ * reaches functions, triggers and the rollback. */
+static json_t *keys_of(const struct run_file *f, json_t *uses)
+{
+    DR_AUTO(str) struct dr_str option = {0};
+    DR_AUTO(free) char *url = NULL;
+    const char *path = dr_json_get_text(f->settings, "search_path");
+    if (path != NULL) {
+        dr_sqldb_url_add(&option, "drover.search_path", path);
+        url = dr_sqldb_url_join(dr_json_get_string(f->run->request->json, "store"), &option);
+    }
+    return json_pack("{s:s*, s:O*, s:O*}", "store", url, "where_timezone",
+                     json_object_get(f->settings, "zone"), "uses",
+                     json_object_size(uses) > 0 ? uses : NULL);
+}
+
+static enum dr_code read_change(struct run_file *f, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *uses = NULL;
+    const char *sql = NULL;
+    f->changes++;
+    DR_TRY(run_note_change(f, err));
+    if (dr_starts_with(dr_or_empty(f->entry->end), "\\gset")) {
+        return dr_fail(err, DR_INPUT, "\\gset can follow only a SELECT");
+    }
+    DR_TRY(run_find_uses(f, f->entry->text, &uses, err));
+    DR_TRY(follow_variables(f, uses, err));
+    DR_TRY(run_qualify(f, &sql, err));
+    return dr_json_add(f->run->steps,
+                       json_pack("{s:i, s:s, s:o, s:o}", "line", f->entry->line, "sql", sql, "keys",
+                                 keys_of(f, uses), "settings", json_copy(f->settings)),
+                       err);
+}
+
+/* ---- any statement ---- */
+
+static enum dr_code refuse_statement(struct run_file *f, struct dr_err *err)
+{
+    const struct dr_syntax *s = &f->syntax;
+    if (s->count == 0) {
+        return dr_fail(err, DR_INPUT, "a comment is not closed");
+    }
+    if (dr_syntax_is(s, 0, "truncate")) {
+        return dr_fail(err, DR_INPUT, "TRUNCATE cannot be run in batches; write DELETE FROM");
+    }
+    const bool has_object = dr_syntax_is(s, 0, "create alter drop");
+    return dr_fail(err, DR_INPUT,
+                   "%.40s cannot be run, because drover undoes only DELETE and UPDATE; run it by "
+                   "hand, and remove it here",
+                   dr_syntax_text(s, 0, s->count > 1 && has_object ? 2 : 1));
+}
+
+static enum dr_code read_with(struct run_file *f, struct dr_err *err)
+{
+    const struct dr_syntax *s = &f->syntax;
+    bool writes = s->root->kind == DR_NODE_UNKNOWN;
+    DR_NODE_CHILDREN (cte, dr_node_child(s->root, DR_NODE_WITH)) {
+        writes |= cte->first->kind == DR_NODE_UNKNOWN;
+    }
+    if (dr_node_find(s->root, DR_NODE_DELETE) || dr_node_find(s->root, DR_NODE_UPDATE)) {
+        return read_change(f, err);
+    }
+    return writes ? dr_fail(err, DR_INPUT, "after WITH, only SELECT, DELETE and UPDATE can be run")
+                  : run_read_query(f, err);
+}
+
+static enum dr_code read_use(struct run_file *f, struct dr_err *err)
+{
+    const struct dr_syntax *s = &f->syntax;
+    const char *name = s->count == 2 ? dr_syntax_name(s, 1) : dr_syntax_text(s, 1, s->count);
+    return run_use_database(f, name, err);
+}
+
+static enum dr_code read_do(struct run_file *f, struct dr_err *err)
+{
+    const struct dr_syntax *s = &f->syntax;
+    const bool is_pause = dr_syntax_is(s, 1, "sleep") && s->count > 2 && s->end[2] + 1 == s->count;
+    return is_pause ? run_pass_over(f, "drover paces itself") : refuse_statement(f, err);
+}
+
+enum { PG = 1 << DR_SQL_POSTGRES, MY = 1 << DR_SQL_MARIADB, LITE = 1 << DR_SQL_SQLITE };
+
+static const struct {
+    unsigned dialects;
+    const char *first_words;
+    enum dr_code (*read)(struct run_file *f, struct dr_err *err);
+} statements[] = {
+    {PG | MY | LITE, "delete update", read_change},
+    {PG | MY | LITE, "with", read_with},
+    {PG | MY | LITE, "select values table ( explain", run_read_query},
+    {PG | MY, "show", run_read_query},
+    {MY, "describe desc checksum", run_read_query},
+    {PG | MY | LITE, "begin start", run_read_begin},
+    {PG | MY | LITE, "commit end", run_read_commit},
+    {PG | MY | LITE, "rollback abort", run_read_rollback},
+    {PG | MY | LITE, "savepoint release", run_read_savepoint},
+    {PG | MY, "lock unlock", run_read_lock},
+    {PG, "set reset discard", run_read_postgres_set},
+    {MY, "set", run_read_mysql_set},
+    {MY, "use", read_use},
+    {MY, "do", read_do},
+    {LITE, "pragma", run_read_pragma},
+    {PG | LITE, "analyze analyse vacuum reindex cluster", run_read_maintenance},
+    {MY, "analyze optimize", run_read_maintenance},
+};
+
+/* The statement as the server gets it. */
+static enum dr_code fill_in(struct run_file *f, const char **out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *uses = NULL;
+    *out = f->entry->text;
+    if (f->dialect != DR_SQL_POSTGRES) {
+        return DR_OK;
+    }
+    DR_TRY(run_find_uses(f, *out, &uses, err));
+    DR_AUTO(json) json_t *values = run_values_of(uses, f->run->values);
+    *out = dr_sql_run_fill(f->dialect, *out, values, f->arena);
+    const struct dr_sql_token first = dr_sql_scan_after(f->dialect, (struct dr_sql_token){*out, 0});
+    if (run_uses_late_value(f->run, uses) && !dr_sql_token_is(first, "select with delete update")) {
+        return dr_fail(err, DR_INPUT, "its variable is known only when the file runs");
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_end(const struct run_file *f, const char *sql, struct dr_err *err)
+{
+    const char *end = f->entry->end;
+    const struct dr_sql_token semicolon = {dr_sql_scan_find(f->dialect, sql, ";"), 1};
+    if (semicolon.at != NULL && dr_sql_scan_after(f->dialect, semicolon).len > 0) {
+        return dr_fail(err, DR_INPUT, "it holds several statements; write them one by one");
+    }
+    if (end != NULL && !dr_is_listed(end, "\\g \\gx \\G") && !dr_starts_with(end, "\\gset")) {
+        return dr_fail(err, DR_INPUT, "%.40s cannot be run; end the statement with a semicolon",
+                       end);
+    }
+    return DR_OK;
+}
+
+static enum dr_code read_statement(struct run_file *f, struct dr_err *err)
+{
+    const char *sql = NULL;
+    struct dr_err why = {0};
+    DR_TRY(fill_in(f, &sql, err));
+    const enum dr_code rc = dr_syntax_read_statement(f->dialect, sql, f->arena, &f->syntax, &why);
+    for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
+        if ((statements[i].dialects & 1U << f->dialect) != 0 &&
+            dr_syntax_is(&f->syntax, 0, statements[i].first_words)) {
+            DR_TRY(check_end(f, sql, err));
+            return rc == DR_OK ? statements[i].read(f, err) : dr_fail(err, rc, "%s", why.msg);
+        }
+    }
+    return refuse_statement(f, err);
+}
+
+/* ---- the file ---- */
 
 /* Whether the error is about one line, so that the others can still be checked. */
 static bool is_about_line(const struct dr_err *err)
@@ -34,85 +275,134 @@ static enum dr_code defer_refusal(struct run *run, int line, enum dr_code rc, st
     return DR_OK;
 }
 
-static enum dr_code read_entry(struct run *run, const struct dr_sql_run_entry *e, int *begun_at,
-                               struct dr_err *err)
+/* An \echo is not worth an operation with parts. */
+static void drop_echoes_if_plain(struct run_file *f)
 {
-    const struct dr_sql_token first =
-        dr_sql_scan_after(run->x.dialect, (struct dr_sql_token){e->text, 0});
-    bool is_wrapper = dr_sql_token_is(first, "begin start commit end");
-    for (struct dr_sql_token t = first; (t = dr_sql_scan_after(run->x.dialect, t)).len > 0;) {
-        is_wrapper &= dr_sql_token_is(t, "transaction work deferred immediate exclusive");
+    json_t *steps = f->run->steps;
+    size_t others = 0;
+    DR_JSON_EACH (step, steps) {
+        others += !dr_json_has_text(step, RUN_STEP_KEY, "echo");
     }
-    if (is_wrapper) {
-        *begun_at = dr_sql_token_is(first, "begin start") ? e->line : 0;
-        dr_warn(
-            run->request->warnings, DR_WARN_AFFECTS_APPLICATION,
-            "BEGIN and COMMIT are left out: each batch commits, and drover rollback undoes all");
-        return DR_OK;
+    for (size_t i = 0; others == 1 && i < json_array_size(steps);) {
+        const json_t *step = json_array_get(steps, i);
+        if (!dr_json_has_text(step, RUN_STEP_KEY, "echo")) {
+            i++;
+            continue;
+        }
+        f->entry = &(struct dr_sql_run_entry){.line = (int)dr_json_get_integer(step, "line")};
+        (void)run_pass_over(f, RUN_ONLY_DISPLAY);
+        f->entry = NULL;
+        (void)json_array_remove(steps, i);
     }
-    json_t *step = json_pack("{s:i, s:s}", "line", e->line, "sql", e->text);
-    if (e->end == NULL && dr_sql_token_is(first, "update delete with")) {
-        return dr_json_add(run->steps, step, err);
-    }
-    if (run->x.is_pg && dr_sql_token_is(first, "analyze")) {
-        (void)json_object_update_new(
-            step, json_pack("{s:s, s:s}", RUN_STEP_KEY, "maintain", "about", e->text));
-        return dr_json_add(run->steps, step, err);
-    }
-    json_decref(step);
-    return dr_fail(err, DR_INPUT, "only DELETE and UPDATE can be run, not %.*s; remove it",
-                   (int)first.len, first.at);
 }
 
-static enum dr_code read_entries(struct run *run, struct dr_err *err)
+static void tell_passed_over(const struct run_file *f)
 {
+    DR_JSON_MEMBERS (reason, lines, f->passed_over) {
+        DR_AUTO(str) struct dr_str text = {0};
+        const size_t count = json_array_size(lines);
+        for (size_t i = 0; i < count && i < NAMED_LINES_MAX; i++) {
+            dr_str_addf(&text, "%s%d", i > 0 ? ", " : "",
+                        (int)json_integer_value(json_array_get(lines, i)));
+        }
+        dr_warn(f->run->request->warnings, DR_WARN_PASSED_OVER, "line%s %s%s passed over: %s",
+                count == 1 ? "" : "s", dr_str_text(&text), count > NAMED_LINES_MAX ? ", ..." : "",
+                reason);
+    }
+}
+
+static enum dr_code read_entries(struct run_file *f, struct dr_err *err)
+{
+    struct run *run = f->run;
     const struct dr_sql_run_entries entries = dr_sql_run_split(
-        &run->reader.reading, dr_json_get_text(run->request->json, "sql"), run->x.arena);
-    int begun_at = 0;
-    for (const struct dr_sql_run_entry *e = entries.at; e < entries.at + entries.count; e++) {
-        DR_TRY(defer_refusal(run, e->line, read_entry(run, e, &begun_at, err), err));
+        &run->reader.reading, dr_json_get_text(run->request->json, "sql"), f->arena);
+    int line = 0;
+    f->entry_count = entries.count;
+    if (run->request->is_rehearsed && entries.count != 1) {
+        return dr_fail(err, DR_INPUT, "with its variables, it is no longer one statement");
     }
-    return begun_at == 0
-               ? DR_OK
-               : defer_refusal(run, begun_at, dr_fail(err, DR_INPUT, "BEGIN has no COMMIT"), err);
+    for (; f->position < entries.count && !f->is_ended; f->position++) {
+        f->entry = &entries.at[f->position];
+        const enum dr_code rc =
+            f->entry->is_command ? run_read_command(f, err) : read_statement(f, err);
+        if (rc != DR_OK) {
+            run_session_close(&f->session);
+        }
+        DR_TRY(defer_refusal(run, f->entry->line, rc, err));
+    }
+    const enum dr_code rc = run_check_committed(f, &line, err);
+    DR_TRY(defer_refusal(run, line, rc, err));
+    const bool is_empty = f->changes == 0 && dr_causes_first(run->request->causes) == NULL;
+    if (is_empty || f->changes > DR_SQL_RUN_STATEMENTS_MAX ||
+        json_array_size(run->steps) > STEPS_MAX) {
+        return dr_fail(err, DR_INPUT, "expected 1 to %d DELETE or UPDATE statements",
+                       DR_SQL_RUN_STATEMENTS_MAX);
+    }
+    drop_echoes_if_plain(f);
+    tell_passed_over(f);
+    return DR_OK;
 }
 
-static bool is_change(const json_t *step)
+static void dr_auto_run_file(struct run_file *f)
 {
-    return json_object_get(step, RUN_STEP_KEY) == NULL;
+    run_session_close(&f->session);
+    json_decref(f->settings);
+    json_decref(f->lasting_settings);
+    json_decref(f->transaction.settings_at_begin);
+    json_decref(f->variables);
+    json_decref(f->passed_over);
 }
 
-static enum dr_code fix_clock(struct run *run, struct dr_err *err)
+static enum dr_code list_steps(struct run *run, struct dr_err *err)
 {
-    struct dr_sql_moment m = {.db = run->x.db};
-    DR_TRY(dr_sql_moment_read_clock(&m, run->x.arena, err));
-    run->clock_us = m.clock.at_us;
-    return dr_json_set(run->request->json, "moment",
-                       json_pack("{s:I}", "at_us", (json_int_t)run->clock_us), err);
+    json_t *zone = json_object_get(run->request->json, "where_timezone");
+    DR_AUTO(run_file)
+    struct run_file f = {run,
+                         run->x.arena,
+                         run->x.dialect,
+                         .settings = json_pack("{s:O*}", "zone", zone),
+                         .lasting_settings = json_pack("{s:O*}", "zone", zone),
+                         .variables = json_object(),
+                         .passed_over = json_object()};
+    return read_entries(&f, err);
+}
+
+enum dr_code run_fix_clock(struct run *run, struct dr_err *err)
+{
+    struct dr_sql_moment m = {.db = run->x.db, .named_zone = "UTC"};
+    if (run->clock_us == 0) {
+        DR_TRY(dr_sql_moment_read_clock(&m, run->x.arena, err));
+        run->clock_us = m.clock.at_us;
+    }
+    return DR_OK;
+}
+
+/* The request's "moment" is encrypted with the archives, as the values may come from rows. */
+static enum dr_code store_moment(const struct run *run, struct dr_err *err)
+{
+    json_t *values = json_copy(run->values);
+    DR_JSON_MEMBERS (key, unused, run->late_keys) {
+        (void)json_object_del(values, key);
+    }
+    return dr_json_set(
+        run->request->json, "moment",
+        json_pack("{s:I, s:o}", "at_us", (json_int_t)run->clock_us, "values", values), err);
 }
 
 enum dr_code run_read_file(struct run *run, struct dr_err *err)
 {
-    struct dr_causes *causes = run->request->causes;
-    size_t changes = 0;
     DR_TRY(run->x.rc);
-    DR_TRY(read_entries(run, err));
-    DR_JSON_EACH (step, run->steps) {
-        changes += is_change(step);
-    }
-    if (changes > DR_SQL_RUN_STATEMENTS_MAX || (changes == 0 && dr_causes_first(causes) == NULL)) {
-        return dr_fail(err, DR_INPUT, "expected 1 to %d DELETE or UPDATE statements",
-                       DR_SQL_RUN_STATEMENTS_MAX);
-    }
+    DR_TRY(list_steps(run, err));
     run->is_plain = json_array_size(run->steps) == 1;
-    DR_TRY(run->is_plain ? DR_OK : fix_clock(run, err));
+    DR_TRY(run->is_plain ? DR_OK : run_fix_clock(run, err));
     for (size_t i = 0; i < json_array_size(run->steps); i++) {
         run->current = json_array_get(run->steps, i);
         run->previewed = NULL;
         const int line = (int)dr_json_get_integer(run->current, "line");
-        if (is_change(run->current)) {
+        if (json_object_get(run->current, RUN_STEP_KEY) == NULL) {
             DR_TRY(defer_refusal(run, line, run_plan_change(run, err), err));
         }
     }
-    return dr_causes_raise(causes, err);
+    DR_TRY(dr_causes_raise(run->request->causes, err));
+    return run->is_plain ? DR_OK : store_moment(run, err);
 }

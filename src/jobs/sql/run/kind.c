@@ -9,6 +9,7 @@
 #include "jobs/sql/family_options.h"
 #include "jobs/sql/purge/options.h"
 #include "jobs/sql/run/run_private.h"
+#include "jobs/sql/run/variables.h"
 
 static enum dr_code locate(struct dr_request *r, const struct dr_context *context,
                            struct dr_err *err)
@@ -24,11 +25,13 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     run->reader = (struct dr_sql_run_reader){
         {.dialect = info->dialect, info->is_mysql, info->version}, r->arena, run_accepts, run};
     run->steps = json_array();
+    run->values = json_object();
+    run->late_keys = json_object();
     r->why_alone = "these statements could change its rows a second time";
     if (info->dialect == DR_SQL_MARIADB) {
         run->reader.reading.sql_mode = dr_sql_string(&run->x, "SELECT @@global.sql_mode");
     }
-    run->x.zone = info->zone[0] != '\0' ? info->zone : NULL;
+
     const enum dr_code rc = run_read_file(run, err);
     dr_sql_script_fini(&run->x);
     dr_sqldb_close(db);
@@ -63,6 +66,11 @@ static void describe_change(struct dr_plan *p, const json_t *step, const char *t
     } else {
         dr_str_add(&text, ", rows not known:");
     }
+    if (run_uses_late_value(p->request->details,
+                            json_object_get(json_object_get(step, "keys"), "uses"))) {
+        dr_plan_add_scope(p, title, "%s %s", text.data, dr_json_get_string(step, "sql"));
+        return;
+    }
     for (size_t i = 0; i < json_array_size(set); i++) {
         dr_str_addf(&text, "%s %s", i == 0 ? " set" : ",",
                     json_string_value(json_array_get(set, i)));
@@ -94,20 +102,35 @@ static void add_own_step(struct dr_plan *p, json_t *step, const char *title, uin
                                      .is_estimate_known = true,
                                      .title = title};
     (void)dr_plan_add_step(p, &own);
-    dr_plan_add_scope(p, title, "%s", dr_json_get_string(step, "about"));
+    if (json_object_get(step, "about") != NULL) {
+        dr_plan_add_scope(p, title, "%s", dr_json_get_string(step, "about"));
+    }
+}
+
+/* A statement with several targets has a step for each. */
+static bool continues_change(const json_t *steps, size_t i)
+{
+    const json_t *before = json_array_get(steps, i - 1);
+    return before != NULL && json_object_get(before, RUN_STEP_KEY) == NULL &&
+           json_equal(json_object_get(before, "line"),
+                      json_object_get(json_array_get(steps, i), "line"));
 }
 
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct run *run = p->request->details;
     uint64_t rows = 0;
+    uint32_t changed_from = 0; /* the first step of the latest change */
+    p->selection = dr_json_get_text(p->request->json, "sql"); /* it has the values of variables */
     p->facts = json_pack("{s:{}}", "changes");
     for (uint32_t i = 0; i < json_array_size(run->steps); i++) {
         json_t *step = json_array_get(run->steps, i);
         const char *title = dr_plan_text(p, "line %d", (int)dr_json_get_integer(step, "line"));
         if (json_object_get(step, RUN_STEP_KEY) != NULL) {
+            dr_json_increase(step, "counted_steps", i - changed_from);
             add_own_step(p, step, title, i);
         } else {
+            changed_from = continues_change(run->steps, i) ? changed_from : i;
             add_change(p, step, title, i);
         }
         rows += dr_json_get_count(step, "rows");
@@ -138,11 +161,21 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     return dr_sql_purge_read_database(&copy, r, err);
 }
 
+/* A value that a variable takes from a row is shown in the plan, and in the jobs of children. */
+static bool reveals_rows(const struct dr_request *r)
+{
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    const struct dr_sql_reading reading = {run_dialect_of(r->store_url), .version = UINT32_MAX};
+    return dr_sql_run_may_keep_row(&reading, dr_json_get_string(r->json, "sql"), arena);
+}
+
 static void release(void *details)
 {
     const struct run *run = details;
     json_decref(run->steps);
     json_decref(run->plain_job);
+    json_decref(run->values);
+    json_decref(run->late_keys);
 }
 
 static const struct dr_option options[] = {
@@ -185,5 +218,6 @@ const struct dr_kind dr_sql_run_kind = {
     .locate = locate,
     .survey = survey,
     .plan = plan,
+    .reveals_rows = reveals_rows,
     .release = release,
 };

@@ -5,29 +5,66 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "base/unicode.h"
 #include "jobs/sql/run/run_private.h"
 
-/* A file in UTF-8 is taken as it is, because blanks at the end of a line may be part of a text. */
+enum { CTRL_Z = 0x1a };
+
+/* The same byte is another letter in each of the old code pages, so drover does not guess. */
+static enum dr_code check_utf8(const char *name, const char *text, struct dr_err *err)
+{
+    const size_t valid = dr_unicode_valid_bytes(text, strlen(text));
+    int line = 1;
+    if (text[valid] == '\0') {
+        return DR_OK;
+    }
+    for (size_t i = 0; i < valid; i++) {
+        line += text[i] == '\n';
+    }
+    return dr_fail(err, DR_INPUT,
+                   "%s, line %d: the byte 0x%02X is not UTF-8, and its letter depends on the "
+                   "encoding; save the text as UTF-8, for example with iconv -f WINDOWS-1252",
+                   name, line, (unsigned char)text[valid]);
+}
+
+/* Blanks and line ends stay as they are, because they may be part of a text. Only a file whose
+ * lines all end in a bare CR gets newlines, or its first comment would swallow it. */
+static enum dr_code read_file(const char *path, char **out, struct dr_err *err)
+{
+    DR_AUTO(free) char *data = NULL;
+    size_t bytes = 0;
+    const char *name = dr_text_source(path);
+    const enum dr_code rc =
+        strcmp(path, "-") != 0
+            ? dr_file_load(path, DR_SQL_RUN_BYTES_MAX, &data, &bytes, err)
+            : dr_file_read_whole(STDIN_FILENO, name, DR_SQL_RUN_BYTES_MAX, &data, &bytes, err);
+    DR_TRY(rc == DR_OK ? DR_OK : DR_INPUT);
+    DR_TRY(dr_text_convert(name, data, bytes, out, err));
+    char *text = *out;
+    const size_t length = strlen(text);
+    if (length > 0 && text[length - 1] == CTRL_Z) {
+        text[length - 1] = '\0';
+    }
+    for (char *at = strchr(text, '\n') == NULL ? text : NULL; at != NULL && *at != '\0'; at++) {
+        *at = *at == '\r' ? '\n' : *at;
+    }
+    return check_utf8(name, text, err);
+}
+
 enum dr_code run_load(struct dr_draft *d, struct dr_err *err)
 {
     const json_t *words = json_object_get(d->job, "sql");
-    const char *path = dr_json_get_text(d->given, "file"),
-               *word = json_string_value(json_is_array(words) ? json_array_get(words, 0) : words);
-    DR_AUTO(free) char *data = NULL, *decoded = NULL;
-    size_t bytes = json_array_size(words) + (path != NULL);
-    if (bytes > 1 || (word == NULL && path == NULL && isatty(STDIN_FILENO))) {
+    const char *path = dr_json_get_text(d->given, "file");
+    const char *word = json_string_value(json_is_array(words) ? json_array_get(words, 0) : words);
+    DR_AUTO(free) char *text = NULL;
+    const size_t sources = json_array_size(words) + (path != NULL);
+    if (sources > 1 || (word == NULL && path == NULL && isatty(STDIN_FILENO))) {
         return dr_fail(err, DR_USAGE,
                        "give the SQL as one argument in quotes, with --file, or on standard input");
     }
     if (word == NULL || (json_is_array(words) && strcmp(word, "-") == 0)) {
-        const enum dr_code rc = path != NULL && strcmp(path, "-") != 0
-                                    ? dr_file_load(path, DR_SQL_RUN_BYTES_MAX, &data, &bytes, err)
-                                    : dr_file_read_whole(STDIN_FILENO, "standard input",
-                                                         DR_SQL_RUN_BYTES_MAX, &data, &bytes, err);
-        DR_TRY(rc != DR_OK            ? DR_INPUT
-               : strlen(data) < bytes ? dr_text_decode("the SQL", data, bytes, &decoded, err)
-                                      : DR_OK);
-        word = decoded != NULL ? decoded : data;
+        DR_TRY(read_file(path != NULL ? path : "-", &text, err));
+        word = text;
     }
     return dr_json_set(d->job, "sql", json_string(word), err);
 }

@@ -7,27 +7,38 @@
 #include "engine/option.h"
 #include "jobs/sql/run/statement.h"
 #include "sql/db/script.h"
+#include "sql/parse/parse.h"
 #include "sql/text/sqltext.h"
 
 /* A step of the runner's own has its type under this key. Any other step is a DELETE or UPDATE. */
 #define RUN_STEP_KEY "runbook"
+/* The functions that give the number of rows of the latest change. */
+#define RUN_ROW_COUNTS "row_count changes"
+
+/* PostgreSQL: selects the schemas that the search path finds, as SET takes them. */
+#define RUN_SCHEMAS_SQL                                                                            \
+    "SELECT coalesce(string_agg(quote_ident(s), ', '), 'pg_catalog') FROM "                        \
+    "unnest(current_schemas(false)) s"
 
 struct run {
     struct dr_request *request;
     const struct dr_context *context;
     struct dr_sql_script x;
     struct dr_sql_run_reader reader;
-    /* Each has "line". A change has "sql", and "keys" for its job; its preview adds "job", "rows"
-     * and "is_dependent". An own step is stored whole as its command, and has "about" for the plan.
-     */
+    /* Each has "line", "sql" and "settings". A change has "keys" for its job; its preview adds
+     * "job", "rows" and "is_dependent". An own step is stored whole as its command, and may have
+     * "about" for the plan. */
     json_t *steps;
     json_t *current; /* one of them */
     json_t *changed; /* by earlier statements: {TABLE: whether one was a DELETE} */
     json_t *set;     /* by earlier statements: {TABLE: "the columns as written, one to a line"} */
     struct dr_causes *previewed; /* of the current statement's last preview, or NULL */
-    int64_t clock_us;            /* the moment of the whole file */
+    int64_t clock_us;            /* the moment of the whole file; 0 until it is needed */
     bool is_plain;               /* its only step is one change */
     json_t *plain_job;           /* that replaces it then */
+    json_t *values;              /* of variables: {KEY: TEXT}; see variables.c */
+    json_t *late_keys; /* {KEY: true} where a step computes the value, so `values` has a preview */
+    const char *usual_path; /* the search path that `x` had, once it has got another; or NULL */
 };
 
 /* ---- load.c ---- */
@@ -38,6 +49,51 @@ enum dr_code run_load(struct dr_draft *d, struct dr_err *err); /* as dr_form.fin
 
 /* Fills run->steps, or fails with the first of the request's causes. */
 enum dr_code run_read_file(struct run *run, struct dr_err *err);
+
+/* Sets run->clock_us, unless it is set. */
+enum dr_code run_fix_clock(struct run *run, struct dr_err *err);
+
+/* ---- variables.c; `uses` is {NAME: KEY}, and `values` is {KEY: TEXT} ---- */
+
+bool run_uses_late_value(const struct run *run, const json_t *uses);
+json_t *run_values_of(const json_t *uses, const json_t *values); /* a new {NAME: TEXT} */
+/* Replaces the job's "uses" by the values in its "sql". A variable that the statement assigns stays
+ * in the text, and its first value goes to "variables". */
+void run_fill_job(json_t *job, enum dr_dialect dialect, const json_t *values, struct dr_arena *a);
+
+/* ---- session.c ---- */
+
+struct run_session {
+    struct dr_sql_script x; /* x.db is NULL while it is closed */
+    struct dr_sql_reading reading;
+    struct dr_sql_clock clock;
+};
+
+/* `settings` has what a file has set: "zone", "search_path", "database", "limit_ms" for checks, and
+ * "ignores_keys" with the line that turned foreign keys off. Blocks. */
+enum dr_code run_session_open(const char *url, const json_t *settings, int64_t clock_us,
+                              struct dr_arena *a, struct run_session *out, struct dr_err *err);
+void run_session_close(struct run_session *s); /* accepts a closed one */
+#define dr_auto_run_session run_session_close
+/* Around statements that must not write. A limit of 0 leaves only that of the URL. */
+void run_session_begin(struct run_session *s, int64_t limit_ms);
+enum dr_code run_session_end(struct run_session *s);
+/* Sets MySQL's variables from {NAME: LITERAL}. Does nothing on other servers. */
+void run_session_set_variables(struct run_session *s, const json_t *values);
+/* The query with the file's moment in place of the clock. Call it outside a transaction. */
+const char *run_session_fix_clock(struct run_session *s, const char *query);
+
+/* ---- evaluate.c; `values` is {NAME: TEXT}, and errors go to the session ---- */
+
+/* MariaDB refuses to explain a change in a read-only transaction. */
+bool run_is_read_only_possible(const struct dr_syntax *s);
+/* Sets *out to {"columns", "rows", "has_more"}, also after a failure. */
+enum dr_code run_evaluate_check(struct run_session *s, const char *sql, const json_t *values,
+                                int64_t limit_ms, json_t **out);
+/* Adds to `out` each variable that the statement sets, also after a failure. `prefix` is that of
+ * \gset. */
+enum dr_code run_evaluate_variables(struct run_session *s, const char *sql, const char *prefix,
+                                    const json_t *values, json_t *out);
 
 /* ---- changes.c ---- */
 
@@ -61,10 +117,25 @@ struct run_turn {
     const struct dr_step_env *env;
     struct dr_lease *lease;
     const json_t *command;
-    const json_t *moment; /* of the file: {"at_us"}; NULL if release 0.5 has stored it */
+    const json_t *moment; /* {"at_us", "values"}; NULL if release 0.5 has stored the file */
+    enum dr_dialect dialect;
+    struct dr_arena *arena; /* lasts for the turn */
 };
 
 extern const struct dr_runner run_runner;
+enum dr_dialect run_dialect_of(const char *url);
+
+/* ---- steps.c ---- */
+
+/* Sets *out to {KEY: TEXT} with all keys of `uses`, or leaves it NULL if there are none. */
+enum dr_code run_load_values(const struct run_turn *turn, const json_t *uses, json_t **out,
+                             struct dr_err *err);
+/* Opens a session with the settings of the step's place. */
+enum dr_code run_turn_session(const struct run_turn *turn, struct run_session *out,
+                              struct dr_err *err);
+enum dr_code run_assign(const struct run_turn *turn, struct dr_err *err);
+enum dr_code run_check(const struct run_turn *turn, struct dr_err *err);
+enum dr_code run_echo(const struct run_turn *turn, struct dr_err *err);
 
 /* ---- maintenance.c ---- */
 

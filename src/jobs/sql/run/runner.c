@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_scan.h"
+#include "base/url.h"
 #include "engine/job/children.h"
 #include "engine/queue/step_env.h"
 #include "jobs/sql/run/run_private.h"
@@ -14,8 +15,20 @@ static const struct {
     const char *type;
     enum dr_code (*run)(const struct run_turn *turn, struct dr_err *err);
 } own_steps[] = {
+    {"assign", run_assign},
+    {"check", run_check},
+    {"echo", run_echo},
     {"maintain", run_maintain},
 };
+
+enum dr_dialect run_dialect_of(const char *url)
+{
+    const char *engine = dr_or_empty(dr_url_engine(url));
+    if (strcmp(engine, "postgres") == 0) {
+        return DR_SQL_POSTGRES;
+    }
+    return strcmp(engine, "mysql") == 0 ? DR_SQL_MARIADB : DR_SQL_SQLITE;
+}
 
 /* The request holds the whole file, so only this member is parsed. */
 static enum dr_code read_moment(const struct dr_step_env *env, json_t **out, struct dr_err *err)
@@ -34,6 +47,11 @@ static enum dr_code run_child(const struct run_turn *turn, struct dr_step_report
 {
     struct dr_lease *lease = turn->lease;
     json_t *job = json_object_get(turn->command, CHILD_KEY);
+    DR_AUTO(json) json_t *values = NULL;
+    DR_TRY(run_load_values(turn, json_object_get(job, "uses"), &values, err));
+    if (values != NULL) {
+        run_fill_job(job, turn->dialect, values, turn->arena);
+    }
     if (turn->moment != NULL) {
         DR_TRY(dr_json_set(job, "clock_us", dr_json_share(turn->moment, "at_us"), err));
     }
@@ -67,7 +85,9 @@ static enum dr_code run_batch(void *context, const struct dr_step_env *env, stru
     }
     DR_TRY(dr_json_parse_upto("step", lease->query, bytes, bytes, &command, err));
     DR_TRY(read_moment(env, &moment, err));
-    const struct run_turn turn = {context, env, lease, command, moment};
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    const struct run_turn turn = {
+        context, env, lease, command, moment, run_dialect_of(lease->store_url), arena};
     if (dr_child_is_step(lease)) {
         return run_child(&turn, report, err);
     }

@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the queries of a file in a client's session: for their first rows, or for the values that
+ * they give to variables. On the session's thread. */
+#include <string.h>
+
+#include "base/unicode.h"
+#include "base/words.h"
+#include "jobs/sql/run/run_private.h"
+#include "jobs/sql/run/variables.h"
+#include "sql/parse/parse.h"
+
+enum { ROWS_MAX = 20, CELL_BYTES_MAX = 200, VALUE_BYTES_MAX = 512 * 1024 };
+
+static void add_hex(const struct dr_value *v, size_t bytes, struct dr_str *out)
+{
+    for (size_t i = 0; i < bytes; i++) {
+        dr_str_addf(out, "%02x", ((const unsigned char *)v->data)[i]);
+    }
+}
+
+/* The value as text of at most about so many bytes, or JSON's null. */
+static json_t *text_of(const struct dr_value *v, size_t bytes_max, struct dr_arena *a)
+{
+    DR_AUTO(str) struct dr_str text = {0};
+    if (v->type == DR_V_NULL) {
+        return json_null();
+    }
+    if (!dr_value_has_bytes(v)) {
+        return json_string(dr_sql_text(a, v));
+    }
+    const size_t bytes = v->len < bytes_max ? v->len : bytes_max;
+    if (v->type == DR_V_BLOB) {
+        dr_str_add(&text, "\\x");
+        add_hex(v, bytes, &text);
+    } else {
+        dr_str_addn(&text, v->data, dr_unicode_valid_bytes(v->data, bytes));
+    }
+    dr_str_add(&text, text.len < v->len || bytes < v->len ? "..." : "");
+    return json_string(dr_str_text(&text));
+}
+
+/* ---- the names of a query's columns ---- */
+
+static const char *heading_of(const struct dr_syntax *s, const struct dr_node *item)
+{
+    const struct dr_node *column = dr_node_sole(s, item->first, DR_NODE_COLUMN);
+    const struct dr_node *call = dr_node_sole(s, item->first, DR_NODE_CALL);
+    if (item->alias != DR_NO_TOKEN) {
+        return dr_syntax_name(s, item->alias);
+    }
+    if (column != NULL || (call != NULL && s->dialect == DR_SQL_POSTGRES)) {
+        return dr_syntax_name(s, column != NULL ? column->name : call->name);
+    }
+    return dr_syntax_text(s, item->from, item->upto);
+}
+
+/* Those of the first SELECT, as far as its text tells them. */
+static json_t *list_headings(const struct dr_syntax *s)
+{
+    json_t *list = json_array();
+    const struct dr_node *select = dr_node_child(s->root, DR_NODE_SELECT);
+    DR_NODE_CHILDREN (item, dr_node_child(select, DR_NODE_ITEMS)) {
+        (void)json_array_append_new(list, json_string(heading_of(s, item)));
+    }
+    return list;
+}
+
+/* ---- checks ---- */
+
+struct reading {
+    json_t *rows;
+    struct dr_arena *arena;
+    size_t cell_bytes_max;
+    bool is_cut;
+};
+
+static enum dr_code keep_row(void *arg, const struct dr_value *v, uint32_t count,
+                             struct dr_err *err)
+{
+    struct reading *r = arg;
+    if (json_array_size(r->rows) == ROWS_MAX) {
+        r->is_cut = true;
+        return dr_fail(err, DR_STOPPED, "enough rows");
+    }
+    json_t *row = json_array();
+    for (uint32_t i = 0; i < count; i++) {
+        (void)json_array_append_new(row, text_of(&v[i], r->cell_bytes_max, r->arena));
+    }
+    return dr_json_add(r->rows, row, err);
+}
+
+bool run_is_read_only_possible(const struct dr_syntax *s)
+{
+    return s->dialect != DR_SQL_MARIADB || !dr_syntax_is(s, 0, "explain describe desc") ||
+           dr_syntax_find(s, 0, s->count, "delete update") == s->count;
+}
+
+/* Returns the headings. */
+static json_t *read_rows(struct run_session *session, const char *sql, int64_t limit_ms,
+                         struct reading *r)
+{
+    struct dr_sql_script *x = &session->x;
+    struct dr_syntax s;
+    if (dr_sql_ok(x)) {
+        x->rc = dr_syntax_read_statement(x->dialect, sql, x->arena, &s, x->err);
+    }
+    if (!dr_sql_ok(x)) {
+        return json_array();
+    }
+    const bool is_query = s.root->kind == DR_NODE_QUERY;
+    sql = is_query ? run_session_fix_clock(session, sql) : sql;
+    if (is_query && x->is_pg) {
+        sql = dr_sql_format(x, "SELECT * FROM (%s) drover_check LIMIT %d", sql, ROWS_MAX + 1);
+    } else if (is_query && x->dialect == DR_SQL_MARIADB) {
+        (void)dr_sql_exec(x, "SET sql_select_limit = %d", ROWS_MAX + 1);
+    }
+    if (run_is_read_only_possible(&s)) {
+        run_session_begin(session, limit_ms);
+    } else {
+        (void)dr_sql_begin(x);
+    }
+    (void)dr_sql_each(x, keep_row, r, "%s", sql);
+    (void)(r->is_cut && dr_sql_ignore_error(x, DR_STOPPED));
+    (void)run_session_end(session);
+    return list_headings(&s);
+}
+
+enum dr_code run_evaluate_check(struct run_session *s, const char *sql, const json_t *values,
+                                int64_t limit_ms, json_t **out)
+{
+    struct reading r = {json_array(), s->x.arena, .cell_bytes_max = CELL_BYTES_MAX};
+    run_session_set_variables(s, values);
+    sql = s->x.is_pg ? dr_sql_run_fill(s->x.dialect, sql, values, s->x.arena) : sql;
+    json_t *headings = read_rows(s, sql, limit_ms, &r);
+    if (dr_json_lists(headings, "*") ||
+        json_array_size(headings) != json_array_size(json_array_get(r.rows, 0))) {
+        (void)json_array_clear(headings);
+    }
+    *out = json_pack("{s:o, s:o, s:b}", "columns", headings, "rows", r.rows, "has_more", r.is_cut);
+    return s->x.rc;
+}
+
+/* ---- psql's \gset ---- */
+
+static enum dr_code evaluate_gset(struct run_session *s, const char *sql, const char *prefix,
+                                  json_t *out)
+{
+    DR_AUTO(json) json_t *rows = json_array();
+    struct reading r = {rows, s->x.arena, .cell_bytes_max = VALUE_BYTES_MAX};
+    DR_AUTO(json) json_t *names = read_rows(s, sql, 0, &r);
+    json_t *row = json_array_get(rows, 0);
+    if (json_array_size(rows) != 1) {
+        (void)dr_sql_fail(&s->x, DR_CONFLICT, "\\gset needs exactly one row, and the query has %s",
+                          row == NULL ? "none" : "several");
+    } else if (dr_json_lists(names, "*") || json_array_size(names) != json_array_size(row)) {
+        (void)dr_sql_fail(&s->x, DR_INPUT, "for \\gset, name each column with AS");
+    }
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        json_t *value = dr_sql_ok(&s->x) ? json_array_get(row, i) : json_null();
+        const char *name = json_string_value(json_array_get(names, i));
+        if (json_string_length(value) > VALUE_BYTES_MAX) {
+            (void)dr_sql_fail(&s->x, DR_REFUSED, "the value of %s is too long", name);
+        }
+        (void)json_object_set(out, dr_sql_format(&s->x, "%s%s", prefix, name), value);
+    }
+    return s->x.rc;
+}
+
+/* ---- MySQL's variables ---- */
+
+/* In the client's form. A variable has the collation of its value, whereas a literal takes that of
+ * a column. That matters where the variable's is binary. */
+static void add_text_literal(const struct run_session *s, const struct dr_value *v,
+                             const char *collation, struct dr_str *out)
+{
+    const bool is_binary = strstr(collation, "_bin") != NULL;
+    const bool has_escapes = !dr_sql_has_mode(&s->reading, "NO_BACKSLASH_ESCAPES");
+    const char *text = dr_sql_text(s->x.arena, v);
+    dr_str_add(out, is_binary ? "(" : "");
+    if (strlen(text) < v->len || dr_unicode_valid_bytes(v->data, v->len) < v->len) {
+        dr_str_add(out, "_utf8mb4 X'");
+        add_hex(v, v->len, out);
+        dr_str_addc(out, '\'');
+    } else {
+        dr_sql_quote_text(out, has_escapes ? DR_SQL_MARIADB : DR_SQL_POSTGRES, text);
+    }
+    dr_str_add(out, is_binary ? " COLLATE utf8mb4_bin)" : "");
+}
+
+static const char *widen(struct dr_sql_script *x, const char *decimal)
+{
+    const int scale_max = x->info->is_mysql ? 30 : 38;
+    return dr_sql_format(x, DR_SQL_RUN_WIDE "%s, CAST(NULL AS DECIMAL(65, %d)))", decimal,
+                         scale_max);
+}
+
+/* A variable is NULL, an integer, a decimal, a double, a text or bytes. */
+static json_t *read_literal(struct run_session *s, const char *name)
+{
+    enum { VALUE, DIGITS, COLLATION };
+    struct dr_sql_script *x = &s->x;
+    DR_AUTO(str) struct dr_str literal = {0};
+    const char *at = dr_sql_format(x, "@%s", dr_sql_literal(x, name));
+    const struct dr_sql_rows rows =
+        dr_sql_query(x, "SELECT %s, CONCAT(%s), COLLATION(%s)", at, at, at);
+    const struct dr_value *v = rows.count == 1 ? &rows.at[0][VALUE].value : NULL;
+    const char *digits = dr_sql_cell(&rows, 0, DIGITS);
+    const char *collation = dr_sql_cell(&rows, 0, COLLATION);
+    if (v == NULL || v->type == DR_V_NULL) {
+        dr_str_add(&literal, "NULL");
+    } else if (dr_value_has_bytes(v) && v->len > VALUE_BYTES_MAX) {
+        (void)dr_sql_fail(x, DR_REFUSED, "the value of @%s is too long", name);
+    } else if (v->type == DR_V_BLOB) {
+        dr_str_add(&literal, "_binary X'");
+        add_hex(v, v->len, &literal);
+        dr_str_addc(&literal, '\'');
+    } else if (v->type == DR_V_TEXT && strcmp(collation, "binary") != 0) {
+        add_text_literal(s, v, collation, &literal);
+    } else {
+        const bool needs_exponent = v->type == DR_V_REAL && strchr(digits, 'e') == NULL;
+        digits = dr_sql_format(x, *digits == '-' ? "(%s%s)" : "%s%s", digits,
+                               needs_exponent ? "e0" : "");
+        dr_str_add(&literal, v->type == DR_V_TEXT ? widen(x, digits) : digits);
+    }
+    return json_string(dr_str_text(&literal));
+}
+
+static enum dr_code skip_row(void *arg, const struct dr_value *v, uint32_t count,
+                             struct dr_err *err)
+{
+    return DR_OK;
+}
+
+static enum dr_code evaluate_mysql(struct run_session *s, const char *sql, json_t *out)
+{
+    struct dr_sql_script *x = &s->x;
+    const struct dr_sql_run_mentions list = dr_sql_run_find_variables(x->dialect, sql, x->arena);
+    const bool has_rows = !dr_starts_with(sql, "SET ") && !dr_sql_has_name(sql, "into");
+    run_session_begin(s, 0);
+    (void)dr_sql_each(x, has_rows ? skip_row : NULL, NULL, "%s", sql);
+    for (size_t i = 0; i < list.count; i++) {
+        if (list.at[i].is_assigned) {
+            (void)json_object_set_new(out, list.at[i].name, read_literal(s, list.at[i].name));
+        }
+    }
+    return run_session_end(s);
+}
+
+enum dr_code run_evaluate_variables(struct run_session *s, const char *sql, const char *prefix,
+                                    const json_t *values, json_t *out)
+{
+    if (s->x.is_pg) {
+        return evaluate_gset(s, dr_sql_run_fill(s->x.dialect, sql, values, s->x.arena), prefix,
+                             out);
+    }
+    run_session_set_variables(s, values);
+    return evaluate_mysql(s, sql, out);
+}

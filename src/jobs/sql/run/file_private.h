@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The reading of a file, line by line, with the state that a client's session would have. */
+#pragma once
+
+#include "jobs/sql/run/run_private.h"
+#include "jobs/sql/run/split.h"
+#include "sql/parse/parse.h"
+
+struct run_transaction {
+    int begun_at;          /* the line of its BEGIN, or 0 */
+    int changed_at;        /* the first change that awaits a COMMIT, or 0 */
+    const char *savepoint; /* that has begun it, in SQLite; or NULL */
+    bool is_read_only;
+    bool is_implied; /* autocommit is off */
+    json_t *settings_at_begin;
+};
+
+struct run_file {
+    struct run *run;
+    struct dr_arena *arena;
+    enum dr_dialect dialect;
+    const struct dr_sql_run_entry *entry; /* the current one */
+    size_t position, entry_count;         /* of that entry, and of all */
+    struct dr_syntax syntax;              /* of its statement, with psql's variables filled in */
+
+    json_t *settings;         /* as in struct run_session */
+    json_t *lasting_settings; /* the same without those of SET LOCAL */
+    struct run_transaction transaction;
+    /* {NAME: its key in run->values}. It is null after a change has assigned the variable. */
+    json_t *variables;
+    json_t *passed_over; /* {REASON: [LINE]} */
+    size_t changes;      /* so far */
+    bool stops_on_error;
+    bool is_ended;              /* by \q or the like */
+    struct run_session session; /* see run_file_session */
+};
+
+/* Each function below handles the current entry. An error refuses its line. */
+
+/* ---- file.c ---- */
+
+/* Tells the user why the line has no effect. Returns DR_OK. */
+enum dr_code run_pass_over(struct run_file *f, const char *reason);
+/* Appends a step of the runner's own, which uses the variables of `sql`. *out is borrowed. */
+enum dr_code run_add_own_step(struct run_file *f, const char *type, const char *sql, json_t **out,
+                              struct dr_err *err);
+/* Opens f->session with the current settings, unless it is open. Its errors go to `err`. */
+enum dr_code run_file_session(struct run_file *f, struct dr_err *err);
+/* Replaces `key` of the settings, or removes it for a NULL value. Takes the reference. */
+void run_change_setting(struct run_file *f, const char *key, json_t *value, bool is_local);
+
+/* ---- transaction.c ---- */
+
+enum dr_code run_read_begin(struct run_file *f, struct dr_err *err);
+enum dr_code run_read_commit(struct run_file *f, struct dr_err *err);
+enum dr_code run_read_rollback(struct run_file *f, struct dr_err *err);
+enum dr_code run_read_savepoint(struct run_file *f, struct dr_err *err); /* and RELEASE */
+enum dr_code run_read_lock(struct run_file *f, struct dr_err *err);      /* and UNLOCK */
+enum dr_code run_read_set_transaction(struct run_file *f, struct dr_err *err);
+enum dr_code run_note_change(struct run_file *f, struct dr_err *err);
+/* Fails if the client would roll something back at the end of the file, and sets *line_out then. */
+enum dr_code run_check_committed(const struct run_file *f, int *line_out, struct dr_err *err);
+
+/* ---- settings.c, settings_postgres.c, settings_mysql.c, settings_sqlite.c ---- */
+
+#define RUN_OWN_SETTING "drover keeps its own setting"
+#define RUN_OWN_LIMIT "drover keeps its batches short, so only checks get this time limit"
+#define RUN_ONLY_DISPLAY "it changes only what the client prints"
+
+enum dr_code run_read_postgres_set(struct run_file *f, struct dr_err *err); /* RESET, DISCARD */
+bool run_is_set_config(const struct dr_syntax *s); /* the first handles such a SELECT too */
+enum dr_code run_read_mysql_set(struct run_file *f, struct dr_err *err);
+enum dr_code run_use_database(struct run_file *f, const char *name, struct dr_err *err);
+enum dr_code run_read_pragma(struct run_file *f, struct dr_err *err);
+enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_err *err);
+enum dr_code run_refuse_setting(const char *name, struct dr_err *err);
+/* The statement with the database of a USE before each name that lacks one. */
+enum dr_code run_qualify(struct run_file *f, const char **out, struct dr_err *err);
+
+/* ---- commands.c ---- */
+
+enum dr_code run_read_command(struct run_file *f, struct dr_err *err);
+
+/* ---- queries.c ---- */
+
+enum dr_code run_read_query(struct run_file *f, struct dr_err *err);
+/* `sql` is the current statement, or the part of it that sets variables. */
+enum dr_code run_read_assignment(struct run_file *f, const char *sql, struct dr_err *err);
+
+/* ---- maintenance.c ---- */
+
+enum dr_code run_read_maintenance(struct run_file *f, struct dr_err *err);
+
+/* ---- variables.c ---- */
+
+/* Gives the variable a value from this entry on. Takes the reference. Returns its key. */
+const char *run_define(struct run_file *f, const char *name, json_t *value);
+/* Sets *out to {NAME: KEY} for the variables that `sql` mentions and that have a value. */
+enum dr_code run_find_uses(const struct run_file *f, const char *sql, json_t **out,
+                           struct dr_err *err);

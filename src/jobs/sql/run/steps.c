@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps of a file that read: checks, variables and \echo. A worker's thread. */
+#include <string.h>
+
+#include "base/fault.h"
+#include "base/words.h"
+#include "engine/operation/glimpses.h"
+#include "engine/queue/children.h"
+#include "engine/queue/documents.h"
+#include "engine/queue/step_env.h"
+#include "jobs/sql/run/run_private.h"
+#include "jobs/sql/run/variables.h"
+
+#define DOCUMENT DR_DOCUMENTS_OF_OP "variables.json"
+
+enum { CHECK_MS_MAX = 30000 };
+
+static int line_of(const struct run_turn *turn)
+{
+    return (int)dr_json_get_integer(turn->command, "line");
+}
+
+/* ---- the values that steps have computed: {"values": {KEY: TEXT}}, or {"sealed": those} ---- */
+
+static enum dr_code load_computed(const struct run_turn *turn, json_t **out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *document = NULL;
+    DR_AUTO(free) char *text = NULL;
+    const char *name = dr_arena_printf(turn->arena, DOCUMENT, (long long)turn->lease->op_id);
+    DR_TRY(dr_queue_load_document(turn->env->queue, name, &document, err));
+    const char *sealed = dr_json_get_text(document, "sealed");
+    if (sealed == NULL) {
+        *out = document == NULL ? json_object() : dr_json_share(document, "values");
+        return DR_OK;
+    }
+    DR_TRY(dr_cipher_open_text(&turn->lease->key, "variables", sealed, &text, err));
+    return dr_json_parse_upto(name, text, strlen(text), strlen(text), out, err);
+}
+
+static enum dr_code save_computed(const struct run_turn *turn, json_t *values, struct dr_err *err)
+{
+    const struct dr_cipher_key *key = &turn->lease->key;
+    DR_AUTO(free) char *plain = dr_json_text(values);
+    DR_AUTO(free) char *sealed = key->is_set ? dr_cipher_seal_text(key, "variables", plain) : NULL;
+    DR_AUTO(json)
+    json_t *document =
+        key->is_set ? json_pack("{s:s}", "sealed", sealed) : json_pack("{s:O}", "values", values);
+    DR_AUTO(free) char *text = dr_json_text(document);
+    const char *name = dr_arena_printf(turn->arena, DOCUMENT, (long long)turn->lease->op_id);
+    DR_TRY(turn->env->still_mine(turn->env->arg, err));
+    return dr_queue_save_document(turn->env->queue, name, text, err);
+}
+
+enum dr_code run_load_values(const struct run_turn *turn, const json_t *uses, json_t **out,
+                             struct dr_err *err)
+{
+    if (json_object_size(uses) == 0) {
+        return DR_OK;
+    }
+    DR_TRY(load_computed(turn, out, err));
+    (void)json_object_update(*out, json_object_get(turn->moment, "values"));
+    DR_JSON_MEMBERS (name, key, uses) {
+        if (dr_json_get_text(*out, json_string_value(key)) == NULL) {
+            return dr_fail(err, DR_CONFLICT,
+                           "the variable %s has no value; roll the operation back, or stop it",
+                           name);
+        }
+    }
+    return DR_OK;
+}
+
+/* ---- preparing a query ---- */
+
+/* The rows of the latest DELETE or UPDATE, whose first step is so many before this one. */
+static enum dr_code count_rows(const struct run_turn *turn, int64_t steps, uint64_t *out,
+                               struct dr_err *err)
+{
+    DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
+    for (int64_t id = turn->lease->step_id - steps; id < turn->lease->step_id; id++) {
+        DR_TRY(dr_queue_next_child(turn->env->queue, turn->lease->op_id, id, 0, child, err));
+        *out += child->id != 0 ? child->items_done : 0;
+    }
+    return DR_OK;
+}
+
+static enum dr_code prepare(const struct run_turn *turn, const char **sql_out, json_t **values_out,
+                            struct dr_err *err)
+{
+    DR_AUTO(json) json_t *values = NULL;
+    const json_t *uses = json_object_get(turn->command, "uses");
+    const json_t *counted = json_object_get(turn->command, "counted_steps");
+    uint64_t rows = 0;
+    DR_TRY(run_load_values(turn, uses, &values, err));
+    *values_out = run_values_of(uses, values);
+    *sql_out = dr_json_get_string(turn->command, "sql");
+    if (counted != NULL) {
+        DR_TRY(count_rows(turn, json_integer_value(counted), &rows, err));
+        const char *number = dr_arena_printf(turn->arena, "(%llu)", (unsigned long long)rows);
+        *sql_out =
+            dr_sql_run_fill_calls(turn->dialect, *sql_out, RUN_ROW_COUNTS, number, turn->arena);
+    }
+    return DR_OK;
+}
+
+enum dr_code run_turn_session(const struct run_turn *turn, struct run_session *out,
+                              struct dr_err *err)
+{
+    return run_session_open(turn->lease->store_url, json_object_get(turn->command, "settings"),
+                            dr_json_get_integer(turn->moment, "at_us"), turn->arena, out, err);
+}
+
+/* ---- the steps ---- */
+
+enum dr_code run_assign(const struct run_turn *turn, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *computed = NULL, *values = NULL, *found = json_object();
+    DR_AUTO(run_session) struct run_session session = {0};
+    const json_t *keys = json_object_get(turn->command, "keys");
+    const char *sql = NULL;
+    DR_TRY(load_computed(turn, &computed, err));
+    DR_JSON_MEMBERS (name, key, keys) {
+        if (json_object_get(computed, json_string_value(key)) != NULL) {
+            return DR_OK; /* before a crash */
+        }
+    }
+    DR_TRY(prepare(turn, &sql, &values, err));
+    DR_TRY(run_turn_session(turn, &session, err));
+    DR_TRY(run_evaluate_variables(&session, sql, dr_json_get_string(turn->command, "prefix"),
+                                  values, found));
+    DR_JSON_MEMBERS (name, key, keys) {
+        DR_TRY(dr_json_set(computed, json_string_value(key), dr_json_share(found, name), err));
+    }
+    DR_TRY(save_computed(turn, computed, err));
+    dr_fault_point("runbook.assigned");
+    return DR_OK;
+}
+
+static int64_t limit_of(const struct run_turn *turn)
+{
+    const int64_t ms = dr_json_get_integer(json_object_get(turn->command, "settings"), "limit_ms");
+    return ms > 0 && ms < CHECK_MS_MAX ? ms : CHECK_MS_MAX;
+}
+
+/* The server's message may quote a row, so only the glimpse has it. */
+static enum dr_code report_failure(const struct run_turn *turn, const struct dr_err *why,
+                                   bool is_slow, struct dr_err *err)
+{
+    char took[32];
+    const bool is_final = !is_slow && dr_code_retry(why->code) == DR_RETRY_NEVER;
+    dr_glimpses_add(turn->lease->op_id, json_pack("{s:i, s:s}", "line", line_of(turn), "error",
+                                                  is_slow ? "it timed out" : why->msg));
+    if (why->code == DR_READONLY || (is_final && dr_json_get_flag(turn->command, "is_guard"))) {
+        return dr_fail(
+            err, DR_CONFLICT, "the check of line %d %s; run it by hand to see why", line_of(turn),
+            why->code == DR_READONLY ? "tried to write" : "failed, and the file stops at an error");
+    }
+    const char *what =
+        is_slow ? dr_arena_printf(turn->arena, "was stopped after %s",
+                                  dr_human_ms((uint64_t)limit_of(turn), took, sizeof took))
+                : "failed";
+    const char *note = dr_arena_printf(turn->arena, "the check of line %d %s, and the file went on",
+                                       line_of(turn), what);
+    return dr_queue_note(turn->env->queue, turn->lease->op_id, DR_NOTE_WARNING, note, err);
+}
+
+enum dr_code run_check(const struct run_turn *turn, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *values = NULL, *result = NULL;
+    DR_AUTO(run_session) struct run_session session = {0};
+    struct dr_err why = {0};
+    const char *sql = NULL;
+    const enum dr_code prepared = prepare(turn, &sql, &values, &why);
+    if (prepared != DR_OK) {
+        return prepared == DR_CONFLICT ? report_failure(turn, &why, false, err)
+                                       : dr_fail(err, prepared, "%s", why.msg);
+    }
+    DR_TRY(run_turn_session(turn, &session, err));
+    session.x.err = &why;
+    const dr_mono_ms began = dr_mono_now();
+    if (run_evaluate_check(&session, sql, values, limit_of(turn), &result) != DR_OK) {
+        return report_failure(turn, &why, dr_mono_now() - began >= limit_of(turn), err);
+    }
+    DR_TRY(dr_json_set(result, "line", json_integer(line_of(turn)), err));
+    dr_glimpses_add(turn->lease->op_id, json_incref(result));
+    return DR_OK;
+}
+
+enum dr_code run_echo(const struct run_turn *turn, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *values = NULL;
+    const char *text = dr_json_get_string(turn->command, "sql");
+    if (prepare(turn, &text, &values, NULL) == DR_OK) {
+        text = dr_sql_run_fill(turn->dialect, text, values, turn->arena);
+    }
+    const bool is_quoted = (*text == '\'' || *text == '"') && strchr(text + 1, *text) != NULL &&
+                           strchr(text + 1, *text)[1] == '\0';
+    text = is_quoted ? dr_arena_printf(turn->arena, "%.*s", (int)strlen(text) - 2, text + 1) : text;
+    dr_glimpses_add(turn->lease->op_id,
+                    json_pack("{s:i, s:s}", "line", line_of(turn), "text", text));
+    return DR_OK;
+}
