@@ -64,6 +64,9 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
                              SQL_STORE_REPLICAS_MAX)
                    : dr_url_decode(option, &s->replica[s->replica_count++].url, err);
     }
+    if (dr_url_part_is(name, "drover.searchPath")) { /* sqldb_url.c reads it */
+        return DR_OK;
+    }
     if (dr_url_part_is(name, "drover.ignoreStandby")) {
         return s->ignored_count == SQL_STORE_REPLICAS_MAX
                    ? dr_fail(err, DR_INPUT, "drover.ignoreStandby: more than %d names",

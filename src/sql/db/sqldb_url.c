@@ -359,7 +359,7 @@ static enum dr_code set_option(struct reader *r, const char *name, char *value)
             return apply_rule(r, &rules[i], name, value);
         }
     }
-    if (strcmp(name, "drover.search_path") == 0) {
+    if (strcmp(name, "drover.searchPath") == 0) {
         return replace_path(r, value);
     }
     if (dr_starts_with(name, "drover.") || (r->is_jdbc && is_harmless_to_skip(name))) {

@@ -161,6 +161,16 @@ def all_refusals_come_at_once(site):
     assert site.sql(DUMP) == before
 
 
+@case(*ENGINES)
+def rows_that_earlier_lines_leave_alone_are_tried_first(site):
+    site.fill("t", "id int PRIMARY KEY, n int CHECK (n < 100), code int UNIQUE", "n, n * 10, n", rows=9)
+    double = "UPDATE t SET n = n * 2 WHERE id > 1;"
+    assert refused_lines(site, "DELETE FROM t WHERE id > 7;\n" + double, code=3) == [2]
+    assert len(site.rows("t")) == 9
+    run(site, "DELETE FROM t WHERE id > 4;" + double + "UPDATE t SET code = 9 WHERE id = 1;")
+    assert site.rows("t", columns="n + code") == ["19", "42", "63", "84"]
+
+
 @case("sqlite", "mariadb")
 def foreign_keys_cannot_be_turned_off(site):
     site.fill("p", "id int PRIMARY KEY", "n", rows=9)
@@ -222,14 +232,15 @@ def another_schema_reaches_subqueries_and_functions(site):
         site.sql("CREATE SCHEMA other;")
         enter, body = "SET search_path TO other, public;", "LANGUAGE sql STABLE AS 'SELECT max(id) FROM u'"
     else:
-        site.admin("DROP DATABASE IF EXISTS other; CREATE DATABASE other; SET GLOBAL log_bin_trust_function_creators = 1;"
+        site.admin("DROP DATABASE IF EXISTS other; CREATE DATABASE other;"
+                   "SET GLOBAL log_bin_trust_function_creators = 1;"
                    f"GRANT ALL ON other.* TO {site.sql('SELECT CURRENT_USER();').strip().replace('@%', '')};")
         enter, body = "USE other;", "READS SQL DATA RETURN (SELECT max(id) FROM u)"
     site.fill("other.t", "id int PRIMARY KEY", "n", rows=9)
     site.fill("other.u", "id int PRIMARY KEY", "n + 1", rows=3)
     site.sql(f"{enter} CREATE FUNCTION top() RETURNS int {body};")
     first = "DELETE FROM t WHERE id IN (SELECT min(id) FROM u) OR id = top();"
-    second = "DELETE FROM u WHERE id = 3;" if site.kind == "postgres" else "DELETE u FROM u JOIN t x USING (id);"
+    second = "DELETE FROM u WHERE id = 3;" if site.kind == "postgres" else "DELETE u FROM u JOIN t x ON x.id = u.id AND x.id = 3;"
     for sql in first, first + second + "SELECT count(*) FROM u;":
         done = result(run(site, enter + sql, "--json"))
         assert site.rows("other.t", "id < 6") == ["1", "3", "5"] and site.sql(DUMP) == before
@@ -247,10 +258,11 @@ def another_schema_reaches_subqueries_and_functions(site):
 def checks_run_at_their_place_and_are_not_kept(site):
     create(site)
     site.sql("UPDATE u SET s = 'hidden-value';")
-    sql = "SELECT count(*) AS n FROM t;\nDELETE FROM t WHERE id < 5;\nSELECT count(*) FROM t;\nSELECT id, s FROM u;"
+    sql = "SELECT count(*) AS n FROM t;\nDELETE FROM t WHERE id < 5;\nSELECT count(*) FROM t;\nSELECT * FROM u;"
     checks = result(run(site, sql, "--json", "--log-level", "debug"))["checks"]
     assert [c["line"] for c in checks] == [1, 3, 4] and checks[0]["columns"] == ["n"]
-    assert [c["rows"][0] for c in checks] == [["30"], ["26"], ["1", "hidden-value"]] and checks[2]["has_more"]
+    assert [c["rows"][0] for c in checks] == [["30"], ["26"], ["1", "1", "hidden-value"]]
+    assert checks[2]["has_more"] and checks[2]["columns"] == ["id", "n", "s"]
     assert b"hidden-value" not in stored(site)
     assert "hidden-value" not in site.drover("rollback", "1", "--yes") + run(site, sql, "--dry-run")
     assert "hidden-value" in run(site, sql)

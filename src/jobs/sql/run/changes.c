@@ -8,7 +8,6 @@
 #include "engine/plan/warnings.h"
 #include "jobs/sql/run/run_private.h"
 #include "sql/select/purge_spec.h"
-#include "sql/table/table.h"
 
 /* The job of one change, with its text as it is stored. */
 static json_t *job_of(const struct dr_request *r, const json_t *step)
@@ -89,6 +88,24 @@ static enum dr_code note_set_columns(struct run *run, const json_t *job, struct 
     return dr_json_set(run->set, table, json_string(dr_str_text(&columns)), err);
 }
 
+/* Fails if the update is also refused for rows that no earlier statement changes. */
+static enum dr_code check_untouched(struct run *run, const json_t *job, struct dr_err *err)
+{
+    struct dr_err why = {0};
+    const char *where = run_untouched_rows(run, job);
+    if (where == NULL) {
+        return DR_OK;
+    }
+    DR_AUTO(json) json_t *narrowed = json_copy((json_t *)job);
+    DR_TRY(dr_json_set(narrowed, "where", json_string(where), err));
+    DR_TRY(dr_json_set(narrowed, "max_items", json_integer(0), err));
+    if (preview(run, narrowed, &why) != DR_REFUSED || why.consent != DR_CONSENT_NONE) {
+        return DR_OK;
+    }
+    *err = why;
+    return DR_REFUSED;
+}
+
 /* Earlier statements may remove the cause of a refusal, unless it also holds without any row. */
 static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err *err)
 {
@@ -120,6 +137,7 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     if (rc == DR_OK || !may_pass) {
         return rc;
     }
+    DR_TRY(made == DR_OK && rc == DR_REFUSED ? check_untouched(run, job, err) : DR_OK);
     const char *unchecked = dr_sql_format(
         &run->x, "line %d can be counted and checked only after the statements before it",
         (int)dr_json_get_integer(run->current, "line"));
@@ -153,56 +171,6 @@ static enum dr_code enter_place(struct run *run, struct dr_err *err)
     return x->rc;
 }
 
-static bool sets_column(const json_t *set, const char *column)
-{
-    DR_JSON_EACH (assignment, set) {
-        const char *text = json_string_value(assignment);
-        DR_AUTO(free) char *target = dr_strndup(text, strcspn(text, "="));
-        if (dr_sql_has_name(target, column)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Whether the job deletes rows that a foreign key refers to, or sets a column of one. */
-static bool meets_foreign_key(const struct dr_sql_table *t, const json_t *set)
-{
-    bool meets = set == NULL && t->child_count > 0;
-    for (uint32_t i = 0; i < t->child_count + t->foreign_key_count; i++) {
-        const bool is_parent = i < t->child_count;
-        const struct dr_sql_foreign_key *k =
-            is_parent ? &t->child[i] : &t->foreign_key[i - t->child_count];
-        for (uint32_t c = 0; c < k->columns.count; c++) {
-            meets |= sets_column(set, is_parent ? k->parent_column[c] : k->child_column[c]);
-        }
-    }
-    return meets;
-}
-
-/* Turning foreign keys off can be passed over only where they play no part. */
-static enum dr_code check_ignored_keys(struct run *run, struct dr_err *err)
-{
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-    const json_t *job = json_object_get(run->current, "job");
-    const int line =
-        (int)dr_json_get_integer(json_object_get(run->current, "settings"), "ignores_keys");
-    if (line == 0 || job == NULL || !dr_sql_ok(&run->x)) {
-        return DR_OK;
-    }
-    DR_TRY(dr_sql_table_read(run->x.db, dr_json_get_text(job, "database"),
-                             dr_json_get_text(job, "table"), DR_SQL_FOR_GUARDS, &t, err));
-    if (!meets_foreign_key(t, json_object_get(job, "set"))) {
-        return DR_OK;
-    }
-    dr_err_clear(err);
-    run->previewed = NULL;
-    return dr_fail(err, DR_INPUT,
-                   "line %d turns off a foreign key of %s, which drover always respects; remove "
-                   "that line, and delete children before their parents",
-                   line, t->name);
-}
-
 enum dr_code run_plan_change(struct run *run, struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = job_of(run->request, run->current);
@@ -213,7 +181,7 @@ enum dr_code run_plan_change(struct run *run, struct dr_err *err)
     }
     const enum dr_code rc =
         run->is_plain ? run_make_job(run, job, err) : check_statement(run, job, err);
-    DR_TRY(check_ignored_keys(run, err));
+    DR_TRY(run_check_ignored_keys(run, err));
     if (rc == DR_OK && run->is_plain) {
         run->plain_job = json_incref(job);
     }

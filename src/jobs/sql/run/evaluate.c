@@ -39,28 +39,71 @@ static json_t *text_of(const struct dr_value *v, size_t bytes_max, struct dr_are
     return json_string(dr_str_text(&text));
 }
 
-/* ---- the names of a query's columns ---- */
+/* ---- the names of a query's columns, which sqldb.h does not give ---- */
 
-static const char *heading_of(const struct dr_syntax *s, const struct dr_node *item)
+static void add_first_cells(const struct dr_sql_rows *rows, json_t *list)
 {
-    const struct dr_node *column = dr_node_sole(s, item->first, DR_NODE_COLUMN);
-    const struct dr_node *call = dr_node_sole(s, item->first, DR_NODE_CALL);
-    if (item->alias != DR_NO_TOKEN) {
-        return dr_syntax_name(s, item->alias);
+    for (size_t i = 0; i < rows->count; i++) {
+        (void)json_array_append_new(list, json_string(dr_sql_cell(rows, i, 0)));
     }
-    if (column != NULL || (call != NULL && s->dialect == DR_SQL_POSTGRES)) {
-        return dr_syntax_name(s, column != NULL ? column->name : call->name);
-    }
-    return dr_syntax_text(s, item->from, item->upto);
 }
 
-/* Those of the first SELECT, as far as its text tells them. */
-static json_t *list_headings(const struct dr_syntax *s)
+/* The join gives one row of NULLs without running the query. */
+static void ask_postgres(struct dr_sql_script *x, const struct dr_syntax *s, json_t *list)
+{
+    const struct dr_sql_rows rows = dr_sql_query(
+        x,
+        "SELECT json_object_keys(row_to_json(drover_row)) FROM (SELECT c.* FROM (SELECT 1) o LEFT "
+        "JOIN (SELECT * FROM (%s) q LIMIT 0) c ON true) drover_row",
+        dr_syntax_text(s, 0, s->count));
+    add_first_cells(&rows, list);
+}
+
+static void add_columns(struct dr_sql_script *x, const struct dr_syntax *s,
+                        const struct dr_node *table, json_t *list)
+{
+    const long schema = dr_syntax_qualifier(s, table->name);
+    const char *name =
+        dr_syntax_text(s, schema != DR_NO_TOKEN ? schema : table->name, table->name + 1);
+    const struct dr_sql_rows rows =
+        x->dialect == DR_SQL_MARIADB
+            ? dr_sql_query(x, "SHOW COLUMNS FROM %s", name)
+            : dr_sql_query(x, "SELECT name FROM pragma_table_info(%s)",
+                           dr_sql_literal(x, dr_syntax_name(s, table->name)));
+    add_first_cells(&rows, list);
+}
+
+static void add_item(struct dr_sql_script *x, const struct dr_syntax *s, const struct dr_node *item,
+                     json_t *list)
+{
+    const struct dr_node *column = dr_node_sole(s, item->first, DR_NODE_COLUMN);
+    const long name = item->alias != DR_NO_TOKEN || column == NULL ? item->alias : column->name;
+    if (!dr_syntax_is(s, item->upto - 1, "*")) {
+        const char *heading = name != DR_NO_TOKEN ? dr_syntax_name(s, name)
+                                                  : dr_syntax_text(s, item->from, item->upto);
+        (void)json_array_append_new(list, json_string(heading));
+        return;
+    }
+    const struct dr_node *only = column == NULL ? NULL : dr_node_table_of(s, column);
+    DR_NODE_CHILDREN (table, dr_node_child(item->parent->parent, DR_NODE_FROM)) {
+        if (table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == NULL &&
+            (only == NULL || only == table)) {
+            add_columns(x, s, table, list);
+        }
+    }
+}
+
+/* The list may be incomplete, except on PostgreSQL. */
+static json_t *list_headings(struct dr_sql_script *x, const struct dr_syntax *s)
 {
     json_t *list = json_array();
+    if (x->is_pg && s->root->kind == DR_NODE_QUERY) {
+        ask_postgres(x, s, list);
+        return list;
+    }
     const struct dr_node *select = dr_node_child(s->root, DR_NODE_SELECT);
     DR_NODE_CHILDREN (item, dr_node_child(select, DR_NODE_ITEMS)) {
-        (void)json_array_append_new(list, json_string(heading_of(s, item)));
+        add_item(x, s, item, list);
     }
     return list;
 }
@@ -119,10 +162,11 @@ static json_t *read_rows(struct run_session *session, const char *sql, int64_t l
     } else {
         (void)dr_sql_begin(x);
     }
+    json_t *headings = list_headings(x, &s);
     (void)dr_sql_each(x, keep_row, r, "%s", sql);
     (void)(r->is_cut && dr_sql_ignore_error(x, DR_STOPPED));
     (void)run_session_end(session);
-    return list_headings(&s);
+    return headings;
 }
 
 enum dr_code run_evaluate_check(struct run_session *s, const char *sql, const json_t *values,
@@ -132,8 +176,7 @@ enum dr_code run_evaluate_check(struct run_session *s, const char *sql, const js
     run_session_set_variables(s, values);
     sql = s->x.is_pg ? dr_sql_run_fill(s->x.dialect, sql, values, s->x.arena) : sql;
     json_t *headings = read_rows(s, sql, limit_ms, &r);
-    if (dr_json_lists(headings, "*") ||
-        json_array_size(headings) != json_array_size(json_array_get(r.rows, 0))) {
+    if (json_array_size(headings) != json_array_size(json_array_get(r.rows, 0))) {
         (void)json_array_clear(headings);
     }
     *out = json_pack("{s:o, s:o, s:b}", "columns", headings, "rows", r.rows, "has_more", r.is_cut);
@@ -152,8 +195,8 @@ static enum dr_code evaluate_gset(struct run_session *s, const char *sql, const 
     if (json_array_size(rows) != 1) {
         (void)dr_sql_fail(&s->x, DR_CONFLICT, "\\gset needs exactly one row, and the query has %s",
                           row == NULL ? "none" : "several");
-    } else if (dr_json_lists(names, "*") || json_array_size(names) != json_array_size(row)) {
-        (void)dr_sql_fail(&s->x, DR_INPUT, "for \\gset, name each column with AS");
+    } else if (json_array_size(names) != json_array_size(row)) {
+        (void)dr_sql_fail(&s->x, DR_INPUT, "\\gset can follow only a SELECT");
     }
     for (size_t i = 0; i < json_array_size(names); i++) {
         json_t *value = dr_sql_ok(&s->x) ? json_array_get(row, i) : json_null();

@@ -99,7 +99,7 @@ static json_t *keys_of(const struct run_file *f, json_t *uses)
     DR_AUTO(free) char *url = NULL;
     const char *path = dr_json_get_text(f->settings, "search_path");
     if (path != NULL) {
-        dr_sqldb_url_add(&option, "drover.search_path", path);
+        dr_sqldb_url_add(&option, "drover.searchPath", path);
         url = dr_sqldb_url_join(dr_json_get_string(f->run->request->json, "store"), &option);
     }
     return json_pack("{s:s*, s:O*, s:O*}", "store", url, "where_timezone",

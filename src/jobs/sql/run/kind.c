@@ -180,7 +180,7 @@ static void release(void *details)
 
 static const struct dr_option options[] = {
     DR_OPTION_STORE,
-    {"file", "FILE", "read the statements from this file", .type = DR_OPT_TEXT},
+    {"file", "FILE", "read the statements from this file; also -f", .type = DR_OPT_TEXT},
     {"with-children", NULL, "also delete all rows that depend on the chosen ones", DR_OPT_FLAG,
      .key = "with_children", .traits = DR_KEY_PLAIN},
     DR_OPTION_SQL_REPLICA,
@@ -193,10 +193,15 @@ static const struct dr_option options[] = {
 static const struct dr_form form = {
     .command = "sql run",
     .summary = "run DELETE and UPDATE statements in batches, with an undo",
-    .help = "Turns each statement into a sql.purge or sql.update job, shows it and runs it. Reads "
-            "the argument, --file or standard input: up to 10,000 statements and 2 MiB. Several "
-            "statements are one operation with one rollback, but not one transaction. A statement "
-            "without WHERE needs --allow-all.",
+    .help =
+        "Turns each DELETE and UPDATE into a sql.purge or sql.update job, shows it and runs it. "
+        "Reads "
+        "the argument, --file (-f) or standard input: up to 10,000 of them and 2 MiB, in UTF-8 or "
+        "UTF-16. A file "
+        "is one operation with one now() and one rollback, but not one transaction. It may have "
+        "settings, variables, ANALYZE, and SELECTs, whose first 20 rows are shown. Lines that "
+        "cannot be kept are "
+        "refused before anything runs. A statement without WHERE needs --allow-all.",
     .options = options,
     .name_key = "sql",
     .name_word = "[STATEMENT]",

@@ -102,6 +102,15 @@ enum dr_code run_plan_change(struct run *run, struct dr_err *err);
 /* The job of a change's child, as its step stores it. Release it with json_decref. */
 json_t *run_child_job(const struct dr_request *r, const json_t *step);
 
+/* ---- constraints.c ---- */
+
+/* Refuses run->current if the file has turned off a foreign key that concerns it. That replaces any
+ * error in `err`. */
+enum dr_code run_check_ignored_keys(struct run *run, struct dr_err *err);
+/* A condition for those rows of the job whose update is valid or not whatever earlier statements
+ * do. NULL if that cannot be told. */
+const char *run_untouched_rows(struct run *run, const json_t *job);
+
 /* ---- job.c ---- */
 
 /* As dr_sql_run_reader.accepts. `run` is a struct run. */

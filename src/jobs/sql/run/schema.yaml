@@ -2,4 +2,4 @@
 sql.run:
   required: [sql]
   properties:
-    sql: {<<: *text, description: DELETE and UPDATE statements with semicolons between them}
+    sql: {<<: *text, description: DELETE and UPDATE statements with the other lines of their runbook}

@@ -84,7 +84,9 @@ enum dr_code run_read_commit(struct run_file *f, struct dr_err *err)
 
 enum dr_code run_read_rollback(struct run_file *f, struct dr_err *err)
 {
-    const int changed_at = f->transaction.changed_at;
+    const struct run_transaction *t = &f->transaction;
+    /* Without a BEGIN, the author's client may have autocommit off. */
+    const bool is_harmless = t->begun_at != 0 || t->is_implied ? t->changed_at == 0 : f->changes == 0;
     if (has_word(&f->syntax, "to")) {
         return dr_fail(err, DR_INPUT,
                        "ROLLBACK TO cannot be kept, because each batch commits; remove it "
@@ -95,7 +97,7 @@ enum dr_code run_read_rollback(struct run_file *f, struct dr_err *err)
     }
     end(f);
     DR_TRY(expect_words(&f->syntax, "transaction work and no chain release", err));
-    if (changed_at == 0 && f->position + 1 < f->entry_count) {
+    if (is_harmless) {
         return run_pass_over(f, "there is nothing to roll back");
     }
     return dr_fail(err, DR_INPUT,
