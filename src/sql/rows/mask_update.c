@@ -98,6 +98,21 @@ bool sql_mask_plan_update_undo(struct masking *m, struct sql_item *item)
 
 /* ---- a dry run ---- */
 
+/* For a row that cannot be tried in the form that the undo of the later statements gives it. */
+static void assume_accepted(struct masking *m, struct sql_item *item)
+{
+    struct sql_run *r = &m->run;
+    const char *text = dr_sql_format(
+        &r->x,
+        "%s: the dry run assumes that rows which a later statement has changed or deleted "
+        "will accept their old values",
+        m->target.shown);
+    item->state = SQL_ASSUMED;
+    if (sql_rows_ok(r)) {
+        r->x.rc = dr_restore_warn(r->load->restore, m->target.shown, NULL, text, &r->err);
+    }
+}
+
 struct sql_list sql_mask_assume_inserted(struct masking *m, struct sql_list due)
 {
     struct sql_list left = {due.at, 0};
@@ -107,7 +122,7 @@ struct sql_list sql_mask_assume_inserted(struct masking *m, struct sql_list due)
         if (item->found > 0 || !history->is_inserted) {
             left.at[left.count++] = item;
         } else if (history->hold == NULL) {
-            item->state = SQL_ASSUMED;
+            assume_accepted(m, item);
         } else {
             const struct dr_reject held = dr_reject_held(history->hold, NULL, m->run.x.arena);
             sql_rows_reject(item, held.cause, held.reason);
@@ -122,19 +137,6 @@ static bool is_rejected_as(const struct sql_item *item, enum dr_reject_cause cau
     return item->state == SQL_REJECTED && item->cause == cause;
 }
 
-/* A constraint on several columns has seen today's values beside the old ones. */
-static void assume_accepted(struct masking *m, struct sql_item *item)
-{
-    struct sql_run *r = &m->run;
-    const char *text = dr_sql_format(
-        &r->x, "%s: the dry run assumes that the table accepts rows once all statements are undone",
-        m->target.shown);
-    item->state = SQL_ASSUMED;
-    if (sql_rows_ok(r)) {
-        r->x.rc = dr_restore_warn(r->load->restore, m->target.shown, NULL, text, &r->err);
-    }
-}
-
 void sql_mask_note_tried(struct masking *m, struct sql_list items)
 {
     const struct dr_value **replaced =
@@ -146,6 +148,7 @@ void sql_mask_note_tried(struct masking *m, struct sql_list items)
             const bool is_replaced = sql_mask_row(item)->cell[i].is_replaced;
             replaced[c->pair] = is_replaced ? &item->value[c->after] : NULL;
         }
+        /* A constraint on several columns has seen today's values beside the old ones. */
         if (is_rejected_as(item, DR_REJECT_REFUSED) &&
             sql_rows_awaits_other_columns(&m->run, item, replaced)) {
             assume_accepted(m, item);

@@ -89,9 +89,9 @@ void dr_sql_versions_fini(struct dr_sql_versions *v)
 /* Without a name, SQLite makes a file only when its cache is full, and unlinks it at once. */
 static enum dr_code open_file(struct dr_sql_versions *v, struct dr_err *err)
 {
-    static const char create[] =
-        "PRAGMA journal_mode = OFF; CREATE TABLE records (subject, statement, kind, cells, hold,"
-        " PRIMARY KEY (subject, statement, kind)) WITHOUT ROWID; BEGIN";
+    static const char create[] = "PRAGMA journal_mode = OFF; PRAGMA cache_size = -512;"
+                                 " CREATE TABLE records (subject, statement, kind, cells, hold,"
+                                 " PRIMARY KEY (subject, statement, kind)) WITHOUT ROWID; BEGIN";
     static const char insert[] = "INSERT OR REPLACE INTO records VALUES (?, ?, ?, ?, ?)";
     static const char select[] = "SELECT statement, kind, cells, hold FROM records"
                                  " WHERE subject = ? ORDER BY statement DESC";

@@ -128,11 +128,13 @@ def options_apply_to_every_statement(site):
 
 @case("postgres")
 def triggers_can_be_off_for_the_whole_file(site):
-    create(site, "trigger")
-    before = site.rows("t")
-    run(site, OVERLAPPING.format(", updated_at = now()"))
+    before = create(site)
+    run(site, OVERLAPPING.format(""))
+    site.sql("CREATE FUNCTION forbid() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'final'; END$$;"
+             "CREATE TRIGGER forbid BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION forbid();")
+    site.drover("rollback", "1", "--yes", code=9)
     assert roll_back(site, "--undo-without-triggers")["undone"] == CHANGES
-    assert site.rows("t") == before
+    assert site.rows("t", columns=VALUES) == before
 
 
 @case("sqlite")
