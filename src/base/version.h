@@ -6,4 +6,4 @@
 
 /* The version of what drover stores: of the queue, of manifests and of backups of erasures. Each
  * release refuses a higher one. tests/released/README.md says when and how to raise it. */
-enum { DROVER_FORMAT = 11 };
+enum { DROVER_FORMAT = 12 };

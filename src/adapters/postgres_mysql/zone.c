@@ -90,13 +90,16 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
                               .at_us = w->spec.clock_us,
                               .warnings = dr_warnings_create(a)};
     DR_TRY(dr_sql_moment_fix(&m, a, err));
-    w->spec.zone = dr_purge_zone(m.clock.zone);
+    w->spec.zone = dr_sql_styles_join(dr_purge_zone(m.clock.zone), s->info->styles, a);
     w->spec.must_not_sort = false;
     w->spec.last_row.parts = 0;
     w->spec.where = m.fixed;
     *moment_out = dr_sql_clock_to_json(&m.clock, m.fixed);
     if (*moment_out == NULL) {
         return dr_fail_text(err);
+    }
+    if (dr_sql_has_styles(w->spec.zone)) {
+        DR_TRY(dr_json_set(*moment_out, "styled_zone", json_string(w->spec.zone), err));
     }
     DR_TRY(dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err));
     DR_TRY(

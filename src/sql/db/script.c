@@ -3,7 +3,6 @@
 #include "sql/db/script.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -11,7 +10,7 @@
 #include "sql/db/sqldb_memory_private.h"
 #include "sql/text/sqlscan.h"
 
-enum { BLOCK_BYTES = 4096, SETTING_BYTES = 320 };
+enum { BLOCK_BYTES = 4096 };
 
 struct dr_sql_script dr_sql_script(struct dr_sqldb *db, struct dr_arena *arena, struct dr_err *err)
 {
@@ -130,15 +129,66 @@ static void add_formatted(struct dr_sql_script *x, const char *fmt, va_list args
     dr_str_add(&x->text, text);
 }
 
-/* PostgreSQL: the count makes the server finish the selection before it changes the zone. That
- * covers times inside arrays, ranges and records too. Parameters carry their offset. */
-static void add_printed_in_utc(struct dr_str *out, const char *sql)
+/* ---- the zone of an expression ---- */
+
+/* Conditions of legal holds are shielded from styles only where the login has some. */
+static void add_zone_setting(struct dr_sql_script *x, const char *zone, struct dr_str *enter,
+                             struct dr_str *leave)
 {
-    bool is_select = dr_starts_with(sql, "SELECT"); /* sqldb knows a read by this word */
-    dr_str_addf(out,
+    dr_str_addf(enter, "%s = '%.*s'", x->syntax->set_zone, (int)strcspn(zone, ";"), zone);
+    dr_str_addf(leave, "%s = '%s'", x->syntax->set_zone, x->syntax->utc);
+    if (!dr_sql_styles_add_settings(zone, enter, leave)) {
+        dr_sql_fail(x, DR_INPUT, "the settings of the expression are malformed");
+    } else if (dr_sql_has_styles(zone) && x->info->styles[0] == '\0') {
+        dr_sql_fail(x, DR_REFUSED,
+                    "the plan was made with %s, which this login no longer has; plan again",
+                    strchr(zone, ';') + 1);
+    }
+}
+
+struct dr_sqldb_setting dr_sql_zone_setting(struct dr_sql_script *x, const char *zone)
+{
+    struct dr_str enter = {0};
+    struct dr_str leave = {0};
+    add_zone_setting(x, zone, &enter, &leave);
+    return (struct dr_sqldb_setting){dr_sql_keep(x, &enter), dr_sql_keep(x, &leave)};
+}
+
+enum dr_code dr_sql_enter_zone(struct dr_sql_script *x, const char *zone)
+{
+    if (zone == NULL || x->syntax->set_zone == NULL) {
+        return x->rc;
+    }
+    x->entered_zone = dr_sql_has_styles(zone) ? zone : NULL;
+    return dr_sql_exec(x, "%s", dr_sql_zone_setting(x, zone).enter);
+}
+
+enum dr_code dr_sql_leave_zone(struct dr_sql_script *x, const char *zone)
+{
+    if (zone == NULL || x->syntax->set_zone == NULL) {
+        return x->rc;
+    }
+    x->entered_zone = NULL;
+    return dr_sql_exec(x, "%s", dr_sql_zone_setting(x, zone).leave);
+}
+
+/* PostgreSQL: the count makes the server finish the selection before it changes the settings. That
+ * covers values inside arrays, ranges and records too. Parameters can be read in any zone. */
+static void print_as_archived(struct dr_str *sql, const char *zone)
+{
+    struct dr_str out = {0};
+    bool is_select =
+        dr_starts_with(dr_str_text(sql), "SELECT"); /* sqldb knows a read by this word */
+    dr_str_addf(&out,
                 "%sWITH drover_rows AS MATERIALIZED (%s) SELECT * FROM drover_rows WHERE (SELECT "
-                "count(*) || set_config('TimeZone', 'UTC', true) FROM drover_rows) IS NOT NULL%s",
-                is_select ? "SELECT * FROM (" : "", sql, is_select ? ") drover_utc" : "");
+                "count(*) || set_config('TimeZone', 'UTC', true)",
+                is_select ? "SELECT * FROM (" : "", dr_str_text(sql));
+    if (dr_sql_has_styles(zone)) {
+        dr_sql_styles_add_reset(&out);
+    }
+    dr_str_addf(&out, " FROM drover_rows) IS NOT NULL%s", is_select ? ") drover_utc" : "");
+    dr_str_fini(sql);
+    *sql = out;
 }
 
 /* ---- sending ---- */
@@ -173,30 +223,43 @@ static struct dr_sqldb_setting sorting_of(const struct dr_sql_script *x)
                                      ";\nRESET enable_sort;\nRESET enable_incremental_sort"};
 }
 
+/* The setting of the next statement, whose texts may be in `enter` and `leave`. */
+static struct dr_sqldb_setting choose_setting(struct dr_sql_script *x, struct dr_str *enter,
+                                              struct dr_str *leave)
+{
+    if (x->zone != NULL || x->must_not_sort) {
+        assert(x->setting.enter == NULL && !x->is_verbatim && x->syntax->set_zone != NULL);
+        const struct dr_sqldb_setting sorting = sorting_of(x);
+        add_zone_setting(x, x->zone == NULL ? x->syntax->utc : x->zone, enter, leave);
+        dr_str_add(enter, sorting.enter);
+        dr_str_add(leave, sorting.leave);
+        return (struct dr_sqldb_setting){enter->data, leave->data};
+    }
+    if (x->entered_zone != NULL && x->returns_columns) { /* printing its rows leaves the zone */
+        assert(x->setting.enter == NULL);
+        add_zone_setting(x, x->entered_zone, enter, leave);
+        return (struct dr_sqldb_setting){enter->data, enter->data};
+    }
+    return x->setting;
+}
+
 static enum dr_code run(struct dr_sql_script *x, struct reading *reading, struct dr_err *err)
 {
-    char enter[SETTING_BYTES];
-    char leave[SETTING_BYTES];
-    DR_AUTO(str) struct dr_str changed = {0};
-    struct dr_sqldb_setting setting = x->setting;
+    DR_AUTO(str) struct dr_str enter = {0}, leave = {0}, changed = {0};
+    const struct dr_sqldb_setting setting = choose_setting(x, &enter, &leave);
+    const char *zone = x->zone != NULL ? x->zone : x->entered_zone;
     const dr_sqldb_row_fn row = reading->row == NULL ? NULL : pass_row;
     uint64_t *affected = row == NULL ? &x->count : NULL;
     const uint32_t count = (uint32_t)x->param_count;
-    if (x->zone != NULL || x->must_not_sort) {
-        assert(setting.enter == NULL && !x->is_verbatim && x->syntax->set_zone != NULL);
-        const struct dr_sqldb_setting sorting = sorting_of(x);
-        (void)snprintf(enter, sizeof enter, "%s = '%s'%s", x->syntax->set_zone,
-                       x->zone == NULL ? x->syntax->utc : x->zone, sorting.enter);
-        (void)snprintf(leave, sizeof leave, "%s = '%s'%s", x->syntax->set_zone, x->syntax->utc,
-                       sorting.leave);
-        setting = (struct dr_sqldb_setting){enter, leave};
-    }
-    if (x->is_pg && x->zone != NULL && x->returns_columns) {
-        add_printed_in_utc(&changed, dr_str_text(&x->text));
-    } else if (x->is_verbatim) {
+    DR_TRY(x->rc);
+    if (x->is_verbatim) {
         dr_sql_scan_add(&changed, x->dialect, dr_str_text(&x->text));
     }
-    const char *sql = dr_str_text(changed.len > 0 ? &changed : &x->text);
+    struct dr_str *text = changed.len > 0 ? &changed : &x->text;
+    if (x->is_pg && zone != NULL && x->returns_columns) {
+        print_as_archived(text, zone);
+    }
+    const char *sql = dr_str_text(text);
     if (setting.enter != NULL) {
         return dr_sqldb_run_with(x->db, &setting, sql, x->param, count, affected, row, reading,
                                  err);

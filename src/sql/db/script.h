@@ -26,11 +26,12 @@ struct dr_sql_script {
     struct dr_sqldb_refusal refusal; /* the constraint that it violated */
 
     /* These apply to all later statements. */
-    const char *zone;   /* NULL: UTC */
-    bool must_not_sort; /* PostgreSQL is forced to follow an index */
-    bool is_verbatim;   /* they have no parameters, and a question mark is the user's */
-    bool is_remembered; /* they are queries of sqldb_catalog.h */
-    bool is_repeated;   /* they are fixed reads, whose plans PostgreSQL should keep */
+    const char *zone;         /* NULL: UTC. It may have styles (styles.h) */
+    const char *entered_zone; /* set by dr_sql_enter_zone, if it has styles */
+    bool must_not_sort;       /* PostgreSQL is forced to follow an index */
+    bool is_verbatim;         /* they have no parameters, and a question mark is the user's */
+    bool is_remembered;       /* they are queries of sqldb_catalog.h */
+    bool is_repeated;         /* they are fixed reads, whose plans PostgreSQL should keep */
     /* Called before the next statement is sent. May fail the script, and may be NULL. */
     void (*prepare)(struct dr_sql_script *x, bool has_rows);
 
@@ -39,7 +40,7 @@ struct dr_sql_script {
     struct dr_value *param; /* their bytes are borrowed */
     size_t param_count, param_room;
     struct dr_sqldb_setting setting; /* for a script without a zone; `enter` may be NULL */
-    bool returns_columns;            /* of a table, which must come back in UTC despite `zone` */
+    bool returns_columns;            /* of a table, which must come back as the archive has them */
 };
 
 /* Without an arena, texts and rows last until dr_sql_script_fini. `db` may be NULL if the caller
@@ -120,6 +121,16 @@ enum dr_code dr_sql_begin(struct dr_sql_script *x);
 enum dr_code dr_sql_end(struct dr_sql_script *x);
 void dr_sql_rollback(struct dr_sql_script *x);               /* also after a failure */
 void dr_sql_keep_locks(struct dr_sql_script *x, bool is_on); /* see dr_sqldb_keep_locks */
+
+/* ---- the zone of an expression ---- */
+
+/* The statements that put a session into `zone`, and back. They live in the script's arena. Fails
+ * the script if the session cannot take the zone's styles. Not for SQLite. */
+struct dr_sqldb_setting dr_sql_zone_setting(struct dr_sql_script *x, const char *zone);
+/* The whole session is in `zone` between these two, which saves round trips. They do nothing for
+ * NULL or on SQLite. With `returns_columns`, values can always be read back. */
+enum dr_code dr_sql_enter_zone(struct dr_sql_script *x, const char *zone);
+enum dr_code dr_sql_leave_zone(struct dr_sql_script *x, const char *zone);
 
 /* ---- values of a row ---- */
 

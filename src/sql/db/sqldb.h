@@ -4,8 +4,9 @@
  *
  * The session is set up so that what is read can be written back exactly: UTC, ISO dates, full
  * precision of floats, hex bytea, READ COMMITTED, double quotes around names in both dialects
- * (ANSI_QUOTES), zero as an identity value and zero dates allowed. One thread at a time. Calls
- * block for at most the timeouts of the URL (defaults: connect 5 s, read and write 60 s). */
+ * (ANSI_QUOTES), zero as an identity value and zero dates allowed. A user's expression gets its own
+ * zone and styles (script.h). One thread at a time. Calls block for at most the timeouts of the URL
+ * (defaults: connect 5 s, read and write 60 s). */
 #pragma once
 
 #include <stdbool.h>
@@ -15,6 +16,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "data/value.h"
+#include "sql/db/styles.h"
 #include "sql/text/dialect.h"
 
 struct dr_sqldb; /* opaque */
@@ -31,9 +33,10 @@ struct dr_sqldb_info {
     /* PostgreSQL through PgBouncer or the like. SET and RESET work as usual; other state of a
      * session (temporary tables, locks) must end with its transaction. */
     bool is_pooled;
-    char zone[DR_SQLDB_ZONE_BYTES]; /* in which this login's sessions begin; "" for UTC */
-    int64_t lower_case_table_names; /* MariaDB: that variable of the server */
-    uint64_t packet_bytes;          /* MariaDB: the session's max_allowed_packet; else 0 */
+    char zone[DR_SQLDB_ZONE_BYTES];   /* in which this login's sessions begin; "" for UTC */
+    char styles[DR_SQL_STYLES_BYTES]; /* with which they begin, as dr_sql_styles_choose has them */
+    int64_t lower_case_table_names;   /* MariaDB: that variable of the server */
+    uint64_t packet_bytes;            /* MariaDB: the session's max_allowed_packet; else 0 */
 };
 
 /* Takes the URLs of docs/operating/connecting.md, and skips their drover.* options. DR_INPUT for a

@@ -408,6 +408,10 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
     if (rc == DR_OK && (is_all || g.terms.len > 0)) {
         out->held = dr_arena_printf(a, "(%s)", is_all ? "1 = 1" : dr_str_text(&g.terms));
     }
+    /* A hold means the same inside a statement that runs with the styles of a job's expression. */
+    if (out->held != NULL && dr_sqldb_info(db)->styles[0] != '\0') {
+        out->held = dr_sql_styles_shield(out->held, a);
+    }
     dr_str_fini(&g.terms);
     dr_str_fini(&g.cases);
     return rc;

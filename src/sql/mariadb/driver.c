@@ -12,10 +12,13 @@
 /* Strict, so that restored values are never truncated. Zero and invalid dates are allowed, because
  * tables may hold them. Backslashes in strings stay escapes, as the users' own filters expect.
  * MySQL's LEAST returns a decimal here, which the variables reject. A time limit would end the same
- * statement on every try; the URL's read_timeout applies instead. */
+ * statement on every try; the URL's read_timeout applies instead. A difference of unsigned
+ * numbers may be negative if it may be for other clients. */
 static const char session_setup[] =
-    "SET SESSION sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,STRICT_ALL_TABLES,"
-    "ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', time_zone = '+00:00', autocommit = 1, "
+    "SET SESSION sql_mode = CONCAT('ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,STRICT_ALL_TABLES,"
+    "ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', IF(FIND_IN_SET('NO_UNSIGNED_SUBTRACTION', "
+    "@@global.sql_mode), ',NO_UNSIGNED_SUBTRACTION', '')), "
+    "time_zone = '+00:00', autocommit = 1, "
     "sql_safe_updates = 0, unique_checks = 1, foreign_key_checks = 1, "
     "sql_big_selects = 1, sql_select_limit = 18446744073709551615, sql_auto_is_null = 0, "
     "completion_type = 0, "

@@ -17,21 +17,42 @@ enum {
 /* A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
  * the limit instead. */
 static const char *const settings[][2] = {
-    {"TimeZone", "UTC"},           {"DateStyle", "ISO"},
-    {"IntervalStyle", "postgres"}, {"extra_float_digits", "3"},
-    {"bytea_output", "hex"},       {"xmloption", "content"},
-    {"lc_monetary", "C"},          {"standard_conforming_strings", "on"},
-    {"array_nulls", "on"},         {"default_transaction_isolation", "read committed"},
-    {"statement_timeout", "0"},    {"client_min_messages", "error"},
+    {"TimeZone", "UTC"},
+    {"xmloption", "content"},
+    {"standard_conforming_strings", "on"},
+    {"array_nulls", "on"},
+    {"default_transaction_isolation", "read committed"},
+    {"statement_timeout", "0"},
+    {"client_min_messages", "error"},
+};
+
+struct greeting {
+    struct pg_conn *conn;
+    struct dr_sqldb_info *info;
 };
 
 /* A pooler greets its clients with a process id of its own. */
-static enum dr_code note_pooler(void *arg, const struct dr_value *value, uint32_t count,
-                                struct dr_err *err)
+static enum dr_code note_greeting(void *arg, const struct dr_value *value, uint32_t count,
+                                  struct dr_err *err)
 {
-    struct pg_conn *c = arg;
-    c->is_pooled = c->is_pooled || value[0].i != PQbackendPID(c->pq);
+    const struct greeting *g = arg;
+    assert(count == 1 + DR_SQL_STYLE_COUNT);
+    g->conn->is_pooled |= value[0].i != PQbackendPID(g->conn->pq);
+    dr_sql_styles_choose(value + 1, g->info->styles);
     return DR_OK;
+}
+
+/* The first statement of a session, which still has the login's settings. */
+static enum dr_code greet(struct pg_conn *c, struct dr_sqldb_info *info, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str sql = {0};
+    uint64_t affected = 0;
+    dr_str_add(&sql, "SELECT pg_catalog.pg_backend_pid()");
+    for (size_t i = 0; i < DR_SQL_STYLE_COUNT; i++) {
+        dr_str_addf(&sql, ", pg_catalog.current_setting('%s')", dr_sql_styles[i].name);
+    }
+    return postgres_run(c, sql.data, NULL, 0, &affected, note_greeting, &(struct greeting){c, info},
+                        err);
 }
 
 static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
@@ -74,6 +95,9 @@ static enum dr_code make_settings(struct pg_conn *c, struct dr_err *err)
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         add_setting(c, settings[i][0], settings[i][1], &sql);
     }
+    for (size_t i = 0; i < DR_SQL_STYLE_COUNT; i++) {
+        add_setting(c, dr_sql_styles[i].name, dr_sql_styles[i].exact, &sql);
+    }
     (void)snprintf(lock_time, sizeof lock_time, "%us", c->lock_s);
     add_setting(c, "lock_timeout", lock_time, &sql);
     if (PQserverVersion(c->pq) >= VERSION_JIT) {
@@ -90,15 +114,15 @@ static enum dr_code make_settings(struct pg_conn *c, struct dr_err *err)
     return run_settings(c, &sql, err);
 }
 
-static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
+static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
+                                struct dr_sqldb_info *info, struct dr_err *err)
 {
     uint64_t affected = 0;
     c->lock_s = dr_sqldb_url_lock_s(u);
     if (u->search_path != NULL) {
         c->search_path = dr_strdup(u->search_path);
     }
-    enum dr_code rc = postgres_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0, &affected,
-                                   note_pooler, c, err);
+    enum dr_code rc = greet(c, info, err);
     if (dr_sql_is_unavailable(rc) && !c->is_lost) {
         c->is_pooled = true; /* that way of working is right for any server */
         dr_err_clear(err);
@@ -156,7 +180,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     if (rc == DR_OK) {
         const char *zone = PQparameterStatus(c->pq, "TimeZone");
         dr_copy_text(info->zone, sizeof info->zone, zone != NULL ? zone : "");
-        rc = set_session(c, &u, err);
+        rc = set_session(c, &u, info, err);
     }
     if (rc != DR_OK) {
         close_conn(c);

@@ -198,8 +198,7 @@ json_t *dr_sql_set_show(const struct dr_sql_set *s, const char *where, const cha
         }
     }
     if (zone != NULL && x.syntax->set_zone != NULL) {
-        x.setting.enter = dr_sql_format(&x, "%s = '%s'", x.syntax->set_zone, zone);
-        x.setting.leave = dr_sql_format(&x, "%s = '%s'", x.syntax->set_zone, x.syntax->utc);
+        x.setting = dr_sql_zone_setting(&x, zone);
     }
     dr_str_addf(&x.text, "%s FROM %s WHERE %s LIMIT 3", values, t->quoted, where);
     const struct dr_sql_rows rows = read_only(&x);

@@ -12,9 +12,13 @@
 enum dr_code selection_find_column(const struct dr_sql_table *t, const char *key, const char *name,
                                    const struct dr_sql_column **out, struct dr_err *err);
 bool selection_leads_index(const struct dr_sql_table *t, const struct dr_sql_column *c);
-/* Begins a transaction in the zone, unless it is NULL or a transaction is open. */
+/* Begins a transaction in the zone, unless it is NULL or a transaction is open. Roll it back. */
 enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct dr_arena *a,
                                   struct dr_err *err);
+/* A query in that transaction, whose values can be written as literals despite the zone's styles.
+ */
+enum dr_code selection_read_values(struct dr_sqldb *db, const char *zone, const char *sql,
+                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err);
 
 /* ---- list.c, csv.c ---- */
 

@@ -44,7 +44,8 @@ struct fixing {
 
 static enum dr_code query(struct fixing *x, dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    enum dr_code rc = dr_sqldb_query(x->db, x->sql.data, NULL, 0, row, arg, err);
+    const char *entered = dr_sqldb_in_transaction(x->db) ? x->selection->zone : NULL;
+    enum dr_code rc = selection_read_values(x->db, entered, x->sql.data, row, arg, err);
     dr_str_clear(&x->sql);
     return rc;
 }

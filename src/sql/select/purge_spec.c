@@ -138,6 +138,12 @@ const char *dr_purge_zone(const char *zone)
     return dr_sqldb_is_utc(zone) ? NULL : zone;
 }
 
+const char *dr_purge_zone_of(const json_t *moment)
+{
+    const char *styled = dr_json_get_text(moment, "styled_zone");
+    return styled != NULL ? styled : dr_purge_zone(dr_json_get_text_or(moment, "timezone", "UTC"));
+}
+
 void dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a)
 {
     if (spec->unmasked == NULL || spec->where == NULL) {
@@ -152,7 +158,7 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
 {
     const json_t *moment = json_object_get(job, "moment");
     const json_t *last_row = json_object_get(moment, "last_row");
-    const char *zone = "UTC";
+    const char *zone = NULL;
     DR_TRY(read_expression(job, dialect, a, out, err));
     DR_TRY(read_where(job, "age_where", dialect == DR_SQL_POSTGRES, a, &out->age_where, err));
     DR_TRY(read_zone(job, "where_timezone", a, &out->named_zone, err));
@@ -163,7 +169,8 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
     out->finding_index = index == NULL ? NULL : dr_arena_strdup(a, index);
     out->clock_us = dr_json_get_integer(job, "clock_us");
     out->must_not_sort = dr_json_get_flag(moment, "must_not_sort");
-    out->zone = dr_purge_zone(zone);
+    zone = dr_purge_zone_of(moment);
+    out->zone = zone == NULL ? NULL : dr_arena_strdup(a, zone);
     return json_array_size(last_row) == 0 ? DR_OK
                                           : dr_bound_from_json(last_row, a, &out->last_row, err);
 }

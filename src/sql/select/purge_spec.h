@@ -2,6 +2,7 @@
 /* Rows selected by an SQL expression: the `spec` of a range, as all SQL adapters read it. */
 #pragma once
 
+#include "base/json.h"
 #include "sql/db/sqldb.h"
 
 enum { DR_PURGE_SLICE_KEYS_MAX = 2500 }; /* each batch sends its whole slice */
@@ -42,6 +43,9 @@ DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema,
 void dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a);
 /* The form of dr_purge_spec.zone: NULL for any name of UTC. */
 const char *dr_purge_zone(const char *zone);
+/* The same for the expression of a moment, with the styles of its plan (sql/db/styles.h). Borrowed
+ * from `moment`, which may be NULL. */
+const char *dr_purge_zone_of(const json_t *moment);
 
 /* What a request with slices selects without one. */
 #define DR_PURGE_NO_ROW "1 = 0"

@@ -39,7 +39,19 @@ enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct 
     }
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, err);
     dr_sql_begin(&x);
-    return dr_sql_exec(&x, "SET %s = '%s'", x.is_pg ? "LOCAL TimeZone" : "time_zone", zone);
+    return dr_sql_enter_zone(&x, zone);
+}
+
+enum dr_code selection_read_values(struct dr_sqldb *db, const char *zone, const char *sql,
+                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+{
+    if (!dr_sql_has_styles(zone)) {
+        return dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
+    }
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    x.entered_zone = zone;
+    x.returns_columns = true;
+    return dr_sql_each(&x, row, arg, "%s", sql);
 }
 
 enum dr_code dr_sql_read_path(struct dr_sqldb *db, struct dr_arena *a, const char **out,

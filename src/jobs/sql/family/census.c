@@ -306,7 +306,7 @@ const char *family_erasable(struct family_db *db, const struct family_table *t,
 /* Inline sets may repeat the seed in any later statement. */
 static void leave_zone(const struct family_model *m)
 {
-    family_leave_zone(m->db, m->has_inline_sets ? NULL : m->zone);
+    dr_sql_leave_zone(&m->db->x, m->has_inline_sets ? NULL : m->zone);
 }
 
 static void choose(struct family_model *m, struct family_table *t)
@@ -340,7 +340,7 @@ void family_census_choose(struct family_model *m)
     if (family_is_connected(m->db)) {
         m->db->x.rc = dr_sqldb_pin(m->db->server, &m->db->err);
     }
-    family_enter_zone(m->db, m->zone);
+    dr_sql_enter_zone(&m->db->x, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
         struct family_table *t = m->order[i];
         if (t->seed != NULL) {
@@ -400,7 +400,7 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
 {
     static const char query[] = "SELECT 1 FROM %s WHERE %s AND %s LIMIT 1";
     struct family_db *db = m->db;
-    family_enter_zone(db, m->zone);
+    dr_sql_enter_zone(&db->x, m->zone);
     bool has_row =
         t->seed != NULL && dr_sql_count(&db->x, query, t->quoted, t->seed, condition) > 0;
     leave_zone(m);

@@ -352,10 +352,10 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
         }
     }
     if (db->x.is_pg) {
-        family_enter_zone(db, zone);
+        dr_sql_enter_zone(&db->x, zone);
         deleted = dr_sql_count(&db->x, "%s SELECT 0%s", dr_sql_keep(&db->x, &deletes),
                                dr_sql_keep(&db->x, &sum));
-        family_leave_zone(db, zone);
+        dr_sql_leave_zone(&db->x, zone);
     }
     family_set(db, db->x.syntax->checks_on);
     if (deleted != recorded || deleted == 0) {

@@ -132,18 +132,6 @@ void family_set(struct family_db *db, const char *statement)
     }
 }
 
-void family_enter_zone(struct family_db *db, const char *zone)
-{
-    if (zone != NULL && db->x.syntax->set_zone != NULL) {
-        dr_sql_exec(&db->x, "%s = '%s'", db->x.syntax->set_zone, zone);
-    }
-}
-
-void family_leave_zone(struct family_db *db, const char *zone)
-{
-    family_enter_zone(db, zone == NULL ? NULL : db->x.syntax->utc);
-}
-
 uint64_t family_change(struct family_db *db, const struct dr_sql_table *t, unsigned event,
                        const char *head, const char *condition)
 {

@@ -61,9 +61,6 @@ void *family_alloc(struct family_db *db, size_t count, size_t bytes_each); /* ze
 
 /* Runs a statement of the dialect; NULL where the database needs none. */
 void family_set(struct family_db *db, const char *statement);
-/* Statements between these two run in `zone` (NULL: UTC, like all others). */
-void family_enter_zone(struct family_db *db, const char *zone);
-void family_leave_zone(struct family_db *db, const char *zone);
 /* Sends a DELETE or UPDATE, `head` followed by WHERE `condition`, in the zone that the table needs.
  */
 uint64_t family_change(struct family_db *db, const struct dr_sql_table *t, unsigned event,

@@ -65,7 +65,7 @@ static struct family_rows lock_roots(struct family_run *r, const struct family_r
     struct family_table *t = keys->table;
     bool is_skipping = db->has_skip_locked && !is_patient(r);
     const char *seed = r->state.is_begun && dr_sql_has_name(t->seed, "select") ? "1 = 1" : t->seed;
-    family_enter_zone(db, r->model->zone);
+    dr_sql_enter_zone(&db->x, r->model->zone);
     struct family_rows locked =
         family_handles(db, t,
                        dr_sql_format(&db->x, "%s AND (%s) IS TRUE", family_by_key(db, keys),
@@ -78,7 +78,7 @@ static struct family_rows lock_roots(struct family_run *r, const struct family_r
             db, t, dr_sql_format(&db->x, "%s AND (%s) IS TRUE", family_by_key(db, &locked), seed),
             "");
     }
-    family_leave_zone(db, r->model->zone);
+    dr_sql_leave_zone(&db->x, r->model->zone);
     if (is_skipping && locked.count < keys->count && family_keys_matching(r, keys) > locked.count) {
         r->state.needs_pass = true;
     }
@@ -91,7 +91,7 @@ static void erase_keyless(struct family_run *r, struct family_table *t)
 {
     struct family_db *db = &r->db;
     const char *due = family_erasable(db, t, t->seed);
-    family_enter_zone(db, r->model->zone);
+    dr_sql_enter_zone(&db->x, r->model->zone);
     const struct dr_sql_rows found = dr_sql_query(
         &db->x,
         "WITH due AS (SELECT tableoid AS part, ctid AS place FROM %s WHERE %s LIMIT %" PRIu64
@@ -100,7 +100,7 @@ static void erase_keyless(struct family_run *r, struct family_table *t)
         "= %%s AND ctid = ANY (%%L)', part, array_agg(place)) AS term "
         "FROM (TABLE due LIMIT %" PRIu64 ") batch GROUP BY part) terms",
         t->quoted, due, r->rows_max + 1, r->rows_max);
-    family_leave_zone(db, r->model->zone);
+    dr_sql_leave_zone(&db->x, r->model->zone);
     if (found.count == 0) {
         return;
     }
@@ -221,7 +221,7 @@ static void give_way(struct family_run *r, const struct family_rows *keys)
     bool is_locked = family_result(db, NULL) == DR_BUSY;
     r->has_met_obstacle |=
         is_locked || r->stop == FAMILY_HEAVY || r->frame.rows > SHRINK_FACTOR * r->rows_max;
-    family_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
+    dr_sql_leave_zone(&db->x, r->model->zone); /* a failure may have left either setting behind */
     family_set(db, db->x.syntax->checks_on);
     if (r->stop == FAMILY_HEAVY) {
         r->bytes_per_row = r->bytes_max / clamp(clamp(r->frame.rows, r->rows_max) / 2, ROWS_MAX);

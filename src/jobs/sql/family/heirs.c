@@ -92,14 +92,14 @@ void family_heirs_measure(const struct family_model *m, const json_t *job, struc
     if (seeded < 2 || chosen == 0 || json_object_get(job, "tenant") != NULL) {
         return;
     }
-    family_enter_zone(m->db, m->zone);
+    dr_sql_enter_zone(&m->db->x, m->zone);
     for (size_t i = 0; !keeps_row && i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         keeps_row = t->seed != NULL &&
                     dr_sql_count(&m->db->x, "SELECT 1 FROM %s WHERE (%s) IS NOT TRUE LIMIT 1",
                                  t->quoted, t->seed) > 0;
     }
-    family_leave_zone(m->db, m->has_inline_sets ? NULL : m->zone);
+    dr_sql_leave_zone(&m->db->x, m->has_inline_sets ? NULL : m->zone);
     if (keeps_row && c->rows_matched > 0 && dr_collection_selected(c) != DR_EXTENT_PART) {
         c->selected = DR_EXTENT_PART;
     } else if (!keeps_row && dr_json_get_flag(job, "allow_no_key")) {

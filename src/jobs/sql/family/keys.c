@@ -191,7 +191,7 @@ static void write_slices(struct collecting *c, struct family_table *t)
 {
     struct family_model *m = c->run->model;
     struct family_db *db = m->db;
-    family_enter_zone(db, m->zone);
+    dr_sql_enter_zone(&db->x, m->zone);
     for (uint64_t n = 0; family_ok(db) && n < m->slices.count; n++) {
         enter_slice(m, t, n);
         dr_put_le(c->position + POSITION_BYTES, n, SLICE_BYTES);
@@ -202,13 +202,14 @@ static void write_slices(struct collecting *c, struct family_table *t)
         if (t->key.count == 0) {
             (void)take_handle(c, NULL, 0, NULL);
         } else {
+            db->x.returns_columns = true;
             dr_sql_each(&db->x, take_handle, c, "SELECT %s FROM %s WHERE %s%s ORDER BY %s",
                         t->handle.text, t->quoted, family_erasable(db, t, t->seed), is_free,
                         t->key.text);
         }
         flush(c);
     }
-    family_leave_zone(db, m->zone);
+    dr_sql_leave_zone(&db->x, m->zone);
 }
 
 static void write_keys(struct collecting *c)
@@ -329,9 +330,9 @@ uint64_t family_keys_matching(struct family_run *r, const struct family_rows *ke
 {
     const struct family_table *t = keys->table;
     const char *seed = r->step == FAMILY_ERASE ? family_erasable(&r->db, t, t->seed) : t->seed;
-    family_enter_zone(&r->db, r->model->zone);
+    dr_sql_enter_zone(&r->db.x, r->model->zone);
     uint64_t count = dr_sql_count(&r->db.x, "SELECT count(*) FROM %s WHERE %s AND (%s) IS TRUE",
                                   t->quoted, family_by_key(&r->db, keys), seed);
-    family_leave_zone(&r->db, r->model->zone);
+    dr_sql_leave_zone(&r->db.x, r->model->zone);
     return count;
 }

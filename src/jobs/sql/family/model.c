@@ -134,7 +134,7 @@ static void seed(struct family_model *m, const json_t *job)
         struct dr_str where = {0};
         dr_sql_add_where(&where, dr_json_get_text(moment, "where"));
         t->seed = dr_sql_keep(&m->db->x, &where);
-        m->zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
+        m->zone = dr_purge_zone_of(moment);
         family_heirs_seed(m, t);
     }
 }

@@ -57,6 +57,7 @@ struct family_rows family_handles(struct family_db *db, struct family_table *t,
                                   const char *condition, const char *tail)
 {
     struct family_rows rows = {.table = t};
+    db->x.returns_columns = true;
     dr_sql_each(&db->x, take_row, &(struct filling){db, &rows}, "SELECT %s FROM %s WHERE %s%s",
                 t->handle.text, t->quoted, condition, tail);
     return rows;

@@ -38,10 +38,11 @@ static void read_chosen(struct family_model *m, const struct family_table *t, co
                     t->key.text, count, t->key.text);
         return;
     }
-    family_enter_zone(db, m->zone);
+    dr_sql_enter_zone(&db->x, m->zone);
+    db->x.returns_columns = true;
     dr_sql_each(&db->x, take_row, r, "SELECT %s FROM %s WHERE %s LIMIT %" PRIu64, reads, t->quoted,
                 family_erasable(db, t, t->seed), count);
-    family_leave_zone(db, m->zone);
+    dr_sql_leave_zone(&db->x, m->zone);
 }
 
 static void add_table(struct family_model *m, struct family_table *t, uint64_t count,

@@ -39,7 +39,7 @@ static void check_sight(struct family_run *r, const struct family_table *t, bool
 static uint64_t count_selected(const struct family_model *m)
 {
     uint64_t count = 0;
-    family_enter_zone(m->db, m->zone);
+    dr_sql_enter_zone(&m->db->x, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         if (t->seed != NULL) {
@@ -47,7 +47,7 @@ static uint64_t count_selected(const struct family_model *m)
                 dr_sql_count(&m->db->x, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
         }
     }
-    family_leave_zone(m->db, m->zone);
+    dr_sql_leave_zone(&m->db->x, m->zone);
     return count;
 }
 

@@ -111,12 +111,11 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
 
 static enum dr_code find_oldest(const struct dr_request *r, const char *where, struct dr_err *err)
 {
-    const char *zone = dr_json_get_text(json_object_get(r->json, "moment"), "timezone");
+    const char *zone = dr_purge_zone_of(json_object_get(r->json, "moment"));
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     struct dr_purge_spec due = {.where = where, .unmasked = dr_json_get_text(r->json, "unmasked")};
     dr_purge_spec_narrow(&due, a);
-    const struct visit v = {
-        .request = r, .where = due.where, .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
+    const struct visit v = {.request = r, .where = due.where, .zone = zone};
     return where == NULL ? DR_OK : visit_all(&v, err);
 }
 
@@ -147,7 +146,6 @@ enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
 {
     const struct dr_sql_purge *p = r->details;
     const json_t *moment = json_object_get(r->json, "moment");
-    const char *zone = dr_json_get_text(moment, "timezone");
     struct dr_purge_spec due = {.where = dr_plan_evaluated_where(r->json),
                                 .unmasked = dr_json_get_text(r->json, "unmasked")};
     const char *written = dr_json_get_text_or(moment, "written_where", due.where);
@@ -157,10 +155,8 @@ enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
     }
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     dr_purge_spec_narrow(&due, a);
-    struct dr_sql_placeholders found = {.arena = a,
-                                        .written = written,
-                                        .selected = due.where,
-                                        .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
+    struct dr_sql_placeholders found = {
+        .arena = a, .written = written, .selected = due.where, .zone = dr_purge_zone_of(moment)};
     DR_TRY(visit_all(&(struct visit){.request = r, .placeholders = &found}, err));
     dr_sql_placeholders_warn(&found, r->warnings);
     return DR_OK;

@@ -101,7 +101,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->among = dr_json_get_text(moment, "written_where");
     s->is_few = s->newest != NULL && r->age->has_limit && c->selected == DR_EXTENT_COUNTED &&
                 !dr_sql_is_many(c->rows_matched, c->rows_total);
-    s->zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
+    s->zone = dr_purge_zone_of(moment);
     s->list = p->list;
     s->mask = r->mask;
     s->unmasked = dr_json_get_text(r->json, "unmasked");
@@ -119,11 +119,12 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
         return DR_OK;
     }
     json_t *fixed = json_pack(
-        "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*, s:O*}", "at_us", json_object_get(moment, "at_us"),
-        "local", json_object_get(moment, "local"), "timezone", json_object_get(moment, "timezone"),
-        "where", DR_PURGE_NO_ROW, "fixed_where", s->where, "warnings",
-        json_object_get(moment, "warnings"), "written_where",
-        json_object_get(moment, "written_where"), "sight", json_object_get(moment, "sight"));
+        "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*, s:O*, s:O*}", "at_us",
+        json_object_get(moment, "at_us"), "local", json_object_get(moment, "local"), "timezone",
+        json_object_get(moment, "timezone"), "where", DR_PURGE_NO_ROW, "fixed_where", s->where,
+        "warnings", json_object_get(moment, "warnings"), "written_where",
+        json_object_get(moment, "written_where"), "sight", json_object_get(moment, "sight"),
+        "styled_zone", json_object_get(moment, "styled_zone"));
     if (fixed == NULL || json_object_clear(moment) != 0 ||
         json_object_update_new(moment, fixed) != 0) {
         return dr_fail_text(err);

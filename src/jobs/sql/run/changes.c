@@ -168,6 +168,7 @@ static enum dr_code enter_place(struct run *run, struct dr_err *err)
         DR_TRY(dr_sql_moment_read_clock(&m, x->arena, err));
         x->zone = dr_purge_zone(m.clock.zone);
     }
+    x->zone = dr_sql_styles_join(x->zone, x->info->styles, x->arena);
     return x->rc;
 }
 

@@ -155,7 +155,7 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s, cons
     if (is_untried && !r->is_policy && !r->is_rehearsed &&
         (u->purge.fixed.rows == 0 || dr_spool_read(r->slices, 0, &slice, NULL) == DR_OK)) {
         where = dr_json_get_string(moment, "where");
-        const char *zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
+        const char *zone = dr_purge_zone_of(moment);
         DR_AUTO(json) json_t *rows = dr_sql_set_show(s, slice ? slice : where, zone);
         DR_AUTO(free) char *text = dr_json_text_in_order(rows);
         u->examples = dr_arena_strdup(r->arena, dr_or_empty(text));

@@ -1,0 +1,2 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- Version 12: what 0.5.0 would misread in the JSON of version 11, such as the styles of a moment.
