@@ -19,7 +19,7 @@ RUNBOOKS = {"sqlite": (
     """.bail on
 .headers on
 .mode column
-PRAGMA foreign_keys = OFF; PRAGMA busy_timeout = 5000; PRAGMA case_sensitive_like = 0;
+PRAGMA foreign_keys = OFF; PRAGMA main.cache_size = -2000; PRAGMA case_sensitive_like = 0;
 .print before
 SELECT count(*) FROM t; EXPLAIN QUERY PLAN DELETE FROM t WHERE n = 1;
 SAVEPOINT a; DELETE FROM t WHERE n < 4; SELECT changes(); UPDATE u SET s = 'x;' WHERE id = 2; RELEASE a;
@@ -80,6 +80,8 @@ UPDATE u SET s = @price / 7 WHERE id = 20;
 UPDATE u SET s = CONCAT_WS('|', @gone, @top, @count, @low, '@low') WHERE id = @next;
 COMMIT;
 SHOW TABLES; EXPLAIN DELETE FROM t WHERE n = 1; ANALYZE TABLE t; OPTIMIZE TABLE u;""",
+    """SET group_concat_max_len = 9; SELECT GROUP_CONCAT(id ORDER BY id) INTO @ids FROM t;
+DELETE FROM t WHERE FIND_IN_SET(id, @ids)""",
     "SET @s = 'ROW 1' COLLATE utf8mb4_bin; DELETE FROM t WHERE s = @s OR id = 2",
 )}
 
@@ -101,6 +103,7 @@ REFUSED = {"sqlite": (
 )}
 REFUSED_EVERYWHERE = (
     "INSERT INTO t (id) VALUES (99);", "ALTER TABLE t ADD z int;", "TRUNCATE TABLE u;", "SELECT * FORM t;",
+    "UPDATE t SET s = \u2018x\u2019 WHERE id = 1;",
     "SELECT nope FROM t;", "UPDATE u SET id = -id WHERE id = 1;", "ROLLBACK TO SAVEPOINT a;",
     "BEGIN; DELETE FROM t WHERE id = 3; ROLLBACK;",
 )
@@ -225,6 +228,27 @@ def a_variable_is_computed_once(site):
         assert 3 in refused_lines(site, sql)
 
 
+@case("postgres", "mariadb")
+def a_daemon_keeps_variables_encrypted_and_stores_named(site):
+    create(site)
+    site.sql("UPDATE u SET s = 'hidden-value' WHERE id = 7;")
+    read = {"postgres": "SET search_path = pg_catalog, public; SELECT s FROM u WHERE id = 7 \\gset\n",
+            "mariadb": "SELECT s INTO @s FROM u WHERE id = 7;"}[site.dialect]
+    show = "SELECT :'s';" if site.kind == "postgres" else "SELECT @s;"
+    sql = f"{read} DELETE FROM t WHERE id = 1; {read} DELETE FROM t WHERE id = 2; {show}"
+    config = pathlib.Path(site.folder + ".json")
+    config.write_text(json.dumps({"stores": {"shop": site.url}}))
+    config.chmod(0o600)
+    site.drover("key", "create", site.folder + ".key")
+    for words, code in ((), 5), (("--allow-rows",), 0):
+        with serving("--data", site.data, "--config", str(config), *words) as daemon:
+            said = site.drover("--server", daemon.url, "sql", "run", "--url", "shop", "--yes", sql, code=code)
+            assert ("hidden-value" in said, len(site.rows("t"))) == ((True, 28) if code == 0 else (False, 30))
+    assert b"hidden-value" not in stored(site)
+    site.drover("rollback", "1", "--yes", "--config", config)
+    assert len(site.rows("t")) == 30
+
+
 @case("postgres", *MYSQL)
 def another_schema_reaches_subqueries_and_functions(site):
     before = create(site)
@@ -293,7 +317,7 @@ def a_failing_check_stops_only_a_file_that_asks_for_it(site):
                "mariadb": "SELECT (SELECT id FROM u);"}[site.dialect]
     slow = {"sqlite": "", "postgres": "SET statement_timeout = 200; SELECT pg_sleep(20);",
             "mariadb": f"SET {'max_execution_time = 200' if site.kind == 'mysql' else 'max_statement_time = 0.2'};"
-                       "SELECT count(*) FROM t a, t b, t c, t d, t e, t f, t g;"}[site.dialect]
+                       "SELECT sum(a.n * g.n) FROM t a, t b, t c, t d, t e, t f, t g;"}[site.dialect]
     sql = f"DELETE FROM t WHERE id = 1; {failing} {slow} DELETE FROM t WHERE id = 2;"
     checks = result(run(site, sql, "--json"))["checks"]
     assert all("error" in check for check in checks) and len(site.rows("t")) == 28

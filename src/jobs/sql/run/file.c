@@ -116,6 +116,11 @@ static enum dr_code read_change(struct run_file *f, struct dr_err *err)
     if (dr_starts_with(dr_or_empty(f->entry->end), "\\gset")) {
         return dr_fail(err, DR_INPUT, "\\gset can follow only a SELECT");
     }
+    if (json_object_get(f->settings, "group_concat_max_len") != NULL &&
+        dr_sql_scan_find(f->dialect, f->entry->text, "group_concat json_arrayagg json_objectagg") !=
+            NULL) {
+        return run_refuse_setting("group_concat_max_len", err);
+    }
     DR_TRY(run_find_uses(f, f->entry->text, &uses, err));
     DR_TRY(follow_variables(f, uses, err));
     DR_TRY(run_qualify(f, &sql, err));
@@ -229,12 +234,33 @@ static enum dr_code check_end(const struct run_file *f, const char *sql, struct 
     return DR_OK;
 }
 
+/* Wikis and word processors put these into SQL that is copied from them. */
+static enum dr_code check_look_alikes(const struct dr_syntax *s, struct dr_err *err)
+{
+    static const char *const look_alikes[][2] = {
+        {"\xC2\xA0", "a no-break space"},  {"\xE2\x80\x8B", "a zero-width space"},
+        {"\xE2\x80\x98", "a curly quote"}, {"\xE2\x80\x99", "a curly quote"},
+        {"\xE2\x80\x9C", "a curly quote"}, {"\xE2\x80\x9D", "a curly quote"},
+    };
+    for (const struct dr_sql_token *t = s->token; t < s->token + s->count; t++) {
+        const bool is_bare = dr_sql_is_name_byte(*t->at) && t->at[t->len - 1] != '\'';
+        for (size_t i = 0; is_bare && i < sizeof look_alikes / sizeof look_alikes[0]; i++) {
+            if (memmem(t->at, t->len, look_alikes[i][0], strlen(look_alikes[i][0])) != NULL) {
+                return dr_fail(err, DR_INPUT, "it has %s outside a text; type a plain one instead",
+                               look_alikes[i][1]);
+            }
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code read_statement(struct run_file *f, struct dr_err *err)
 {
     const char *sql = NULL;
     struct dr_err why = {0};
     DR_TRY(fill_in(f, &sql, err));
     const enum dr_code rc = dr_syntax_read_statement(f->dialect, sql, f->arena, &f->syntax, &why);
+    DR_TRY(check_look_alikes(&f->syntax, err));
     for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
         if ((statements[i].dialects & 1U << f->dialect) != 0 &&
             dr_syntax_is(&f->syntax, 0, statements[i].first_words)) {

@@ -29,6 +29,10 @@ static void enter_mysql(struct run_session *s, const json_t *settings)
     if (database != NULL) {
         (void)dr_sql_exec(x, "USE %s", dr_sql_name(x, database));
     }
+    if (json_object_get(settings, "group_concat_max_len") != NULL) {
+        (void)dr_sql_exec(x, "SET group_concat_max_len = %s",
+                          dr_json_get_string(settings, "group_concat_max_len"));
+    }
     /* The value passes through a double, which must not round it down. */
     (void)dr_sql_exec(x,
                       "SET sql_mode = DEFAULT, time_zone = '%s', timestamp = %lld.%06lld3, "

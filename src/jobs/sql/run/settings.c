@@ -48,40 +48,41 @@ enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_e
                    name);
 }
 
-static enum dr_code read_switch(struct run_file *f, long name, const char *value,
+static enum dr_code read_switch(struct run_file *f, const char *name, const char *value,
                                 struct dr_err *err)
 {
     const bool is_on = is_word(value, "on true yes 1");
     const bool is_off = is_word(value, "off false no 0");
-    if (dr_syntax_is(&f->syntax, name, "foreign_keys") && (is_on || is_off)) {
+    if (is_word(name, "foreign_keys") && (is_on || is_off)) {
         if (f->transaction.begun_at == 0) { /* otherwise SQLite ignores it */
             run_change_setting(f, "ignores_keys", is_off ? json_integer(f->entry->line) : NULL,
                                false);
         }
         return run_pass_over(f, "drover always respects foreign keys");
     }
-    if (is_off && dr_syntax_is(&f->syntax, name, PRAGMAS_THAT_ARE_OFF)) {
+    if (is_off && is_word(name, PRAGMAS_THAT_ARE_OFF)) {
         return run_pass_over(f, RUN_OWN_SETTING);
     }
-    return run_refuse_setting(dr_syntax_name(&f->syntax, name), err);
+    return run_refuse_setting(name, err);
 }
 
 enum dr_code run_read_pragma(struct run_file *f, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
-    const long name = dr_syntax_is(s, 2, ".") ? 3 : 1;
-    const bool has_value = dr_syntax_is(s, name + 1, "= (");
-    const long value = name + 2 + dr_syntax_is(s, name + 2, "- +");
-    if (s->count != (has_value ? value + 1 + dr_syntax_is(s, name + 1, "(") : name + 1)) {
+    const long at = dr_syntax_is(s, 2, ".") ? 3 : 1;
+    const char *name = dr_syntax_name(s, at);
+    const bool has_value = dr_syntax_is(s, at + 1, "= (");
+    const long value = at + 2 + dr_syntax_is(s, at + 2, "- +");
+    if (s->count != (has_value ? value + 1 + dr_syntax_is(s, at + 1, "(") : at + 1)) {
         return dr_fail(err, DR_INPUT, "expected PRAGMA name = value, and a semicolon");
     }
-    if (dr_syntax_is(s, name, "optimize incremental_vacuum")) {
+    if (is_word(name, "optimize incremental_vacuum")) {
         return run_read_maintenance(f, err);
     }
-    if (dr_syntax_is(s, name, PRAGMAS_WITHOUT_EFFECT)) {
+    if (is_word(name, PRAGMAS_WITHOUT_EFFECT)) {
         return run_pass_over(f, RUN_OWN_SETTING);
     }
-    if (!has_value || dr_syntax_is(s, name, PRAGMAS_THAT_READ)) {
+    if (!has_value || is_word(name, PRAGMAS_THAT_READ)) {
         return run_read_query(f, err);
     }
     return read_switch(f, name, dr_syntax_name(s, value), err);

@@ -88,6 +88,10 @@ static enum dr_code read_value(struct run_file *f, const char *name, const char 
         run_change_setting(f, "zone", json_string(after), false);
         return DR_OK;
     }
+    if (is_named(name, "group_concat_max_len")) {
+        run_change_setting(f, "group_concat_max_len", json_string(after), false);
+        return DR_OK;
+    }
     if (is_named(name, "autocommit")) {
         if (f->transaction.is_implied && !is_off) { /* that commits */
             f->transaction.begun_at = f->transaction.changed_at = 0;
