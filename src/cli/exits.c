@@ -99,7 +99,10 @@ enum dr_exit dr_exit_of_op(const struct dr_op *op, bool is_undo_asked)
 {
     switch (op->status) {
     case DR_O_DONE:
-        return is_undo_asked ? DR_EXIT_FAILED : DR_EXIT_DONE;
+        if (is_undo_asked) {
+            return DR_EXIT_FAILED;
+        }
+        return op->items_skipped > 0 ? DR_EXIT_SKIPPED : DR_EXIT_DONE;
     case DR_O_PAUSING:
     case DR_O_PAUSED:
     case DR_O_STOPPING:

@@ -655,6 +655,16 @@ static void say_held(struct dr_cli *c, const struct dr_op *op)
     }
 }
 
+static void say_skipped(const struct dr_op *op)
+{
+    if (op->items_skipped > 0) {
+        dr_cli_warn("the application changed what the new values of %llu row%s were computed from; "
+                    "drover archive conflicts %lld lists these skipped rows",
+                    (unsigned long long)op->items_skipped, op->items_skipped == 1 ? "" : "s",
+                    (long long)op->id);
+    }
+}
+
 enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked, int *exit_out,
                              struct dr_err *err)
 {
@@ -667,6 +677,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     supersede_now(c, &op);
     dr_cli_warn_of_run(c, op_id, is_undo_asked, "");
     say_ending(c, &op);
+    say_skipped(&op);
     if (is_undo_asked || op.source_op != 0) {
         warn_if_suspended(c, op.source_op != 0 ? op.source_op : op_id);
         say_held(c, &op);

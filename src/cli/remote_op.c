@@ -20,6 +20,7 @@ enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struct dr_err
                           .items_done = dr_json_get_count(items, "done"),
                           .items_undone = dr_json_get_count(items, "undone"),
                           .items_conflict = dr_json_get_count(items, "conflicts"),
+                          .items_skipped = dr_json_get_count(items, "skipped"),
                           .items_left_out = dr_json_get_count(items, "left_out"),
                           .steps = dr_json_get_count(steps, "total"),
                           .scanned = (double)dr_json_get_count(j, "progress_percentage") / 100};

@@ -40,6 +40,8 @@ void dr_batch_reset(struct dr_batch *b)
     b->is_sparse = false;
     b->is_suspect = false;
     b->counts_rows = false;
+    b->skipped = NULL;
+    b->skipped_count = b->skipped_room = 0;
     b->read_token = 0;
     b->looked = 0;
     b->scanned = 0;

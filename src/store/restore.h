@@ -27,7 +27,8 @@
     X(LATER, "later_operation", CONFLICT)           /* see engine/undo/later.h */                  \
     X(LATER_UNKNOWN, "later_unknown", MISFIT)       /* the same, if it may never have been back */ \
     X(TRIGGERED, "trigger_changed", CONFLICT)       /* it is there, but a trigger changed it */    \
-    X(HELD, "held", CONFLICT)                       /* it is there, and under a legal hold */
+    X(HELD, "held", CONFLICT)                       /* it is there, and under a legal hold */      \
+    X(SKIPPED, "skipped", CONFLICT)                 /* by an update: see dr_batch.skipped */
 /* clang-format on */
 enum dr_reject_cause {
 #define X(name, text, disposition) DR_REJECT_##name,

@@ -246,6 +246,10 @@ struct dr_batch {
     bool counts_rows;   /* for that probe too: it only counts the rows, and gives no verdict */
     uint64_t unclear;   /* candidates that may be meant but could not be parsed; they stay */
     const char *unclear_example; /* the first of them, in the arena */
+    /* Rows that an update has left out, because their kept values are out of date: each as the JSON
+     * text of its key, in the arena. */
+    const char **skipped;
+    size_t skipped_count, skipped_room;
 };
 DR_MUST enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err);
 void dr_batch_reset(struct dr_batch *b); /* empty, memory kept */

@@ -97,6 +97,7 @@ const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_
         uint64_t count;
         const char *words, *plural;
     } parts[] = {{op->source_op == 0 ? op->items_undone : 0, "put back", ""},
+                 {op->items_skipped, "skipped", ""},
                  {op->items_conflict, "conflict", "s"},
                  {op->items_misfit, "misfit", "s"},
                  {op->items_damaged, "damaged", ""},
@@ -264,12 +265,13 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json
     const bool is_given = op->id == 0 || details != NULL;
     const bool is_known = is_given || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
     const bool has_held = is_given || dr_queue_held(q, op->id, &held, &ignored) == DR_OK;
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "estimated",
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "estimated",
                      (json_int_t)op->items_estimated, "done", (json_int_t)op->items_done, "undone",
                      (json_int_t)op->items_undone, "conflicts", (json_int_t)op->items_conflict,
                      "misfits", (json_int_t)op->items_misfit, "damaged",
                      (json_int_t)op->items_damaged, "left_out", (json_int_t)op->items_left_out,
-                     "late", is_known ? json_integer((json_int_t)late) : json_null(), "held",
+                     "skipped", (json_int_t)op->items_skipped, "late",
+                     is_known ? json_integer((json_int_t)late) : json_null(), "held",
                      has_held ? json_integer((json_int_t)held) : json_null());
 }
 

@@ -132,6 +132,7 @@ struct dr_op {
     uint64_t steps;             /* in all */
     uint64_t count[DR_S_COUNT]; /* steps by status */
     uint64_t items_estimated, items_done, items_undone, items_conflict, items_misfit, items_damaged;
+    uint64_t items_skipped;  /* by an update that has ended, and is not rolled back */
     uint64_t items_left_out; /* items of erased people, which were not restored */
     uint32_t undo_round;   /* of its rollback, from 0; the four counts of items are this round's */
     double scanned;        /* share of the work that is done, where scans have measured it; or 0 */
@@ -507,6 +508,7 @@ DR_MUST enum dr_code dr_queue_audit(struct dr_queue *q, int64_t op_id, const cha
 struct dr_audit_event {
     enum dr_audit_type {
         DR_AUDIT_PLAIN,
+        DR_AUDIT_SKIPPED_ITEMS,    /* step_id, items: see dr_queue_note_skipped */
         DR_AUDIT_LATE_ITEMS,       /* step_id, items: see dr_queue_note_late */
         DR_AUDIT_RECOVERY_RETRY,   /* step_id: recovery took the step out of quarantine */
         DR_AUDIT_STATUS_PUBLISHED, /* tag: the final status records of that ending were written */
@@ -553,6 +555,9 @@ DR_MUST enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *l
 /* Appends the first hundred warnings of the operation and its parts, or only of their rollbacks. */
 DR_MUST enum dr_code dr_queue_warnings(struct dr_queue *q, int64_t op_id, bool is_only_undo,
                                        json_t *list, struct dr_err *err);
+/* Records how many rows an update has skipped in all (dr_batch.skipped). Durable. */
+DR_MUST enum dr_code dr_queue_note_skipped(struct dr_queue *q, int64_t op_id, int64_t step_id,
+                                           uint64_t items, struct dr_err *err);
 /* Records in the audit that a verify step found matches which are left to the next run. Durable. */
 DR_MUST enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                         uint64_t items, struct dr_err *err);

@@ -15,10 +15,65 @@
 #include "base/json_scan.h"
 #include "engine/queue/outcome.h"
 #include "engine/step/step_private.h"
+#include "engine/undo/undo.h"
 #include "store/legal_hold.h"
 #include "store/mask.h"
 
 enum { SHRINK_DIVISOR = 4 };
+
+/* ---- skipped rows ---- */
+
+/* The list, or NULL if the step cannot skip rows. No round of a rollback has that number. */
+static struct dr_undo *skipped_list(const struct dr_step_run *run)
+{
+    if (run->slices.count == 0 || run->env->undo == NULL || run->lease->is_undo) {
+        return NULL;
+    }
+    run->env->undo->round = INT32_MAX;
+    run->env->undo->is_repeat_possible = true;
+    return run->env->undo;
+}
+
+/* They are listed like the conflicts of a rollback, whose first round then drops them. Their
+ * position is the number of the next frame, so a batch that is repeated lists nothing twice. */
+static enum dr_code list_skipped(struct dr_step_run *run, struct dr_err *err)
+{
+    struct dr_batch *b = run->env->batch;
+    struct dr_undo *list = skipped_list(run);
+    if (list == NULL || b->skipped_count == 0) {
+        return DR_OK;
+    }
+    for (size_t i = 0; i < b->skipped_count; i++) {
+        const struct dr_reject reject = {DR_REJECT_SKIPPED, b->skipped[i],
+                                         "what its new value was computed from has changed since",
+                                         NULL, NULL};
+        dr_undo_list(list, dr_archive_frames(run->writer), run->spec.range.collection,
+                     &reject);
+    }
+    b->skipped_count = 0;
+    return dr_undo_save(list, err);
+}
+
+static enum dr_code forget_skipped(struct dr_step_run *run, uint64_t from_frame, struct dr_err *err)
+{
+    struct dr_undo *list = skipped_list(run);
+    return list == NULL ? DR_OK : dr_undo_resume(list, from_frame, err);
+}
+
+static void count_line(void *count, const json_t *line)
+{
+    *(uint64_t *)count += 1;
+}
+
+static enum dr_code note_skipped(struct dr_step_run *run, struct dr_err *err)
+{
+    uint64_t count = 0;
+    const struct dr_undo *list = skipped_list(run);
+    DR_TRY(list != NULL ? dr_undo_recall(list, count_line, &count, err) : DR_OK);
+    const struct dr_lease *l = run->lease;
+    return count == 0 ? DR_OK
+                      : dr_queue_note_skipped(run->env->queue, l->op_id, l->step_id, count, err);
+}
 
 /* ---- where to go on ---- */
 
@@ -124,6 +179,7 @@ static enum dr_code read_position(struct dr_step_run *run, struct dr_archive_rea
 {
     const uint64_t n = skip_void(reader, dr_archive_frame_count(reader));
     run->slices.at = run->cursor.len = 0;
+    DR_TRY(forget_skipped(run, n, err));
     if (n == 0) {
         return DR_OK;
     }
@@ -146,7 +202,10 @@ enum dr_code dr_step_resume_update(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_archive_reader *reader = NULL;
     if (dr_archive_frames(run->writer) == 0) {
-        return DR_OK;
+        if (skipped_list(run) != NULL) {
+            run->slices.at = run->cursor.len = 0;
+        }
+        return forget_skipped(run, 0, err);
     }
     dr_relay_end(run);
     dr_step_keep_notes(run, DR_REMOTE_PATIENTLY);
@@ -185,6 +244,7 @@ static enum dr_code secure_batch(void *arg, struct dr_err *err)
     dr_str_add_hex(&cursor, b->after.data, b->is_end ? 0 : b->after.len);
     b->schema = dr_arena_printf(b->arena, "{\"slice\":%" PRIu64 ",\"cursor\":\"%s\",%s",
                                 run->slices.at + b->is_end, dr_str_text(&cursor), b->schema + 1);
+    DR_TRY(list_skipped(run, err));
     dr_remote_set_wait(run->writer, DR_REMOTE_BRIEFLY);
     enum dr_code rc = dr_step_archive_batch(run, b, err);
     dr_remote_set_wait(run->writer, DR_REMOTE_PATIENTLY);
@@ -216,6 +276,7 @@ static enum dr_code take_batch(struct dr_step_run *run, struct dr_budget *budget
     const enum dr_code rc = dr_relay_take(run, &take, err);
     run->take = NULL;
     DR_TRY(rc);
+    DR_TRY(list_skipped(run, err)); /* of a batch that had no other rows */
     if (take.count > 0) {
         dr_fault_point("erase.after");
         run->lease->checkpoint.done += take.count;
@@ -274,6 +335,7 @@ static enum dr_code batch_update(struct dr_step_run *run, const struct dr_budget
     DR_TRY(is_over(run) ? DR_OK : advance(run, *budget, report, err));
     report->is_done = is_over(run);
     if (report->is_done) {
+        DR_TRY(note_skipped(run, err));
         dr_step_seal(run);
     }
     return DR_OK;

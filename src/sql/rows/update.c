@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_build.h"
 #include "base/redact.h"
 #include "base/words.h"
@@ -27,6 +28,7 @@ struct updating {
     uint32_t old_count;
     json_t *witnesses;     /* their names */
     struct dr_value *rows; /* of one statement, each with all columns of the shape */
+    bool *is_skipped;      /* for each of those */
     uint64_t row_count, old_bytes;
     struct dr_str key, row;
 };
@@ -241,6 +243,11 @@ static enum dr_code keep_new(void *arg, const struct dr_value *v, uint32_t count
             return fail_key(err);
         }
     }
+    if (w->is_skipped[w->x.count - 1]) {
+        DR_ARRAY_GROW_IN(out->arena, out->skipped, out->skipped_count, out->skipped_room);
+        out->skipped[out->skipped_count++] = dr_sql_row_key(&w->shape, row, out->arena);
+        return DR_OK;
+    }
     memcpy(row + w->old_count, v + key->count, (count - key->count) * sizeof *v);
     w->key.len = w->row.len = 0;
     dr_values_encode(v, key->count, &w->key);
@@ -257,6 +264,26 @@ static enum dr_code read_rows(struct updating *w, const char *reads, dr_sqldb_ro
     return w->x.count == w->row_count ? DR_OK : fail_key(w->x.err);
 }
 
+static enum dr_code note_unchanged(void *arg, const struct dr_value *v, uint32_t count,
+                                   struct dr_err *err)
+{
+    struct updating *w = arg;
+    DR_TRY(w->x.count > w->row_count ? fail_key(err) : DR_OK);
+    w->is_skipped[w->x.count - 1] = dr_sql_int(v) == 0;
+    return DR_OK;
+}
+
+/* The hashes were made in the zone of the plan. */
+static enum dr_code find_skipped(struct updating *w, uint64_t from, uint64_t upto)
+{
+    DR_AUTO(str) struct dr_str test = {0};
+    dr_sql_add_where(&test, w->u->unchanged);
+    w->x.zone = w->u->zone;
+    const enum dr_code rc = read_rows(w, test.data, note_unchanged, from, upto);
+    w->x.zone = NULL;
+    return rc;
+}
+
 /* SQLite's ON CONFLICT REPLACE would delete another row. InnoDB would end a deadlock at the
  * application's expense, so only a single row waits for a lock. On MySQL every batch does, as the
  * shortest timeout there is one second. */
@@ -271,6 +298,10 @@ static enum dr_code assign(struct updating *w, uint64_t from, uint64_t upto)
     if (w->u->where != NULL) {
         dr_str_add(&x->text, " AND ");
         dr_sql_add_where(&x->text, w->u->where);
+    }
+    if (w->u->unchanged != NULL && memchr(w->is_skipped, true, w->row_count) != NULL) {
+        dr_str_add(&x->text, " AND ");
+        dr_sql_add_where(&x->text, w->u->unchanged);
     }
     if (x->dialect == DR_SQL_MARIADB) { /* the limit keeps it from locking the row after them */
         dr_str_addf(&x->text, " LIMIT %" PRIu64, upto - from);
@@ -294,6 +325,7 @@ static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto
 {
     w->row_count = upto - from;
     DR_TRY(read_rows(w, w->old_reads, keep_old, from, upto));
+    DR_TRY(w->u->unchanged != NULL ? find_skipped(w, from, upto) : DR_OK);
     enum dr_code rc = assign(w, from, upto);
     if (rc == DR_OK) {
         rc = read_rows(w, w->new_reads, keep_new, from, upto);
@@ -330,6 +362,7 @@ static enum dr_code update_all(struct updating *w, struct dr_err *err)
     uint64_t each = w->range != NULL || u->count < u->keys_max ? u->count : u->keys_max;
     each = u->count <= SINGLY_MAX ? 1 : each;
     w->rows = dr_arena_alloc(w->x.arena, each * w->shape.column_count * sizeof *w->rows);
+    w->is_skipped = memset(dr_arena_alloc(w->x.arena, each), 0, each);
     for (uint64_t from = 0; from < u->count; from += each) {
         DR_TRY(update_some(w, from, u->count - from < each ? u->count : from + each, err));
     }
@@ -340,6 +373,7 @@ enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *e
 {
     struct updating w = {.x = dr_sql_script(u->db, NULL, err), .u = u};
     u->range->updated->count = u->range->updated->bytes = 0; /* the keys stay in its arena */
+    u->range->updated->skipped_count = 0;
     const enum dr_code rc = u->count == 0 ? DR_OK : update_all(&w, err);
     dr_sql_script_fini(&w.x);
     dr_str_fini(&w.key);

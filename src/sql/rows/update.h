@@ -18,6 +18,7 @@ struct dr_sql_update {
     const struct dr_sql_table *table;
     const struct dr_range *range;
     const char *assignments, *zone; /* as in dr_purge_spec */
+    const char *unchanged;          /* likewise; other rows go to range->updated->skipped */
     const char *set_earlier;        /* likewise */
     const char *where;              /* asked once more by the UPDATE itself, or NULL */
     const char *from;               /* the table as SQL, with any index hint */

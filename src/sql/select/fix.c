@@ -10,11 +10,12 @@
 
 #include "base/hash.h"
 #include "base/set.h"
-#include "base/unicode.h"
 #include "base/words.h"
 #include "data/consent.h"
 #include "data/warning.h"
 #include "sql/db/script.h"
+#include "sql/select/kept.h"
+#include "sql/select/purge_spec.h"
 #include "sql/select/select_private.h"
 #include "sql/walk/lookup.h"
 #include "store/mask.h"
@@ -32,10 +33,11 @@ struct fixing {
     struct selection_verdict verdict;
     struct selection_list list;
     struct selection_slice slice;
+    struct selection_kept kept;
     enum selection_lookup lookup;
     struct selection_ranking ranking; /* without a table unless the newest rows are kept */
     struct dr_sql_column key[DR_KEY_PARTS_MAX];
-    struct dr_str hash, reads, read_names, order, sql, literals, text;
+    struct dr_str hash, reads, read_names, order, sql, literals, last_literals, text;
     /* The hashes of rows that a list has found already: 'a' and 'A' may find the same one. */
     struct dr_set seen;
     uint64_t last_row;
@@ -199,7 +201,6 @@ static void choose_names(struct fixing *x)
 static enum dr_code take_condition(struct fixing *x, struct selection_slice *slice,
                                    const char *further, const char **out, struct dr_err *err)
 {
-    const struct dr_sql_reading own = {.dialect = x->table->dialect, .quotes_enclose_names = true};
     dr_arena_reset(x->scratch);
     dr_str_clear(&x->text);
     selection_slice_take(slice, &x->text);
@@ -210,14 +211,23 @@ static enum dr_code take_condition(struct fixing *x, struct selection_slice *sli
     }
     dr_str_addf(&x->text, "%s%s%s", *further == '\0' ? "" : " AND (", further,
                 *further == '\0' ? "" : ")");
-    const bool is_pg = own.dialect == DR_SQL_POSTGRES;
-    if (strchr(x->text.data, '\\') == NULL &&
-        dr_sql_check_where("", x->text.data, is_pg, NULL) == DR_OK) { /* it has that form already */
-        *out = dr_arena_strdup(x->scratch, x->text.data);
-        return DR_OK;
+    return selection_check_own(x->table->dialect, "where, with the keys filled in", x->text.data,
+                               x->scratch, out, err);
+}
+
+/* The hashes stand apart from the condition, so that a batch finds the rows that it must skip. */
+static enum dr_code end_slice_with_values(struct fixing *x, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str unchanged = {0}, text = {0};
+    const char *condition = NULL;
+    if (x->slice.hash != NULL) {
+        selection_slice_take_hashes(&x->slice, &unchanged);
     }
-    return dr_sql_translate(&own, "where, with the keys filled in", x->text.data, x->scratch, out,
-                            err);
+    DR_TRY(take_condition(x, &x->slice, dr_str_text(&x->verdict.asked_again), &condition, err));
+    dr_str_addf(&text, "%s" DR_PURGE_SLICE_SEPARATOR "%s" DR_PURGE_SLICE_SEPARATOR, condition,
+                dr_str_text(&unchanged));
+    DR_TRY(selection_kept_take(&x->kept, x->scratch, &text, err));
+    return dr_spool_add(x->slices, text.data, err);
 }
 
 static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
@@ -225,6 +235,9 @@ static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
     const char *text = NULL;
     if (x->slice.count == 0) {
         return DR_OK;
+    }
+    if (x->kept.value_count > 0) {
+        return end_slice_with_values(x, err);
     }
     const char *further = x->keys != NULL ? "" : dr_str_text(&x->verdict.asked_again);
     DR_TRY(take_condition(x, &x->slice, further, &text, err));
@@ -241,16 +254,22 @@ static bool may_repeat(const struct selection_list *l)
     return can_repeat;
 }
 
-/* A slice must be UTF-8, which a text of SQLite need not be. */
-static void add_literal(struct fixing *x, const struct dr_sql_column *c, const struct dr_value *v)
+/* A join gives a row once for each of its partners. They follow each other, and must agree. */
+static enum dr_code check_repetition(struct fixing *x, size_t key_bytes, bool *is_repeated_out,
+                                     struct dr_err *err)
 {
-    struct dr_value value = *v;
-    const bool is_bytes = v->type == DR_V_TEXT && x->table->dialect == DR_SQL_SQLITE &&
-                          dr_unicode_valid_bytes(v->data, v->len) < v->len;
-    value.type = is_bytes ? DR_V_BLOB : v->type;
-    dr_str_add(&x->literals, is_bytes ? "CAST(" : "");
-    dr_sql_table_add_literal(x->table, c, &value, &x->literals);
-    dr_str_add(&x->literals, is_bytes ? " AS TEXT)" : "");
+    const struct dr_str *row = &x->literals, *before = &x->last_literals;
+    *is_repeated_out = key_bytes <= before->len && memcmp(row->data, before->data, key_bytes) == 0;
+    if (*is_repeated_out &&
+        (row->len != before->len || memcmp(row->data, before->data, row->len) != 0)) {
+        return dr_fail(err, DR_REFUSED,
+                       "a row of %s has several partners with different values, and the server "
+                       "would pick any; narrow the join, or use min() or max()",
+                       x->table->name);
+    }
+    dr_str_clear(&x->last_literals);
+    dr_str_addn(&x->last_literals, row->data, row->len);
+    return DR_OK;
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,
@@ -258,6 +277,8 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
 {
     struct fixing *x = arg;
     const char *literal[DR_KEY_PARTS_MAX + 1];
+    bool is_repeated = false;
+    count -= (uint32_t)x->kept.value_count;
     dr_str_clear(&x->literals);
     for (uint32_t k = 0; k < count; k++) {
         if (v[k].type == DR_V_NULL) {
@@ -268,13 +289,21 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
                 x->table->name);
         }
         if (k < x->slice.parts) {
-            add_literal(x, &x->key[k], &v[k]);
+            selection_add_literal(x->table, &x->key[k], &v[k], &x->literals);
         } else {
             dr_str_addf(&x->literals, "%" PRId64, v[k].i);
         }
         dr_str_addc(&x->literals, '\0');
     }
-    const uint64_t hash = dr_fnv1a(DR_FNV_START, x->literals.data, x->literals.len);
+    const size_t key_bytes = x->literals.len;
+    selection_kept_add_literals(&x->kept, v + count, &x->literals);
+    if (x->kept.has_query && x->slice.parts > 0) {
+        DR_TRY(check_repetition(x, key_bytes, &is_repeated, err));
+    }
+    if (is_repeated) {
+        return DR_OK;
+    }
+    const uint64_t hash = dr_fnv1a(DR_FNV_START, x->literals.data, key_bytes);
     const bool is_twin = x->slice.parts == 0 && hash == x->last_row;
     x->last_row = hash;
     if (!is_twin && may_repeat(&x->list)) {
@@ -288,7 +317,10 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
         literal[k] = k == 0 ? x->literals.data : strchr(literal[k - 1], '\0') + 1;
     }
     selection_slice_add(&x->slice, literal);
-    const bool is_full = selection_slice_is_full(&x->slice) ||
+    if (x->kept.value_count > 0) {
+        selection_kept_add(&x->kept, literal, x->literals.data + key_bytes);
+    }
+    const bool is_full = selection_slice_is_full(&x->slice) || selection_kept_is_full(&x->kept) ||
                          (x->keys != NULL && x->slice.count >= COSTLY_KEYS_MAX);
     return is_full ? end_slice(x, err) : DR_OK;
 }
@@ -321,7 +353,7 @@ static void tell_nulls(const struct fixing *x, const char *where)
 static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str due = {0};
-    dr_sql_add_where(&due, where);
+    dr_sql_add_where(&due, x->kept.has_query ? DR_SQL_EVERY_ROW : where);
     if (x->selection->unmasked != NULL) {
         dr_str_add(&due, " AND ");
         dr_sql_add_where(&due, x->selection->unmasked);
@@ -330,13 +362,15 @@ static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *
         selection_add_ranked_query(&x->ranking, x->reads.data, x->read_names.data, due.data,
                                    &x->sql);
     } else {
-        dr_str_addf(&x->sql, "SELECT %s FROM %s WHERE %s ORDER BY %s", x->reads.data,
-                    x->table->quoted, due.data, x->order.data);
+        dr_str_addf(&x->sql, "SELECT %s%s FROM %s WHERE %s ORDER BY %s", x->reads.data,
+                    x->kept.reads, x->kept.from, due.data,
+                    x->kept.is_in_order ? DR_SQL_KEPT_PLACE : x->order.data);
     }
     if (x->selection->pinned_max > 0) {
         dr_str_addf(&x->sql, " LIMIT %" PRIu64, x->selection->pinned_max);
     }
     DR_TRY(query(x, take_row, x, err));
+    DR_TRY(selection_kept_check(&x->kept, err));
     return end_slice(x, err);
 }
 
@@ -467,12 +501,14 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
     DR_TRY(find_lookup(x, err));
     choose_names(x);
-    for (size_t i = 0; x->keys == NULL && i < x->verdict.costly_count; i++) {
+    for (size_t i = 0; x->keys == NULL && x->kept.value_count == 0 && i < x->verdict.costly_count;
+         i++) {
         if (x->verdict.costly[i].is_proven || x->verdict.has_new_rows != NULL) {
             x->keys = dr_spool_create();
         }
     }
     DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
+    DR_TRY(selection_kept_begin(&x->kept, x->selection, err));
     DR_TRY(x->selection->list != NULL ? collect_listed(x, err)
                                       : collect(x, x->selection->where, err));
     if (x->keys != NULL) {
@@ -480,7 +516,7 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
         DR_TRY(selection_ask_again(x->db, x->table, x->selection->zone, x->keys, &x->verdict,
                                    x->slices, err));
     }
-    if (x->verdict.unchecked != NULL) {
+    if (x->verdict.unchecked != NULL && x->kept.value_count == 0) {
         dr_warn(x->selection->warnings, DR_WARN_NOT_CHECKED_AGAIN,
                 "the condition %s and cannot be fully checked again, so a row that "
                 "stops matching during the run may still %s",
@@ -493,6 +529,7 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
         x->fixed->asked_again = dr_arena_strdup(x->arena, x->verdict.asked_again.data);
     }
     x->fixed->why = x->verdict.why;
+    x->fixed->has_values = x->kept.value_count > 0;
     return DR_OK;
 }
 
@@ -533,6 +570,11 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     }
     if (x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {
         DR_TRY(check_conversions(x, err));
+    }
+    x->kept = (struct selection_kept){x->db, x->table, &x->slice, .arena = x->arena};
+    DR_TRY(selection_kept_read(&x->kept, s, x->verdict.is_watched, err));
+    if (x->kept.why != NULL) {
+        x->verdict.why = x->kept.why;
     }
     if (s->may_move && x->verdict.why == NULL) {
         x->verdict.why = "rows may move in the index that finds them";
@@ -577,12 +619,14 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
         tell_nulls(&x, s->where);
     }
     dr_sqldb_rollback(db);
-    struct dr_str *texts[] = {&x.hash, &x.reads,    &x.read_names, &x.order,
-                              &x.sql,  &x.literals, &x.text,       &x.verdict.asked_again};
+    struct dr_str *texts[] = {&x.hash,  &x.reads,         &x.read_names,
+                              &x.order, &x.sql,           &x.literals,
+                              &x.text,  &x.last_literals, &x.verdict.asked_again};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         dr_str_fini(texts[i]);
     }
     selection_slice_fini(&x.slice);
+    selection_kept_fini(&x.kept);
     dr_spool_destroy(x.keys);
     dr_set_fini(&x.seen);
     dr_free(x.list.literal);

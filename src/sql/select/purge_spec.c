@@ -91,6 +91,32 @@ static bool has_select(const char *text)
     return false;
 }
 
+/* Cuts the next part off a slice, and checks it. *out is NULL if it is empty. */
+static enum dr_code read_part(const char **rest, bool is_postgres, struct dr_arena *a,
+                              const char **out, struct dr_err *err)
+{
+    const char *end = *rest + strcspn(*rest, DR_PURGE_SLICE_SEPARATOR);
+    if (*end != '\0') {
+        for (end = *rest; *end != '\0' && *end != *DR_PURGE_SLICE_SEPARATOR;) {
+            end += dr_sql_token_bytes(end);
+        }
+    }
+    char *part = dr_arena_memdup(a, *rest, (size_t)(end - *rest) + 1);
+    part[end - *rest] = '\0';
+    *rest = end + (*end != '\0');
+    *out = *part == '\0' ? NULL : part;
+    return *out == NULL ? DR_OK : dr_sql_check_where("slice", part, is_postgres, err);
+}
+
+static enum dr_code read_slice(const char *slice, bool is_postgres, struct dr_arena *a,
+                               struct dr_purge_spec *out, struct dr_err *err)
+{
+    DR_TRY(read_part(&slice, is_postgres, a, &out->where, err));
+    DR_TRY(read_part(&slice, is_postgres, a, &out->unchanged, err));
+    DR_TRY(read_part(&slice, is_postgres, a, &out->assignments, err));
+    return out->where != NULL ? DR_OK : dr_fail(err, DR_INPUT, "slice: it has no condition");
+}
+
 /* Without a moment, the expression is that of a survey, or was checked and stored by version 0.1.
  */
 static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
@@ -101,12 +127,13 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
     const char *written = dr_json_get_text(job, "where");
     out->is_slice = json_object_get(job, "slice") != NULL;
     const bool is_ranked = json_object_get(job, "keep_newest") != NULL;
-    const char *asked = out->is_slice ? dr_json_get_text(job, "slice") : written;
     out->is_fixed = out->is_slice && !is_ranked;
-    out->reads_other_rows = !is_ranked && asked != NULL && has_select(asked);
     if (out->is_slice) {
-        return read_where(job, "slice", is_postgres, a, &out->where, err);
+        DR_TRY(read_slice(dr_json_get_string(job, "slice"), is_postgres, a, out, err));
+        out->reads_other_rows = !is_ranked && has_select(out->where);
+        return DR_OK;
     }
+    out->reads_other_rows = !is_ranked && written != NULL && has_select(written);
     out->written = written == NULL ? NULL : dr_arena_strdup(a, written);
     if (json_object_get(moment, "where") != NULL) {
         return read_where(moment, "where", is_postgres, a, &out->where, err);
@@ -185,7 +212,10 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
     read_table(schema, job, a, out);
     DR_TRY(read_selection(job, dialect, a, out, err));
     DR_TRY(read_where(job, "unmasked", dialect == DR_SQL_POSTGRES, a, &out->unmasked, err));
-    DR_TRY(read_where(job, "assignments", dialect == DR_SQL_POSTGRES, a, &out->assignments, err));
+    if (out->assignments == NULL) { /* else the slice has its own */
+        DR_TRY(
+            read_where(job, "assignments", dialect == DR_SQL_POSTGRES, a, &out->assignments, err));
+    }
     const char *set_earlier = dr_json_get_text(job, "set_earlier");
     out->set_earlier = set_earlier == NULL ? NULL : dr_arena_strdup(a, set_earlier);
     out->keeps_rows = out->unmasked != NULL || out->assignments != NULL;

@@ -7,6 +7,10 @@
 
 enum { DR_PURGE_SLICE_KEYS_MAX = 2500 }; /* each batch sends its whole slice */
 
+/* A slice with kept values (kept.h) has three parts: its condition, `unchanged` and `assignments`.
+ * No checked text has this outside of quotes, so older releases refuse such a slice. */
+#define DR_PURGE_SLICE_SEPARATOR ";"
+
 struct dr_purge_spec {
     const char *table;      /* as the job names it, or NULL */
     const char *collection; /* schema.table, NULL when the spec names none */
@@ -15,6 +19,7 @@ struct dr_purge_spec {
     const char *age_where; /* for a survey: what the ages add to `written` (sql/age/age.h) */
     const char *unmasked;  /* of a job that masks: a part of `where`. Otherwise NULL */
     const char *assignments;  /* of an update: the checked text after SET. Otherwise NULL */
+    const char *unchanged;    /* holds for the rows whose kept values are still right, or is NULL */
     const char *set_earlier;  /* the columns that earlier statements of its file set, or NULL */
     const char *named_zone;   /* what the job asks for; NULL: the server's */
     int64_t clock_us;         /* the moment of its file of statements, or 0 */

@@ -118,6 +118,10 @@ struct dr_sql_selection {
     bool tells_nulls; /* warn if the masks leave NULL in selected rows */
     bool may_move;    /* the walk could meet a row twice, which an update must not */
     bool asks_extent; /* the table could not be counted */
+    /* What the plan computes once (kept.h). Each is NULL unless something is. */
+    const json_t *kept;   /* the job's */
+    const json_t *set;    /* the assignments of an update, as a list */
+    const json_t *moment; /* of the survey */
     /* Above 0, the first so many keys are fixed in any case, and the slices ask nothing else. */
     uint64_t pinned_max;
     bool pins_values; /* such a slice names a row only while it is unchanged */
@@ -134,6 +138,7 @@ struct dr_sql_fixed {
     const char *list_columns; /* that they are compared with: "a, b" */
     const char *asked_again;  /* the part of the expression that each slice repeats, or NULL */
     const char *watched;      /* columns whose change spares a row, or NULL */
+    bool has_values;          /* the slices have kept values (purge_spec.h) */
     bool has_key;             /* the slices name rows by a key, or by SQLite's rowid */
     const char *key[DR_KEY_PARTS_MAX + 1]; /* the key's columns; ends with NULL */
 };

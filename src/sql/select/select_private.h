@@ -2,6 +2,7 @@
 /* What the files of sql/select share. */
 #pragma once
 
+#include "sql/db/script.h"
 #include "sql/select/assign.h"
 #include "sql/select/columns.h"
 #include "sql/text/sqltext.h"
@@ -48,6 +49,16 @@ enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const ch
 /* How a new session of the server's own client reads an expression. */
 enum dr_code selection_read_settings(const struct dr_sql_moment *m, struct dr_arena *a,
                                      struct dr_sql_reading *out, struct dr_err *err);
+
+/* ---- assign.c ---- */
+
+/* The same for any dialect. Without `db`, the settings are the usual ones. */
+enum dr_code selection_read_set_settings(struct dr_sqldb *db, enum dr_dialect dialect,
+                                         struct dr_arena *a, struct dr_sql_reading *out,
+                                         struct dr_err *err);
+/* Sets the time and the zone of a clock from a survey's moment, which must outlive it. */
+enum dr_code selection_read_clock(const json_t *moment, struct dr_sql_clock *clock,
+                                  struct dr_err *err);
 
 /* ---- ties.c ---- */
 
@@ -110,8 +121,9 @@ void selection_note_asked(struct selection_verdict *v, struct span term);
 enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection *s,
                              const struct dr_sql_table *t, struct dr_arena *a,
                              struct selection_verdict *out, struct dr_err *err);
-/* DR_REFUSED if one batch could change the values of a later one. */
-enum dr_code selection_judge_values(struct dr_sql_set *s, const char *mask, struct dr_err *err);
+/* As dr_sql_set_judge, for the checked `text` of some of its assignments or values. */
+enum dr_code selection_judge_values(const struct dr_sql_set *s, const char *text, const char *mask,
+                                    const char **why_out, struct dr_err *err);
 
 /* ---- again.c ---- */
 
@@ -182,6 +194,53 @@ void selection_slice_add(struct selection_slice *s, const char *const *literal);
 bool selection_slice_is_full(const struct selection_slice *s);
 /* Appends the condition, and begins the next slice. */
 void selection_slice_take(struct selection_slice *s, struct dr_str *out);
+/* Appends the part of that condition about the hashes, which selection_slice_take then leaves out.
+ */
+void selection_slice_take_hashes(struct selection_slice *s, struct dr_str *out);
 void selection_slice_fini(struct selection_slice *s);
+/* Appends a literal that is valid UTF-8. */
+void selection_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                           const struct dr_value *v, struct dr_str *out);
+/* Puts a text with such literals into the form of a checked expression, in the arena. */
+enum dr_code selection_check_own(enum dr_dialect dialect, const char *name, const char *text,
+                                 struct dr_arena *a, const char **out, struct dr_err *err);
 /* Appends an expression that gives a hash of the chosen columns. */
 void selection_add_hash(const struct dr_sql_table *t, const bool *is_chosen, struct dr_str *out);
+
+/* ---- kept.c ---- */
+
+/* Set the first four fields, and zero the rest. */
+struct selection_kept {
+    struct dr_sqldb *db;
+    const struct dr_sql_table *table;
+    const struct selection_slice *slice;
+    struct dr_arena *arena;
+    const char *why;   /* something is kept; NULL: nothing is */
+    const char *from;  /* of the query for the rows: the table, joined with any kept query */
+    const char *reads; /* of the values in that query, each after a comma */
+    bool has_query, is_in_order;
+    size_t value_count;
+    struct dr_sql_reading reading;
+    struct dr_sql_set set;
+    struct dr_sql_rows types; /* of the values, on PostgreSQL */
+    /* The literals of the open slice: for each row its key and its values. */
+    struct dr_str texts;
+    size_t *offset, text_count, text_room, row_count;
+};
+/* Reads what the selection keeps, if anything, and adds to the columns that are watched. */
+enum dr_code selection_kept_read(struct selection_kept *k, const struct dr_sql_selection *s,
+                                 bool *is_watched, struct dr_err *err);
+/* Call these before and after the query. The first leaves a read-only transaction open. */
+enum dr_code selection_kept_begin(struct selection_kept *k, const struct dr_sql_selection *s,
+                                  struct dr_err *err);
+enum dr_code selection_kept_check(const struct selection_kept *k, struct dr_err *err);
+/* Appends a literal and a NUL for each value of a row. */
+void selection_kept_add_literals(const struct selection_kept *k, const struct dr_value *v,
+                                 struct dr_str *out);
+/* Adds a row to the open slice, with the literals of its key and those values. */
+void selection_kept_add(struct selection_kept *k, const char *const *key, const char *values);
+bool selection_kept_is_full(const struct selection_kept *k);
+/* Appends the checked assignments of the slice, and begins the next. */
+enum dr_code selection_kept_take(struct selection_kept *k, struct dr_arena *a, struct dr_str *out,
+                                 struct dr_err *err);
+void selection_kept_fini(struct selection_kept *k);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/unicode.h"
 #include "sql/select/purge_spec.h"
 #include "sql/select/select_private.h"
 
@@ -151,6 +152,13 @@ bool selection_slice_is_full(const struct selection_slice *s)
                         : s->groups >= GROUPS_MAX || s->keys.len + s->hashes.len >= BYTES_MAX);
 }
 
+/* IS TRUE keeps MariaDB from making a join of it. */
+void selection_slice_take_hashes(struct selection_slice *s, struct dr_str *out)
+{
+    dr_str_addf(out, "(%s IN (%s)) IS TRUE", s->hash, dr_str_text(&s->hashes));
+    dr_str_clear(&s->hashes);
+}
+
 void selection_slice_take(struct selection_slice *s, struct dr_str *out)
 {
     /* For a walk that keeps to the order of the index. MariaDB does not compare an ENUM as it sorts
@@ -170,12 +178,11 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
     } else if (s->parts > 0) {
         dr_str_addf(out, "(%s)))", dr_str_text(&s->keys));
     }
-    if (s->hash != NULL) { /* IS TRUE keeps MariaDB from making a join of it */
-        dr_str_addf(out, "%s(%s IN (%s)) IS TRUE", s->parts > 0 ? " AND " : "", s->hash,
-                    dr_str_text(&s->hashes));
+    if (s->hashes.len > 0) {
+        dr_str_add(out, s->parts > 0 ? " AND " : "");
+        selection_slice_take_hashes(s, out);
     }
     dr_str_clear(&s->keys);
-    dr_str_clear(&s->hashes);
     dr_str_clear(&s->rows);
     s->count = s->groups = 0;
 }
@@ -187,6 +194,31 @@ void selection_slice_fini(struct selection_slice *s)
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         dr_str_fini(all[i]);
     }
+}
+
+/* A text of SQLite need not be UTF-8. */
+void selection_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                           const struct dr_value *v, struct dr_str *out)
+{
+    struct dr_value value = *v;
+    const bool is_bytes = v->type == DR_V_TEXT && t->dialect == DR_SQL_SQLITE &&
+                          dr_unicode_valid_bytes(v->data, v->len) < v->len;
+    value.type = is_bytes ? DR_V_BLOB : v->type;
+    dr_str_add(out, is_bytes ? "CAST(" : "");
+    dr_sql_table_add_literal(t, c, &value, out);
+    dr_str_add(out, is_bytes ? " AS TEXT)" : "");
+}
+
+enum dr_code selection_check_own(enum dr_dialect dialect, const char *name, const char *text,
+                                 struct dr_arena *a, const char **out, struct dr_err *err)
+{
+    const struct dr_sql_reading own = {.dialect = dialect, .quotes_enclose_names = true};
+    if (strchr(text, '\\') == NULL &&
+        dr_sql_check_where("", text, dialect == DR_SQL_POSTGRES, NULL) == DR_OK) {
+        *out = dr_arena_strdup(a, text); /* it has that form already */
+        return DR_OK;
+    }
+    return dr_sql_translate(&own, name, text, a, out, err);
 }
 
 void selection_add_hash(const struct dr_sql_table *t, const bool *is_chosen, struct dr_str *out)

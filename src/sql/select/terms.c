@@ -545,14 +545,16 @@ static bool calls_reader(struct dr_sql_script *x, struct judge j, const char *na
     return is_unsafe;
 }
 
-enum dr_code selection_judge_values(struct dr_sql_set *s, const char *mask, struct dr_err *err)
+enum dr_code selection_judge_values(const struct dr_sql_set *s, const char *text, const char *mask,
+                                    const char **why_out, struct dr_err *err)
 {
+    *why_out = NULL;
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, s->arena, err);
     const struct dr_sql_selection update = {.mask = mask};
     DR_AUTO(json) json_t *doubts = json_object();
     struct selection_verdict v = {0};
-    struct judge j = {&update, s->table, s->arena, s->text, .doubts = doubts, .verdict = &v};
-    selection_tokens_read(s->text, s->arena, &j.tokens);
+    struct judge j = {&update, s->table, s->arena, text, .doubts = doubts, .verdict = &v};
+    selection_tokens_read(text, s->arena, &j.tokens);
     const struct span all = {0, j.tokens.count};
     DR_TRY(read_roles(s->db, &j, err));
     for (long i = 0; i < j.tokens.count; i++) {
@@ -567,19 +569,19 @@ enum dr_code selection_judge_values(struct dr_sql_set *s, const char *mask, stru
         const char *why =
             v.role[i].changes && (p.is_unknown || p.reads_others)
                 ? "is read while the update changes it"
-            : is_mysql && is_at(&j, i - 1, "@") && !is_at(&j, i, "@") && !is_at(&j, i - 2, "@")
-                ? "is a user variable"
             : is_mysql && is_doubted(&j, "view", i) && is_at(&j, i - 1, "from join , .") &&
                     !is_at(&j, i + 1, ".") && v.role[i].definition == 0
                 ? "is a view whose definition this login may not see"
             : is_unsteady_call(&j, i) && calls_reader(&x, j, name)
                 ? "may read what the update changes, or has code that drover cannot read"
                 : NULL;
-        if (why != NULL) {
+        if (is_mysql && is_at(&j, i - 1, "@") && !is_at(&j, i, "@") && !is_at(&j, i - 2, "@")) {
             dr_sql_fail(&x, DR_REFUSED,
-                        "set: %s %s, so the result could depend on the batches; compute the values "
-                        "into another table first, and read them there",
-                        name, why);
+                        "set: %s is a user variable, which has no value here; write its value, or "
+                        "set it in a file for drover sql run",
+                        name);
+        } else if (why != NULL && *why_out == NULL) {
+            *why_out = dr_sql_format(&x, "%s %s", name, why);
         }
     }
     return x.rc;

@@ -314,6 +314,7 @@ static enum dr_code delete_batch(void *arg, struct dr_err *err)
         return DR_UNSUPPORTED;
     }
     DR_TRY(x->locks_first ? change_locked(x, err) : DR_OK);
+    DR_TRY(sql_store_abandon_if(c, batch->count == 0)); /* an update has skipped them all */
     return batch->is_end
                ? dr_sql_sight_check_spec(c->store->db, c->table->described, c->range->spec, err)
                : DR_OK;

@@ -40,6 +40,7 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
                               .table = t->described,
                               .range = c->range,
                               .assignments = spec->assignments,
+                              .unchanged = spec->unchanged,
                               .set_earlier = spec->set_earlier,
                               .zone = spec->zone,
                               .where = join_condition(&q, spec, t->name),

@@ -11,6 +11,7 @@
 /* As stored in audit.event. */
 static const char *const event_names[] = {
     [DR_AUDIT_PLAIN] = "",
+    [DR_AUDIT_SKIPPED_ITEMS] = "skipped_items",
     [DR_AUDIT_LATE_ITEMS] = "late_items",
     [DR_AUDIT_RECOVERY_RETRY] = "recovery_retry",
     [DR_AUDIT_STATUS_PUBLISHED] = "status_published",
@@ -100,6 +101,16 @@ enum dr_code dr_queue_last_audited(struct dr_queue *q, int64_t op_id, dr_wall_ms
     static const char sql[] = "SELECT max(at) FROM audit WHERE op_id=? AND"
                               " event NOT IN ('hold_awaits', 'recount')";
     return dr_q_int(&q->r, at_out, 0, err, sql, "i", op_id);
+}
+
+enum dr_code dr_queue_note_skipped(struct dr_queue *q, int64_t op_id, int64_t step_id,
+                                   uint64_t items, struct dr_err *err)
+{
+    const struct dr_audit_event event = {
+        .type = DR_AUDIT_SKIPPED_ITEMS, .step_id = step_id, .items = items};
+    DR_AUTO(free) char *by = dr_asprintf("step %lld", (long long)step_id);
+    DR_AUTO(free) char *what = dr_asprintf("rows skipped: %llu", (unsigned long long)items);
+    return dr_queue_audit_event(q, op_id, by, what, &event, err);
 }
 
 enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id, uint64_t items,

@@ -94,6 +94,7 @@ static void fill_op(struct queue_statement *st, struct dr_op *op)
     op->parent_step = dr_q_number(st, ORIGIN_AT + 8);
     op->has_children = dr_q_number(st, ORIGIN_AT + 9) != 0;
     op->items_left_out = get_u64(st, ORIGIN_AT + 10);
+    op->items_skipped = get_u64(st, ORIGIN_AT + 11);
     op->status = dr_op_status_of(op->desired_state, op->count);
     if (dr_op_is_incomplete(op)) {
         op->status = op->status == DR_O_DONE ? DR_O_BLOCKED : DR_O_ROLLBACK_BLOCKED;

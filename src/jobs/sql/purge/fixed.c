@@ -29,6 +29,7 @@ enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, stru
     const json_t *ignored = NULL;
     (void)dr_jr_any(jr, "slices", false, &ignored);
     (void)dr_jr_any(jr, "list_hash", false, &ignored);
+    (void)dr_jr_any(jr, "kept", false, &ignored); /* from sql.run */
     p->is_listed = dr_jr_any(jr, "listed_keys", false, &ignored);
     p->is_listed |= dr_jr_any(jr, "keys", false, &keys);
     bool is_good = !dr_jr_array(jr, "keys_columns", false, DR_KEY_PARTS_MAX, &columns) ||
@@ -103,6 +104,9 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
                 !dr_sql_is_many(c->rows_matched, c->rows_total);
     s->zone = dr_purge_zone_of(moment);
     s->list = p->list;
+    s->kept = json_object_get(r->json, "kept");
+    s->set = p->kept_set;
+    s->moment = moment;
     s->mask = r->mask;
     s->unmasked = dr_json_get_text(r->json, "unmasked");
     s->tells_nulls = s->unmasked != NULL && !r->is_policy && r->earlier_items == 0 &&
@@ -389,7 +393,12 @@ void dr_sql_purge_tell_selection(struct dr_plan *plan)
     } else if (f->asked_again != NULL) {
         dr_plan_add_scope(plan, "checked again", "%s", f->asked_again);
     }
+    const char *query = dr_json_get_text(json_object_get(plan->request->json, "kept"), "query");
+    if (query != NULL) {
+        dr_plan_add_scope(plan, "computed once", "%s", query);
+    }
     if (f->watched != NULL) {
-        dr_plan_add_scope(plan, "rows stay", "if the application changes %s", f->watched);
+        dr_plan_add_scope(plan, f->has_values ? "rows skipped" : "rows stay",
+                          "if the application changes %s", f->watched);
     }
 }

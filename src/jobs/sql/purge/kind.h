@@ -17,7 +17,8 @@ struct dr_sql_purge {
     const char *where;     /* as written; may be NULL with a list or ages */
     struct dr_sql_age age; /* set by the survey */
     bool is_listed;
-    const json_t *list; /* the job's "keys", borrowed; NULL in a stored job */
+    const json_t *list;     /* the job's "keys", borrowed; NULL in a stored job */
+    const json_t *kept_set; /* of an update that may keep values: its assignments, borrowed */
     struct dr_sql_fixed fixed;
     uint32_t key_count; /* as given; 0: to be chosen */
     const char *key[DR_KEY_PARTS_MAX];

@@ -47,6 +47,7 @@ struct sql_update {
     struct dr_sql_purge purge; /* first, for the functions of that kind */
     struct dr_sql_mask_survey survey;
     bool may_stop_matching; /* the condition reads a column that is set */
+    bool keeps_own_values;  /* without a query, values are computed once */
     const char *examples;   /* as JSON, where nothing can be rehearsed */
 };
 
@@ -152,7 +153,7 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s, cons
     }
     DR_AUTO(free) char *slice = NULL;
     const bool is_untried = u->survey.is_reader || dr_sql_table_fires(s->table, DR_SQL_ON_UPDATE);
-    if (is_untried && !r->is_policy && !r->is_rehearsed &&
+    if (is_untried && !r->is_policy && !r->is_rehearsed && !u->purge.fixed.has_values &&
         (u->purge.fixed.rows == 0 || dr_spool_read(r->slices, 0, &slice, NULL) == DR_OK)) {
         where = dr_json_get_string(moment, "where");
         const char *zone = dr_purge_zone_of(moment);
@@ -160,6 +161,22 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s, cons
         DR_AUTO(free) char *text = dr_json_text_in_order(rows);
         u->examples = dr_arena_strdup(r->arena, dr_or_empty(text));
     }
+}
+
+/* Tells the survey whether it must compute values. */
+static enum dr_code choose_kept(const struct dr_request *r, const struct dr_sql_set *s,
+                                struct dr_err *err)
+{
+    struct sql_update *u = r->details;
+    const bool has_query = json_object_get(r->json, "kept") != NULL;
+    const char *why = NULL;
+    DR_TRY(dr_sql_set_judge(s, dr_masks_text(&u->survey.masks, r->arena), &why, err));
+    if (why != NULL && has_query) {
+        return dr_fail(err, DR_REFUSED, "set: %s, so the result could depend on the batches", why);
+    }
+    u->keeps_own_values = why != NULL;
+    u->purge.kept_set = why != NULL || has_query ? json_object_get(r->json, "set") : NULL;
+    return DR_OK;
 }
 
 /* Runs before the survey of the rows, and again with its moment. */
@@ -172,11 +189,16 @@ static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db, c
     DR_AUTO(json) json_t *columns = json_object();
     struct dr_sql_set s = {db, t, t->dialect, .arena = r->arena, .columns = columns};
     DR_TRY(read_set(r, json_object_get(r->json, "set"), &s, err));
+    if (moment != NULL && u->keeps_own_values) {
+        DR_TRY(dr_sql_set_keep(&s, r->mask, err));
+    }
     const enum dr_code rc = moment == NULL ? dr_sql_mask_survey(db, &u->survey, r->arena, err)
-                                           : dr_sql_set_fix(&s, r->mask, moment, err);
+                                           : dr_sql_set_fix(&s, moment, err);
     DR_TRY(rc == DR_DENIED && u->survey.is_reader ? DR_OK : rc);
     if (moment != NULL) {
         predict(r, &s, moment);
+    } else {
+        DR_TRY(choose_kept(r, &s, err));
     }
     return dr_json_set(r->json, "assignments", json_string(s.text), err);
 }
@@ -211,7 +233,8 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     const char *where = dr_json_get_string(r->json, "where");
     r->allow_scan |= !r->is_policy;
     r->may_select_all = !r->is_policy && !dr_sql_has_name(where, "not exists") &&
-                        (u->may_stop_matching || dr_sql_has_name(where, "exists"));
+                        (u->may_stop_matching || dr_sql_has_name(where, "exists") ||
+                         json_object_get(r->json, "kept") != NULL);
     r->why_alone = r->is_policy ? NULL : "another update could change its rows a second time";
     DR_TRY(dr_sql_purge_resolve(r, s, err));
     return visit(r, json_object_get(r->json, "moment"), err);

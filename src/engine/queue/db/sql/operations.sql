@@ -42,7 +42,14 @@ SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason,
        greatest(created_at, wanted_since), parent_id, parent_step,
        (SELECT 1 FROM operations c WHERE c.parent_id = o.id AND c.parent_id > 0 LIMIT 1),
        items_left_out + coalesce((SELECT sum(c.items_left_out) FROM operations c
-                                  WHERE c.parent_id = o.id AND c.parent_id > 0), 0)
+                                  WHERE c.parent_id = o.id AND c.parent_id > 0), 0),
+       -- The rows that it and its children have skipped. A step that ended twice counts once.
+       CASE WHEN ended_at > 0 AND wish <> {wish_rollback} THEN (
+           SELECT sum(a.items) FROM operations f JOIN audit a ON a.op_id = f.id
+           WHERE (f.id = o.id OR (f.parent_id = o.id AND f.parent_id > 0))
+             AND a.event = 'skipped_items'
+             AND NOT EXISTS(SELECT 1 FROM audit b WHERE b.op_id = a.op_id AND b.id > a.id
+                            AND b.event = a.event AND b.step_id = a.step_id)) END
 FROM operations o
 WHERE id BETWEEN ?1 AND ?2
   AND (?4 = 0 OR ended_at = 0 OR items_misfit + items_damaged > 0
