@@ -16,6 +16,7 @@ struct dr_lease;
 struct dr_queue;
 struct dr_step_env;
 struct dr_step_fate;
+struct dr_early_slices;
 struct dr_step_report;
 
 /* What the process lends to surveys and runners. The engine only passes it on. */
@@ -24,6 +25,7 @@ struct dr_context {
     struct dr_queue *queue;                /* NULL while it is not open */
     const char *archive_url;          /* where new operations archive; NULL: in the data folder */
     const struct dr_job_rules *rules; /* for the jobs of children; may be NULL */
+    struct dr_early_slices *early_slices; /* for the next child (request/slices.h), or NULL */
 };
 
 struct dr_runner {

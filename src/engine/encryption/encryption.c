@@ -84,15 +84,16 @@ static enum dr_code next_sealed(void *arg, struct dr_plan_step *step, bool *has_
     return seal_step(&f->key, f->is_private, f->arena, step, err);
 }
 
-static enum dr_code seal_slices(const struct dr_cipher_key *key, const struct dr_spool *from,
-                                struct dr_spool *to, struct dr_err *err)
+static enum dr_code seal_slices(const struct dr_cipher_key *key, uint64_t first,
+                                const struct dr_spool *from, struct dr_spool *to,
+                                struct dr_err *err)
 {
     for (uint64_t n = 0; n < dr_spool_count(from); n++) {
         char label[LABEL_BYTES];
         DR_AUTO(free) char *text = NULL;
         DR_AUTO(free) char *sealed = NULL;
         DR_TRY(dr_spool_read(from, n, &text, err));
-        sealed = dr_cipher_seal_text(key, make_label("slice", n, label), text);
+        sealed = dr_cipher_seal_text(key, make_label("slice", first + n, label), text);
         DR_TRY(dr_spool_add(to, sealed, err));
     }
     return DR_OK;
@@ -126,7 +127,7 @@ static enum dr_code seal_and_put(struct dr_queue *q, struct dr_put sealed, struc
 {
     DR_AUTO(free) char *request = NULL;
     DR_AUTO(free) char *summary = NULL;
-    DR_TRY(seal_slices(&feed->key, sealed.slices, slices, err));
+    DR_TRY(seal_slices(&feed->key, 0, sealed.slices, slices, err));
     DR_TRY(feed->is_private
                ? encryption_seal_private(q, &feed->key, sealed.request_json, &request, err)
                : encryption_seal_request(&feed->key, sealed.request_json, &request, err));
@@ -304,6 +305,21 @@ enum dr_code dr_encryption_slice(struct dr_queue *q, const struct dr_lease *l, u
 }
 
 /* ---- saving ---- */
+
+enum dr_code dr_encryption_put_slices(struct dr_queue *q, const struct dr_lease *l, uint64_t first,
+                                      const struct dr_spool *slices, struct dr_err *err)
+{
+    if (!l->key.is_set) {
+        return dr_queue_put_slices(q, l, first, slices, err);
+    }
+    struct dr_spool *sealed = dr_spool_create();
+    enum dr_code rc = seal_slices(&l->key, first, slices, sealed, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_put_slices(q, l, first, sealed, err);
+    }
+    dr_spool_destroy(sealed);
+    return rc;
+}
 
 /* Saves the mark with a sealed cursor, and with `f` also ends the lease. */
 static enum dr_code hand_over(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,

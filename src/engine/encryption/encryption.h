@@ -53,6 +53,10 @@ DR_MUST enum dr_code dr_encryption_peek_undo(struct dr_queue *q, const struct dr
                                              struct dr_err *err);
 DR_MUST enum dr_code dr_encryption_slice(struct dr_queue *q, const struct dr_lease *l, uint64_t n,
                                          char **out, struct dr_err *err);
+/* As dr_queue_put_slices. */
+DR_MUST enum dr_code dr_encryption_put_slices(struct dr_queue *q, const struct dr_lease *l,
+                                              uint64_t first, const struct dr_spool *slices,
+                                              struct dr_err *err);
 DR_MUST enum dr_code dr_encryption_save(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
                                         bool is_durable, struct dr_err *err);
 DR_MUST enum dr_code dr_encryption_finish(struct dr_queue *q, struct dr_lease *l,

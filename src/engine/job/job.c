@@ -322,6 +322,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     DR_TRY(open_session(context, p, err));
     DR_TRY(check_live(context, p, false, err));
     p->request->is_erasing = p->is_erasing;
+    p->request->early_slices = context == NULL ? NULL : context->early_slices;
     const bool may_have_run = !p->request->is_preview || p->stored_as != NULL;
     if (context != NULL && context->queue != NULL && p->session.store != NULL && may_have_run &&
         find_earlier(context->queue, p, err) != DR_OK) {

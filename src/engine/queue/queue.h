@@ -250,6 +250,12 @@ struct dr_put {
 /* Slice `n` of an operation, from 0. Free it with dr_free. DR_NOT_FOUND once it is removed. */
 DR_MUST enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,
                                     struct dr_err *err);
+struct dr_lease;
+/* Stores slices of a running operation from the number `first` on, in place of any that it has
+ * there. DR_LOST without the lease. Durable. */
+DR_MUST enum dr_code dr_queue_put_slices(struct dr_queue *q, const struct dr_lease *l,
+                                         uint64_t first, const struct dr_spool *slices,
+                                         struct dr_err *err);
 /* Stores an operation and all steps from `next` in one transaction, with one step in memory at a
  * time. DR_REFUSED for a step without rollback_query, unless is_irreversible. wait_for may only
  * name lower step numbers. Durable. */

@@ -230,8 +230,10 @@ static void forget_stored_keys(struct dr_jr *jr)
 {
     static const char stored[] =
         "among assignments before_ms clock_us ids_repeat kept last_key linked_tables list_hash "
-        "listed_keys map_logins moment part people_count planned planned_age planned_expiry "
-        "planned_filter planned_on resolved selection_version selections set_earlier slices spared unmasked uuid "
+        "listed_keys map_logins moment part part_ahead people_count planned planned_age "
+        "planned_expiry "
+        "planned_filter planned_on resolved selection_version selections set_earlier slices spared "
+        "unmasked uuid "
         "variables";
     unsigned count = 0;
     for (unsigned i = 0; i < jr->known_count; i++) {

@@ -64,6 +64,7 @@ struct dr_request {
      * only if its earlier runs took less. */
     bool may_select_all;
     struct dr_spool *slices; /* slices.h; owned. Made by `parse` and filled by `survey`, or NULL */
+    struct dr_early_slices *early_slices; /* slices.h; borrowed, or NULL */
 
     const struct dr_erasure_record *erasure; /* the kind owns it. NULL unless it erases people */
 

@@ -8,6 +8,14 @@
 #include "base/spool.h"
 #include "engine/request/request.h"
 
+/* The slices of a child that must choose its items before earlier children run. Its parent plans it
+ * twice. The first survey fills this and fails with DR_STOPPED, and the second one takes it. */
+struct dr_early_slices {
+    struct dr_spool *slices;
+    uint64_t rows;
+    bool is_made;
+};
+
 /* The number of slices of a stored request; 0 if its selection is not fixed. */
 DR_MUST enum dr_code dr_slices_count(const char *request, uint64_t *out, struct dr_err *err);
 /* The request with one slice. Free it with dr_free. */

@@ -4,6 +4,7 @@
 
 #include "sql/parse/parse.h"
 #include "sql/select/select.h"
+#include "store/mask.h"
 
 /* A value with this name and a number is a column of the job's "kept" query (kept.h). */
 #define DR_SQL_KEPT_VALUE "drover_value_"
@@ -32,6 +33,8 @@ struct dr_sql_set {
 
 /* Reads a list of texts. DR_INPUT for anything but assignments. */
 DR_MUST enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, struct dr_err *err);
+/* A computed mask for each column that is set, in the arena. */
+struct dr_masks dr_sql_set_masks(const struct dr_sql_set *s);
 /* Sets *why_out if one batch could change the values of a later one, and else to NULL. `mask` names
  * the columns. Only reads; blocks. */
 DR_MUST enum dr_code dr_sql_set_judge(const struct dr_sql_set *s, const char *mask,

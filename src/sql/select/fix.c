@@ -354,6 +354,9 @@ static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *
 {
     DR_AUTO(str) struct dr_str due = {0};
     dr_sql_add_where(&due, x->kept.has_query ? DR_SQL_EVERY_ROW : where);
+    if (x->kept.where != NULL) {
+        dr_str_addf(&due, " AND %s", x->kept.where);
+    }
     if (x->selection->unmasked != NULL) {
         dr_str_add(&due, " AND ");
         dr_sql_add_where(&due, x->selection->unmasked);
@@ -497,6 +500,24 @@ static enum dr_code find_lookup(struct fixing *x, struct dr_err *err)
     return sql.rc;
 }
 
+static enum dr_code collect_all(struct fixing *x, struct dr_err *err)
+{
+    DR_TRY(selection_kept_begin(&x->kept, x->selection, err));
+    return x->selection->list != NULL ? collect_listed(x, err)
+                                      : collect(x, x->selection->where, err);
+}
+
+static enum dr_code copy_slices(struct fixing *x, struct dr_err *err)
+{
+    for (uint64_t n = 0; n < dr_spool_count(x->selection->made_slices); n++) {
+        DR_AUTO(free) char *slice = NULL;
+        DR_TRY(dr_spool_read(x->selection->made_slices, n, &slice, err));
+        DR_TRY(dr_spool_add(x->slices, slice, err));
+    }
+    x->fixed->rows = x->selection->made_rows;
+    return DR_OK;
+}
+
 static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
     DR_TRY(find_lookup(x, err));
@@ -508,9 +529,7 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
         }
     }
     DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
-    DR_TRY(selection_kept_begin(&x->kept, x->selection, err));
-    DR_TRY(x->selection->list != NULL ? collect_listed(x, err)
-                                      : collect(x, x->selection->where, err));
+    DR_TRY(x->selection->made_slices != NULL ? copy_slices(x, err) : collect_all(x, err));
     if (x->keys != NULL) {
         dr_sqldb_rollback(x->db); /* a trial may fail */
         DR_TRY(selection_ask_again(x->db, x->table, x->selection->zone, x->keys, &x->verdict,

@@ -59,6 +59,20 @@ static const char *name_row(const struct dr_sql_table *t, const char *label, uin
     return dr_arena_printf(a, "%s), 256) AS BINARY(64))", hash.data);
 }
 
+/* MySQL's client takes double quotes for a text. */
+static const char *for_client(const struct dr_sql_table *t, const char *sql, struct dr_arena *a)
+{
+    char *text = dr_arena_strdup(a, sql);
+    for (char *at = text; t->dialect == DR_SQL_MARIADB && *at != '\0';) {
+        const size_t len = dr_sql_scan_bytes(t->dialect, at);
+        if (*at == '"') {
+            at[0] = at[len - 1] = '`';
+        }
+        at += len;
+    }
+    return text;
+}
+
 const char *dr_sql_kept_keys(const struct dr_sql_table *t, const char *label, struct dr_arena *a)
 {
     DR_AUTO(str) struct dr_str list = {0};
@@ -66,15 +80,20 @@ const char *dr_sql_kept_keys(const struct dr_sql_table *t, const char *label, st
     for (uint32_t k = 0; (name = name_row(t, label, k, a)) != NULL; k++) {
         dr_str_addf(&list, "%s%s AS " DR_SQL_KEPT_KEY "%" PRIu32, k > 0 ? ", " : "", name, k + 1);
     }
-    /* MySQL's client takes double quotes for a text. */
-    for (size_t at = 0; t->dialect == DR_SQL_MARIADB && at < list.len;) {
-        const size_t len = dr_sql_scan_bytes(t->dialect, list.data + at);
-        if (list.data[at] == '"') {
-            list.data[at] = list.data[at + len - 1] = '`';
-        }
-        at += len;
+    return for_client(t, list.data, a);
+}
+
+const char *dr_sql_kept_condition(const struct dr_sql_table *t, const char *label,
+                                  const char *query, struct dr_arena *a)
+{
+    DR_AUTO(str) struct dr_str own = {0}, kept = {0};
+    const char *name = NULL;
+    for (uint32_t k = 0; (name = name_row(t, label, k, a)) != NULL; k++) {
+        dr_str_addf(&own, "%s%s", k > 0 ? ", " : "", name);
+        dr_str_addf(&kept, "%s" DR_SQL_KEPT_KEY "%" PRIu32, k > 0 ? ", " : "", k + 1);
     }
-    return dr_arena_strdup(a, list.data);
+    return dr_arena_printf(a, "(%s) IN (SELECT %s FROM (%s) drover_kept)",
+                           for_client(t, own.data, a), kept.data, query);
 }
 
 /* A column of a derived table is named in that table's query too, unless this selects all. */
@@ -145,24 +164,49 @@ static void add_query(struct dr_str *sql, enum dr_dialect dialect, const char *q
     dr_sql_add_where(sql, dr_str_text(&text));
 }
 
+/* Gives a text of the job the form of a checked one, at the survey's moment. */
+static enum dr_code read_text(const struct selection_kept *k, const json_t *moment,
+                              const char *given, const char **out, struct dr_err *err)
+{
+    struct dr_sql_clock clock = {.dialect = k->table->dialect, .accepts = accepts, .arg = k->db};
+    DR_TRY(dr_sql_translate(&k->reading, "kept", given, k->arena, out, err));
+    DR_TRY(selection_read_clock(moment, &clock, err));
+    return dr_sql_clock_fix(&clock, *out, k->arena, out, err);
+}
+
+/* Without a key there are no values, and in a join SQLite's rowid would be ambiguous. */
+static void join_query(struct selection_kept *k, const char *query)
+{
+    const struct dr_sql_table *t = k->table;
+    DR_AUTO(str) struct dr_str sql = {0}, own = {0}, kept = {0};
+    const char *name = NULL;
+    add_query(&sql, t->dialect, query);
+    for (uint32_t i = 0; (name = name_row(t, t->quoted, i, k->arena)) != NULL; i++) {
+        dr_str_addf(&own, "%s%s", i > 0 ? ", " : "", name);
+        dr_str_addf(&kept, "%s" DR_SQL_KEPT_KEY "%" PRIu32, i > 0 ? ", " : "", i + 1);
+    }
+    if (t->key.count > 0) {
+        k->from = dr_arena_printf(k->arena, "%s drover_kept JOIN %s ON (%s) = (%s)", sql.data,
+                                  t->quoted, own.data, kept.data);
+    } else {
+        k->where = dr_arena_printf(k->arena, "(%s) IN (SELECT %s FROM %s drover_kept)", own.data,
+                                   kept.data, sql.data);
+    }
+}
+
 static enum dr_code read_query(struct selection_kept *k, const struct dr_sql_selection *s,
                                struct dr_err *err)
 {
-    const struct dr_sql_table *t = k->table;
-    struct dr_sql_clock clock = {.dialect = t->dialect, .accepts = accepts, .arg = k->db};
-    const char *query = dr_json_get_string(s->kept, "query");
-    DR_TRY(selection_read_set_settings(k->db, t->dialect, k->arena, &k->reading, err));
-    DR_TRY(dr_sql_translate(&k->reading, "kept.query", query, k->arena, &query, err));
-    DR_TRY(selection_read_clock(s->moment, &clock, err));
-    DR_TRY(dr_sql_clock_fix(&clock, query, k->arena, &query, err));
-    DR_AUTO(str) struct dr_str from = {0};
-    add_query(&from, t->dialect, query);
-    dr_str_addf(&from, " drover_kept JOIN %s ON ", t->quoted);
-    const char *name = NULL;
-    for (uint32_t i = 0; (name = name_row(t, t->quoted, i, k->arena)) != NULL; i++) {
-        dr_str_addf(&from, "%s%s = " DR_SQL_KEPT_KEY "%" PRIu32, i > 0 ? " AND " : "", name, i + 1);
+    const json_t *replay = json_object_get(s->kept, "replay");
+    const char *with = dr_json_get_string(replay, "with"), *query = NULL;
+    DR_TRY(selection_read_set_settings(k->db, k->table->dialect, k->arena, &k->reading, err));
+    DR_TRY(read_text(k, s->moment, dr_json_get_string(s->kept, "query"), &query, err));
+    if (replay != NULL && k->table->dialect == DR_SQL_SQLITE) {
+        k->replay_with = "";
+        DR_TRY(*with == '\0' ? DR_OK : read_text(k, s->moment, with, &k->replay_with, err));
+        DR_TRY(read_text(k, s->moment, dr_json_get_string(replay, "rest"), &k->replay_rest, err));
     }
-    k->from = dr_arena_strdup(k->arena, from.data);
+    join_query(k, query);
     k->has_query = true;
     k->is_in_order = dr_json_get_flag(s->kept, "in_order");
     k->why = dr_json_get_text_or(s->kept, "why", "a query gives them");
@@ -259,6 +303,10 @@ enum dr_code selection_kept_begin(struct selection_kept *k, const struct dr_sql_
                                   struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(k->db, k->arena, err);
+    if (k->replay_rest != NULL) {
+        k->has_copy = true;
+        return selection_replay(k->db, k->table, k->replay_with, k->replay_rest, err);
+    }
     if (k->why == NULL || x.dialect == DR_SQL_SQLITE) {
         return DR_OK;
     }
@@ -422,6 +470,9 @@ enum dr_code selection_kept_take(struct selection_kept *k, struct dr_arena *a, s
 
 void selection_kept_fini(struct selection_kept *k)
 {
+    if (k->has_copy) {
+        selection_replay_end(k->db);
+    }
     dr_str_fini(&k->texts);
     dr_free(k->offset);
 }

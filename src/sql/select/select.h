@@ -119,9 +119,11 @@ struct dr_sql_selection {
     bool may_move;    /* the walk could meet a row twice, which an update must not */
     bool asks_extent; /* the table could not be counted */
     /* What the plan computes once (kept.h). Each is NULL unless something is. */
-    const json_t *kept;   /* the job's */
-    const json_t *set;    /* the assignments of an update, as a list */
-    const json_t *moment; /* of the survey */
+    const json_t *kept;                 /* the job's */
+    const json_t *set;                  /* the assignments of an update, as a list */
+    const json_t *moment;               /* of the survey */
+    const struct dr_spool *made_slices; /* by an earlier call for the same selection, or NULL */
+    uint64_t made_rows;
     /* Above 0, the first so many keys are fixed in any case, and the slices ask nothing else. */
     uint64_t pinned_max;
     bool pins_values; /* such a slice names a row only while it is unchanged */

@@ -207,6 +207,14 @@ enum dr_code selection_check_own(enum dr_dialect dialect, const char *name, cons
 /* Appends an expression that gives a hash of the chosen columns. */
 void selection_add_hash(const struct dr_sql_table *t, const bool *is_chosen, struct dr_str *out);
 
+/* ---- replay.c ---- */
+
+/* Leaves the changed copy as DR_SQL_KEPT_COPY. Both texts are checked. Call the second function
+ * afterwards in any case. */
+enum dr_code selection_replay(struct dr_sqldb *db, const struct dr_sql_table *t, const char *with,
+                              const char *update, struct dr_err *err);
+void selection_replay_end(struct dr_sqldb *db);
+
 /* ---- kept.c ---- */
 
 /* Set the first four fields, and zero the rest. */
@@ -218,7 +226,9 @@ struct selection_kept {
     const char *why;   /* something is kept; NULL: nothing is */
     const char *from;  /* of the query for the rows: the table, joined with any kept query */
     const char *reads; /* of the values in that query, each after a comma */
-    bool has_query, is_in_order;
+    const char *where; /* in that query, if the table is not joined; or NULL */
+    const char *replay_with, *replay_rest; /* checked; NULL without a replay */
+    bool has_query, is_in_order, has_copy;
     size_t value_count;
     struct dr_sql_reading reading;
     struct dr_sql_set set;

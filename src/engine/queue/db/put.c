@@ -228,15 +228,46 @@ static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct 
     return dr_q_list_nodes(q, w->op_id, err);
 }
 
-static enum dr_code insert_slices(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
+static enum dr_code insert_slices(struct dr_queue *q, int64_t op_id, uint64_t first,
+                                  const struct dr_spool *slices, struct dr_err *err)
 {
     static const char add[] = "INSERT INTO slices(op_id, number, text) VALUES(?,?,?)";
-    for (uint64_t n = 0; n < dr_spool_count(w->put->slices); n++) {
+    for (uint64_t n = 0; n < dr_spool_count(slices); n++) {
         DR_AUTO(free) char *text = NULL;
-        DR_TRY(dr_spool_read(w->put->slices, n, &text, err));
-        DR_TRY(dr_q_run(&q->w, err, add, "iis", w->op_id, (int64_t)n, text));
+        DR_TRY(dr_spool_read(slices, n, &text, err));
+        DR_TRY(dr_q_run(&q->w, err, add, "iis", op_id, (int64_t)(first + n), text));
     }
     return DR_OK;
+}
+
+struct slices_work {
+    const struct dr_lease *lease;
+    uint64_t first;
+    const struct dr_spool *slices;
+};
+
+static enum dr_code run_put_slices(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char leased[] =
+        "SELECT count(*) FROM steps WHERE id=? AND lease_token=? AND status={leased}";
+    static const char drop[] = "DELETE FROM slices WHERE op_id=? AND number>=? AND number<?";
+    const struct slices_work *w = job->arg;
+    const struct dr_lease *l = w->lease;
+    int64_t leases = 0;
+    DR_TRY(dr_q_int(&q->w, &leases, 0, err, leased, "ii", l->step_id, (int64_t)l->token));
+    if (leases == 0) {
+        return dr_fail(err, DR_LOST, "step %lld has another worker", (long long)l->step_id);
+    }
+    DR_TRY(dr_q_run(&q->w, err, drop, "iii", l->op_id, (int64_t)w->first,
+                    (int64_t)(w->first + dr_spool_count(w->slices))));
+    return insert_slices(q, l->op_id, w->first, w->slices, err);
+}
+
+enum dr_code dr_queue_put_slices(struct dr_queue *q, const struct dr_lease *l, uint64_t first,
+                                 const struct dr_spool *slices, struct dr_err *err)
+{
+    struct slices_work w = {l, first, slices};
+    return dr_q_commit(q, run_put_slices, &w, err);
 }
 
 static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -270,7 +301,7 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
         DR_TRY(dr_q_insert_erasure(q, w->put->erasure, w->op_id, err));
     }
     DR_TRY(insert_steps(q, w, err));
-    DR_TRY(insert_slices(q, w, err));
+    DR_TRY(insert_slices(q, w->op_id, 0, w->put->slices, err));
     DR_TRY(dr_q_audit(q, w->op_id, w->put->by,
                       w->put->desired_state == DR_DESIRED_UNAPPROVED ? "planned" : "submitted",
                       err));

@@ -8,6 +8,7 @@
 #include "base/url.h"
 #include "data/warning.h"
 #include "engine/plan/builder.h"
+#include "engine/request/slices.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/select/purge_spec.h"
@@ -86,11 +87,33 @@ static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_coll
     return DR_OK;
 }
 
+static enum dr_code make_slices(const struct dr_request *r, struct dr_sql_selection *s,
+                                struct dr_err *err)
+{
+    struct dr_sql_fixed *fixed = &dr_sql_purge_of(r)->fixed;
+    struct dr_early_slices *early = r->early_slices;
+    struct dr_sqldb *db = NULL;
+    const bool is_early = early != NULL && !early->is_made;
+    if (early != NULL && early->is_made) {
+        s->made_slices = early->slices;
+        s->made_rows = early->rows;
+    }
+    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
+    const enum dr_code rc =
+        dr_sql_selection_fix(db, s, is_early ? early->slices : r->slices, r->arena, fixed, err);
+    dr_sqldb_close(db);
+    if (rc != DR_OK || !is_early) {
+        return rc;
+    }
+    early->rows = fixed->rows;
+    early->is_made = true;
+    return dr_fail(err, DR_STOPPED, "only the rows were to be chosen");
+}
+
 enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selection *s,
                               json_t *moment, struct dr_collection *c, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
-    struct dr_sqldb *db = NULL;
     if (p->is_listed && p->list == NULL) {
         return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give \"keys\"");
     }
@@ -115,10 +138,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
     s->asks_extent = c->selected != DR_EXTENT_COUNTED || c->is_total_estimated;
-    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
-    const enum dr_code rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
-    dr_sqldb_close(db);
-    DR_TRY(rc);
+    DR_TRY(make_slices(r, s, err));
     if (p->fixed.why == NULL) {
         return DR_OK;
     }

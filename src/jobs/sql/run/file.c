@@ -419,13 +419,14 @@ enum dr_code run_read_file(struct run *run, struct dr_err *err)
 {
     DR_TRY(run->x.rc);
     DR_TRY(list_steps(run, err));
+    run_expand_parts(run);
     run->is_plain = json_array_size(run->steps) == 1;
     DR_TRY(run->is_plain ? DR_OK : run_fix_clock(run, err));
     for (size_t i = 0; i < json_array_size(run->steps); i++) {
         run->current = json_array_get(run->steps, i);
         run->previewed = NULL;
         const int line = (int)dr_json_get_integer(run->current, "line");
-        if (json_object_get(run->current, RUN_STEP_KEY) == NULL) {
+        if (json_object_get(run->current, RUN_STEP_KEY) == NULL && !run_is_ahead(run->current)) {
             DR_TRY(defer_refusal(run, line, run_plan_change(run, err), err));
         }
     }

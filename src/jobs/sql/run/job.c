@@ -4,13 +4,24 @@
 #include <string.h>
 
 #include "data/consent.h"
+#include "engine/request/slices.h"
 #include "jobs/sql/family_options.h"
 #include "jobs/sql/run/run_private.h"
+#include "sql/select/assign.h"
 #include "sql/table/table.h"
 #include "sql/text/sqlscan.h"
 
 enum { GROUPED_ROWS = 5000 };
 enum { TRIED_ROWS = 100, TRIES = 3, TRIED_MS_MAX = 50, LOOKUPS_MS_MAX = 30000 };
+
+struct making {
+    struct run *run;
+    struct dr_sql_run_statement statement;
+    struct dr_sql_table **table; /* of each part */
+    size_t number;               /* of the part whose job is made */
+    const struct dr_sql_run_part *part;
+    struct dr_sql_run_job job;
+};
 
 /* Runs a statement in the client's form. Returns its first value, or NULL. */
 static const char *ask(struct run *run, const char *sql)
@@ -38,24 +49,134 @@ static const char *quote(struct run *run, const char *name)
                                             : dr_sql_name(&run->x, name);
 }
 
-/* A purge leaves a row that has children, whereas a DELETE cascades or fails. */
-static enum dr_code check_children(struct run *run, const struct dr_sql_run_statement *s,
-                                   const struct dr_sql_foreign_key *k, struct dr_err *err)
+/* ---- the tables ---- */
+
+static enum dr_code read_table(struct run *run, const struct dr_sql_run_part *part,
+                               struct dr_sql_table **out, struct dr_err *err)
 {
+    struct dr_sql_script *x = &run->x;
+    const char *schema = part->schema;
+    if (x->is_pg) { /* by the search path */
+        schema = dr_sql_string(x,
+                               "SELECT nspname FROM pg_namespace n JOIN pg_class c ON n.oid = "
+                               "relnamespace WHERE c.oid = %s::regclass",
+                               dr_sql_literal(x, part->from));
+    }
+    DR_TRY(x->rc);
+    DR_TRY(dr_sql_table_read(x->db, schema != NULL ? schema : run->request->database, part->table,
+                             DR_SQL_FOR_GUARDS, out, err));
+    if (part->target->is_only && (*out)->heirs.count + (*out)->partitions.count > 0) {
+        return dr_fail(err, DR_INPUT, "ONLY cannot be kept, because tables inherit from %s",
+                       part->table);
+    }
+    return DR_OK;
+}
+
+static bool is_child(const struct dr_sql_foreign_key *k, const struct dr_sql_table *t)
+{
+    return strcmp(k->root_table != NULL ? k->root_table : k->child_table, t->listed_name) == 0;
+}
+
+/* Whether a part must wait for another: for an UPDATE, or for a DELETE of its children. */
+static bool must_follow(const struct making *m, size_t part, size_t other)
+{
+    const struct dr_sql_table *t = m->table[part];
+    if (m->statement.part[part].change->kind == DR_NODE_UPDATE) {
+        return false;
+    }
+    bool must = m->statement.part[other].change->kind == DR_NODE_UPDATE;
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        must |= !t->child[i].is_self && is_child(&t->child[i], m->table[other]);
+    }
+    return must;
+}
+
+/* The part that runs as number `rank`. In a circle of foreign keys the statement's order decides.
+ */
+static size_t find_part(const struct making *m, size_t rank)
+{
+    const size_t count = m->statement.part_count;
+    DR_AUTO(free) bool *has_run = dr_calloc(count, sizeof *has_run);
+    size_t next = 0;
+    for (size_t turn = 0; turn <= rank; turn++) {
+        size_t fewest = SIZE_MAX;
+        for (size_t part = 0; part < count; part++) {
+            size_t waits = 0;
+            for (size_t other = 0; other < count; other++) {
+                waits += !has_run[other] && other != part && must_follow(m, part, other);
+            }
+            if (!has_run[part] && waits < fewest) {
+                next = part;
+                fewest = waits;
+            }
+        }
+        has_run[next] = true;
+    }
+    return next;
+}
+
+/* The preview decides, so that the order stays when foreign keys change. */
+static enum dr_code choose_part(struct making *m, json_t *part, struct dr_err *err)
+{
+    const size_t count = m->statement.part_count;
+    if (part != NULL && json_object_get(part, "number") == NULL) {
+        const size_t number = find_part(m, dr_json_get_count(part, "rank") % count);
+        DR_TRY(dr_json_set(part, "number", json_integer((json_int_t)number), err));
+    }
+    m->number = dr_json_get_count(part, "number");
+    if ((part != NULL) != (count > 1) || m->number >= count) {
+        return dr_fail(err, DR_INPUT,
+                       "cannot tell which tables it changes; write each column with its table");
+    }
+    m->part = &m->statement.part[m->number];
+    return DR_OK;
+}
+
+/* ---- checks ---- */
+
+/* A condition for the child rows that the statement deletes itself. */
+static const char *find_deleted(struct making *m, const struct dr_sql_foreign_key *k,
+                                const json_t *variables, bool *is_changed_out)
+{
+    const char *deleted = "1 = 0";
+    for (size_t i = 0; i < m->statement.part_count; i++) {
+        DR_AUTO(sql_run_job) struct dr_sql_run_job other = {0};
+        if (!is_child(k, m->table[i]) || m->statement.part[i].change->kind != DR_NODE_DELETE) {
+            continue;
+        }
+        *is_changed_out = true;
+        if (i == m->number || dr_sql_run_rewrite(&m->statement, i, m->table[i], NULL, variables,
+                                                 &other, NULL) == DR_OK) {
+            deleted = dr_sql_format(&m->run->x, "%s OR %s", deleted,
+                                    i == m->number ? m->job.selects : other.selects);
+        }
+    }
+    return deleted;
+}
+
+/* A purge leaves a row that has children, whereas a DELETE cascades or fails. */
+static enum dr_code check_children(struct making *m, const struct dr_sql_foreign_key *k,
+                                   const json_t *variables, struct dr_err *err)
+{
+    struct run *run = m->run;
     const char *own = "", *other = "";
     const char *child = k->root_table != NULL ? k->root_table : k->child_table;
-    bool may_be_gone = dr_json_get_flag(run->changed, child);
+    bool is_own_part = false;
+    const char *deleted = find_deleted(m, k, variables, &is_own_part);
+    bool may_be_gone =
+        dr_json_get_flag(run->changed, child) && (!is_own_part || m->statement.part_count == 1);
     for (uint32_t i = 0; i < k->columns.count; i++) {
         own = dr_sql_format(&run->x, "%s,%s", own, quote(run, k->parent_column[i]));
         other = dr_sql_format(&run->x, "%s,%s", other, quote(run, k->child_column[i]));
         may_be_gone |= dr_sql_has_name(dr_json_get_string(run->set, child), k->child_column[i]);
     }
-    if (*own == '\0' || !k->is_readable || k->is_implied || may_be_gone ||
+    const bool has_variables = json_object_get(m->job.kept, "variables") != NULL;
+    if (*own == '\0' || !k->is_readable || k->is_implied || may_be_gone || has_variables ||
         ASK(run,
             "SELECT sum(1) FROM %s WHERE %s AND (%s) IN "
             "(SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE)",
-            s->from, s->where, own + 1, other + 1, quote(run, k->child_schema),
-            quote(run, k->child_table), k->is_self ? s->where : "1 = 0") == NULL) {
+            m->part->from, m->job.selects, own + 1, other + 1, quote(run, k->child_schema),
+            quote(run, is_own_part ? child : k->child_table), deleted) == NULL) {
         return run->x.rc;
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_CHILDREN, err,
@@ -65,13 +186,16 @@ static enum dr_code check_children(struct run *run, const struct dr_sql_run_stat
 }
 
 /* With LIMIT 1, PostgreSQL would expect an early hit and choose a nested loop. */
-static enum dr_code check_partners(struct run *run, const struct dr_sql_run_statement *s,
-                                   const struct dr_sql_table *t, struct dr_err *err)
+static enum dr_code check_partners(const struct making *m, struct dr_err *err)
 {
+    struct run *run = m->run;
+    const struct dr_sql_run_job *s = &m->job;
+    const struct dr_sql_table *t = m->table[m->number];
     const char *type = t->dialect == DR_SQL_MARIADB ? "BINARY" : "text";
-    const char *key = t->key.count > 0 ? "" : dr_sql_format(&run->x, ",%s.rowid", s->qualifier);
+    const char *key =
+        t->key.count > 0 ? "" : dr_sql_format(&run->x, ",%s.rowid", m->part->qualifier);
     for (uint32_t i = 0; i < t->key.count; i++) {
-        key = dr_sql_format(&run->x, "%s,%s.%s", key, s->qualifier,
+        key = dr_sql_format(&run->x, "%s,%s.%s", key, m->part->qualifier,
                             quote(run, t->column[t->key.at[i]].name));
     }
     for (size_t i = 0; i < json_array_size(s->values); i++) {
@@ -83,87 +207,191 @@ static enum dr_code check_partners(struct run *run, const struct dr_sql_run_stat
             return dr_fail(err, DR_REFUSED,
                            "a row of %s has several partners with different values of %s, and the "
                            "server would pick any; narrow the join, or use min() or max()",
-                           s->table, value);
+                           m->part->table, value);
         }
     }
     return run->x.rc;
 }
 
 /* Partners are looked up row by row. Each try times one row and then many, and subtracts. */
-static enum dr_code check_speed(struct run *run, const struct dr_sql_run_statement *s,
-                                struct dr_err *err)
+static enum dr_code check_speed(const struct making *m, struct dr_err *err)
 {
+    struct run *run = m->run;
+    const struct dr_sql_run_job *s = &m->job;
     int64_t ms = 0;
     for (int i = 0; i < 2 * TRIES && (i == 0 || i % 2 == 1 || ms >= TRIED_MS_MAX); i++) {
         const dr_mono_ms began = dr_mono_now();
         (void)ASK(run,
                   "SELECT (SELECT count(*) FROM %s) FROM (SELECT * FROM %s WHERE %s LIMIT %d) %s",
-                  s->partners, s->from, s->own, 1 + i % 2 * TRIED_ROWS, s->qualifier);
+                  s->partners, m->part->from, s->own, 1 + i % 2 * TRIED_ROWS, m->part->qualifier);
         ms = dr_mono_now() - began - i % 2 * ms;
     }
     (void)(dr_sql_ignore_error(&run->x, DR_INPUT) ||
            dr_sql_ignore_error(&run->x, DR_NOT_FOUND)); /* rowid */
-    if (ms < TRIED_MS_MAX || ASK(run, "SELECT 1 FROM %s WHERE %s LIMIT 1 OFFSET %d", s->from,
+    if (ms < TRIED_MS_MAX || ASK(run, "SELECT 1 FROM %s WHERE %s LIMIT 1 OFFSET %d", m->part->from,
                                  s->own, (int)(LOOKUPS_MS_MAX / ms) * TRIED_ROWS) == NULL) {
         return run->x.rc;
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_REPEATED_SCAN, err,
                              "each row of %s takes a scan to find its partner; index the partner's "
                              "side of the join, or set \"allow_scan\": true",
-                             s->table);
+                             m->part->table);
 }
 
-enum dr_code run_make_job(struct run *run, json_t *job, struct dr_err *err)
+/* ---- the job ---- */
+
+/* Oracle's MySQL turns an UPDATE with a subquery into a join. It then may put the changes aside
+ * until the join has ended, and so computes them all from the old row. */
+static bool assigns_at_once(struct making *m)
 {
-    struct dr_sql_script *x = &run->x;
-    DR_AUTO(json) json_t *set = json_array(), *values = json_array();
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-    struct dr_sql_run_statement s = {.set = set, .values = values};
-    const char *sql = dr_json_get_text(job, "sql");
-    DR_TRY(dr_sql_run_parse(&run->reader, sql, &s, err));
-    DR_TRY(x->rc);
-    (void)ASK(run, "EXPLAIN %s", sql);
-    (void)(run->request->is_dry_run && dr_sql_ignore_error(x, DR_DENIED));
-    if (x->is_pg) { /* by the search path */
-        s.schema = dr_sql_string(x,
-                                 "SELECT nspname FROM pg_namespace n JOIN pg_class c ON n.oid = "
-                                 "relnamespace WHERE c.oid = %s::regclass",
-                                 dr_sql_literal(x, s.from));
+    struct run *run = m->run;
+    if (!run->reader.reading.is_mysql || !dr_sql_run_has_chained_values(&m->statement)) {
+        return false;
     }
-    DR_TRY(x->rc);
-    DR_TRY(dr_sql_table_read(x->db, s.schema != NULL ? s.schema : run->request->database, s.table,
-                             DR_SQL_FOR_GUARDS, &t, err));
-    if (s.is_only && t->heirs.count + t->partitions.count > 0) {
-        return dr_fail(err, DR_INPUT, "ONLY cannot be kept, because tables inherit from %s",
-                       s.table);
+    const char *tree = ASK(run, "EXPLAIN FORMAT=TREE %s", m->statement.explained);
+    (void)(dr_sql_ignore_error(&run->x, DR_INPUT) || dr_sql_ignore_error(&run->x, DR_DENIED));
+    const char *buffered = tree == NULL ? NULL : strstr(tree, " (buffered)");
+    return buffered != NULL && strstr(tree, " (immediate)") == NULL;
+}
+
+/* Sets *why_out if a value reads rows that earlier batches have changed. */
+static enum dr_code judge_values(const struct making *m, const char **why_out, struct dr_err *err)
+{
+    struct dr_arena *a = m->run->x.arena;
+    const struct dr_sql_table *t = m->table[m->number];
+    DR_AUTO(json) json_t *columns = json_object();
+    struct dr_sql_set set = {m->run->x.db, t, t->dialect, a, .columns = columns};
+    const struct dr_node *assignments = dr_node_child(m->part->change, DR_NODE_SET);
+    const bool reads_rows =
+        json_array_size(m->job.values) > 0 || dr_node_find(assignments, DR_NODE_QUERY) != NULL;
+    if (m->job.kept != NULL || !reads_rows) {
+        return DR_OK;
     }
-    const bool is_update = json_array_size(set) > 0;
-    const bool is_family =
-        !is_update && t->child_count > 0 && dr_json_get_flag(job, "with_children");
+    DR_TRY(dr_sql_set_read(&set, m->job.set, err));
+    const struct dr_masks masks = dr_sql_set_masks(&set);
+    return dr_sql_set_judge(&set, dr_masks_text(&masks, a), why_out, err);
+}
+
+static enum dr_code rewrite(struct making *m, const json_t *variables, struct dr_err *err)
+{
+    const struct dr_sql_table *t = m->table[m->number];
+    const char *why = NULL;
+    m->statement.assigns_at_once = assigns_at_once(m);
+    DR_TRY(dr_sql_run_rewrite(&m->statement, m->number, t, NULL, variables, &m->job, err));
+    DR_TRY(m->run->x.rc);
+    DR_TRY(judge_values(m, &why, err));
+    DR_TRY(why == NULL
+               ? DR_OK
+               : dr_sql_run_rewrite(&m->statement, m->number, t, why, variables, &m->job, err));
+    return m->run->x.rc;
+}
+
+static void add_remarks(const struct making *m)
+{
+    struct dr_warnings *warnings = m->run->request->warnings;
+    const char *limit = dr_sql_run_find_limit(&m->statement);
+    if (limit != NULL) {
+        dr_warn(warnings, DR_WARN_ITEMS_STAY,
+                "%s applies once; if it was meant for a loop, leave it out, because drover makes "
+                "its own batches",
+                limit);
+    }
+    const struct dr_node *root = m->statement.syntax.root;
+    if (root->kind == DR_NODE_QUERY || dr_node_child(root, DR_NODE_RETURNING) != NULL) {
+        dr_warn(warnings, DR_WARN_REMARK,
+                "no rows are returned; drover archive show lists the changed ones afterwards");
+    }
+    if (dr_json_get_flag(m->job.kept, "in_order")) {
+        dr_warn(warnings, DR_WARN_REMARK, "ORDER BY matters here, so each batch has one row");
+    }
+}
+
+/* Replaces the keys of sql.run in `job`. */
+static enum dr_code write_job(const struct making *m, json_t *job, bool is_family,
+                              struct dr_err *err)
+{
+    const struct dr_sql_table *t = m->table[m->number];
+    const bool is_update = m->part->change->kind == DR_NODE_UPDATE;
+    const char *kind = is_family ? DR_SQL_FAMILY_NAME : "sql.purge";
     (void)json_object_del(job, "sql");
-    (void)json_object_del(job, is_family ? "" : "with_children");
-    const char *kind = is_update ? "sql.update" : is_family ? DR_SQL_FAMILY_NAME : "sql.purge";
-    json_t *made =
-        json_pack("{s:s, s:s, s:s, s:O*, s:s}", "kind", kind, "database", t->schema, "table",
-                  t->listed_name, "set", is_update ? set : NULL, "where", s.where);
-    DR_TRY(dr_json_set(run->current, "job", made, err));
-    (void)json_object_update(job, made);
-    if (!s.has_condition && !run->request->whole_collection) {
-        return DR_REFUSE_WITHOUT(
-            DR_CONSENT_ALL, err,
-            "the statement has no WHERE; set \"whole_collection\": true if that is intended");
+    (void)json_object_del(job, "variables");
+    (void)json_object_del(job, RUN_PART_KEY);
+    (void)json_object_del(job, RUN_AHEAD_KEY);
+    if (!is_family) {
+        (void)json_object_del(job, "with_children");
     }
-    if (s.is_grouped && run->request->tuning.batch_items_max >= GROUPED_ROWS) {
+    json_t *made =
+        json_pack("{s:s, s:s, s:s, s:O*, s:s, s:O*}", "kind", is_update ? "sql.update" : kind,
+                  "database", t->schema, "table", t->listed_name, "set",
+                  is_update ? m->job.set : NULL, "where", m->job.where, "kept", m->job.kept);
+    DR_TRY(dr_json_set(m->run->current, "job", made, err));
+    (void)json_object_update(job, made);
+    if (m->job.is_grouped && m->run->request->tuning.batch_items_max >= GROUPED_ROWS) {
         /* Each batch may compute all groups again, so a smaller one would be no quicker. */
         json_t *tuning = json_pack("{s:i}", "batch_items_min", GROUPED_ROWS);
         (void)json_object_update_missing(tuning, json_object_get(job, "tuning"));
         DR_TRY(dr_json_set(job, "tuning", tuning, err));
     }
-    const bool looks_up = json_array_size(values) > 0 || !x->is_pg;
-    DR_TRY(s.partners && looks_up && !run->request->allow_scan ? check_speed(run, &s, err) : DR_OK);
-    for (uint32_t i = 0; !is_update && !is_family && i < t->child_count; i++) {
-        DR_TRY(check_children(run, &s, &t->child[i], err));
+    return DR_OK;
+}
+
+static enum dr_code check_job(struct making *m, bool leaves_children, const json_t *variables,
+                              struct dr_err *err)
+{
+    const struct run *run = m->run;
+    const struct dr_sql_table *t = m->table[m->number];
+    if (!m->job.has_condition && !run->request->whole_collection) {
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ALL, err,
+            "the statement has no WHERE; set \"whole_collection\": true if that is intended");
     }
-    return t->key.count > 0 || x->dialect == DR_SQL_SQLITE ? check_partners(run, &s, t, err)
-                                                           : DR_OK; /* an update needs a key */
+    const bool looks_up = json_array_size(m->job.values) > 0 || !run->x.is_pg;
+    if (m->job.partners != NULL && looks_up && !run->request->allow_scan) {
+        DR_TRY(check_speed(m, err));
+    }
+    /* Earlier parts have changed what the query of a later one would give now. */
+    const struct dr_early_slices *early = run->context == NULL ? NULL : run->context->early_slices;
+    const bool is_chosen = early != NULL && early->is_made;
+    for (uint32_t i = 0; leaves_children && !is_chosen && i < t->child_count; i++) {
+        DR_TRY(check_children(m, &t->child[i], variables, err));
+    }
+    const bool has_key =
+        t->key.count > 0 || run->x.dialect == DR_SQL_SQLITE; /* as an update needs */
+    return has_key ? check_partners(m, err) : DR_OK;
+}
+
+static enum dr_code make_job(struct making *m, json_t *job, struct dr_err *err)
+{
+    struct run *run = m->run;
+    DR_AUTO(json) json_t *variables = json_incref(json_object_get(job, "variables"));
+    (void)ASK(run, "EXPLAIN %s", m->statement.explained);
+    (void)(run->request->is_dry_run && dr_sql_ignore_error(&run->x, DR_DENIED));
+    for (size_t i = 0; i < m->statement.part_count; i++) {
+        DR_TRY(read_table(run, &m->statement.part[i], &m->table[i], err));
+    }
+    DR_TRY(choose_part(m, run_part_of(job), err));
+    DR_TRY(rewrite(m, variables, err));
+    const bool is_delete = m->part->change->kind == DR_NODE_DELETE;
+    const bool is_family =
+        is_delete && m->table[m->number]->child_count > 0 && dr_json_get_flag(job, "with_children");
+    DR_TRY(write_job(m, job, is_family, err));
+    add_remarks(m);
+    return check_job(m, is_delete && !is_family, variables, err);
+}
+
+enum dr_code run_make_job(struct run *run, json_t *job, struct dr_err *err)
+{
+    struct making m = {.run = run};
+    const char *sql =
+        dr_arena_strdup(run->x.arena, dr_json_get_text(job, "sql")); /* the tree keeps it */
+    DR_TRY(dr_sql_run_read(&run->reader, sql, &m.statement, err));
+    DR_TRY(run->x.rc);
+    m.table = dr_calloc(m.statement.part_count, sizeof(void *));
+    const enum dr_code rc = make_job(&m, job, err);
+    for (size_t i = 0; i < m.statement.part_count; i++) {
+        dr_sql_table_destroy(m.table[i]);
+    }
+    dr_free(m.table);
+    dr_sql_run_job_fini(&m.job);
+    return rc;
 }

@@ -75,7 +75,9 @@ static void describe_change(struct dr_plan *p, const json_t *step, const char *t
         dr_str_addf(&text, "%s %s", i == 0 ? " set" : ",",
                     json_string_value(json_array_get(set, i)));
     }
-    dr_plan_add_scope(p, title, "%s where %s", text.data, dr_json_get_string(job, "where"));
+    const char *query = dr_json_get_text(json_object_get(job, "kept"), "query");
+    dr_plan_add_scope(p, title, "%s %s %s", text.data, query != NULL ? "computed once by" : "where",
+                      query != NULL ? query : dr_json_get_string(job, "where"));
 }
 
 static void add_change(struct dr_plan *p, const json_t *step, const char *title, uint32_t stage)
@@ -89,6 +91,12 @@ static void add_change(struct dr_plan *p, const json_t *step, const char *title,
     (void)json_object_set_new(json_object_get(p->facts, "changes"), table, json_true());
     (void)dr_plan_add_child(p, &child);
     describe_change(p, step, title, table);
+}
+
+static void add_step_ahead(struct dr_plan *p, const json_t *step, const char *title, uint32_t stage)
+{
+    DR_AUTO(json) json_t *job = run_child_job(p->request, step);
+    (void)dr_plan_add_child(p, &(struct dr_child){"main", title, stage, .job = job});
 }
 
 static void add_own_step(struct dr_plan *p, json_t *step, const char *title, uint32_t stage)
@@ -129,6 +137,8 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
         if (json_object_get(step, RUN_STEP_KEY) != NULL) {
             dr_json_increase(step, "counted_steps", i - changed_from);
             add_own_step(p, step, title, i);
+        } else if (run_is_ahead(step)) {
+            add_step_ahead(p, step, title, i);
         } else {
             changed_from = continues_change(run->steps, i) ? changed_from : i;
             add_change(p, step, title, i);
@@ -152,6 +162,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_string(jr, "set_earlier", false, &(const char *){NULL});
     (void)dr_jr_i64(jr, "clock_us", false, 1, INT64_MAX, &(int64_t){0});
     (void)dr_jr_string(jr, "where_timezone", false, &(const char *){NULL});
+    (void)dr_jr_object(jr, RUN_PART_KEY, false, &(const json_t *){NULL});
+    (void)dr_jr_object(jr, RUN_AHEAD_KEY, false, &(const json_t *){NULL});
     (void)dr_jr_object(jr, "variables", false, &(const json_t *){NULL});
     (void)dr_jr_bool(jr, "with_children", false, &(bool){false});
     (void)dr_jr_bool(jr, "allow_no_key", false, &(bool){false});

@@ -20,6 +20,11 @@
     "SELECT coalesce(string_agg(quote_ident(s), ', '), 'pg_catalog') FROM "                        \
     "unnest(current_schemas(false)) s"
 
+/* The job of one table of a statement has one of these keys (parts.c). It holds {"rank", "number",
+ * "slot"}: its place in the order of the run and in the statement, and where its slices wait. */
+#define RUN_PART_KEY "part"
+#define RUN_AHEAD_KEY "part_ahead" /* the job only makes those slices */
+
 struct run {
     struct dr_request *request;
     const struct dr_context *context;
@@ -145,6 +150,16 @@ enum dr_code run_turn_session(const struct run_turn *turn, struct run_session *o
 enum dr_code run_assign(const struct run_turn *turn, struct dr_err *err);
 enum dr_code run_check(const struct run_turn *turn, struct dr_err *err);
 enum dr_code run_echo(const struct run_turn *turn, struct dr_err *err);
+
+/* ---- parts.c ---- */
+
+/* Replaces each change of several tables in run->steps by the steps of its parts. */
+void run_expand_parts(struct run *run);
+json_t *run_part_of(const json_t *job); /* borrowed; NULL for a whole statement */
+bool run_is_ahead(const json_t *step);
+/* As dr_child_batch for the completed `job` of a step, which may be a part. */
+enum dr_code run_child_batch(const struct run_turn *turn, const json_t *job,
+                             struct dr_step_report *report, struct dr_err *err);
 
 /* ---- maintenance.c ---- */
 

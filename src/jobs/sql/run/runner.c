@@ -58,7 +58,7 @@ static enum dr_code run_child(const struct run_turn *turn, struct dr_step_report
     DR_AUTO(free) char *completed = dr_json_text_in_order(turn->command);
     char *stored = lease->query;
     lease->query = completed;
-    const enum dr_code rc = dr_child_batch(turn->context, turn->env, lease, report, NULL, err);
+    const enum dr_code rc = run_child_batch(turn, job, report, err);
     lease->query = stored;
     return rc;
 }

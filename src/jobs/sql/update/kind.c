@@ -78,14 +78,11 @@ static enum dr_code read_set(const struct dr_request *r, const json_t *list, str
 {
     struct sql_update *u = r->details;
     struct dr_masks *m = &u->survey.masks;
-    json_t *columns = s->columns;
     DR_TRY(dr_sql_set_read(s, list, err));
-    *m =
-        (struct dr_masks){0, dr_arena_alloc(r->arena, json_object_size(columns) * sizeof *m->mask)};
-    for (void *at = json_object_iter(columns); at; at = json_object_iter_next(columns, at)) {
-        const char *name = dr_arena_strdup(r->arena, json_object_iter_key(at));
-        m->mask[m->count++] = (struct dr_mask){name, DR_MASK_COMPUTED, .text = ""};
-        u->may_stop_matching |= dr_sql_has_name(dr_json_get_string(r->json, "where"), name);
+    *m = dr_sql_set_masks(s);
+    for (uint32_t i = 0; i < m->count; i++) {
+        u->may_stop_matching |=
+            dr_sql_has_name(dr_json_get_string(r->json, "where"), m->mask[i].name);
     }
     return DR_OK;
 }

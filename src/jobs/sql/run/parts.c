@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A statement that changes several tables becomes a child for each of them.
+ *
+ * The server reads all tables before it changes any. In "DELETE o, i FROM orders o JOIN items i"
+ * the orders could not be found once the items have gone. So the slices of each later part are made
+ * in a step of their own before the first part runs, and wait among the slices of the parent. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "engine/encryption/encryption.h"
+#include "engine/job/children.h"
+#include "engine/queue/step_env.h"
+#include "engine/request/slices.h"
+#include "jobs/sql/run/run_private.h"
+
+enum { SLOT_SHIFT = 32 }; /* a slot's first slice has its counts, and the others follow */
+
+/* ---- planning ---- */
+
+static void add_step(json_t *steps, const json_t *statement, const char *key, json_t *part)
+{
+    json_t *step = json_copy((json_t *)statement);
+    json_t *keys = json_pack("{s:O}", key, part);
+    (void)json_object_update_missing(keys, json_object_get(statement, "keys"));
+    (void)json_object_set_new(step, "keys", keys);
+    (void)json_array_append_new(steps, step);
+}
+
+/* Both steps of a part share one object, to which its preview adds "number". */
+static void add_parts(json_t *steps, const json_t *statement, size_t count)
+{
+    DR_AUTO(json) json_t *parts = json_pack("[{s:i}]", "rank", 0);
+    for (size_t rank = 1; rank < count; rank++) {
+        json_t *part = json_pack("{s:I, s:I}", "rank", (json_int_t)rank, "slot",
+                                 (json_int_t)json_array_size(steps) + 1);
+        (void)json_array_append_new(parts, part);
+        add_step(steps, statement, RUN_AHEAD_KEY, part);
+    }
+    for (size_t rank = 0; rank < count; rank++) {
+        add_step(steps, statement, RUN_PART_KEY, json_array_get(parts, rank));
+    }
+}
+
+json_t *run_part_of(const json_t *job)
+{
+    json_t *part = json_object_get(job, RUN_PART_KEY);
+    return part != NULL ? part : json_object_get(job, RUN_AHEAD_KEY);
+}
+
+bool run_is_ahead(const json_t *step)
+{
+    return json_object_get(json_object_get(step, "keys"), RUN_AHEAD_KEY) != NULL;
+}
+
+void run_expand_parts(struct run *run)
+{
+    if (run_part_of(run->request->json) != NULL) { /* the child of one part */
+        return;
+    }
+    json_t *steps = json_array();
+    DR_JSON_EACH (step, run->steps) {
+        DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(DR_ERR_BYTES);
+        struct dr_sql_run_reader reader = run->reader;
+        reader.arena = scratch;
+        const bool is_change = json_object_get(step, RUN_STEP_KEY) == NULL;
+        const size_t count =
+            is_change ? dr_sql_run_count_parts(&reader, dr_json_get_string(step, "sql")) : 0;
+        if (count > 1) {
+            add_parts(steps, step, count);
+        } else {
+            (void)json_array_append(steps, (json_t *)step);
+        }
+    }
+    json_decref(run->steps);
+    run->steps = steps;
+}
+
+/* ---- running; a worker's thread ---- */
+
+static uint64_t first_slice(const json_t *part)
+{
+    return dr_json_get_count(part, "slot") << SLOT_SHIFT;
+}
+
+/* Plans the child as far as its slices. */
+static enum dr_code make_slices(const struct run_turn *turn, const json_t *part,
+                                struct dr_context *context, struct dr_step_report *report,
+                                struct dr_err *err)
+{
+    struct dr_early_slices *early = context->early_slices;
+    enum dr_code rc = dr_child_batch(context, turn->env, turn->lease, report, NULL, err);
+    if (!early->is_made) {
+        return rc != DR_OK ? rc : dr_fail(err, DR_INTERNAL, "the part has fixed no rows");
+    }
+    dr_err_clear(err);
+    DR_AUTO(free)
+    char *counts = dr_asprintf("{\"slices\":%" PRIu64 ",\"rows\":%" PRIu64 "}",
+                               dr_spool_count(early->slices), early->rows);
+    DR_TRY(dr_encryption_put_slices(turn->env->queue, turn->lease, first_slice(part) + 1,
+                                    early->slices, err));
+    struct dr_spool *head = dr_spool_create();
+    rc = dr_spool_add(head, counts, err);
+    if (rc == DR_OK) {
+        rc = dr_encryption_put_slices(turn->env->queue, turn->lease, first_slice(part), head, err);
+    }
+    dr_spool_destroy(head);
+    report->is_done = rc == DR_OK;
+    return rc;
+}
+
+static enum dr_code load_slices(const struct run_turn *turn, const json_t *part,
+                                struct dr_early_slices *early, struct dr_err *err)
+{
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *counts = NULL;
+    DR_TRY(dr_encryption_slice(turn->env->queue, turn->lease, first_slice(part), &text, err));
+    DR_TRY(dr_json_parse("slice", text, strlen(text), &counts, err));
+    for (uint64_t n = 1; n <= dr_json_get_count(counts, "slices"); n++) {
+        DR_AUTO(free) char *slice = NULL;
+        DR_TRY(
+            dr_encryption_slice(turn->env->queue, turn->lease, first_slice(part) + n, &slice, err));
+        DR_TRY(dr_spool_add(early->slices, slice, err));
+    }
+    early->rows = dr_json_get_count(counts, "rows");
+    early->is_made = true;
+    return DR_OK;
+}
+
+enum dr_code run_child_batch(const struct run_turn *turn, const json_t *job,
+                             struct dr_step_report *report, struct dr_err *err)
+{
+    const json_t *part = run_part_of(job);
+    if (first_slice(part) == 0) {
+        return dr_child_batch(turn->context, turn->env, turn->lease, report, NULL, err);
+    }
+    struct dr_early_slices early = {.slices = dr_spool_create()};
+    struct dr_context context = *turn->context;
+    context.early_slices = &early;
+    enum dr_code rc = DR_OK;
+    if (json_object_get(job, RUN_AHEAD_KEY) != NULL) {
+        rc = make_slices(turn, part, &context, report, err);
+    } else {
+        rc = load_slices(turn, part, &early, err);
+        if (rc == DR_OK) {
+            rc = dr_child_batch(&context, turn->env, turn->lease, report, NULL, err);
+        }
+    }
+    dr_spool_destroy(early.slices);
+    return rc;
+}

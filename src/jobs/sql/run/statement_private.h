@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What statement.c, rewrite.c, lookup.c and once.c share. */
+#pragma once
+
+#include "jobs/sql/run/statement.h"
+#include "sql/select/kept.h"
+
+/* The making of one part's job. */
+struct rewriting {
+    const struct dr_sql_run_statement *statement;
+    const struct dr_syntax *syntax;
+    struct dr_arena *arena;
+    const struct dr_sql_run_part *part;
+    const struct dr_sql_table *table;
+    struct dr_sql_run_job *job;
+    const char **renamed;        /* the tokens, as a job without an alias needs them */
+    struct dr_nodes sources;     /* all TABLEs of the change, with the target */
+    struct dr_nodes assignments; /* those of the target */
+    bool is_mysql;
+    const char *why_kept; /* the first reason, or NULL */
+    const char *refusal;  /* likewise */
+};
+
+#define FORMAT(arena_owner, ...) dr_arena_printf((arena_owner)->arena, __VA_ARGS__)
+
+/* ---- statement.c ---- */
+
+/* Sets *first to `why` if the claim holds and it is still NULL. */
+void statement_note_if(const char **first, bool claim, const char *why);
+/* Joins the texts of some tokens, with blanks where the statement has any. */
+const char *statement_join(const struct dr_syntax *s, const char *const *text, long from,
+                           long upto);
+/* Gives the first of the tokens a new text, and the others none. */
+void statement_replace(const char **text, long from, long upto, const char *with);
+/* A copy of s->text that may be changed. */
+const char **statement_copy_texts(const struct dr_sql_run_statement *s);
+/* The part that an ASSIGNMENT belongs to, or NULL. */
+const struct dr_sql_run_part *statement_part_of(const struct dr_sql_run_statement *s,
+                                                const struct dr_node *assignment);
+/* Whether a value may read what an ASSIGNMENT sets. */
+bool statement_reads(const struct dr_sql_run_statement *s, const struct dr_node *value,
+                     const struct dr_node *assignment);
+bool statement_is_assigned(const struct dr_syntax *s, const struct dr_node *variable);
+
+/* ---- rewrite.c ---- */
+
+const char *rewrite_text(const struct rewriting *r, const struct dr_node *n); /* renamed */
+/* Whether the expression needs no other table than the target. */
+bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression);
+/* "WITH ..." for the queries that the part sees, from these tokens; or "". */
+const char *rewrite_with(struct rewriting *r, const char **text);
+/* Whether something at or below `top` is left to chance. */
+bool rewrite_has_chance(const struct rewriting *r, const struct dr_node *top);
+void rewrite_add_assignment(const struct rewriting *r, const char *target, const char *value);
+
+/* ---- lookup.c ---- */
+
+/* Fills the job, unless it finds a reason to set why_kept. */
+void lookup_rewrite(struct rewriting *r);
+
+/* ---- once.c ---- */
+
+/* Whether another order than that of its ORDER BY could fail, or give other values. */
+bool once_needs_order(const struct rewriting *r);
+void once_rewrite(struct rewriting *r, const json_t *variables);
