@@ -5,10 +5,30 @@
 #include "fuzz/harness.h"
 #include "jobs/sql/run/split.h"
 #include "jobs/sql/run/statement.h"
+#include "sql/table/table.h"
 
 static bool accepts(void *arg, const char *from, const char *expression)
 {
     return strlen(expression) % 2 == 1;
+}
+
+static bool rewrites(const struct dr_sql_run_reader *reader, const char *text)
+{
+    struct dr_sql_column key = {.name = "id", .quoted = "id"};
+    const struct dr_sql_table t = {.dialect = reader->reading.dialect,
+                                   .listed_name = "t",
+                                   .column_count = 1,
+                                   .column = &key,
+                                   .key = {1, &(uint32_t){0}}};
+    struct dr_sql_run_statement s;
+    bool is_accepted = dr_sql_run_read(reader, text, &s, NULL) == DR_OK;
+    for (size_t i = 0; is_accepted && i < 2 * s.part_count; i++) {
+        DR_AUTO(sql_run_job) struct dr_sql_run_job job = {0};
+        const char *why_kept = i % 2 == 1 ? "a test" : NULL;
+        is_accepted = dr_sql_run_rewrite(&s, i / 2, &t, why_kept, NULL, &job, NULL) == DR_OK;
+        must(!is_accepted || (s.part[i / 2].table != NULL && job.where != NULL));
+    }
+    return is_accepted;
 }
 
 FUZZ_HARNESS(sql_run, 2000)
@@ -19,14 +39,8 @@ FUZZ_HARNESS(sql_run, 2000)
     bool is_accepted = true;
     for (size_t i = 0; i < list.count; i++) {
         const struct dr_sql_run_entry *e = &list.at[i];
-        DR_AUTO(json) json_t *set = json_array(), *values = json_array();
-        struct dr_sql_run_statement s = {.set = set, .values = values};
         must(e->text[0] != '\0' && (i == 0 || e->line >= e[-1].line));
-        if (e->is_command || dr_sql_run_parse(&reader, e->text, &s, NULL) != DR_OK) {
-            is_accepted = false;
-            continue;
-        }
-        must(s.table != NULL && s.where[0] != '\0');
+        is_accepted &= !e->is_command && rewrites(&reader, e->text);
     }
     return is_accepted;
 }

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "jobs/sql/run/statement.h"
+#include "sql/table/table.h"
 
 /* Every partner here is called p. */
 static bool accepts(void *arg, const char *from, const char *expression)
@@ -17,21 +18,33 @@ static bool accepts(void *arg, const char *from, const char *expression)
     return strstr(expression, "p.") == NULL;
 }
 
-/* `expected` is "TABLE|WHERE|ASSIGNMENT...", or NULL for a refusal. */
+/* `expected` is "TABLE|WHERE|ASSIGNMENT...|QUERY" for the last part, or NULL for a refusal. */
 static void check(enum dr_dialect dialect, const char *sql, const char *expected)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    DR_AUTO(json) json_t *set = json_array(), *values = json_array();
+    DR_AUTO(sql_run_job) struct dr_sql_run_job job = {0};
     const struct dr_sql_run_reader reader = {{.dialect = dialect}, a, accepts, NULL};
-    struct dr_sql_run_statement s = {.set = set, .values = values};
+    struct dr_sql_column key = {.name = "k", .quoted = "k"};
+    const struct dr_sql_table t = {.dialect = dialect,
+                                   .listed_name = "t",
+                                   .column_count = 1,
+                                   .column = &key,
+                                   .key = {1, &(uint32_t){0}}};
+    struct dr_sql_run_statement s;
     struct dr_err err = {0};
-    if ((dr_sql_run_parse(&reader, sql, &s, &err) == DR_OK) != (expected != NULL)) {
+    const bool is_accepted =
+        dr_sql_run_read(&reader, sql, &s, &err) == DR_OK &&
+        dr_sql_run_rewrite(&s, s.part_count - 1, &t, NULL, NULL, &job, &err) == DR_OK;
+    if (is_accepted != (expected != NULL)) {
         fail_msg("%s: %s", sql, err.msg);
     }
-    if (expected != NULL) {
-        const char *made = dr_arena_printf(a, "%s|%s", s.table, s.where);
-        for (size_t i = 0; i < json_array_size(set); i++) {
-            made = dr_arena_printf(a, "%s|%s", made, json_string_value(json_array_get(set, i)));
+    if (is_accepted) {
+        const char *made = dr_arena_printf(a, "%s|%s", s.part[s.part_count - 1].table, job.where);
+        for (size_t i = 0; i < json_array_size(job.set); i++) {
+            made = dr_arena_printf(a, "%s|%s", made, json_string_value(json_array_get(job.set, i)));
+        }
+        if (job.kept != NULL) {
+            made = dr_arena_printf(a, "%s|%s", made, dr_json_get_text(job.kept, "query"));
         }
         assert_string_equal(made, expected);
     }
@@ -63,24 +76,42 @@ static void test_only_partners_go_into_subqueries(void **state)
           "t|EXISTS (SELECT 1 FROM p WHERE p.k = k AND (a AND b || p.c))");
 }
 
+static void test_what_depends_on_an_order_is_computed_once(void **state)
+{
+    check(DR_SQL_MARIADB, "DELETE FROM t x WHERE x.a ORDER BY b LIMIT 5",
+          "t|t.a|SELECT x.k AS drover_key_1 FROM t x WHERE x.a ORDER BY b LIMIT 5");
+    check(DR_SQL_POSTGRES,
+          "UPDATE t SET a = p.n, b = b + 1 FROM (SELECT rank() OVER () n FROM u FOR SHARE) p",
+          "t|1 = 1|a = drover_value_1|b = b + 1|SELECT t.k AS drover_key_1, p.n AS drover_value_1 "
+          "FROM t, (SELECT rank() OVER () n FROM u) p");
+    check(DR_SQL_MARIADB, "UPDATE t SET a = 1 ORDER BY b", "t|1 = 1|a = 1");
+}
+
+static void test_each_table_of_a_statement_is_a_part(void **state)
+{
+    check(DR_SQL_MARIADB, "DELETE p, t FROM t JOIN p WHERE t.a AND p.b",
+          "t|t.a|SELECT t.k AS drover_key_1 FROM t JOIN p WHERE t.a AND p.b");
+    check(DR_SQL_POSTGRES, "WITH d AS (DELETE FROM t WHERE a RETURNING b) SELECT * FROM d", "t|a");
+}
+
 static void test_what_batches_cannot_keep_is_refused(void **state)
 {
-    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a RETURNING *", NULL);
     check(DR_SQL_POSTGRES, "DELETE FROM t WHERE CURRENT OF c", NULL);
     check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a = $1", NULL);
     check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a) OR (b", NULL);
-    check(DR_SQL_POSTGRES, "WITH d AS (DELETE FROM u RETURNING a) DELETE FROM t", NULL);
+    check(DR_SQL_POSTGRES, "WITH d AS (INSERT INTO u VALUES (1)) DELETE FROM t", NULL);
+    check(DR_SQL_POSTGRES, "WITH d AS (DELETE FROM u RETURNING a) INSERT INTO t TABLE d", NULL);
+    check(DR_SQL_POSTGRES, "WITH d AS (UPDATE t SET a = 1) DELETE FROM t", NULL);
     check(DR_SQL_POSTGRES, "WITH d AS (SELECT 1) SELECT 1 FROM t FOR UPDATE", NULL);
     check(DR_SQL_SQLITE, "UPDATE OR REPLACE t SET a = 1", NULL);
     check(DR_SQL_SQLITE, "UPDATE t WHERE a", NULL);
-    check(DR_SQL_MARIADB, "DELETE FROM t WHERE a LIMIT 5", NULL);
+    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1 LIMIT 5", NULL);
     check(DR_SQL_MARIADB, "DELETE IGNORE FROM t", NULL);
     check(DR_SQL_MARIADB, "DELETE HISTORY FROM t", NULL);
-    check(DR_SQL_MARIADB, "DELETE FROM t PARTITION (p0) WHERE a", NULL);
     check(DR_SQL_MARIADB, "DELETE FROM t WHERE a = @a", NULL);
     check(DR_SQL_MARIADB, "DELETE FROM t WHERE a /*!99999 OR b */", NULL);
-    check(DR_SQL_MARIADB, "DELETE t, p FROM t JOIN p", NULL);
-    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1, p.a = 1", NULL);
+    check(DR_SQL_MARIADB, "DELETE t, p FROM t JOIN p WHERE rand() < 0.5", NULL);
+    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1, p.a = t.a", NULL);
     check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = t.b, t.b = t.a", NULL);
 }
 
@@ -90,6 +121,8 @@ int main(void)
         cmocka_unit_test(test_names_are_read_as_the_server_does),
         cmocka_unit_test(test_no_scope_captures_the_alias),
         cmocka_unit_test(test_only_partners_go_into_subqueries),
+        cmocka_unit_test(test_what_depends_on_an_order_is_computed_once),
+        cmocka_unit_test(test_each_table_of_a_statement_is_a_part),
         cmocka_unit_test(test_what_batches_cannot_keep_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -199,7 +199,6 @@ static enum dr_code read_query(struct selection_kept *k, const struct dr_sql_sel
 {
     const json_t *replay = json_object_get(s->kept, "replay");
     const char *with = dr_json_get_string(replay, "with"), *query = NULL;
-    DR_TRY(selection_read_set_settings(k->db, k->table->dialect, k->arena, &k->reading, err));
     DR_TRY(read_text(k, s->moment, dr_json_get_string(s->kept, "query"), &query, err));
     if (replay != NULL && k->table->dialect == DR_SQL_SQLITE) {
         k->replay_with = "";
@@ -267,6 +266,7 @@ enum dr_code selection_kept_read(struct selection_kept *k, const struct dr_sql_s
                        "once; select the rows with \"where\"",
                        k->table->name);
     }
+    DR_TRY(selection_read_set_settings(k->db, k->table->dialect, k->arena, &k->reading, err));
     DR_TRY(s->kept != NULL ? read_query(k, s, err) : DR_OK);
     DR_TRY(s->set != NULL ? read_values(k, s, watched, err) : DR_OK);
     for (uint32_t i = 0; i < k->table->column_count; i++) {
@@ -314,6 +314,9 @@ enum dr_code selection_kept_begin(struct selection_kept *k, const struct dr_sql_
         dr_sql_begin(&x);
     }
     dr_sql_command(&x, x.is_pg ? "SET TRANSACTION READ ONLY" : "START TRANSACTION READ ONLY");
+    if (dr_sql_has_mode(&k->reading, "ERROR_FOR_DIVISION_BY_ZERO")) { /* or there is no warning */
+        dr_sql_command(&x, "SET sql_mode = CONCAT(@@sql_mode, ',ERROR_FOR_DIVISION_BY_ZERO')");
+    }
     set_variables(k, json_object_get(s->kept, "variables"), &x);
     if (x.is_pg && k->value_count > 0) {
         read_types(k, &x);

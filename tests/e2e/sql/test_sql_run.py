@@ -295,10 +295,7 @@ def a_row_without_its_partner_stays(site):
     is_mysql = site.dialect == "mariadb"
     sql = "UPDATE t, ({}) x SET t.n = x.n + 99" if is_mysql else "UPDATE t SET n = x.n + 99 FROM ({}) x"
     sql += " WHERE x.id = t.id"
-    for rest in (f"u ORDER BY {'rand' if is_mysql else 'random'}()", "t"):
-        assert "row to row" in run(site, sql.format(f"SELECT id, 1 n FROM {rest} LIMIT 6"), code=4)
-    run(site, "WITH u AS (SELECT 5) DELETE FROM t WHERE id IN u", code=4)
-    run(site, sql.format("SELECT * FROM u LIMIT 100"), fault="erase.after@1=kill", code=KILLED)
+    run(site, sql.format("SELECT * FROM u WHERE id > 0"), fault="erase.after@1=kill", code=KILLED)
     site.sql("DELETE FROM u WHERE id = 35;")
     site.drover("run", "1", "--yes")
     assert (counts(site)[0], site.rows("t", "id = 35", "n")) == (39, ["1"])

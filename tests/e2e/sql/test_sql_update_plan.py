@@ -78,37 +78,45 @@ def a_soft_delete_needs_no_consent(site):
     assert site.rows("t", "deleted_at > '2024-01-01'") == site.rows("t", "id < 6")
 
 
+def check_computed_once(site, value, *options):
+    expected = site.rows("t", "id > 1", f"id, {value}")
+    update(site, f"a = {value}", *options)
+    assert site.rows("t", "id > 1", "id, a") == expected, value
+    site.sql("UPDATE t SET a = id * 1001;")
+
+
 @case(*USUAL, long=ALL)
-def values_that_depend_on_batches_are_refused(site):
+def values_that_depend_on_batches_are_computed_once(site):
     fill(site, "t", "other")
     site.sql("CREATE VIEW v AS SELECT id, a AS c FROM t;")
-    refused = ["(SELECT max(a) FROM t)", "(SELECT max(c) FROM v)", "(SELECT max(x.a) FROM (SELECT * FROM t) x)"]
+    kept = ["(SELECT max(a) FROM t)", "(SELECT max(c) FROM v)", "(SELECT max(x.a) FROM (SELECT * FROM t) x)"]
     accepted, write = "abs(random() % 5)", "UPDATE other SET b = b + 1"
     trigger = f"BEGIN {write}; END"
     if site.dialect != "sqlite":
         traits = "READS SQL DATA" if site.dialect == "mariadb" else "LANGUAGE sql STABLE"
         if site.dialect == "mariadb":
             site.admin("SET GLOBAL log_bin_trust_function_creators = 1;")
-            refused, accepted, trigger = refused + ["@n"], "rand() + length(uuid()) + lookup()", write
+            update(site, "a = @n", code=REFUSED)
+            accepted, trigger = "rand() + length(uuid()) + lookup()", write
         else:
             site.sql(f"CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS"
                      f" 'BEGIN {write}; RETURN NEW; END';")
             accepted, trigger = "random() + nextval('s') + lookup()", "EXECUTE FUNCTION f()"
         for name, body in ("top", "max(c) FROM v"), ("outer_top", "top()"), ("lookup", "max(a) FROM other"):
             site.sql(f"CREATE FUNCTION {name}() RETURNS int {traits} RETURN (SELECT {body});")
-        refused.append("outer_top()")
+        kept.append("outer_top()")
     if site.dialect != "mariadb":
-        refused.append("a + (SELECT sum(j.a) FROM (t JOIN (SELECT 1 AS n) c ON c.n = t.grp) j)")
+        kept.append("a + (SELECT sum(j.a) FROM (t JOIN (SELECT 1 AS n) c ON c.n = t.grp) j)")
     if site.dialect == "sqlite":
-        refused += [f"(SELECT sum(x.a) FROM {source})" for source in
+        kept += [f"(SELECT sum(x.a) FROM {source})" for source in
                     ("(t) x", "((t)) AS x", "'t' x", "main.'t' x", "other, 'T' x", "t 'x'", "other, (t) x")]
-        refused.append("(SELECT max(c) FROM 'v')")
+        kept.append("(SELECT max(c) FROM 'v')")
         accepted += " + (SELECT count(*) FROM other WHERE note IN ('t', 'u') AND note IS DISTINCT FROM 't')"
-    for value in refused:
-        assert "batches" in update(site, f"a = {value}", code=REFUSED), value
+    for value in kept:
+        check_computed_once(site, f"a + {value}")
     update(site, f"a = {accepted}", "--dry-run")
     site.sql(f"CREATE TRIGGER counts AFTER UPDATE ON t FOR EACH ROW {trigger};")
-    assert "batches" in update(site, "a = (SELECT max(b) FROM other)", "--allow-triggers", code=REFUSED)
+    check_computed_once(site, "(SELECT max(b) FROM other)", "--allow-triggers")
     assert "missing" in update(site, "a = missing", "--allow-triggers", where="id < 0", code=INPUT)
 
 

@@ -121,12 +121,24 @@ def create_tables(site, draw, seed):
 def draw_change(site, draw):
     """Returns the plain statement, and drover's words for it."""
     assignments, where = assignments_of(site, draw), draw.choice(CONDITIONS)
-    if site.kind == "mysql" and "EXISTS" in where:  # it becomes a join, which assigns in no defined order
+    form = draw.choice(("options", "options", "statement", "join", "rank", "average", "limit"))
+    if form == "average":  # only columns that the writer leaves alone go into kept values
+        assignments = ["price = price * 100", "a = a + (SELECT top FROM (SELECT max(a) AS top FROM @) d)"]
+        form = draw.choice(("options", "statement"))
+    if site.kind == "mysql" and "EXISTS" in where and form == "options":  # options are assigned from left to right
         assignments = [one for one in assignments if one not in ("b = a", "day = date(@.at)")]
-    form = draw.choice(("options", "options", "statement", "join"))
     statement = f"UPDATE @ SET {', '.join(assignments)} WHERE {where}"
     if form == "options":
         return statement, ["update", "--table", "@", "--where", where, *(f"--set={one}" for one in assignments)]
+    if form == "rank":
+        ranks = "(SELECT n AS m, row_number() OVER (PARTITION BY region ORDER BY b, n) AS place FROM @) r"
+        sets = "SET price = price * 100, b = r.place"
+        statement = (f"UPDATE @ JOIN {ranks} ON r.m = n {sets} WHERE {where}" if site.dialect == "mariadb" else
+                     f"UPDATE @ {sets} FROM {ranks} WHERE r.m = n AND ({where})")
+    if form == "limit":
+        first = f"WHERE {where} ORDER BY b, n LIMIT 100"
+        statement = (f"UPDATE @ SET {', '.join(assignments)} " +
+                     (f"WHERE n IN (SELECT n FROM @ {first})" if site.kind == "postgres" else first))
     if form == "join":
         sets, where = "SET price = o.price * 100, b = o.b + r.factor", where.replace("@", "o")
         statement = (f"UPDATE @ o {draw.choice(('', 'LEFT'))} JOIN regions r ON r.code = o.region {sets} WHERE {where}"
@@ -254,16 +266,19 @@ def hard_values_of_every_type_come_back(site):
     columns = column_types.columns_of(site.kind)
     for table in TABLES:
         count = column_types.create(site, table, columns)
-    for at in range(0, len(columns), 16):
-        sets = [f"{column.name} = (SELECT o.{column.name} FROM original o WHERE o.id % {count} + 1 = @.id)"
-                for column in columns[at:at + 16]]
-        site.sql(f"UPDATE @ SET {', '.join(sets)};".replace("@", "twin"))
-        site.drover("sql", "update", "--url", site.url, "--table", "ours", "--where", "id > 0", "--allow-all", "--yes",
-                    *("--set=" + one.replace("@", "ours") for one in sets))
-    same(differences(rows("ours"), rows("twin")), [], "after the updates")
-    for at in range(0, len(columns), 16):
-        site.drover("rollback", at // 16 + 1, "--yes")
-    same(differences(rows("ours"), rows("original")), [], "after the rollbacks")
+    starts = range(0, len(columns), 16)
+    for turn, source in enumerate(("original", "ours")):  # values from its own table are computed once, and kept
+        for at in starts:
+            sets = [f"{column.name} = (SELECT o.{column.name} FROM (SELECT * FROM # LIMIT 999) o"
+                    f" WHERE o.id % {count} + 1 = @.id)" for column in columns[at:at + 16]]
+            if turn == 0:
+                site.sql(f"UPDATE @ SET {', '.join(sets)};".replace("@", "twin").replace("#", source))
+            site.drover("sql", "update", "--url", site.url, "--table", "ours", "--where", "id > 0", "--allow-all",
+                        "--yes", *("--set=" + one.replace("@", "ours").replace("#", source) for one in sets))
+        same(differences(rows("ours"), rows("twin")), [], f"after the updates from {source}")
+        for number, _ in enumerate(starts, turn * len(starts) + 1):
+            site.drover("rollback", number, "--yes")
+        same(differences(rows("ours"), rows("original")), [], "after the rollbacks")
 
 
 sys.exit(run_cases(open_site))

@@ -102,16 +102,16 @@ static void check_variables(struct dr_sql_run_statement *s)
 }
 
 /* A checked text has no :=, and to EXPLAIN a comparison is as good. */
-static void hide_assignments(struct dr_sql_run_statement *s)
+static void hide_assignments(struct dr_sql_run_statement *s, const char *text)
 {
-    const char **explained = statement_copy_texts(s);
+    char *explained = dr_arena_strdup(s->syntax.arena, text);
     for (long i = 0; s->syntax.dialect == DR_SQL_MARIADB && i < s->syntax.count; i++) {
         if (dr_syntax_is(&s->syntax, i, ":") && dr_syntax_is(&s->syntax, i + 1, "=")) {
             statement_replace(s->text, i, i + 2, " " DR_SQL_KEPT_BECOMES " ");
-            explained[i] = "";
+            explained[s->syntax.token[i].at - text] = ' ';
         }
     }
-    s->explained = statement_join(&s->syntax, explained, 0, s->syntax.count);
+    s->explained = explained;
 }
 
 /* ---- the tables that it changes ---- */
@@ -287,7 +287,7 @@ static enum dr_code read_statement(const struct dr_sql_run_reader *r, const char
     for (long i = 0; i < out->syntax.count; i++) {
         read_token(out, i);
     }
-    hide_assignments(out);
+    hide_assignments(out, text);
     read_changes(out);
     return DR_OK;
 }
