@@ -7,7 +7,7 @@
 
 static enum dr_code handles_rows(const struct dr_plan *plan, bool *is_out, struct dr_err *err)
 {
-    *is_out = plan->request->source_op != 0 || plan->request->erasure != NULL;
+    *is_out = plan->holds_rows || plan->request->source_op != 0 || plan->request->erasure != NULL;
     return *is_out ? DR_OK : dr_plan_has_erase_step(plan, is_out, err);
 }
 

@@ -59,9 +59,10 @@ struct dr_plan {
     bool is_incomplete;         /* a dry run has found items that would not come back */
     bool is_described_by_scope; /* and by `about`, so the brief form needs no parts */
     bool is_move;               /* the items go to a history table */
-    uint32_t give_up_s;         /* how long a step may keep failing; 0: no limit */
-    const char *selection;      /* text that steps refer to, so that the hash must cover it */
-    const char *about;          /* lines printed before the collections */
+    bool holds_rows;       /* it stores values or keys of rows, although it has no erase step */
+    uint32_t give_up_s;    /* how long a step may keep failing; 0: no limit */
+    const char *selection; /* text that steps refer to, so that the hash must cover it */
+    const char *about;     /* lines printed before the collections */
     json_t *facts; /* the same for programs: "layout" in the summary; the plan releases it */
     /* Details that are too large to keep: printed before the steps (`rows_max` 0: all), and added
      * to the summary. The second fails for text that is not UTF-8. */

@@ -82,6 +82,8 @@ COMMIT;
 SHOW TABLES; EXPLAIN DELETE FROM t WHERE n = 1; ANALYZE TABLE t; OPTIMIZE TABLE u;""",
     """SET group_concat_max_len = 9; SELECT GROUP_CONCAT(id ORDER BY id) INTO @ids FROM t;
 DELETE FROM t WHERE FIND_IN_SET(id, @ids)""",
+    """SET @n = 100, @top = 9; UPDATE t SET n = (@n := @n + 1) WHERE id < @top ORDER BY id DESC;
+SET @n = (SELECT max(n) FROM t); DELETE t, u FROM t JOIN u ON u.id = t.id WHERE t.n = @n;""",
     "SET @s = 'ROW 1' COLLATE utf8mb4_bin; DELETE FROM t WHERE s = @s OR id = 2",
 )}
 
@@ -225,7 +227,7 @@ def a_variable_is_computed_once(site):
         assert len(site.rows("t")) == 28
     if site.kind in MYSQL:
         sql = "SET @n = 0;\nUPDATE t SET n = (@n := @n + 1) WHERE id < 9;\nDELETE FROM u WHERE id = @n;"
-        assert 3 in refused_lines(site, sql)
+        assert refused_lines(site, sql) == [3]
 
 
 @case("postgres", "mariadb")

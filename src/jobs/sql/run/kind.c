@@ -139,12 +139,14 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
             add_own_step(p, step, title, i);
         } else if (run_is_ahead(step)) {
             add_step_ahead(p, step, title, i);
+            p->holds_rows = true;
         } else {
             changed_from = continues_change(run->steps, i) ? changed_from : i;
             add_change(p, step, title, i);
         }
         rows += dr_json_get_count(step, "rows");
     }
+    p->holds_rows |= p->request->kind->reveals_rows(p->request);
     p->is_described_by_scope = true;
     return p->request->tuning.max_items == 0 || rows <= p->request->tuning.max_items
                ? DR_OK
