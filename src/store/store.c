@@ -235,7 +235,7 @@ enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
     if (batch->count > 0) {
         clear_results(batch);
         rc = s->ops->probe(s->impl, range, batch, tally_out, err);
-        assert(rc != DR_OK ||
+        assert(rc != DR_OK || batch->counts_rows || /* a row may have had its new values before */
                tally_out->same + tally_out->absent + tally_out->changed == batch->count);
     }
     return rc;

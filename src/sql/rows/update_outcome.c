@@ -91,7 +91,7 @@ static enum dr_code count_rows(struct dr_sql_batch *b, struct dr_tally *tally, s
     DR_TRY(sql_mask_count_updated(b, rows, err));
     tally->absent = rows[SQL_HAS_NEW];
     tally->same = rows[SQL_HAS_OLD];
-    tally->changed = b->batch->count - tally->absent - tally->same; /* or no value was new */
+    tally->changed = rows[SQL_HAS_NEITHER];
     return DR_OK;
 }
 

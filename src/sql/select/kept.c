@@ -229,6 +229,25 @@ static enum dr_code choose_values(struct selection_kept *k, const struct dr_sql_
     return DR_OK;
 }
 
+/* MySQL's older character sets have bytes that UTF-8 cannot hold. Such a text is read as its own
+ * literal. */
+static bool is_read_as_literal(const struct selection_kept *k, const char *column)
+{
+    const struct dr_sql_column *c = dr_sql_table_column(k->table, column);
+    return k->table->dialect == DR_SQL_MARIADB && c != NULL && c->charset != NULL;
+}
+
+static void add_read(const struct selection_kept *k, const struct dr_sql_assignment *a,
+                     struct dr_str *out)
+{
+    if (!is_read_as_literal(k, a->column)) {
+        dr_sql_add_where(out, a->value);
+        return;
+    }
+    dr_str_addf(out, "CONCAT('_', CHARSET(CONCAT(%s)), ' x''', HEX(CONCAT(%s)), '''')", a->value,
+                a->value);
+}
+
 static enum dr_code read_values(struct selection_kept *k, const struct dr_sql_selection *s,
                                 json_t *watched, struct dr_err *err)
 {
@@ -242,7 +261,7 @@ static enum dr_code read_values(struct selection_kept *k, const struct dr_sql_se
     for (size_t i = 0; i < k->set.count; i++) {
         if (k->set.at[i].is_kept) {
             dr_str_add(&reads, ", ");
-            dr_sql_add_where(&reads, k->set.at[i].value);
+            add_read(k, &k->set.at[i], &reads);
             dr_str_addf(&reads, " AS drover_new_%zu", ++k->value_count);
         }
     }
@@ -372,7 +391,12 @@ void selection_kept_add_literals(const struct selection_kept *k, const struct dr
                                                        target->logical == DR_LOGICAL_DECIMAL));
         const struct dr_sql_column any = {
             .logical = is_number ? DR_LOGICAL_DECIMAL : DR_LOGICAL_TEXT, .base_type = ""};
-        selection_add_literal(k->table, &any, v++, out);
+        if (dr_value_has_bytes(v) && is_read_as_literal(k, k->set.at[i].column)) {
+            dr_str_addn(out, v->data, v->len);
+        } else {
+            selection_add_literal(k->table, &any, v, out);
+        }
+        v++;
         dr_str_addc(out, '\0');
     }
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Rewrites the value of an assignment, so that a query computes what the UPDATE would store. Pure.
  */
+#include <string.h>
+
 #include "sql/select/assign.h"
 #include "sql/table/table.h"
 
@@ -62,6 +64,9 @@ const char *dr_sql_keep_digits(const struct dr_syntax *s, const struct dr_node *
                                               column->logical == DR_LOGICAL_DECIMAL ||
                                               column->logical == DR_LOGICAL_FLOAT);
     bool divides = false;
+    if (s->dialect == DR_SQL_MARIADB && column != NULL && strcmp(column->base_type, "bit") == 0) {
+        return dr_arena_printf(s->arena, "((%s) + 0)", text); /* or bits may arrive as digits */
+    }
     for (long i = value->from; i < value->upto; i++) {
         divides |= dr_syntax_is(s, i, "/ avg");
     }
