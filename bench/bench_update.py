@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """An update of every row and of every second row, by drover and by a script, in turn on fresh copies of one table. The
 script updates 5,000 rows a transaction by key range, and syncs their old values to a file before each commit. Also
-times drover's rollback, and measures its memory at ten times the rows. Needs what bench_shapes.py needs."""
+times drover's rollback, and measures its memory at ten times the rows. Last comes a rank, which no script can split
+into batches, so its rival is the plain statement. Needs what bench_shapes.py needs."""
 import argparse
 import contextlib
 import os
@@ -20,6 +21,7 @@ from sql_database import Database, renew_sqlite, why_missing  # type: ignore[imp
 SET = "price = price * 100"
 # Title, condition, and the keys in a range with BATCH selected rows.
 SELECTIONS = (("every row", "kind >= 0", BATCH), ("every second row", "kind = 0", 2 * BATCH))
+RANKS = "(SELECT id, row_number() OVER (PARTITION BY kind ORDER BY price, id) AS place FROM t) r"
 
 
 class SqliteFile:
@@ -115,6 +117,21 @@ def contest(db: Any, program: str, folder: str, rows: int, where: str, width: in
     return script, update, rollback, update_peak, rollback_peak
 
 
+def rank_contest(db: Any, program: str, folder: str, rows: int) -> None:
+    statement = (f"UPDATE t JOIN {RANKS} USING (id) SET price = place" if db.dialect == "mariadb" else
+                 f"UPDATE t SET price = place FROM {RANKS} WHERE r.id = t.id")
+    fill(db, rows)
+    begin = time.monotonic()
+    db.sql(statement + ";")
+    plain = time.monotonic() - begin
+    wanted = outcome(db)
+    fill(db, rows)
+    update, peak = run_drover(program, folder, "sql", "run", "--url", db.url, statement)
+    if outcome(db) != wanted:
+        raise RuntimeError("the ranks differ")
+    print(f"{'a rank':17} {rows:12} {plain:10.3f} {update:10.3f} {plain / update:10.2f} {peak:4}", flush=True)
+
+
 def measure(kind: str, folder: str, args: argparse.Namespace) -> None:
     db = SqliteFile(folder) if kind == "sqlite" else Database(kind, os.path.join(folder, kind), OPTIONS[kind])
     trials = [(selection, args.rows, args.rounds) for selection in SELECTIONS]
@@ -126,6 +143,7 @@ def measure(kind: str, folder: str, args: argparse.Namespace) -> None:
             script, update, rollback = (float(statistics.median(seconds)) for seconds in found[:3])
             print(f"{title:17} {rows:12} {script:10.3f} {update:10.3f} {script / update:10.2f} {max(found[3]):4}"
                   f" {rollback:12.3f} {script / rollback:10.2f} {max(found[4]):4}", flush=True)
+        rank_contest(db, args.drover, folder, trials[-1][1])
     finally:
         db.stop()
 

@@ -377,6 +377,13 @@ static void begin_text(struct selection_kept *k)
     k->offset[k->text_count++] = k->texts.len;
 }
 
+/* MySQL's decimals arrive as texts. */
+static bool takes_digits(const struct dr_sql_column *c)
+{
+    return c != NULL && (c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_DECIMAL ||
+                         strcmp(c->base_type, "bit") == 0);
+}
+
 void selection_kept_add_literals(const struct selection_kept *k, const struct dr_value *v,
                                  struct dr_str *out)
 {
@@ -385,10 +392,7 @@ void selection_kept_add_literals(const struct selection_kept *k, const struct dr
         if (!k->set.at[i].is_kept) {
             continue;
         }
-        /* MySQL's decimals arrive as texts. */
-        const bool is_number =
-            v->type == DR_V_INT || (target != NULL && (target->logical == DR_LOGICAL_INTEGER ||
-                                                       target->logical == DR_LOGICAL_DECIMAL));
+        const bool is_number = v->type == DR_V_INT || takes_digits(target);
         const struct dr_sql_column any = {
             .logical = is_number ? DR_LOGICAL_DECIMAL : DR_LOGICAL_TEXT, .base_type = ""};
         if (dr_value_has_bytes(v) && is_read_as_literal(k, k->set.at[i].column)) {
