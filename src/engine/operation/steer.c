@@ -137,14 +137,9 @@ enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,
     }
 }
 
-static enum dr_code add_id(void *ids, const struct dr_op *child, struct dr_err *err)
-{
-    return dr_json_add(ids, json_integer(child->id), err);
-}
-
 enum dr_code dr_child_ids(struct dr_queue *q, int64_t parent_id, json_t *ids, struct dr_err *err)
 {
-    return dr_each_child(q, parent_id, add_id, ids, err);
+    return dr_queue_child_ids(q, parent_id, ids, err);
 }
 
 enum dr_code dr_op_refuse_parts(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)

@@ -2,7 +2,7 @@
 /* Reads from the lists of conflicts which items nothing may refer to. No state; any thread. */
 #include "engine/undo/lost.h"
 
-#include "engine/operation/steer.h"
+#include "engine/queue/children.h"
 #include "engine/undo/conflicts.h"
 
 void dr_lost_add(json_t *lost, const struct dr_op *part, const json_t *line)
@@ -73,16 +73,10 @@ enum dr_code dr_lost_find(struct dr_queue *q, struct dr_undo *u, struct dr_err *
     }
     DR_AUTO(json) json_t *ids = json_array();
     struct reading r = {.lost = u->lost = json_array()};
-    DR_TRY(dr_child_ids(q, own.parent_id, ids, err));
-    for (size_t i = json_array_size(ids); i-- > 0;) {
-        const int64_t id = json_integer_value(json_array_get(ids, i));
-        if (id == own.id) {
-            break;
-        }
-        DR_TRY(dr_queue_op(q, id, &r.part, err));
-        if (r.part.items_conflict + r.part.items_misfit > 0) {
-            DR_TRY(dr_conflicts_each(q, id, take_line, &r, err));
-        }
+    DR_TRY(dr_queue_rejecting_child_ids(q, own.parent_id, own.id, ids, err));
+    DR_JSON_EACH (id, ids) {
+        DR_TRY(dr_queue_op(q, json_integer_value(id), &r.part, err));
+        DR_TRY(dr_conflicts_each(q, r.part.id, take_line, &r, err));
     }
     dr_lost_aim(u, own.store_url);
     return DR_OK;

@@ -204,10 +204,8 @@ static enum dr_code load(struct dr_control *c, int64_t op_id, bool may_add, stru
     if (!fresh.is_loaded || fresh.tuning_version != op->tuning_version) {
         DR_TRY(load_texts(c, &fresh, err));
         fresh.earlier = 0;
-        struct dr_op part = {.id = op->parent_id};
-        while (fresh.max_items > 0 && part.id != 0 && part.id != op_id) {
-            fresh.earlier += part.items_done;
-            DR_TRY(dr_queue_next_child(c->queue, op->parent_id, 0, part.id, &part, err));
+        if (fresh.max_items > 0 && op->parent_id != 0) {
+            DR_TRY(dr_queue_done_by_children(c->queue, op->parent_id, op_id, &fresh.earlier, err));
         }
     }
     DR_TRY(keep_halted(c, &fresh, op, err));
