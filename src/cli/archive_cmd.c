@@ -16,6 +16,7 @@
 #include "engine/encryption/encryption.h"
 #include "engine/expiry/expiry.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/parts.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/import.h"
 
@@ -36,6 +37,7 @@ struct segments {
     const struct dr_census *census; /* or NULL */
     const json_t *unreachable;      /* the census's, or NULL */
     struct dr_op_filter filter;
+    json_t *folded;  /* {PARENT: [FILES, BYTES]} of the parts that its line stands for */
     json_t *checked; /* DR_DOCUMENT_ARCHIVE_CHECK, or NULL */
 };
 
@@ -137,6 +139,7 @@ static json_t *archive_json(const struct dr_archive_location *location, const st
     dr_json_put(&j, "store", dr_show_text_json(dr_url_redact(op->store_url, url, sizeof url)));
     dr_json_put(&j, "started_at", dr_json_time(op->started_at));
     dr_json_put(&j, "ended_at", dr_json_time(op->ended_at));
+    dr_json_put(&j, "parent", op->parent_id != 0 ? json_integer(op->parent_id) : json_null());
     dr_json_put(&j, "deleted", json_integer((json_int_t)op->items_done));
     return j;
 }
@@ -210,6 +213,25 @@ static void take_entry(struct segments *s, const struct dr_census_entry *e)
     s->locked.code = e->is_locked ? DR_REFUSED : DR_OK;
 }
 
+/* Parts are newer than their parent, so they come first. Returns whether `op` needs no line. For a
+ * parent, adds its parts to *s. */
+static bool fold_part(struct segments *all, const struct dr_op *op, struct segments *s)
+{
+    const bool is_folded = dr_part_is_folded(op) && s->damaged == 0 && s->locked.code == DR_OK;
+    if (all->list != NULL || dr_history_is_filtered(&all->filter) ||
+        !(is_folded || op->has_children)) {
+        return false;
+    }
+    DR_AUTO(free) char *id = dr_asprintf("%lld", (long long)(is_folded ? op->parent_id : op->id));
+    const json_t *sums = json_object_get(all->folded, id);
+    s->files += (uint64_t)json_integer_value(json_array_get(sums, 0));
+    s->bytes += (uint64_t)json_integer_value(json_array_get(sums, 1));
+    s->is_encrypted |= dr_uid_is_encrypted(op->uid);
+    (void)json_object_set_new(all->folded, id,
+                              json_pack("[I, I]", (json_int_t)s->files, (json_int_t)s->bytes));
+    return is_folded;
+}
+
 static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct segments *all = arg;
@@ -230,7 +252,10 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
     } else if (all->census == NULL || op->archive_until != 0 || op->ended_at == 0) {
         DR_TRY(check_op(&s, op, err));
     }
-    return s.files == 0 ? DR_OK : add_line(all, op_json(op, &s), op, &s, err);
+    if (fold_part(all, op, &s) || s.files == 0) {
+        return DR_OK;
+    }
+    return add_line(all, op_json(op, &s), op, &s, err);
 }
 
 static enum dr_code list_ops(struct segments *all, struct dr_err *err)
@@ -242,7 +267,9 @@ static enum dr_code list_ops(struct segments *all, struct dr_err *err)
     (void)ignored;
     all->census = census.count > OPENED_MAX ? &census : NULL;
     all->unreachable = census.unreachable;
+    all->folded = json_object();
     const enum dr_code rc = dr_each_op(all->c->queue, list_op, all, err);
+    json_decref(all->folded);
     all->census = NULL;
     all->unreachable = NULL;
     json_decref(all->checked);

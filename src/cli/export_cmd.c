@@ -230,6 +230,7 @@ static enum dr_code write_part(struct job *job, const json_t *part, struct sink 
         DR_TRY(read_query(job, err));
     }
     struct dr_rows_query query = job->query;
+    query.with_namesakes = false;
     dr_rows_stop_when(job->archive.rows, &job->c->stop->is_asked);
     if (job->has_several) { /* a running operation may have more tables by now */
         DR_TRY(dr_rows_find_table(job->archive.rows, dr_json_get_string(part, "table"),

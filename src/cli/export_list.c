@@ -176,7 +176,7 @@ static enum dr_code describe_op(struct choice *x, const struct dr_op *op, struct
     r->look.from = x->filter->from;
     r->look.upto = x->filter->upto;
     DR_TRY(dr_archive_view_query(r->rows, &r->look, &query, err));
-    DR_TRY(is_search(&r->look) && dr_rows_table_count(r->rows) > 1
+    DR_TRY(is_search(&r->look) && dr_rows_table_count(r->rows) > 1 && !dr_rows_has_parts(r->rows)
                ? describe_each_table(x, r->rows, query, out, err)
                : dr_cli_export_describe(r->rows, &query, x->options, true, out, err));
     dr_json_put(out, "id", json_integer(op->id));

@@ -15,6 +15,7 @@
 #include "engine/archive_registry/certificate.h"
 #include "engine/job/supersede.h"
 #include "engine/operation/logins.h"
+#include "engine/operation/parts.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/history.h"
 #include "engine/queue/legal_holds.h"
@@ -436,17 +437,30 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
 static void say_late(struct dr_cli *c, const struct dr_op *op)
 {
     char count[DR_SHOW_ITEMS_BYTES];
-    uint64_t late = 0;
-    uint64_t held = 0;
+    struct dr_items_left left;
     struct dr_err ignored = {0};
-    if (dr_queue_held(c->queue, op->id, &held, &ignored) == DR_OK && held > 0) {
-        dr_cli_warn("%s stay%s because of legal holds; see drover legal-hold list",
-                    dr_show_items(op, held, count), held == 1 ? "s" : "");
+    if (dr_parts_count_left(c->queue, op, &left, &ignored) != DR_OK) {
+        return;
     }
-    if (dr_queue_late(c->queue, op->id, &late, &ignored) == DR_OK && late > 0) {
+    if (left.held > 0) {
+        dr_cli_warn("%s stay%s because of legal holds; see drover legal-hold list",
+                    dr_show_items(op, left.held, count), left.held == 1 ? "s" : "");
+    }
+    if (left.late > 0) {
         dr_cli_warn("%s still match%s: written or changed during the run, or referred to by other "
                     "data; the next run tries again",
-                    dr_show_items(op, late, count), late == 1 ? "es" : "");
+                    dr_show_items(op, left.late, count), left.late == 1 ? "es" : "");
+    }
+}
+
+static void say_parts(struct dr_cli *c, const struct dr_op *op)
+{
+    DR_AUTO(str) struct dr_str lines = {0};
+    if (dr_parts_are_one(op) && !c->is_quiet) {
+        dr_parts_print(c->queue, op, "", &lines);
+    }
+    for (char *rest = lines.data; rest != NULL && *rest != '\0';) {
+        dr_cli_say(c, "%s", strsep(&rest, "\n"));
     }
 }
 
@@ -549,6 +563,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
                         dr_kinds_words(op->kind)->done);
         }
     }
+    say_parts(c, op);
     dr_cli_say(c, "operation %lld (%s %s) is %s: %stook %s", (long long)op->id, op->kind,
                op->target, dr_show_status(c->queue, op), dr_str_text(&what),
                dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));

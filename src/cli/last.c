@@ -11,7 +11,8 @@
 #include "cli/remote_private.h"
 #include "engine/privacy/subject/subject.h"
 
-enum { PATH_BYTES = 64, FIRST_PAGE_OPS = 4, PAGE_OPS = 200, PAGES_MAX = 26 };
+/* The pages reach past the parts of the longest file, and those of a restore from it. */
+enum { PATH_BYTES = 64, FIRST_PAGE_OPS = 4, PAGE_OPS = 200, PAGES_MAX = 110 };
 
 /* --- what a command can use ------------------------------------------------------------------- */
 
@@ -54,11 +55,6 @@ static bool has_left_everything(const json_t *op)
 static bool is_any(const json_t *op)
 {
     return true;
-}
-
-static bool has_rows(const json_t *op)
-{
-    return has_archive(op) && dr_json_get_length(op, "children") == 0;
 }
 
 static bool has_kept_archive(const json_t *op)
@@ -105,6 +101,12 @@ static bool is_undone_or_restore(const json_t *op)
 static bool is_erasure(const json_t *op)
 {
     return has(op, "kind", dr_subject_service()->kind->name);
+}
+
+/* An erasure's rows are shown only for its parts. */
+static bool has_rows(const json_t *op)
+{
+    return has_archive(op) && (dr_json_get_length(op, "children") == 0 || !is_erasure(op));
 }
 
 static const struct use {

@@ -241,12 +241,13 @@ static enum dr_code show_pages(struct showing *s, struct dr_archive_view look, s
     return DR_OK;
 }
 
-/* Table by table, so that parents come first. */
+/* Table by table, so that parents come first; a file line by line. */
 static enum dr_code show_rows(struct showing *s, struct dr_err *err)
 {
     struct dr_archive_view look = s->source->look;
     look.after = dr_args_text(s->c->args, "after", NULL);
-    if (look.table != NULL || look.filter != NULL || look.key_count > 0) {
+    if (look.table != NULL || look.filter != NULL || look.key_count > 0 ||
+        dr_rows_has_parts(s->source->rows)) {
         return show_pages(s, look, err);
     }
     for (size_t i = 0; !s->has_more && i < json_array_size(s->tables); i++) {

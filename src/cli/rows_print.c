@@ -51,6 +51,13 @@ void dr_cli_print_table(const json_t *table, struct dr_str *out)
     if (!dr_json_has_text(table, "action", "deleted")) {
         dr_str_addf(out, " (%s, not deleted)", dr_json_get_string(table, "action"));
     }
+    if (dr_json_get_text(table, "first_part") != NULL) {
+        const json_int_t others = dr_json_get_integer(table, "part_count") - 1;
+        dr_str_addf(out, " by %s", dr_json_get_text(table, "first_part"));
+        if (others > 0) {
+            dr_str_addf(out, " and %lld more", (long long)others);
+        }
+    }
     dr_str_add(out, ", ");
     dr_str_add(out, json_array_size(key) == 0 ? "no key" : "key ");
     for (size_t i = 0; i < json_array_size(key); i++) {
@@ -163,12 +170,16 @@ void dr_cli_print_rows(const json_t *tables, const json_t *rows, struct dr_str *
     struct group g = {.rows = rows};
     for (; g.from < json_array_size(rows); g.from = g.upto) {
         const json_t *name = json_object_get(json_array_get(rows, g.from), "table");
-        while (json_equal(json_object_get(json_array_get(rows, g.upto), "table"), name)) {
+        const char *part = dr_json_get_string(json_array_get(rows, g.from), "part");
+        while (json_equal(json_object_get(json_array_get(rows, g.upto), "table"), name) &&
+               strcmp(dr_json_get_string(json_array_get(rows, g.upto), "part"), part) == 0) {
             g.upto++;
         }
         g.columns = columns_of(tables, name);
         dr_str_addc(out, '\n');
-        if (json_array_size(tables) > 1) {
+        if (part[0] != '\0') {
+            dr_str_addf(out, "%s, %s:\n", part, visible(name, &g.scratch));
+        } else if (json_array_size(tables) > 1) {
             dr_str_addf(out, "%s:\n", visible(name, &g.scratch));
         }
         add_group(&g, out);

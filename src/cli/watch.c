@@ -11,6 +11,7 @@
 #include "cli/history.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
+#include "engine/operation/parts.h"
 
 enum { LOOK_MS = 1000, PLAIN_TABLE_MS = 5000 };
 
@@ -66,7 +67,9 @@ static enum dr_code add_to_table(struct dr_history_walk *w, const struct dr_op *
     t->is_moving = t->is_moving || !dr_op_status_is_resting(op->status);
     t->count++;
     if (!t->is_json) {
-        dr_show_op_line(t->queue, op, &t->text);
+        if (!dr_part_is_folded(op) || dr_history_is_filtered(w->filter)) {
+            dr_show_op_line(t->queue, op, &t->text);
+        }
         return DR_OK;
     }
     DR_AUTO(json) json_t *one = dr_show_listed_op_json(t->queue, op, &t->page);

@@ -17,6 +17,7 @@
 #include "engine/archive_registry/inventory.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/emptied.h"
+#include "engine/operation/parts.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/space.h"
@@ -133,8 +134,11 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
     DR_TRY(dr_job_read_summary(q, op_id, &s->summary, err));
     s->notes = notes_of(s->summary);
     DR_TRY(s->notes == NULL ? dr_fail_text(err) : dr_queue_notes(q, op_id, s->notes, err));
-    DR_TRY(dr_queue_late(q, op_id, &s->late, err));
+    struct dr_items_left left;
+    DR_TRY(dr_parts_count_left(q, &s->op, &left, err));
     DR_TRY(dr_legal_hold_count_left(q, op_id, &s->held, err));
+    s->late = left.late;
+    s->held = left.held > s->held ? left.held : s->held;
     DR_TRY(dr_certificate_read(q, op_id, &s->certificate, err));
     if (dr_show_not_restored(&s->op) > 0) {
         DR_TRY(dr_conflicts_read(q, op_id, &s->conflicts, err));
@@ -168,6 +172,7 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= set_number(j, "late", s->late);
     bad |= set_number(j, "held", s->held);
     bad |= json_object_set_new(j, "emptied", dr_emptied_json(q, op));
+    bad |= dr_parts_are_one(op) ? json_object_set_new(j, "by_part", dr_parts_json(q, op)) : 0;
     bad |= set_account(j, s->account);
     bad |= set_archive(j, q, op, s->account);
     if (s->conflicts != NULL) {
@@ -229,6 +234,9 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     char bytes[NUMBER_BYTES];
     DR_TRY(read_sources(q, op_id, &s, err));
     print_head(q, &s.op, out);
+    if (dr_parts_are_one(&s.op)) {
+        dr_parts_print(q, &s.op, "part:      ", out);
+    }
     if (archive_of(q, &s.op, s.account, path, sizeof path) != NULL) {
         dr_str_addf(out, "archive:   %s, %s\n", path,
                     dr_human_bytes(s.account->total.archive_bytes, bytes, sizeof bytes));

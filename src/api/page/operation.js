@@ -92,7 +92,7 @@ async function certificateButton({id, status}) {
 }
 
 const childRow = op => [
-  h('div.name', operationLink(op.id, op.target), h('small', `#${op.id} · ${op.kind}`)),
+  h('div.name', operationLink(op.id, op.target), h('small', `#${op.id} · ${op.kind}${op.part ? ` · ${op.part}` : ''}`)),
   storeName(op.store),
   h('div', badge(stateOf(op)), op.waiting && h('small', op.waiting)),
   `${countedItems(op.items.done, op)} ${wordsOf(op).done}`,

@@ -22,6 +22,7 @@ export function rowGrid(table, rows, leadHeads = [], lead = () => []) {
   const line = (row, i) => h('tr',
     lead(row).map(content => h('td', content)),
     h('td', button('View', () => showRow(table, row), {'aria-label': `View row ${row.key ?? i + 1}`}),
+      row.part && [' ', h('small', row.part)],
       row.uncertain && [' ', h('span.badge.warn', 'May be unchanged')]),
     row.cells.map(text => h('td', cell(text))));
   return h('div.rows', {tabindex: 0, role: 'region', 'aria-label': `Rows of ${table.table}`},

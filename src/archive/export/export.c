@@ -10,6 +10,7 @@
 
 enum {
     PIECE_BYTES = 256 * 1024,
+    KEYS_BLOCK_BYTES = 4096,
     NAME_BYTES_MAX = 200, /* leaves room for a number, the extension and a temporary suffix */
 };
 
@@ -26,7 +27,8 @@ struct dr_export {
     uint32_t table_count, at; /* it has ended when they are equal */
     void *state;              /* of table[at] */
     uint64_t count;
-    dr_wall_ms from, upto;
+    struct dr_rows_query query; /* a copy, for the further tables */
+    struct dr_arena *arena;     /* owns its keys */
     struct dr_str piece, file_name;
     bool is_piece_given;
 };
@@ -136,6 +138,9 @@ enum dr_code dr_export_companions(const struct dr_rows *rows, const struct dr_ro
 
 bool dr_export_has_table(const struct dr_rows_query *query, const struct dr_archived_table *table)
 {
+    if (table->first_part != NULL) {
+        return dr_rows_is_selected(table);
+    }
     if (query->table != NULL) {
         return table == query->table;
     }
@@ -153,6 +158,16 @@ static enum dr_code refuse_several(const struct dr_export *x, struct dr_err *err
     return DR_INPUT;
 }
 
+/* A line of JSON names its own columns, so the parts' changes of one table can share a file. */
+static bool fits_in_lines(const struct dr_export *x)
+{
+    bool fits = x->format == &dr_export_jsonl && dr_rows_has_parts(x->rows);
+    for (uint32_t i = 1; fits && i < x->table_count; i++) {
+        fits = dr_rows_are_namesakes(x->table[0], x->table[i]);
+    }
+    return fits;
+}
+
 static enum dr_code choose_tables(struct dr_export *x, const struct dr_rows_query *query,
                                   struct dr_err *err)
 {
@@ -163,7 +178,7 @@ static enum dr_code choose_tables(struct dr_export *x, const struct dr_rows_quer
             x->table[x->table_count++] = dr_rows_table_at(x->rows, i);
         }
     }
-    if (x->table_count > 1 && x->format->head == NULL) {
+    if (x->table_count > 1 && x->format->head == NULL && !fits_in_lines(x)) {
         return refuse_several(x, err);
     }
     if (x->table_count == 0 && x->format->needs_table) {
@@ -179,9 +194,11 @@ static enum dr_code choose_tables(struct dr_export *x, const struct dr_rows_quer
     return DR_OK;
 }
 
-static enum dr_code begin_table(struct dr_export *x, struct dr_rows_query query, struct dr_err *err)
+static enum dr_code begin_table(struct dr_export *x, struct dr_err *err)
 {
+    struct dr_rows_query query = x->query;
     query.table = x->table[x->at];
+    query.with_namesakes = false;
     DR_TRY(dr_rows_select(x->rows, &query, err));
     DR_TRY(x->format->begin(query.table, x->rows, &x->options, &x->state, &x->piece, err));
     return dr_rows_select(x->rows, &query, err);
@@ -193,8 +210,8 @@ static enum dr_code end_table(struct dr_export *x, struct dr_err *err)
     x->format->destroy(x->state);
     x->state = NULL;
     DR_TRY(rc);
-    if (++x->at < x->table_count) { /* a filter or a key would have chosen one table */
-        return begin_table(x, (struct dr_rows_query){.from = x->from, .upto = x->upto}, err);
+    if (++x->at < x->table_count) {
+        return begin_table(x, err);
     }
     dr_str_add(&x->piece, x->format->tail == NULL ? "" : x->format->tail);
     return DR_OK;
@@ -211,7 +228,19 @@ static enum dr_code start(struct dr_export *x, const struct dr_rows_query *query
     if (x->format->head != NULL) {
         DR_TRY(x->format->head(x->table, x->table_count, x->rows, &x->piece, err));
     }
-    return begin_table(x, *query, err);
+    return begin_table(x, err);
+}
+
+static void keep_query(struct dr_export *x, const struct dr_rows_query *query)
+{
+    x->arena = dr_arena_create(KEYS_BLOCK_BYTES);
+    const char **key = dr_arena_alloc(x->arena, (query->key_count + 1) * sizeof *key);
+    for (size_t i = 0; i < query->key_count; i++) {
+        key[i] = dr_arena_strdup(x->arena, query->key[i]);
+    }
+    x->query = *query;
+    x->query.key = key;
+    x->query.filter = json_incref((json_t *)query->filter);
 }
 
 enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *query,
@@ -224,11 +253,8 @@ enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *qu
         return dr_export_check_format(options->format, NULL, err);
     }
     struct dr_export *x = dr_malloc(sizeof *x);
-    *x = (struct dr_export){.rows = rows,
-                            .format = format,
-                            .options = *options,
-                            .from = query->from,
-                            .upto = query->upto};
+    *x = (struct dr_export){.rows = rows, .format = format, .options = *options};
+    keep_query(x, query);
     x->options.format = format->name;
     enum dr_code rc = start(x, query, err);
     if (rc != DR_OK) {
@@ -286,6 +312,8 @@ void dr_export_close(struct dr_export *x)
     x->format->destroy(x->state);
     dr_str_fini(&x->piece);
     dr_str_fini(&x->file_name);
+    json_decref((json_t *)x->query.filter);
+    dr_arena_destroy(x->arena);
     dr_free(x->table);
     dr_free(x);
 }

@@ -17,7 +17,7 @@ struct dr_export_options {
 DR_MUST enum dr_code dr_export_check_format(const char *format, bool *is_binary_out,
                                             struct dr_err *err);
 bool dr_export_contains_several_tables(const char *format);
-/* Whether an export of `query` has rows of this table, if any match. */
+/* Whether an export of `query` has rows of this table, if any match. Select `query` first. */
 bool dr_export_has_table(const struct dr_rows_query *query, const struct dr_archived_table *table);
 /* Appends the path of a table's file in a folder, such as "users.csv". It differs for each table,
  * also where file names ignore case, and has at most one subfolder. The format must be valid. */

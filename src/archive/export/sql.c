@@ -139,8 +139,10 @@ static const char *schema_of(const struct dr_archived_table *table, const struct
 /* An update's rows are not rows of its table, so they get a table of their own. dr_free it. */
 static char *name_of(const struct dr_archived_table *table)
 {
+    const bool is_as_shown =
+        table->first_part != NULL ? table->is_update : find_dialect(table)->naming == AS_SHOWN;
     return dr_asprintf("%s%s", table->is_update ? "updated_" : "",
-                       find_dialect(table)->naming == AS_SHOWN ? table->shown : table->shape.table);
+                       is_as_shown ? table->shown : table->shape.table);
 }
 
 /* ---- before the rows ---- */

@@ -37,7 +37,7 @@ enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
     }
     close_segment(c);
     if (r->given_schema == NULL) {
-        struct dr_archive_location location = r->location;
+        struct dr_archive_location location = segment->part->shown.location;
         const struct dr_archive_known known = {segment->known.frames, segment->known.bytes, NULL};
         location.step_id = segment->known.id;
         DR_TRY(dr_archive_read_open(&location, &known, &c->reader, err));

@@ -44,7 +44,8 @@ enum rows_disposition rows_disposition_of(const struct dr_rows *r, const struct 
         return item->guess == DR_ARCHIVE_STAYED ? ROWS_STAYED : ROWS_UNCERTAIN;
     }
     /* If a finished operation never met the item again, the delete may have landed late. */
-    return item->guess == DR_ARCHIVE_STAYED && !r->is_done ? ROWS_STAYED : ROWS_IN_DOUBT;
+    return item->guess == DR_ARCHIVE_STAYED && !c->segment->part->is_done ? ROWS_STAYED
+                                                                          : ROWS_IN_DOUBT;
 }
 
 void rows_doubts_fini(struct rows_doubts *d)
@@ -185,7 +186,8 @@ static enum dr_code fill_window(struct dr_rows *r, struct dr_err *err)
     d->from = first->frames_before + r->cursor.frame;
     d->table = first->table;
     for (struct rows_segment *s = first;
-         rc == DR_OK && !is_over && s < r->segment + r->segment_count; s++) {
+         rc == DR_OK && !is_over && s < r->segment + r->segment_count && s->part == first->part;
+         s++) {
         if (s->has_rows && (s->table == NULL || d->table == NULL || s->table == d->table)) {
             rc = pass_segment(r, s, s == first ? r->cursor.frame : s->first_frame, &is_over, err);
         }

@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FRAME_BYTES_MIN = 48, MISSING_FRAMES_MAX = 1000 * 1000 };
+#include "base/array.h"
+
+enum { FRAME_BYTES_MIN = 48, MISSING_FRAMES_MAX = 1000 * 1000, PARTS_BLOCK_BYTES = 4096 };
 
 /* What the frames of one segment tell about each other. */
 struct survey {
@@ -98,6 +100,7 @@ static void take_runs(struct dr_rows *r, const struct rows_cursor *c)
                                                        : c->run[i].count;
         form->table->needs_scan |= !is_counted;
         s->table = !s->has_rows || s->table == form->table ? form->table : NULL;
+        rows_table_note_part(form->table, s->part);
         s->has_rows = true;
         has_rows = true;
         if (c->count > 0 && c->schema == NULL) {
@@ -185,56 +188,85 @@ static void limit_frames(struct dr_rows *r, struct dr_archive_object *known,
     r->gaps.damaged_frames += missing - kept;
 }
 
+static struct rows_segment *add_segment(struct dr_rows *r, const struct rows_part *part,
+                                        struct dr_archive_object known)
+{
+    DR_ARRAY_GROW(r->segment, r->segment_count, r->segment_room);
+    r->segment[r->segment_count] = (struct rows_segment){.part = part, .known = known};
+    return &r->segment[r->segment_count++];
+}
+
 /* The folder may have more than is known, while the operation runs or after a crash. Segments of
  * format 1 do not name their operation, so the caller's list is the only one for them. */
-static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_objects *given,
-                                  struct dr_err *err)
+static enum dr_code list_segments(struct dr_rows *r, const struct rows_part *part,
+                                  const struct dr_archive_objects *given, struct dr_err *err)
 {
+    const struct dr_archive_location *location = &part->shown.location;
     const struct dr_archive_objects *known = given != NULL ? given : &r->manifest.objects;
+    const size_t first = r->segment_count;
     struct dr_archive_objects found = {0};
     uint64_t spare = MISSING_FRAMES_MAX;
-    enum dr_code rc = given != NULL && (r->location.op_uid[0] == '\0' || r->is_for_undo)
+    enum dr_code rc = given != NULL && (location->op_uid[0] == '\0' || r->is_for_undo)
                           ? DR_OK
-                          : dr_archive_list_segments(&r->location, &found, err);
-    r->segment = dr_calloc(known->count + found.count + 1, sizeof *r->segment);
+                          : dr_archive_list_segments(location, &found, err);
     for (size_t i = 0; i < known->count; i++) {
-        r->segment[r->segment_count++].known = known->at[i];
+        struct rows_segment *s = add_segment(r, part, known->at[i]);
         if (given == NULL) {
-            limit_frames(r, &r->segment[i].known, dr_archive_objects_find(&found, known->at[i].id),
-                         &spare);
+            limit_frames(r, &s->known, dr_archive_objects_find(&found, known->at[i].id), &spare);
         }
     }
     for (size_t i = 0; i < found.count; i++) {
         if (dr_archive_objects_find(known, found.at[i].id) == NULL) {
-            r->segment[r->segment_count++].known.id = found.at[i].id;
+            (void)add_segment(r, part, (struct dr_archive_object){.id = found.at[i].id});
         }
     }
-    qsort(r->segment, r->segment_count, sizeof *r->segment, compare_segments);
+    if (r->segment_count > first) {
+        qsort(r->segment + first, r->segment_count - first, sizeof *r->segment, compare_segments);
+    }
     dr_free(found.at);
     return rc;
 }
 
-static enum dr_code load_manifest(struct dr_rows *r, struct dr_err *err)
+static enum dr_code load_manifest(struct dr_rows *r, struct rows_part *part, struct dr_err *err)
 {
-    enum dr_code rc = dr_manifest_load(&r->location, &r->manifest, err);
+    struct dr_manifest manifest = {0};
+    const enum dr_code rc = dr_manifest_load(&part->shown.location, &manifest, err);
+    part->is_done = rc == DR_OK && dr_json_has_text(manifest.facts, "status", "done");
+    if (rc == DR_OK && r->manifest.facts == NULL) {
+        r->manifest = manifest;
+        return DR_OK;
+    }
+    dr_manifest_fini(&manifest);
     if (rc == DR_NOT_FOUND || rc == DR_CORRUPT || rc == DR_CONFLICT) {
-        dr_manifest_fini(&r->manifest);
-        r->manifest = (struct dr_manifest){0};
         dr_err_clear(err);
         return DR_OK;
     }
-    r->is_done = strcmp(dr_json_get_string(r->manifest.facts, "status"), "done") == 0;
     return rc;
 }
 
-static enum dr_code survey_archive(struct dr_rows *r, const struct dr_archive_objects *known,
-                                   struct dr_err *err)
+static struct rows_part *copy_part(struct dr_rows *r, const struct dr_rows_part *given)
 {
-    DR_TRY(r->is_for_undo ? DR_OK : load_manifest(r, err));
+    r->parts = r->parts != NULL ? r->parts : dr_arena_create(PARTS_BLOCK_BYTES);
+    struct rows_part *part =
+        dr_arena_memdup(r->parts, &(struct rows_part){.shown = *given}, sizeof *part);
+    if (given->title != NULL) {
+        part->shown.title = dr_arena_strdup(r->parts, given->title);
+        part->shown.root = dr_arena_strdup(r->parts, given->root);
+    }
+    return part;
+}
+
+enum dr_code dr_rows_add_part(struct dr_rows *r, const struct dr_rows_part *given,
+                              const struct dr_archive_objects *known, struct dr_err *err)
+{
+    struct rows_part *part = copy_part(r, given);
+    const size_t first = r->segment_count;
+    rows_cursor_fini(&r->cursor); /* the segments may move */
+    DR_TRY(r->is_for_undo ? DR_OK : load_manifest(r, part, err));
     r->gaps.lacks_manifest = known == NULL && r->manifest.facts == NULL;
-    r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(r->location.op_uid);
-    DR_TRY(list_segments(r, known, err));
-    for (size_t i = 0; i < r->segment_count; i++) {
+    r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(given->location.op_uid);
+    DR_TRY(list_segments(r, part, known, err));
+    for (size_t i = first; i < r->segment_count; i++) {
         struct rows_segment *s = &r->segment[i];
         s->frames_before = i == 0 ? 0 : s[-1].frames_before + s[-1].frames;
         DR_TRY(survey_segment(r, s, err));
@@ -244,9 +276,10 @@ static enum dr_code survey_archive(struct dr_rows *r, const struct dr_archive_ob
 
 static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
 {
-    r->segment = dr_calloc(1, sizeof *r->segment);
-    r->segment_count = 1;
-    *r->segment = (struct rows_segment){.known.id = 1, .frames = 1, .flags = dr_calloc(1, 1)};
+    const struct rows_part *part = copy_part(r, &(struct dr_rows_part){0});
+    struct rows_segment *s = add_segment(r, part, (struct dr_archive_object){.id = 1});
+    s->frames = 1;
+    s->flags = dr_calloc(1, 1);
     DR_TRY(rows_cursor_open(r, &r->cursor, r->segment, err));
     DR_TRY(rows_contents_parse(&r->cursor.contents, r->given_schema, NULL, err));
     rows_tables_learn(&r->tables, &r->cursor.contents, ""); /* also without items */
@@ -292,7 +325,25 @@ static enum dr_code open_archive(const struct dr_archive_location *location,
     *out = NULL;
     r->location = *location;
     r->is_for_undo = is_for_undo;
-    return finish(r, survey_archive(r, known, err), out, err);
+    const struct dr_rows_part only = {.location = *location};
+    return finish(r, dr_rows_add_part(r, &only, known, err), out, err);
+}
+
+enum dr_code dr_rows_open_parts(const struct dr_archive_location *whole,
+                                enum dr_code (*add_all)(void *arg, struct dr_rows *r,
+                                                        struct dr_err *err),
+                                void *arg, struct dr_rows **out, struct dr_err *err)
+{
+    struct dr_rows *r = dr_calloc(1, sizeof *r);
+    *out = NULL;
+    r->location = *whole;
+    r->tables.has_parts = true;
+    return finish(r, add_all(arg, r, err), out, err);
+}
+
+bool dr_rows_has_parts(const struct dr_rows *r)
+{
+    return r->tables.has_parts;
 }
 
 enum dr_code dr_rows_open(const struct dr_archive_location *location,
@@ -343,6 +394,7 @@ void dr_rows_close(struct dr_rows *r)
         dr_free(r->segment[i].flags);
     }
     dr_free(r->segment);
+    dr_arena_destroy(r->parts);
     dr_manifest_fini(&r->manifest);
     dr_free(r);
 }

@@ -86,6 +86,40 @@ static void copy_keys(struct rows_walk *w, const struct dr_rows_query *query)
     }
 }
 
+static bool is_candidate(const struct dr_rows_query *query, const struct dr_archived_table *table)
+{
+    return query->table != NULL ? dr_rows_are_namesakes(query->table, table) : table->is_root;
+}
+
+/* An update has only some columns, so a table that the query does not fit is left out. One must
+ * fit. */
+static enum dr_code compile_parts(struct dr_rows *r, const struct dr_rows_query *query,
+                                  struct dr_err *err)
+{
+    struct dr_err misfit = {0};
+    bool has_table = false;
+    for (size_t i = 0; i < r->tables.count; i++) {
+        struct rows_table *table = r->tables.at[i];
+        if (!is_candidate(query, &table->shown)) {
+            continue;
+        }
+        table->uncertain = table->left_out = 0;
+        const enum dr_code rc = rows_match_compile(table, query, r->walk->arena, err);
+        has_table |= rc == DR_OK;
+        if (rc != DR_INPUT) {
+            DR_TRY(rc);
+            continue;
+        }
+        (void)dr_fail(&misfit, rc, "%s", err != NULL ? err->msg : "");
+        dr_err_clear(err);
+        for (size_t k = 0; k < table->form_count; k++) {
+            rows_match_release(table->form[k]);
+        }
+    }
+    copy_keys(r->walk, query);
+    return has_table || misfit.code == DR_OK ? DR_OK : dr_fail(err, DR_INPUT, "%s", misfit.msg);
+}
+
 static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
@@ -94,11 +128,13 @@ static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struc
         return dr_fail(err, DR_INPUT, "%zu keys are given, and at most %d are allowed",
                        query.key_count, DR_ROWS_KEYS_MAX);
     }
-    enum dr_code rc = table == NULL && (query.filter != NULL || query.key_count > 0)
-                          ? find_root(&r->tables, &table, err)
-                          : DR_OK;
-    w->table = table;
+    const bool needs_root = table == NULL && (query.filter != NULL || query.key_count > 0);
     query.filter = w->filter;
+    if (r->tables.has_parts && (needs_root || query.with_namesakes)) {
+        return compile_parts(r, &query, err);
+    }
+    const enum dr_code rc = needs_root ? find_root(&r->tables, &table, err) : DR_OK;
+    w->table = table;
     DR_TRY(rc);
     for (size_t i = 0; i < r->tables.count; i++) {
         if (table == NULL || table == r->tables.at[i]) {
@@ -209,7 +245,8 @@ static enum dr_code enter_frame(struct dr_rows *r, struct rows_segment *s, uint6
         w->is_settled = false;
         w->row = (struct dr_archived_row){.schema = c->schema,
                                           .archived_at = c->archived_at,
-                                          .position = {.step_id = s->known.id, .frame = n}};
+                                          .position = {.step_id = s->known.id, .frame = n},
+                                          .part = &s->part->shown};
     }
     return DR_OK;
 }
@@ -454,13 +491,14 @@ enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
 const char *dr_rows_missing_key(const struct dr_rows *r)
 {
     const struct rows_walk *w = r->walk;
-    if (w == NULL) {
+    if (w == NULL || (r->tables.has_parts && w->table != NULL && r->tables.count > 1)) {
         return NULL;
     }
     memset(w->is_found, 0, w->typed_count);
-    for (size_t i = 0; w->table != NULL && i < w->table->form_count; i++) {
-        const struct rows_keys *keys = &w->table->form[i]->match->own_keys;
-        for (size_t k = 0; k < keys->meaning_count; k++) {
+    for (size_t i = 0; i < r->tables.form_count; i++) {
+        const struct rows_match *match = r->tables.form[i]->match;
+        const struct rows_keys *keys = match != NULL ? &match->own_keys : NULL;
+        for (size_t k = 0; keys != NULL && k < keys->meaning_count; k++) {
             w->is_found[keys->meaning[k].typed] |= keys->at[keys->meaning[k].key].is_found;
         }
     }

@@ -38,6 +38,10 @@ struct dr_archived_table {
     bool is_root;    /* the job selected from it; false for a child, or the chunks of files */
     bool is_update;  /* its rows are changes, with old and new values of some columns */
     bool is_changed; /* they were masked or updated, and not deleted */
+    /* In an archive of several parts: the title of the first that has rows of it, and how many do.
+     */
+    const char *first_part;
+    uint32_t part_count;
 };
 /* "deleted", "masked" or "updated". */
 const char *dr_rows_action(const struct dr_archived_table *table);
@@ -47,6 +51,13 @@ struct dr_archived_position {
     int64_t step_id;
     uint64_t frame, item;
     uint64_t part; /* above 1 for the further rows of one item */
+};
+
+/* One operation's archive among those that a reader has. */
+struct dr_rows_part {
+    struct dr_archive_location location;
+    const char *title; /* such as "line 3"; NULL if it is the reader's only archive */
+    const char *root;  /* with a title: the table that its job selected from */
 };
 
 /* Borrowed until the reader's next call. */
@@ -59,6 +70,7 @@ struct dr_archived_row {
     const struct dr_archive_item *item; /* the archived bytes */
     const char *schema;                 /* of its frame; NULL in format 1 */
     struct dr_archived_position position;
+    const struct dr_rows_part *part;
     dr_wall_ms archived_at; /* just before it was deleted; 0 if the frame does not say */
     bool is_uncertain;      /* its deletion was sent, but nobody saw the outcome */
 };
@@ -71,6 +83,17 @@ struct dr_rows;
 DR_MUST enum dr_code dr_rows_open(const struct dr_archive_location *location,
                                   const struct dr_archive_objects *known, struct dr_rows **out,
                                   struct dr_err *err);
+/* Reads the archives of an operation's parts as one. `add_all` calls dr_rows_add_part for each, in
+ * the order of their steps. A table's deleted rows are together, and so are its updates of the same
+ * columns. If that makes several of one name, each is shown with its first part: "users-line-3". */
+DR_MUST enum dr_code dr_rows_open_parts(const struct dr_archive_location *whole,
+                                        enum dr_code (*add_all)(void *arg, struct dr_rows *r,
+                                                                struct dr_err *err),
+                                        void *arg, struct dr_rows **out, struct dr_err *err);
+/* Copies both arguments, as dr_rows_open does. */
+DR_MUST enum dr_code dr_rows_add_part(struct dr_rows *r, const struct dr_rows_part *part,
+                                      const struct dr_archive_objects *known, struct dr_err *err);
+bool dr_rows_has_parts(const struct dr_rows *r);
 /* Opens only the segment place->step_id, to give every item that an undo would try to put back:
  * also repeated ones, and those whose deletion is in doubt. */
 DR_MUST enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *location,
@@ -117,8 +140,10 @@ DR_MUST enum dr_code dr_rows_count(struct dr_rows *r, const struct dr_archived_t
 enum { DR_ROWS_KEYS_MAX = 100000 };
 
 struct dr_rows_query {
-    /* NULL: all tables, or with a filter or keys the only root table. */
+    /* NULL: all tables, or with a filter or keys the only root table. With parts, that is each root
+     * table that has the filter's columns. */
     const struct dr_archived_table *table;
+    bool with_namesakes; /* also the tables that other parts have made of the same one */
     /* The neutral filter (data/filter.h), or NULL. Values are read as their column's
      * type. For documents a field is a dotted path, and values may be Extended JSON. */
     const json_t *filter;
@@ -130,6 +155,14 @@ struct dr_rows_query {
     struct dr_archived_position after; /* goes on after this row */
     dr_wall_ms from, upto;             /* of archived_at, where that is known; 0: no bound */
 };
+/* Sets query->table as dr_rows_find_table does, but a name may stand for the tables of several
+ * parts. */
+DR_MUST enum dr_code dr_rows_choose_table(const struct dr_rows *r, const char *name,
+                                          struct dr_rows_query *query, struct dr_err *err);
+/* Whether both were the same table in the database. */
+bool dr_rows_are_namesakes(const struct dr_archived_table *a, const struct dr_archived_table *b);
+/* Whether the reader's current selection asks this table. */
+bool dr_rows_is_selected(const struct dr_archived_table *table);
 /* Starts again with a copy of the query; a new reader selects everything. DR_INPUT names the column
  * or value that is wrong, in one line. */
 DR_MUST enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_query *query,
@@ -138,7 +171,8 @@ DR_MUST enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_quer
 DR_MUST enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
                                   struct dr_err *err);
 
-/* After the last row of a selection: the first of its keys that gave no row, or NULL. */
+/* After the last row of a selection: the first of its keys that gave no row, or NULL. Also NULL if
+ * the key may be in a table of another part, which was not selected. */
 const char *dr_rows_missing_key(const struct dr_rows *r);
 /* Appends the row's key as valid UTF-8, in a form that a query takes. Nothing without a key. */
 void dr_rows_add_key(const struct dr_archived_row *row, struct dr_str *out);

@@ -148,6 +148,11 @@ struct rows_parent {
     const char *schema, *table;
 };
 
+struct rows_part {
+    struct dr_rows_part shown;
+    bool is_done; /* its operation has run to its end */
+};
+
 struct rows_table {
     struct dr_archived_table shown; /* first, so that one address serves for both */
     struct rows_form **form;
@@ -157,6 +162,11 @@ struct rows_table {
     uint64_t uncertain;  /* rows given since it was last selected */
     uint64_t left_out;   /* by the sieve, likewise */
     bool is_in_family;
+    /* Of the parts that have rows of it, until `shown` is made. */
+    const struct rows_part *last_part;
+    const char *first_part;
+    uint32_t part_count;
+    bool is_root_of_part;
     struct rows_parent *parent;
     size_t parent_count, parent_room;
 };
@@ -168,12 +178,15 @@ struct rows_tables { /* zeroed it is empty */
     struct rows_form **form;
     size_t form_count, form_room, last_found;
     uint32_t columns_max;
+    bool has_parts;
 };
 /* The form with this hash that is known already, or NULL. */
 struct rows_form *rows_tables_form(struct rows_tables *t, uint64_t hash, const char *collection);
 /* Copies the forms that are new, and notes their links. */
 void rows_tables_learn(struct rows_tables *t, const struct rows_contents *c,
                        const char *collection);
+/* Notes that a part with a title has rows of the table. */
+void rows_table_note_part(struct rows_table *table, const struct rows_part *part);
 /* Names and orders the tables. `root` is the job's table in a purge with children, or "". */
 void rows_tables_finish(struct rows_tables *t, const char *root);
 /* Adds to a list of names for a message, up to a limit. */
@@ -224,6 +237,7 @@ DR_MUST enum dr_code rows_sql_keys_hint(const struct rows_form *form, struct row
 /* --- cursor.c: one frame at a time --- */
 
 struct rows_segment {
+    const struct rows_part *part;
     struct dr_archive_object known;
     uint64_t frames;          /* when the archive was opened */
     uint64_t first_frame;     /* those before belong to a run that was rolled back */
@@ -271,13 +285,13 @@ struct rows_doubts {                /* zeroed it is empty */
 
 struct dr_rows {
     struct dr_archive_location location;
-    struct dr_manifest manifest;
-    bool is_done; /* the operation has run to its end */
+    struct dr_manifest manifest; /* of the first part that has one */
+    struct dr_arena *parts;      /* owns them */
     bool is_for_undo;
     const atomic_bool *is_stop_asked;
     struct dr_rows_sieve sieve; /* zeroed: none */
     struct rows_segment *segment;
-    size_t segment_count;
+    size_t segment_count, segment_room;
     struct rows_tables tables;
     struct dr_rows_gaps gaps;
     struct dr_set bad_items; /* positions that the gaps count, up to ROWS_BAD_ITEMS_MAX */

@@ -70,12 +70,16 @@ static bool is_named(const struct rows_table *table, const char *schema, const c
     return strcmp(shape->table, name) == 0 && strcmp(shape->schema, schema) == 0;
 }
 
+/* In one table with an update, the columns that another has set would seem to have been NULL. */
 static void join_table(struct rows_tables *t, struct rows_form *form)
 {
     const struct dr_sql_shape *shape = &form->archived.shape;
     for (size_t i = 0; form->table == NULL && i < t->count; i++) {
-        if (is_named(t->at[i], shape->schema, shape->table) &&
-            t->at[i]->form[0]->decoder == form->decoder) {
+        const struct rows_form *other = t->at[i]->form[0];
+        const bool stays_apart =
+            t->has_parts && (form->archived.is_changed || other->archived.is_changed);
+        if (is_named(t->at[i], shape->schema, shape->table) && other->decoder == form->decoder &&
+            !stays_apart) {
             form->table = t->at[i];
         }
     }
@@ -136,18 +140,55 @@ static bool has_name(const struct dr_sql_shape *shape, const char *name,
             compare(name + bytes + 1, shape->table, SIZE_MAX / 2) == 0);
 }
 
+void rows_table_note_part(struct rows_table *table, const struct rows_part *part)
+{
+    if (part->shown.title == NULL || table->last_part == part) {
+        return;
+    }
+    table->first_part = table->last_part == NULL ? part->shown.title : table->first_part;
+    table->last_part = part;
+    table->part_count++;
+    table->is_root_of_part |=
+        has_name(&table->form[0]->archived.shape, part->shown.root, strncasecmp);
+}
+
+bool dr_rows_are_namesakes(const struct dr_archived_table *a, const struct dr_archived_table *b)
+{
+    return strcmp(a->shape.table, b->shape.table) == 0 &&
+           strcmp(a->shape.schema, b->shape.schema) == 0;
+}
+
+/* "users-line-3", which also serves as the name of a file. */
+static const char *name_with_part(struct dr_arena *a, const struct dr_archived_table *table)
+{
+    char *name = dr_arena_printf(a, "%s-%s", table->shown, table->first_part);
+    for (char *c = name + strlen(table->shown); *c != '\0'; c++) {
+        *c = *c == ' ' ? '-' : *c;
+    }
+    return name;
+}
+
 static void name_tables(struct rows_tables *t)
 {
     for (size_t i = 0; i < t->count; i++) {
         struct dr_archived_table *table = &t->at[i]->shown;
         bool is_unique = true;
-        for (size_t k = 0; is_unique && k < t->count; k++) {
-            is_unique = k == i || !has_name(&t->at[k]->shown.shape, table->shape.table, strncmp);
+        bool has_namesake = false;
+        for (size_t k = 0; k < t->count; k++) {
+            const struct dr_archived_table *other = &t->at[k]->shown;
+            if (k != i && table->first_part != NULL && dr_rows_are_namesakes(table, other)) {
+                has_namesake = true;
+            } else if (k != i && has_name(&other->shape, table->shape.table, strncmp)) {
+                is_unique = false;
+            }
         }
         table->shown =
             is_unique || table->shape.schema[0] == '\0'
                 ? table->shape.table
                 : dr_arena_printf(t->arena, "%s.%s", table->shape.schema, table->shape.table);
+        if (has_namesake) {
+            table->shown = name_with_part(t->arena, table);
+        }
     }
 }
 
@@ -166,9 +207,9 @@ static bool has_parent(const struct rows_tables *t, const struct rows_table *tab
 }
 
 /* Children are deleted first, so without links the order of the frames is reversed. */
-static void order_family(struct rows_tables *t)
+static void order_family(struct rows_tables *t, size_t from)
 {
-    for (size_t placed = 0; placed < t->count; placed++) {
+    for (size_t placed = from; placed < t->count; placed++) {
         size_t best = t->count - 1;
         int best_rank = -1;
         for (size_t i = t->count; i-- > placed && best_rank < 2;) {
@@ -181,6 +222,28 @@ static void order_family(struct rows_tables *t)
         struct rows_table *next = t->at[best];
         memmove(&t->at[placed + 1], &t->at[placed], (best - placed) * sizeof(struct rows_table *));
         t->at[placed] = next;
+    }
+}
+
+/* Updates keep their order. The deleted rows follow, in one in which they can be inserted. */
+static void order_parts(struct rows_tables *t)
+{
+    size_t updates = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        struct rows_table *table = t->at[i];
+        table->shown.is_root = false;
+        if (table->shown.is_changed) {
+            memmove(&t->at[updates + 1], &t->at[updates],
+                    (i - updates) * sizeof(struct rows_table *));
+            t->at[updates++] = table;
+        }
+    }
+    order_family(t, updates);
+    for (size_t i = 0; i < t->count; i++) {
+        struct rows_table *table = t->at[i];
+        table->shown.is_root = table->is_root_of_part || !table->is_in_family;
+        table->shown.first_part = table->first_part;
+        table->shown.part_count = table->part_count;
     }
 }
 
@@ -250,9 +313,11 @@ void rows_tables_finish(struct rows_tables *t, const char *root)
             chunks->shown.is_root = false;
         }
     }
-    if (is_family) {
+    if (t->has_parts) {
+        order_parts(t);
+    } else if (is_family) {
         find_root(t, root);
-        order_family(t);
+        order_family(t, 0);
         t->at[0]->shown.is_root |= root[0] == '\0';
     }
     name_tables(t);
@@ -331,4 +396,33 @@ enum dr_code dr_rows_find_table(const struct dr_rows *r, const char *name,
         *out = NULL;
     }
     return rc == DR_OK ? rc : rows_refuse(err, rc);
+}
+
+enum dr_code dr_rows_choose_table(const struct dr_rows *r, const char *name,
+                                  struct dr_rows_query *query, struct dr_err *err)
+{
+    const enum dr_code rc = dr_rows_find_table(r, name, &query->table, err);
+    if (rc != DR_INPUT || !r->tables.has_parts) {
+        return rc;
+    }
+    const struct dr_archived_table *first = NULL;
+    for (size_t i = 0; i < r->tables.count; i++) {
+        const struct dr_archived_table *table = &r->tables.at[i]->shown;
+        if (!has_name(&table->shape, name, strncasecmp)) {
+            continue;
+        }
+        first = first != NULL ? first : table;
+        if (!dr_rows_are_namesakes(first, table)) {
+            return rc;
+        }
+    }
+    dr_err_clear(err);
+    query->table = first;
+    query->with_namesakes = true;
+    return DR_OK;
+}
+
+bool dr_rows_is_selected(const struct dr_archived_table *table)
+{
+    return ((const struct rows_table *)table)->form[0]->match != NULL;
 }

@@ -7,6 +7,7 @@
 
 #include "archive/rows/cell.h"
 #include "base/json_build.h"
+#include "engine/operation/parts.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/stored.h"
@@ -30,7 +31,8 @@ static enum dr_code sift(struct dr_queue *q, const struct dr_op *op, struct dr_r
 enum dr_code dr_archive_view_open(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
                                   struct dr_err *err)
 {
-    DR_TRY(dr_archive_view_open_whole(q, op, out, err));
+    DR_TRY(dr_parts_are_one(op) ? dr_archive_view_open_parts(q, op, out, err)
+                                : dr_archive_view_open_whole(q, op, out, err));
     return sift(q, op, out, err);
 }
 
@@ -99,7 +101,7 @@ enum dr_code dr_archive_view_query(const struct dr_rows *rows, const struct dr_a
     *out = (struct dr_rows_query){
         .key = look->key, .key_count = look->key_count, .from = look->from, .upto = look->upto};
     if (look->table != NULL) {
-        DR_TRY(dr_rows_find_table(rows, look->table, &out->table, err));
+        DR_TRY(dr_rows_choose_table(rows, look->table, out, err));
     }
     if (look->after != NULL) {
         DR_TRY(parse_position(look->after, &out->after, err));
@@ -138,10 +140,15 @@ json_t *dr_archive_view_table_json(const struct dr_archived_table *table, uint64
                      json_pack("{s:o, s:o, s:s}", "name", dr_show_text_json(c->name), "type",
                                dr_show_text_json(c->type), "logical", logical[c->logical]));
     }
-    return json_pack("{s:o, s:o, s:b, s:o, s:o, s:I, s:s}", "table",
-                     dr_show_text_json(table->shown), "engine", dr_show_text_json(table->engine),
-                     "root", table->is_root, "key", key, "columns", columns, "rows",
-                     (json_int_t)rows, "action", dr_rows_action(table));
+    json_t *j =
+        json_pack("{s:o, s:o, s:b, s:o, s:o, s:I, s:s}", "table", dr_show_text_json(table->shown),
+                  "engine", dr_show_text_json(table->engine), "root", table->is_root, "key", key,
+                  "columns", columns, "rows", (json_int_t)rows, "action", dr_rows_action(table));
+    if (table->first_part != NULL) {
+        dr_json_put(&j, "first_part", json_string(table->first_part));
+        dr_json_put(&j, "part_count", json_integer(table->part_count));
+    }
+    return j;
 }
 
 enum dr_code dr_archive_view_tables(struct dr_rows *rows, json_t **out, struct dr_err *err)
@@ -210,6 +217,9 @@ static json_t *row_json(const struct dr_archived_row *row, bool wants_cells, boo
                           "key", key_json(row, &text), "deleted_at", dr_json_time(row->archived_at),
                           "uncertain", row->is_uncertain);
     dr_json_put(&j, "action", json_string(dr_rows_action(row->table)));
+    if (row->part != NULL && row->part->title != NULL) {
+        dr_json_put(&j, "part", json_string(row->part->title));
+    }
     dr_json_put(&j, wants_cells ? "cells" : "row",
                 wants_cells  ? cells_json(row, &text)
                 : wants_text ? row_text_json(row, &text)

@@ -7,7 +7,7 @@
 #include "engine/archive_registry/registry.h"
 
 /* Opens an operation's archive, without the rows of erased people. DR_REFUSED if it has expired, or
- * the operation kept none. */
+ * the operation kept none. A file of statements has the archives of all its parts. */
 DR_MUST enum dr_code dr_archive_view_open(struct dr_queue *q, const struct dr_op *op,
                                           struct dr_rows **out, struct dr_err *err);
 
@@ -45,7 +45,7 @@ void dr_archive_view_query_fini(struct dr_rows_query *query);
 #define dr_auto_look_query dr_archive_view_query_fini
 
 /* [{"table", "engine", "root": BOOL, "key": [NAME], "columns": [{"name", "type", "logical"}],
- *   "rows": COUNT}] */
+ *   "rows": COUNT, and of a file "first_part": TITLE and "part_count"}] */
 DR_MUST enum dr_code dr_archive_view_tables(struct dr_rows *rows, json_t **out, struct dr_err *err);
 /* The entry of one table, with `rows`. NULL if a text is not UTF-8. */
 json_t *dr_archive_view_table_json(const struct dr_archived_table *table, uint64_t rows);
@@ -54,7 +54,8 @@ json_t *dr_archive_view_row_json(const struct dr_archived_row *row, bool wants_c
 size_t dr_archive_view_row_bytes(const struct dr_archived_row *row, bool wants_cells); /* roughly */
 /* {"rows": [ROW], "next": TEXT or null}. A page also ends when it has grown big.
  * ROW: {"table", "key": TEXT as `key` takes it, or null, "deleted_at": TIME or null,
- *       "uncertain": BOOL, and "row": as in JSON Lines, or "cells": [shortened TEXT or null]} */
+ *       "uncertain": BOOL, of a file "part": TITLE,
+ *       and "row": as in JSON Lines, or "cells": [shortened TEXT or null]} */
 DR_MUST enum dr_code dr_archive_view_rows(struct dr_rows *rows, const struct dr_archive_view *look,
                                           json_t **out, struct dr_err *err);
 /* What the reader has found missing so far: [{"code", "message"}]. The codes are "damaged",

@@ -42,11 +42,11 @@ int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
 {
     json_t *job = dr_child_job(p->request, child->job);
     json_t *command = json_pack("{s:o, s:b}", JOB_KEY, job, REPEAT_KEY, child->is_repeated);
+    const bool has_undo = !p->request->irreversible && p->request->source_op == 0;
     const struct dr_plan_step step = {.kind = DR_STEP_COPY,
                                       .node = child->node,
                                       .query = dr_plan_json_text(p, command),
-                                      .rollback_query =
-                                          p->request->irreversible ? NULL : UNDO_COMMAND,
+                                      .rollback_query = has_undo ? UNDO_COMMAND : NULL,
                                       .stage = child->stage,
                                       .wait_for = child->wait_for,
                                       .estimated = child->estimated,
@@ -66,6 +66,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     enum dr_error_source error_source = DR_AT_NOTHING;
     const bool is_erasing = out->is_erasing;
     const bool assumes_consent = out->assumes_consent;
+    const bool is_dry_run = out->is_dry_run;
     json_t *stored_as = out->stored_as;
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue) &&
         dr_logins_have_password(job)) {
@@ -86,6 +87,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     out->is_erasing = is_erasing;
     out->stored_as = stored_as;
     out->request->assumes_consent = assumes_consent;
+    out->request->is_dry_run = is_dry_run;
     out->request->is_preview = purpose == TO_PREVIEW;
     out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
     dr_sqldb_catalog_begin();
@@ -165,9 +167,11 @@ static enum dr_code add_up(struct call *c, struct dr_err *err)
         }
         sum.done += child.items_done;
         sum.undone += is_asked ? child.items_undone : 0;
-        sum.conflicts += is_asked ? child.items_conflict : 0;
-        sum.misfits += is_asked ? child.items_misfit : 0;
-        sum.damaged += is_asked ? child.items_damaged : 0;
+        if (is_asked || child.source_op != 0) { /* a restore has these without a rollback */
+            sum.conflicts += child.items_conflict;
+            sum.misfits += child.items_misfit;
+            sum.damaged += child.items_damaged;
+        }
     }
 }
 
@@ -280,7 +284,8 @@ static enum dr_code run_forward(const struct call *c, json_t **summary_out, stru
     const char *text = c->lease->query;
     DR_AUTO(json) json_t *command = NULL;
     uint64_t late = 0;
-    if (c->newest.id != 0 && c->newest.status != DR_O_DONE) {
+    const bool is_partly_restored = c->newest.source_op != 0 && dr_op_is_incomplete(&c->newest);
+    if (c->newest.id != 0 && c->newest.status != DR_O_DONE && !is_partly_restored) {
         return explain_stop(c, err);
     }
     DR_TRY(note_emptied(c, err));

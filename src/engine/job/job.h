@@ -24,6 +24,7 @@ struct dr_prepared {
     int64_t parent_id;       /* of a child that is planned in order to run, or 0 */
     bool is_erasing;         /* it is a part of an erasure */
     bool assumes_consent;    /* of a preview: that of its parent's request */
+    bool is_dry_run;         /* of a preview: it also tries what a dry run tries */
     json_t *stored_as;       /* of a preview: the job of its earlier runs, or NULL; borrowed */
     json_t *refusals;        /* of a policy whose plan has failed (refusals.h), or NULL */
 };

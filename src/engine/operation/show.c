@@ -12,6 +12,7 @@
 #include "engine/archive_registry/certificate.h"
 #include "engine/operation/cause.h"
 #include "engine/operation/emptied.h"
+#include "engine/operation/parts.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/history.h"
@@ -259,20 +260,19 @@ static json_t *percent_json(const struct dr_op *op)
 
 static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
 {
-    uint64_t late = dr_json_get_count(details, "late");
-    uint64_t held = dr_json_get_count(details, "held");
+    struct dr_items_left left = {dr_json_get_count(details, "late"),
+                                 dr_json_get_count(details, "held")};
     struct dr_err ignored = {0};
-    const bool is_given = op->id == 0 || details != NULL;
-    const bool is_known = is_given || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
-    const bool has_held = is_given || dr_queue_held(q, op->id, &held, &ignored) == DR_OK;
+    const bool is_given = op->id == 0 || (details != NULL && !dr_parts_are_one(op));
+    const bool is_known = is_given || dr_parts_count_left(q, op, &left, &ignored) == DR_OK;
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "estimated",
                      (json_int_t)op->items_estimated, "done", (json_int_t)op->items_done, "undone",
                      (json_int_t)op->items_undone, "conflicts", (json_int_t)op->items_conflict,
                      "misfits", (json_int_t)op->items_misfit, "damaged",
                      (json_int_t)op->items_damaged, "left_out", (json_int_t)op->items_left_out,
                      "skipped", (json_int_t)op->items_skipped, "late",
-                     is_known ? json_integer((json_int_t)late) : json_null(), "held",
-                     has_held ? json_integer((json_int_t)held) : json_null());
+                     is_known ? json_integer((json_int_t)left.late) : json_null(), "held",
+                     is_known ? json_integer((json_int_t)left.held) : json_null());
 }
 
 static json_t *steps_json(const struct dr_op *op)
@@ -321,6 +321,10 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "steps", steps_json(op));
     dr_json_put(&j, "source", op->source_op != 0 ? json_integer(op->source_op) : json_null());
     dr_json_put(&j, "parent", op->parent_id != 0 ? json_integer(op->parent_id) : json_null());
+    if (op->parent_id != 0 && !dr_uid_is_private(op->uid)) {
+        char title[DR_PART_TITLE_BYTES];
+        dr_json_put(&j, "part", dr_show_text_json(dr_part_title(q, op, title)));
+    }
     const bool has_failed =
         op->has_children && dr_child_ids(q, op->id, children, &ignored) != DR_OK;
     dr_json_put(&j, "children", children);
@@ -355,7 +359,11 @@ static json_t *whole_json(struct dr_queue *q, const struct dr_op *op, const json
 
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
 {
-    return whole_json(q, op, NULL);
+    json_t *j = whole_json(q, op, NULL);
+    if (dr_parts_are_one(op)) {
+        dr_json_put(&j, "by_part", dr_parts_json(q, op));
+    }
+    return j;
 }
 
 json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, json_t **page)
@@ -429,8 +437,10 @@ void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *o
     if (op->parent_id != 0) {
         dr_str_addf(out, "part of:   operation %lld\n", (long long)op->parent_id);
     }
-    if (op->has_children &&
-        dr_each_child(q, op->id, add_child_line, &(struct family){q, out}, &err) != DR_OK) {
+    if (dr_parts_are_one(op)) {
+        dr_parts_print(q, op, "part:      ", out);
+    } else if (op->has_children &&
+               dr_each_child(q, op->id, add_child_line, &(struct family){q, out}, &err) != DR_OK) {
         dr_str_addf(out, "part:      not known: %s\n", err.msg);
     }
 }

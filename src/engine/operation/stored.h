@@ -19,3 +19,6 @@ DR_MUST enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json
  * if it has expired, or the operation kept none. */
 DR_MUST enum dr_code dr_archive_view_open_whole(struct dr_queue *q, const struct dr_op *op,
                                                 struct dr_rows **out, struct dr_err *err);
+/* The same for all children of `op` together; see dr_rows_open_parts. */
+DR_MUST enum dr_code dr_archive_view_open_parts(struct dr_queue *q, const struct dr_op *op,
+                                                struct dr_rows **out, struct dr_err *err);

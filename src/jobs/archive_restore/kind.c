@@ -85,4 +85,5 @@ const struct dr_kind dr_archive_restore_kind = {
     .plan = restore_plan,
     .sample = restore_sample,
     .reveals_rows = restore_reveals_rows,
+    .release = restore_release,
 };

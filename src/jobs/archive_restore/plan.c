@@ -116,6 +116,9 @@ static void add_creations(struct dr_plan *p)
 
 enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
 {
+    if (((const struct restore_job *)p->request->details)->parts != NULL) {
+        return restore_plan_parts(p, err);
+    }
     json_t *tables = json_object_get(p->extra, "tables");
     json_t *nodes = json_object_get(p->extra, "nodes");
     const char *rows = rows_text(p, tables);

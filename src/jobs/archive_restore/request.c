@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/address/address.h"
+#include "engine/operation/parts.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/request/parse.h"
@@ -98,7 +99,8 @@ bool restore_reveals_rows(const struct dr_request *r)
 
 static enum dr_code check_source(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    DR_TRY(op->has_children ? dr_op_refuse_parts(q, op, err) : restore_check_archive(op, err));
+    DR_TRY(restore_check_archive(op, err));
+    DR_TRY(op->has_children && !dr_parts_are_one(op) ? dr_op_refuse_parts(q, op, err) : DR_OK);
     if (dr_show_is_interrupted(q, op)) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " is interrupted; finish it first: drover %s %" PRId64,
@@ -128,6 +130,31 @@ static enum dr_code follow_shard(struct dr_request *r, struct dr_op *source, str
     return rc;
 }
 
+/* If only one part has chosen rows, the job becomes a restore from that part, and so does *source.
+ */
+static enum dr_code find_parts(struct dr_request *r, struct dr_op *source, struct dr_err *err)
+{
+    struct restore_job *job = r->details;
+    DR_AUTO(json) json_t *jobs = json_array();
+    DR_TRY(restore_split(r, source, jobs, err));
+    if (json_array_size(jobs) > 1) {
+        job->parts = json_incref(jobs);
+        return DR_OK;
+    }
+    json_decref(r->json);
+    r->json = json_incref(json_array_get(jobs, 0));
+    r->source_op = dr_json_get_integer(r->json, "operation");
+    const char *table = dr_json_get_text(r->json, "table");
+    job->table = table == NULL ? NULL : dr_arena_strdup(r->arena, table);
+    DR_TRY(job->key_count > 0 ? read_keys(json_object_get(r->json, "keys"), r, err) : DR_OK);
+    return dr_queue_op(job->context->queue, r->source_op, source, err);
+}
+
+void restore_release(void *details)
+{
+    json_decref(((struct restore_job *)details)->parts);
+}
+
 enum dr_code restore_locate(struct dr_request *r, const struct dr_context *context,
                             struct dr_err *err)
 {
@@ -139,7 +166,8 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
     job->context = context;
     DR_TRY(dr_queue_op(context->queue, r->source_op, &source, err));
     DR_TRY(check_source(job->context->queue, &source, err));
-    if (!job->has_url && job->into == NULL) {
+    DR_TRY(source.has_children ? find_parts(r, &source, err) : DR_OK);
+    if (!job->has_url && job->into == NULL && job->parts == NULL) {
         DR_TRY(follow_shard(r, &source, err));
     }
     if (job->has_url) {

@@ -21,6 +21,7 @@ struct restore_job {
     /* Set while planning. */
     const struct dr_context *context;
     bool spares_policy;
+    json_t *parts;       /* the jobs of its children, oldest part first; or NULL */
     const char *preview; /* JSON text; keys in it may have zero bytes, unlike a survey's extra */
 };
 
@@ -64,6 +65,25 @@ void restore_selection_fini(struct restore_selection *s);
 /* Whether a step's collection, or a key of choice.counts, names the table. */
 bool restore_is_named(const struct dr_archived_table *t, const char *collection);
 
+bool restore_has_condition(const struct dr_request *r); /* keys or a filter */
+
+/* ---- parts.c ---- */
+
+/* Appends a job for each part of the source that has chosen rows. DR_NOT_FOUND if none has. */
+DR_MUST enum dr_code restore_split(const struct dr_request *r, const struct dr_op *source,
+                                   json_t *jobs, struct dr_err *err);
+/* The functions of the kind for a job with `parts`. */
+DR_MUST enum dr_code restore_survey_parts(const struct dr_request *r, struct dr_survey **out,
+                                          struct dr_err *err);
+DR_MUST enum dr_code restore_plan_parts(struct dr_plan *p, struct dr_err *err);
+DR_MUST enum dr_code restore_sample_parts(const struct dr_request *r, struct dr_sample *sample,
+                                          struct dr_err *err);
+
+/* ---- survey.c ---- */
+
+DR_MUST enum dr_code restore_check_limit(const struct dr_request *r, uint64_t items,
+                                         struct dr_err *err);
+
 /* ---- target.c ---- */
 
 /* The database that the items go to. */
@@ -105,6 +125,7 @@ enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err);
 enum dr_code restore_sample(const struct dr_prepared *p, struct dr_sample *sample,
                             struct dr_err *err);
 bool restore_reveals_rows(const struct dr_request *r);
+void restore_release(void *details);
 
 extern const struct dr_kind dr_archive_restore_kind;
 extern const struct dr_runner restore_runner;

@@ -98,7 +98,7 @@ enum dr_code restore_release_people(struct dr_queue *q, int64_t op_id, const str
     return dr_erasure_release(q, &s->source, op_id, s->rows, err);
 }
 
-static bool has_condition(const struct dr_request *r)
+bool restore_has_condition(const struct dr_request *r)
 {
     const struct restore_job *job = r->details;
     return job->key_count > 0 || json_object_get(r->json, "filter") != NULL;
@@ -279,8 +279,8 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
     for (uint32_t i = 0; i < dr_rows_table_count(s->rows); i++) {
         const struct dr_archived_table *t = dr_rows_table_at(s->rows, i);
         if (dr_rows_find_attached(s->rows, t) != NULL) {
-            const bool is_meant =
-                (has_condition(r) || job->into != NULL) && dr_rows_table_count(s->rows) == 2;
+            const bool is_meant = (restore_has_condition(r) || job->into != NULL) &&
+                                  dr_rows_table_count(s->rows) == 2;
             s->has_groups = true;
             s->table = s->table == NULL && is_meant ? t : s->table;
         }
@@ -290,7 +290,7 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
     s->attached = is_apart ? NULL : dr_rows_find_attached(s->rows, s->table);
     s->lacks_attached = is_apart && dr_rows_find_attached(s->rows, s->table) != NULL;
     s->choice.is_partial =
-        has_condition(r) || (s->has_children && s->table != NULL) || s->has_groups;
+        restore_has_condition(r) || (s->has_children && s->table != NULL) || s->has_groups;
     if (s->choice.is_partial) {
         DR_AUTO(set) struct dr_set owners = {0};
         DR_TRY(choose(r, s, &owners, err));
@@ -321,7 +321,7 @@ static enum dr_code sample_rows(const struct dr_request *r, struct restore_selec
     const struct restore_job *job = r->details;
     DR_TRY(restore_open(job->context->queue, r, s, err));
     DR_TRY(dr_erasure_sift(job->context->queue, &s->source, s->rows, err));
-    const bool is_whole = job->table == NULL && !has_condition(r);
+    const bool is_whole = job->table == NULL && !restore_has_condition(r);
     const uint32_t count = is_whole ? dr_rows_table_count(s->rows) : 1;
     for (uint32_t i = 0; i < count && dr_sample_begin_table(sample, count) > 0; i++) {
         s->table = is_whole ? dr_rows_table_at(s->rows, i) : s->table;
@@ -336,6 +336,9 @@ enum dr_code restore_sample(const struct dr_prepared *p, struct dr_sample *sampl
                             struct dr_err *err)
 {
     struct restore_selection s;
+    if (((const struct restore_job *)p->request->details)->parts != NULL) {
+        return restore_sample_parts(p->request, sample, err);
+    }
     const enum dr_code rc = sample_rows(p->request, &s, sample, err);
     restore_selection_fini(&s);
     return rc;

@@ -134,14 +134,18 @@ static enum dr_code find_dropped(struct surveyor *v, struct dr_err *err)
                                       v->creations, err);
 }
 
-static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
+enum dr_code restore_check_limit(const struct dr_request *r, uint64_t items, struct dr_err *err)
 {
-    const uint64_t limit = v->request->max_items;
-    return limit == 0 || v->items <= limit
+    return r->max_items == 0 || items <= r->max_items
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "%" PRIu64 " items would be restored, but \"max_items\" allows %" PRIu64,
-                         v->items, limit);
+                         items, r->max_items);
+}
+
+static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
+{
+    return restore_check_limit(v->request, v->items, err);
 }
 
 static enum dr_code predict(struct surveyor *v, struct dr_err *err)
@@ -260,6 +264,9 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
 {
     static enum dr_code (*const stages[])(struct surveyor *, struct dr_err *) = {
         select_items, compare, list_tables, find_dropped, check_limit, predict, announce_effects};
+    if (((const struct restore_job *)r->details)->parts != NULL) {
+        return restore_survey_parts(r, out, err);
+    }
     struct surveyor v = {.request = r,
                          .job = r->details,
                          .target = {.store = store, .warnings = r->warnings},

@@ -164,9 +164,7 @@ def a_rollback_passes_over_only_the_restores_from_its_operation(s):
     s.must_refuse("rollback last", newer, older)
 
     script = s.start(f"sql run --url {s.url}", "DELETE FROM logs WHERE id IN (40, 41); DELETE FROM away WHERE id = 1")
-    advice = s.run("restore last id=40", code=REFUSED).stderr
-    must(f"archive show {script + 1}" in advice, advice)
-    s.run(f"restore {script + 1} id=40")
+    same(s.taken("restore last id=40", code=0), script)
     same(s.taken("rollback last", code=0), script)
 
 

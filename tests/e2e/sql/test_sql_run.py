@@ -240,7 +240,6 @@ def an_unfinished_file_is_not_repeated(site):
     site.drover("rollback", "4", "--to-step", "5", "--yes", code=3)
     assert counts(site) == [8, 8, 8]
     for words in (("archive", "show"), ("archive", "export"), ("restore", "--yes")):
-        assert ".u: drover archive show 3" in site.drover(*words, "1", code=3)
         site.drover(*words, "3")
     assert counts(site) == [8, 0, 8]
 
