@@ -87,11 +87,12 @@ struct dr_syntax {
         *end; /* for each token: the end of the parentheses, brackets or CASE it opens, or itself */
     long count;
     const struct dr_node *root;
+    const char *text;
 };
 
 /* These read up to the first semicolon. The text is in a client's form, or checked. It must outlive
  * the tree, which lives in the arena. DR_INPUT if parentheses do not match, or nest too deeply.
- * The tokens are there even then, and the root is UNKNOWN. */
+ * Even then the tokens are there, with their parentheses paired, and the root is UNKNOWN. */
 
 /* The root is an UPDATE, a DELETE, a QUERY or UNKNOWN. */
 DR_MUST enum dr_code dr_syntax_read_statement(enum dr_dialect dialect, const char *text,
@@ -100,6 +101,8 @@ DR_MUST enum dr_code dr_syntax_read_statement(enum dr_dialect dialect, const cha
 DR_MUST enum dr_code dr_syntax_read_expression(enum dr_dialect dialect, const char *text,
                                                struct dr_arena *a, struct dr_syntax *out,
                                                struct dr_err *err);
+/* An expression, for a caller that needs only its tokens or can do with a root that is UNKNOWN. */
+struct dr_syntax dr_syntax_of(enum dr_dialect dialect, const char *text, struct dr_arena *a);
 /* What follows SET. The root is a SET. */
 DR_MUST enum dr_code dr_syntax_read_assignments(enum dr_dialect dialect, const char *text,
                                                 struct dr_arena *a, struct dr_syntax *out,
@@ -120,6 +123,8 @@ bool dr_syntax_is_named(const struct dr_syntax *s, long i, const char *name);
 long dr_syntax_qualifier(const struct dr_syntax *s, long name);
 /* As it was written, with any comments between the tokens. */
 const char *dr_syntax_text(const struct dr_syntax *s, long from, long upto);
+/* Appends the blanks and comments before a token, or with `count` those after the last one. */
+void dr_syntax_add_gap(const struct dr_syntax *s, long i, struct dr_str *out);
 
 /* ---- nodes; all of these accept NULL ---- */
 

@@ -372,6 +372,13 @@ enum dr_code dr_syntax_read_expression(enum dr_dialect dialect, const char *text
     return read_text(dialect, text, a, syntax_read_expression, out, err);
 }
 
+struct dr_syntax dr_syntax_of(enum dr_dialect dialect, const char *text, struct dr_arena *a)
+{
+    struct dr_syntax s;
+    (void)read_text(dialect, text, a, syntax_read_expression, &s, NULL);
+    return s;
+}
+
 enum dr_code dr_syntax_read_assignments(enum dr_dialect dialect, const char *text,
                                         struct dr_arena *a, struct dr_syntax *out,
                                         struct dr_err *err)

@@ -137,6 +137,12 @@ const char *dr_syntax_text(const struct dr_syntax *s, long from, long upto)
     return dr_arena_printf(s->arena, "%.*s", (int)(last.at + last.len - first.at), first.at);
 }
 
+void dr_syntax_add_gap(const struct dr_syntax *s, long i, struct dr_str *out)
+{
+    const char *from = i == 0 ? s->text : s->token[i - 1].at + s->token[i - 1].len;
+    dr_str_addn(out, from, (size_t)(s->token[i].at - from));
+}
+
 /* MySQL and SQLite allow a column to be called "end", or "match". */
 static bool ends_case(const struct dr_syntax *s, long i)
 {
@@ -182,6 +188,25 @@ static enum dr_code pair_tokens(struct dr_syntax *s, struct dr_err *err)
     return depth == 0 ? DR_OK : dr_fail(err, DR_INPUT, "a parenthesis or CASE is not closed");
 }
 
+/* At any depth. While a parenthesis is open, its `end` is the one around it. */
+static void pair_parentheses(struct dr_syntax *s)
+{
+    long open = DR_NO_TOKEN;
+    for (long i = 0; i <= s->count; i++) {
+        s->end[i] = i;
+        if (dr_syntax_is(s, i, "(")) {
+            s->end[i] = open;
+            open = i;
+        }
+        bool closes_one = dr_syntax_is(s, i, ")");
+        for (; open != DR_NO_TOKEN && (closes_one || i == s->count); closes_one = false) {
+            const long outer = s->end[open];
+            s->end[open] = closes_one ? i : open;
+            open = outer;
+        }
+    }
+}
+
 enum dr_code syntax_read_tokens(struct dr_syntax *s, const char *text, struct dr_err *err)
 {
     struct dr_sql_token t = dr_sql_scan_after(s->dialect, (struct dr_sql_token){text, 0});
@@ -194,9 +219,11 @@ enum dr_code syntax_read_tokens(struct dr_syntax *s, const char *text, struct dr
     for (s->count = 0; s->count < (long)count; t = dr_sql_scan_after(s->dialect, t)) {
         s->token[s->count++] = t;
     }
+    s->token[s->count] = (struct dr_sql_token){t.at, 0};
+    s->text = text;
     const enum dr_code rc = pair_tokens(s, err);
-    for (long i = 0; rc != DR_OK && i < s->count; i++) {
-        s->end[i] = i;
+    if (rc != DR_OK) {
+        pair_parentheses(s);
     }
     return rc;
 }

@@ -107,37 +107,58 @@ static bool is_symmetric(const struct dr_sql_table *t, const struct dr_sql_colum
            (is_known && is_binary);
 }
 
-/* Appends the tokens, with each query narrowed to the rows that `keys` names. PostgreSQL pushes an
- * array down into views and groups, but not a join. */
-static void add_narrowed(const struct selection_verdict *v, const struct dr_sql_table *t,
-                         struct span s, const struct keys *keys, struct dr_str *out)
+static void add_tokens(const struct selection_verdict *v, long from, long upto, struct dr_str *out)
+{
+    if (from < upto) { /* without the arena, because there may be any number of slices */
+        const struct dr_sql_token first = v->syntax.token[from], last = v->syntax.token[upto - 1];
+        dr_str_addn(out, first.at, (size_t)(last.at - first.at) + last.len);
+    }
+}
+
+/* PostgreSQL pushes an array down into views and groups, but not a join. */
+static void add_restriction(const struct selection_verdict *v, const struct dr_sql_table *t,
+                            const struct selection_narrowing *n, const struct keys *keys,
+                            struct dr_str *out)
 {
     const bool is_pg = t->dialect == DR_SQL_POSTGRES;
-    for (long i = s.from; i < s.upto; i++) {
+    const struct dr_sql_column *c = dr_sql_table_column(t, n->to);
+    if (keys->range != NULL && c == &t->column[t->key.at[0]]) {
+        add_tokens(v, n->column->from, n->column->upto, out);
+        dr_str_addf(out, " %s AND ", keys->range);
+    }
+    add_tokens(v, n->column->from, n->column->upto, out);
+    dr_str_addf(out, " %s(SELECT %s FROM %s WHERE %s)%s", is_pg ? "= ANY (ARRAY" : "IN ", c->quoted,
+                t->quoted, keys->condition, is_pg ? ")" : "");
+}
+
+/* Appends the tokens, with each query narrowed to the rows that `keys` names. */
+static void add_narrowed(const struct selection_verdict *v, const struct dr_sql_table *t, long from,
+                         long upto, const struct keys *keys, struct dr_str *out)
+{
+    for (long i = from; i < upto; i++) {
         const struct selection_narrowing *n = &v->role[i].narrowing;
         const struct dr_sql_column *c = n->to == NULL ? NULL : dr_sql_table_column(t, n->to);
         if (c == NULL || v->role[i].uses != 1 || !is_symmetric(t, c)) {
             continue;
         }
-        const bool has_where = n->where.from < n->where.upto;
-        selection_add_span(&v->tokens, (struct span){s.from, i + 1}, out);
+        const struct dr_node *select = dr_node_above(n->column, DR_NODE_SELECT);
+        const struct dr_node *where = dr_node_child(select, DR_NODE_WHERE);
+        const long tables_upto = dr_node_child(select, DR_NODE_FROM)->upto;
+        add_tokens(v, from, i + 1, out);
         dr_str_addc(out, ' ');
-        add_narrowed(v, t, (struct span){i + 1, n->where.from}, keys, out);
-        dr_str_add(out, has_where ? " " : " WHERE ");
-        if (keys->range != NULL && c == &t->column[t->key.at[0]]) {
-            selection_add_span(&v->tokens, n->column, out);
-            dr_str_addf(out, " %s AND ", keys->range);
+        add_narrowed(v, t, i + 1, tables_upto, keys, out);
+        dr_str_add(out, " WHERE ");
+        add_restriction(v, t, n, keys, out);
+        if (where != NULL) {
+            dr_str_add(out, " AND (");
+            add_narrowed(v, t, where->from, where->upto, keys, out);
+            dr_str_addc(out, ')');
         }
-        selection_add_span(&v->tokens, n->column, out);
-        dr_str_addf(out, " %s(SELECT %s FROM %s WHERE %s)%s%s", is_pg ? "= ANY (ARRAY" : "IN ",
-                    c->quoted, t->quoted, keys->condition, is_pg ? ")" : "",
-                    has_where ? " AND (" : "");
-        add_narrowed(v, t, n->where, keys, out);
-        dr_str_add(out, has_where ? ") " : " ");
-        s.from = n->where.upto;
-        i = s.from - 1;
+        dr_str_addc(out, ' ');
+        from = where != NULL ? where->upto : tables_upto;
+        i = from - 1;
     }
-    selection_add_span(&v->tokens, s, out);
+    add_tokens(v, from, upto, out);
 }
 
 /* IS TRUE keeps the planners from making a join, whose size they would misjudge. */
@@ -158,9 +179,9 @@ static void write_slice(const struct selection_verdict *v, const struct dr_sql_t
         dr_str_addf(out, " AND (%s%s%s", is_always ? "" : "CASE WHEN ",
                     is_always ? "" : v->has_new_rows, is_always ? "" : " THEN ");
         if (c->is_understood) {
-            add_narrowed(v, t, c->term, keys, out);
+            add_narrowed(v, t, c->term->from, c->term->upto, keys, out);
         } else {
-            selection_add_span(&v->tokens, c->term, out);
+            add_tokens(v, c->term->from, c->term->upto, out);
         }
         dr_str_add(out, is_always ? ") IS TRUE" : " ELSE 1 = 1 END) IS TRUE");
     }

@@ -12,40 +12,29 @@
 
 enum { TRIES_MAX = 5000, TIME_BYTES_MAX = 60 };
 
-static bool is_at(const struct selection_tokens *k, long i, const char *words)
+static bool is_named(const struct dr_syntax *k, long i, const char *name)
 {
-    return dr_sql_token_is(k->at[i], words);
-}
-
-/* The blanks before token i. */
-static void add_blanks(const struct selection_tokens *k, long i, struct dr_str *out)
-{
-    const char *from = k->at[i - 1].at + k->at[i - 1].len;
-    dr_str_addn(out, from, (size_t)(k->at[i].at - from));
+    return *dr_syntax_token(k, i).at != '\'' && dr_syntax_is_named(k, i, name);
 }
 
 /* `or_dates`: or has any date or time. */
-static bool may_use_zone(const struct dr_sql_table *t, const char *text, bool or_dates)
+static bool may_use_zone(const struct dr_sql_table *t, const struct dr_syntax *k, bool or_dates)
 {
     static const char words[] =
         "select table timestamptz tstzrange timetz zone to_timestamp from_unixtime unix_timestamp";
-    for (struct dr_sql_token k = {text, 0}; (k = dr_sql_token_after(k)).len > 0;) {
-        const bool is_call = dr_sql_token_is(k, ".") &&
-                             dr_sql_token_is(dr_sql_token_after(dr_sql_token_after(k)), "(");
-        bool uses_zone = is_call || dr_sql_token_is(k, words);
+    bool uses_zone = false;
+    for (long i = 0; !uses_zone && i < k->count; i++) {
+        const bool is_call = dr_syntax_is(k, i, ".") && dr_syntax_is(k, i + 2, "(");
+        uses_zone = is_call || dr_sql_token_is(k->token[i], words);
         for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
-            uses_zone =
-                uses_zone ||
-                (selection_is_name(k, c->name) &&
-                 (c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->base_type, "tz") ||
-                  (or_dates && (strstr(c->base_type, "date") || strstr(c->base_type, "ts") ||
-                                c->logical == DR_LOGICAL_TIMESTAMP))));
-        }
-        if (uses_zone) {
-            return t->dialect != DR_SQL_SQLITE; /* whose fixed expressions name their zone */
+            const bool is_zoned =
+                c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->base_type, "tz");
+            const bool is_date = c->logical == DR_LOGICAL_TIMESTAMP ||
+                                 strstr(c->base_type, "date") || strstr(c->base_type, "ts");
+            uses_zone |= (is_zoned || (or_dates && is_date)) && is_named(k, i, c->name);
         }
     }
-    return false;
+    return uses_zone && t->dialect != DR_SQL_SQLITE; /* whose fixed expressions name their zone */
 }
 
 /* ---- names and literals ---- */
@@ -53,7 +42,7 @@ static bool may_use_zone(const struct dr_sql_table *t, const char *text, bool or
 struct qualifying {
     const struct dr_sql_moment *moment;
     struct dr_arena *arena;
-    struct selection_tokens tokens;
+    struct dr_syntax tokens;
     json_t *visible; /* [NAME, SCHEMA] */
     struct dr_str out, tried;
     unsigned tries;
@@ -83,17 +72,15 @@ static enum dr_code try_instead(struct qualifying *x, long i, const char *text, 
     }
     dr_str_clear(&x->tried);
     dr_str_addf(&x->tried, "%s%s%s", dr_str_text(&x->out), text,
-                x->tokens.at[i].at + x->tokens.at[i].len);
+                x->tokens.token[i].at + x->tokens.token[i].len);
     return ignore_error(clock->accepts(clock->arg, x->tried.data, out, err));
 }
 
 /* Whether the expression defines the name itself, as in WITH name AS (...). */
-static bool is_defined(const struct selection_tokens *k, const char *name)
+static bool is_defined(const struct dr_syntax *k, const char *name)
 {
-    for (long i = 0; i < k->count; i++) {
-        const long next = is_at(k, i + 1, "(") ? k->partner[i + 1] + 1 : i + 1;
-        if (selection_is_name(k->at[i], name) && is_at(k, i - 1, "with recursive ,") &&
-            is_at(k, next, "as") && is_at(k, next + 1, "( materialized not")) {
+    DR_NODE_ALL (n, k->root) {
+        if (n->kind == DR_NODE_CTE && dr_syntax_is_named(k, n->name, name)) {
             return true;
         }
     }
@@ -104,15 +91,15 @@ static bool is_defined(const struct selection_tokens *k, const char *name)
 static enum dr_code qualify_name(struct qualifying *x, long i, struct dr_str *text,
                                  bool *is_good_out, struct dr_err *err)
 {
-    const struct selection_tokens *k = &x->tokens;
+    const struct dr_syntax *k = &x->tokens;
     for (size_t n = 0; !*is_good_out && n < json_array_size(x->visible); n++) {
         const json_t *one = json_array_get(x->visible, n);
         const char *name = json_string_value(json_array_get(one, 0));
-        if (selection_is_name(k->at[i], name) && !is_at(k, i - 1, ".") && !is_at(k, i + 1, ".") &&
+        if (is_named(k, i, name) && !dr_syntax_is(k, i - 1, ".") && !dr_syntax_is(k, i + 1, ".") &&
             !is_defined(k, name)) {
             dr_str_clear(text);
             dr_sql_quote_name(text, json_string_value(json_array_get(one, 1)));
-            dr_str_addf(text, ".%.*s", (int)k->at[i].len, k->at[i].at);
+            dr_str_addf(text, ".%.*s", (int)k->token[i].len, k->token[i].at);
             DR_TRY(try_instead(x, i, dr_str_text(text), is_good_out, err));
         }
     }
@@ -144,7 +131,7 @@ static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_s
 static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *text,
                                   bool *is_good_out, struct dr_err *err)
 {
-    const struct dr_sql_token literal = x->tokens.at[i];
+    const struct dr_sql_token literal = x->tokens.token[i];
     const char *ends = strchr("[({", literal.at[1]) != NULL ? "'[](){},\"" : "'";
     enum dr_code rc = DR_OK;
     DR_AUTO(str)
@@ -164,7 +151,7 @@ static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *t
         at += len + 1;
     }
     DR_TRY(rc);
-    if (has_time && !is_at(&x->tokens, i - 2, "to_date to_timestamp")) {
+    if (has_time && !dr_syntax_is(&x->tokens, i - 2, "to_date to_timestamp")) {
         DR_TRY(try_instead(x, i, garbled.data, &is_text, err));
     }
     return is_text ? DR_OK : try_instead(x, i, dr_str_text(text), is_good_out, err);
@@ -177,18 +164,18 @@ enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_t
         return DR_OK;
     }
     const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
-    const bool has_times = is_postgres && may_use_zone(t, *text, true);
     const struct dr_value param = {.type = DR_V_TEXT, .data = *text, .len = strlen(*text)};
     struct qualifying x = {.moment = m, .arena = a, .visible = json_array()};
     DR_AUTO(str) struct dr_str instead = {0};
-    selection_tokens_read(*text, a, &x.tokens);
+    x.tokens = dr_syntax_of(t->dialect, *text, a);
+    const bool has_times = is_postgres && may_use_zone(t, &x.tokens, true);
     enum dr_code rc =
         dr_sqldb_query(m->db, is_postgres ? postgres_visible_sql : mariadb_visible_sql, &param, 1,
                        take_visible, x.visible, err);
     for (long i = 0; rc == DR_OK && i < x.tokens.count; i++) {
-        const struct dr_sql_token token = x.tokens.at[i];
+        const struct dr_sql_token token = x.tokens.token[i];
         bool is_changed = false;
-        add_blanks(&x.tokens, i, &x.out);
+        dr_syntax_add_gap(&x.tokens, i, &x.out);
         dr_str_clear(&instead);
         rc = has_times && token.at[0] == '\'' ? qualify_times(&x, i, &instead, &is_changed, err)
                                               : qualify_name(&x, i, &instead, &is_changed, err);
@@ -208,17 +195,17 @@ enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_t
 
 /* The last token of a reference to one of the table's TIMESTAMP columns at i, or -1. In a subquery
  * a bare name may be another table's. */
-static long find_timestamp(const struct dr_sql_table *t, const struct selection_tokens *k, long i,
+static long find_timestamp(const struct dr_sql_table *t, const struct dr_syntax *k, long i,
                            bool is_in_query)
 {
     long last = i;
-    while (last + 2 < k->count && is_at(k, last + 1, ".")) {
+    while (last + 2 < k->count && dr_syntax_is(k, last + 1, ".")) {
         last += 2;
     }
-    const bool is_own = last > i ? selection_is_name(k->at[last - 2], t->name) : !is_in_query;
+    const bool is_own = last > i ? is_named(k, last - 2, t->name) : !is_in_query;
     for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
-        if (is_own && selection_is_name(k->at[last], c->name) && !is_at(k, i - 1, ".") &&
-            !is_at(k, last + 1, "(") && k->at[last + 1].at[0] != '\'' &&
+        if (is_own && is_named(k, last, c->name) && !dr_syntax_is(k, i - 1, ".") &&
+            !dr_syntax_is(k, last + 1, "(") && k->token[last + 1].at[0] != '\'' &&
             strcmp(c->base_type, "timestamp") == 0) {
             return last;
         }
@@ -227,43 +214,43 @@ static long find_timestamp(const struct dr_sql_table *t, const struct selection_
 }
 
 /* The first comma of the call that opens at i, or its closing parenthesis. */
-static long end_of_argument(const struct selection_tokens *k, long i)
+static long end_of_argument(const struct dr_syntax *k, long i)
 {
-    for (i++; i < k->count && !is_at(k, i, ", )"); i++) {
-        i = k->partner[i];
+    for (i++; i < k->count && !dr_syntax_is(k, i, ", )"); i++) {
+        i = k->end[i];
     }
     return i;
 }
 
 /* MariaDB's zone only matters where seconds since 1970 become a local time, or the reverse. */
-static void add_shifted(const struct dr_sql_table *t, const struct selection_tokens *k,
-                        const char *zone, const char **before, struct dr_arena *a,
-                        struct dr_str *out)
+static void add_shifted(const struct dr_sql_table *t, const struct dr_syntax *k, const char *zone,
+                        const char **before, struct dr_arena *a, struct dr_str *out)
 {
     long query_upto = 0;
     for (long i = 0; i < k->count; i++) {
         const long last = find_timestamp(t, k, i, i < query_upto);
-        const bool is_shifting = is_at(k, i, "from_unixtime unix_timestamp") &&
-                                 is_at(k, i + 1, "(") && !is_at(k, i + 2, ")");
-        add_blanks(k, i, out);
+        const bool is_shifting = dr_syntax_is(k, i, "from_unixtime unix_timestamp") &&
+                                 dr_syntax_is(k, i + 1, "(") && !dr_syntax_is(k, i + 2, ")");
+        dr_syntax_add_gap(k, i, out);
         dr_str_add(out, before[i] != NULL ? before[i] : "");
-        if (i >= query_upto && is_at(k, i, "(") && is_at(k, i + 1, "select with")) {
-            query_upto = k->partner[i];
+        if (i >= query_upto && dr_syntax_is(k, i, "(") && dr_syntax_is(k, i + 1, "select with")) {
+            query_upto = k->end[i];
         }
         if (last >= 0) {
             dr_str_addf(out, "CONVERT_TZ(%.*s, @@time_zone, '%s')",
-                        (int)(k->at[last].at + k->at[last].len - k->at[i].at), k->at[i].at, zone);
+                        (int)(k->token[last].at + k->token[last].len - k->token[i].at),
+                        k->token[i].at, zone);
             i = last;
         } else if (is_shifting) {
-            const bool is_to_local = is_at(k, i, "from_unixtime");
+            const bool is_to_local = dr_syntax_is(k, i, "from_unixtime");
             const long end = end_of_argument(k, ++i);
-            dr_str_add(out, !is_to_local         ? "UNIX_TIMESTAMP(CONVERT_TZ("
-                            : is_at(k, end, ",") ? "DATE_FORMAT(CONVERT_TZ(FROM_UNIXTIME("
-                                                 : "(CONVERT_TZ(FROM_UNIXTIME(");
+            dr_str_add(out, !is_to_local                ? "UNIX_TIMESTAMP(CONVERT_TZ("
+                            : dr_syntax_is(k, end, ",") ? "DATE_FORMAT(CONVERT_TZ(FROM_UNIXTIME("
+                                                        : "(CONVERT_TZ(FROM_UNIXTIME(");
             before[end] = is_to_local ? dr_arena_printf(a, "), @@time_zone, '%s')", zone)
                                       : dr_arena_printf(a, ", '%s', @@time_zone)", zone);
         } else {
-            dr_str_addn(out, k->at[i].at, k->at[i].len);
+            dr_str_addn(out, k->token[i].at, k->token[i].len);
         }
     }
 }
@@ -283,9 +270,9 @@ const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, c
                                struct dr_arena *a)
 {
     const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
-    struct selection_tokens k;
+    const struct dr_syntax k = dr_syntax_of(t->dialect, text, a);
     DR_AUTO(str) struct dr_str out = {0};
-    if (!may_use_zone(t, text, false)) {
+    if (!may_use_zone(t, &k, false)) {
         return dr_arena_printf(a, "(%s) IS NOT FALSE", text);
     }
     dr_str_addf(&out, "CASE WHEN %s = '%s' THEN (%s) IS NOT FALSE ELSE ",
@@ -293,7 +280,6 @@ const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, c
     if (is_postgres) {
         add_in_postgres_zone(text, zone, &out);
     } else {
-        selection_tokens_read(text, a, &k);
         DR_AUTO(free) const char **before = dr_calloc((size_t)k.count + 1, sizeof *before);
         dr_str_addc(&out, '(');
         add_shifted(t, &k, zone, before, a, &out);

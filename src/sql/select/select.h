@@ -32,8 +32,6 @@ DR_MUST enum dr_code dr_sql_translate_loosely(enum dr_dialect dialect, const cha
                                               const char **out, struct dr_err *err);
 bool dr_sql_has_mode(const struct dr_sql_reading *reading, const char *mode);
 
-struct dr_sql_token;
-char *dr_sql_token_name(struct dr_sql_token t, struct dr_arena *a); /* without its quotes */
 /* EXISTS (SELECT 'partner' ...) finds an update's new values, so every batch asks it again. */
 #define DR_SQL_PARTNER "'partner'"
 

@@ -5,37 +5,8 @@
 #include "sql/db/script.h"
 #include "sql/select/assign.h"
 #include "sql/select/columns.h"
+#include "sql/select/ties.h"
 #include "sql/text/sqltext.h"
-
-/* ---- tokens.c ---- */
-
-/* The tokens of a checked expression. Four empty ones stand before the first and after the last. */
-struct selection_tokens {
-    struct dr_sql_token *at;
-    long count;
-    long *partner; /* of a parenthesis; for any other token, the token itself */
-};
-void selection_tokens_read(const char *text, struct dr_arena *a, struct selection_tokens *out);
-/* A keyword, or a name with or without quotes. */
-bool selection_is_word(struct dr_sql_token t);
-bool selection_is_name(struct dr_sql_token t, const char *name);
-/* A keyword after which a parenthesis is not a call. */
-bool selection_is_keyword(struct dr_sql_token t);
-
-/* Tokens `from` to `upto` - 1. */
-struct span {
-    long from, upto;
-};
-struct spans {
-    struct span *at;
-    size_t count, room;
-};
-/* The first of the keywords outside of parentheses, or s.upto. */
-long selection_find_outer(const struct selection_tokens *t, struct span s, const char *words);
-/* The terms between a condition's outer ANDs. */
-struct spans selection_split(const struct selection_tokens *t, struct span all,
-                             enum dr_dialect dialect, struct dr_arena *a);
-void selection_add_span(const struct selection_tokens *t, struct span s, struct dr_str *out);
 
 /* ---- mode.c ---- */
 
@@ -60,44 +31,10 @@ enum dr_code selection_read_set_settings(struct dr_sqldb *db, enum dr_dialect di
 enum dr_code selection_read_clock(const json_t *moment, struct dr_sql_clock *clock,
                                   struct dr_err *err);
 
-/* ---- ties.c ---- */
-
-/* Only those rows of a SELECT matter in which `column` equals the column `to` of a chosen row. */
-struct selection_narrowing {
-    const char *to; /* NULL: all may matter */
-    struct span column, where;
-};
-
-/* What a token stands for. The proof sets the last two, at the word SELECT. */
-struct selection_role {
-    bool is_unsteady; /* chance or the purge may change its value */
-    bool changes;     /* as a table: the purge changes it */
-    bool is_opaque;   /* as a table: its rows may be those of any other */
-    long definition;  /* as a view: where "[(COLUMNS)] AS (QUERY)" begins, or 0 */
-    unsigned uses;
-    struct selection_narrowing narrowing;
-};
-
-/* Set the fields up to is_grouped. A term is proven unless it `is_unknown` or `reads_others`. */
-struct selection_proof {
-    const struct dr_sql_table *table;
-    const json_t *links;
-    const struct selection_tokens *tokens;
-    struct selection_role *role;
-    struct dr_arena *arena;
-    bool *is_grouped; /* for each column: other rows with the same value in it are read */
-    bool is_unknown, reads_others;
-    bool may_be_slow; /* it does more than look up rows that refer to the row */
-    unsigned queries;
-};
-void selection_prove(struct selection_proof *p, struct span term);
-/* The one link by which rows of a table are deleted, or else reset; NULL if there are several. */
-const json_t *selection_only_link(const json_t *links, struct dr_sql_token child);
-
 /* ---- terms.c ---- */
 
 struct selection_costly {
-    struct span term;
+    const struct dr_node *term;
     bool is_understood, is_proven;
 };
 
@@ -108,8 +45,8 @@ struct selection_verdict {
     bool may_convert; /* MariaDB may have to read a text column as a number or a date */
     const char
         *unchecked; /* why another's write may go unnoticed, after "the condition"; or NULL */
-    /* For again.c, in the arena. The tokens are the expression's, followed by its views'. */
-    struct selection_tokens tokens;
+    /* For again.c, in the arena. The text is the expression, followed by its views. */
+    struct dr_syntax syntax;
     struct selection_role *role;
     struct selection_costly *costly;
     size_t costly_count, costly_room;
@@ -117,7 +54,7 @@ struct selection_verdict {
     bool has_views;
     const char *has_new_rows; /* a condition, or NULL */
 };
-void selection_note_asked(struct selection_verdict *v, struct span term);
+void selection_note_asked(struct selection_verdict *v, const struct dr_node *term);
 enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection *s,
                              const struct dr_sql_table *t, struct dr_arena *a,
                              struct selection_verdict *out, struct dr_err *err);

@@ -13,21 +13,24 @@
  *
  * thread_id is tied to id, and the query may also be narrowed to the keys of a slice.
  *
+ * Which of several equal rows comes first in a window or under a LIMIT is left to chance, and each
+ * batch would choose anew. So such a choice must be made for one row alone.
+ *
  * The server has accepted the text. What is not understood here is not proven. */
+#include "sql/select/ties.h"
+
 #include <string.h>
 #include <strings.h>
 
 #include "base/array.h"
-#include "sql/select/select_private.h"
 
-enum { SOURCES_MAX = 16, QUERIES_MAX = 128, TIES_MAX = 1024, ANY_SOURCE = -1 };
+enum { QUERIES_MAX = 128, TIES_MAX = 1024 };
 
-#define AFTER_WHERE "group having window order limit offset fetch for"
-#define JOINS "join straight_join inner cross left right full outer natural"
+#define ANY_SOURCE NULL
 
 struct tie {
-    long source;
-    const char *name; /* of the column; "#1" is the first one of a query */
+    const struct dr_node *source; /* a TABLE, or ANY_SOURCE */
+    const char *name;             /* of the column; "#1" is the first one of a query */
     const char *table, *column;
 };
 
@@ -36,100 +39,95 @@ struct ties {
     size_t count, room;
 };
 
-struct source {
-    long at; /* the last token of its name, or the parenthesis that opens its query */
-    const char *alias;
-    long columns; /* the parenthesis of a list of new names, or 0 */
-    struct span on;
-    bool is_optional; /* the right side of a LEFT JOIN */
-};
-
-/* One SELECT, or one name that WITH defines. */
+/* One SELECT, or the row itself. */
 struct scope {
-    const struct scope *outer;
-    long defined; /* the token of that name, or 0 */
-    struct span all, items, where;
-    struct source source[SOURCES_MAX];
-    long count;
+    const struct scope *outer; /* from which it was reached; NULL for the row */
+    const struct dr_node *select;
+    struct dr_nodes sources;
+    struct dr_nodes nodes; /* its own, with its subqueries but without what is in them */
     struct ties ties;
 };
 
-static void read_query(struct selection_proof *p, const struct scope *outer, struct span q,
-                       struct ties wanted);
+static void read_query(struct selection_proof *p, const struct scope *outer,
+                       const struct dr_node *query, struct ties wanted);
 
-/* ---- tokens ---- */
+/* ---- the tree ---- */
 
 static bool is_at(const struct selection_proof *p, long i, const char *words)
 {
-    return dr_sql_token_is(p->tokens->at[i], words);
-}
-
-static long find(const struct selection_proof *p, long from, long upto, const char *words)
-{
-    return selection_find_outer(p->tokens, (struct span){from, upto}, words);
-}
-
-static struct span inside(const struct selection_proof *p, long open)
-{
-    return (struct span){open + 1, p->tokens->partner[open]};
+    return dr_syntax_is(p->syntax, i, words);
 }
 
 static const char *name_at(const struct selection_proof *p, long i)
 {
-    return dr_sql_token_name(p->tokens->at[i], p->arena);
+    return dr_syntax_name(p->syntax, i);
 }
 
 static const char *position_name(const struct selection_proof *p, long position)
 {
-    return dr_arena_printf(p->arena, "#%ld", position);
+    return dr_arena_printf(p->syntax->arena, "#%ld", position);
 }
 
-static bool opens_query(const struct selection_proof *p, long i)
+/* The position after an operand. PostgreSQL's views cast a varchar to text. */
+static long end_of_operand(const struct selection_proof *p, const struct dr_node *n)
 {
-    return is_at(p, i, "(") &&
-           (is_at(p, i + 1, "select with values table") ||
-            (is_at(p, i + 1, "(") &&
-             is_at(p, p->tokens->partner[i + 1] + 1, "union except intersect order limit")));
+    const bool is_cast =
+        is_at(p, n->upto, ":") && is_at(p, n->upto + 1, ":") && is_at(p, n->upto + 2, "text");
+    return is_cast ? n->upto + 3 : n->upto;
 }
 
-/* The last token of the dotted name that begins at `i`. */
-static long end_of_name(const struct selection_proof *p, long i)
+static bool is_column_at(const struct dr_node *n, long from)
 {
-    while (is_at(p, i + 1, ".")) {
-        i += 2;
+    return n != NULL && n->kind == DR_NODE_COLUMN && n->from == from;
+}
+
+/* The column if the expression is nothing else, or NULL. */
+static const struct dr_node *column_in(const struct selection_proof *p, const struct dr_node *e)
+{
+    e = dr_node_unwrap(p->syntax, e);
+    const bool is_column = e->kind == DR_NODE_TERM && is_column_at(e->first, e->from) &&
+                           end_of_operand(p, e->first) == e->upto;
+    return is_column ? e->first : NULL;
+}
+
+static void gather(const struct selection_proof *p, struct scope *s, const struct dr_node *n)
+{
+    dr_nodes_add(p->syntax, &s->nodes, n);
+    DR_NODE_CHILDREN (child, n->kind == DR_NODE_QUERY ? NULL : n) {
+        gather(p, s, child);
     }
-    return i;
 }
 
-static long start_of_name(const struct selection_proof *p, long i)
+static bool is_side(const struct dr_node *n)
 {
-    while (is_at(p, i - 1, ".")) {
-        i -= 2;
+    return n->kind != DR_NODE_WITH && n->kind != DR_NODE_ORDER && n->kind != DR_NODE_LIMIT &&
+           n->kind != DR_NODE_LOCK;
+}
+
+static bool is_only_side(const struct dr_node *side)
+{
+    DR_NODE_CHILDREN (n, side->parent) {
+        if (n != side && is_side(n)) {
+            return false;
+        }
     }
-    return i;
-}
-
-/* The column's token if the span is only a column, or -1. PostgreSQL's views cast a varchar. */
-static long column_in(const struct selection_proof *p, struct span s)
-{
-    s.upto -= is_at(p, s.upto - 1, "text") && is_at(p, s.upto - 2, ":") ? 3 : 0;
-    return selection_is_word(p->tokens->at[s.from]) && end_of_name(p, s.from) == s.upto - 1
-               ? s.upto - 1
-               : -1;
+    return true;
 }
 
 /* ---- ties ---- */
 
-static bool is_on(const struct tie *t, long source, const char *name)
+static bool is_on(const struct selection_proof *p, const struct tie *t,
+                  const struct dr_node *source, const char *name)
 {
+    const bool is_exact = p->syntax->dialect == DR_SQL_POSTGRES;
     return (t->source == source || t->source == ANY_SOURCE || source == ANY_SOURCE) &&
-           strcasecmp(t->name, name) == 0;
+           (is_exact ? strcmp(t->name, name) : strcasecmp(t->name, name)) == 0;
 }
 
-static bool has_tie(const struct ties *all, struct tie t)
+static bool has_tie(const struct selection_proof *p, const struct ties *all, struct tie t)
 {
     for (size_t i = 0; i < all->count; i++) {
-        if (is_on(&all->at[i], t.source, t.name) && strcmp(all->at[i].table, t.table) == 0 &&
+        if (is_on(p, &all->at[i], t.source, t.name) && strcmp(all->at[i].table, t.table) == 0 &&
             strcmp(all->at[i].column, t.column) == 0) {
             return true;
         }
@@ -139,60 +137,82 @@ static bool has_tie(const struct ties *all, struct tie t)
 
 static void add_tie(const struct selection_proof *p, struct ties *all, struct tie t)
 {
-    if (all->count < TIES_MAX && !has_tie(all, t)) {
-        DR_ARRAY_GROW_IN(p->arena, all->at, all->count, all->room);
+    if (all->count < TIES_MAX && !has_tie(p, all, t)) {
+        DR_ARRAY_GROW_IN(p->syntax->arena, all->at, all->count, all->room);
         all->at[all->count++] = t;
     }
 }
 
-/* The scope of a column, or NULL. One without a table counts as the innermost scope's. */
-static const struct scope *resolve(const struct selection_proof *p, const struct scope *s,
-                                   long column, long *source_out)
+static bool has_source(const struct scope *s, const struct dr_node *source)
 {
-    *source_out = ANY_SOURCE;
-    for (; s != NULL && is_at(p, column - 1, "."); s = s->outer) {
-        for (long k = 0; k < s->count; k++) {
-            if (selection_is_name(p->tokens->at[column - 2], s->source[k].alias)) {
-                *source_out = k;
-                return s;
-            }
+    for (size_t k = 0; k < s->sources.count; k++) {
+        if (s->sources.at[k] == source) {
+            return true;
         }
     }
-    return s;
+    return false;
 }
 
-/* Gives the ties of a column, which may be -1, to the column `name` of `source` in `to`. */
-static void copy_ties(const struct selection_proof *p, const struct scope *s, long column,
-                      struct ties *to, long source, const char *name)
+/* The scope of a column, or NULL. One without a table counts as the innermost scope's. */
+static const struct scope *resolve(const struct selection_proof *p, const struct scope *s,
+                                   const struct dr_node *column, const struct dr_node **source_out)
 {
-    long own = ANY_SOURCE;
-    s = column < 0 ? NULL : resolve(p, s, column, &own);
-    const char *own_name = name_at(p, column);
-    for (size_t i = 0; s != NULL && i < s->ties.count; i++) {
+    const long qualifier = dr_syntax_qualifier(p->syntax, column->name);
+    *source_out = dr_node_table_of(p->syntax, column);
+    if (qualifier == DR_NO_TOKEN) {
+        return s;
+    }
+    while (s->outer != NULL && !has_source(s, *source_out)) {
+        s = s->outer;
+    }
+    const bool is_of_row =
+        *source_out == NULL && dr_syntax_is_named(p->syntax, qualifier, p->table->name);
+    return s->outer != NULL || is_of_row ? s : NULL;
+}
+
+/* Gives the ties of a column, which may be NULL, to the column `name` of `source` in `to`. */
+static void copy_ties(const struct selection_proof *p, const struct scope *s,
+                      const struct dr_node *column, struct ties *to, const struct dr_node *source,
+                      const char *name)
+{
+    const struct dr_node *own = ANY_SOURCE;
+    s = column == NULL ? NULL : resolve(p, s, column, &own);
+    if (s == NULL) {
+        return;
+    }
+    const char *own_name = name_at(p, column->name);
+    for (size_t i = 0; i < s->ties.count; i++) {
         const struct tie t = s->ties.at[i];
-        if (is_on(&t, own, own_name)) {
+        if (is_on(p, &t, own, own_name)) {
             add_tie(p, to, (struct tie){source, name, t.table, t.column});
         }
     }
 }
 
-/* Follows the equalities that a condition demands. That of a LEFT JOIN restricts `only` one side.
- */
-static void follow_condition(const struct selection_proof *p, struct scope *s, struct span c,
-                             long only)
+static bool equates_columns(const struct selection_proof *p, const struct dr_node *term)
 {
-    const struct spans terms = selection_split(p->tokens, c, p->table->dialect, p->arena);
+    if (term->kind != DR_NODE_TERM || !is_column_at(term->first, term->from)) {
+        return false;
+    }
+    const long sign = end_of_operand(p, term->first);
+    return is_at(p, sign, "=") && is_column_at(term->last, sign + 1) &&
+           end_of_operand(p, term->last) == term->upto;
+}
+
+/* Follows the equalities that a WHERE or ON demands. A LEFT JOIN restricts `only` one side. */
+static void follow_condition(const struct selection_proof *p, struct scope *s,
+                             const struct dr_node *clause, const struct dr_node *only)
+{
+    struct dr_nodes terms = {0};
+    dr_nodes_add_terms(p->syntax, &terms, clause == NULL ? NULL : clause->first);
     for (size_t i = 0; i < terms.count; i++) {
-        const struct span t = terms.at[i];
-        const long sign = find(p, t.from, t.upto, "=");
-        const long side[] = {column_in(p, (struct span){t.from, sign}),
-                             column_in(p, (struct span){sign + 1, t.upto})};
-        for (int k = 0; k < 2 && side[k] >= 0; k++) {
-            long source = ANY_SOURCE;
+        const struct dr_node *side[] = {terms.at[i]->first, terms.at[i]->last};
+        for (int k = 0; k < 2 && equates_columns(p, terms.at[i]); k++) {
+            const struct dr_node *source = ANY_SOURCE;
             if (resolve(p, s, side[k], &source) == s &&
                 (only == ANY_SOURCE || source == ANY_SOURCE || source == only)) {
                 copy_ties(p, s, side[1 - k], &s->ties, source == ANY_SOURCE ? only : source,
-                          name_at(p, side[k]));
+                          name_at(p, side[k]->name));
             }
         }
     }
@@ -203,12 +223,12 @@ static const char *text_at(const json_t *link, const char *key, size_t i)
     return json_string_value(json_array_get(json_object_get(link, key), i));
 }
 
-const json_t *selection_only_link(const json_t *links, struct dr_sql_token child)
+const json_t *selection_only_link(const json_t *links, const char *child)
 {
     const json_t *last[2] = {NULL, NULL};
     size_t count[2] = {0, 0};
     DR_JSON_EACH (link, links) {
-        if (selection_is_name(child, dr_json_get_text(link, "child"))) {
+        if (strcasecmp(child, dr_json_get_string(link, "child")) == 0) {
             last[dr_json_get_flag(link, "deletes")] = link;
             count[dr_json_get_flag(link, "deletes")]++;
         }
@@ -219,206 +239,285 @@ const json_t *selection_only_link(const json_t *links, struct dr_sql_token child
 }
 
 /* Whether the source's column is tied to the same column of the row. */
-static bool shares(const struct selection_proof *p, const struct scope *s, long k, uint32_t column)
+static bool shares(const struct selection_proof *p, const struct scope *s,
+                   const struct dr_node *source, uint32_t column)
 {
     const char *name = p->table->column[column].name;
-    return has_tie(&s->ties, (struct tie){k, name, p->table->name, name});
+    return has_tie(p, &s->ties, (struct tie){source, name, p->table->name, name});
 }
 
 /* The source's table, if only rows of the family matter in it; or NULL. */
-static const char *own_table(const struct selection_proof *p, const struct scope *s, long k)
+static const char *own_table(const struct selection_proof *p, const struct scope *s,
+                             const struct dr_node *source)
 {
-    const struct dr_sql_token name = p->tokens->at[s->source[k].at];
-    if (selection_is_name(name, p->table->name)) {
+    if (source->columns != DR_NO_TOKEN || dr_node_cte_of(p->syntax, source) != NULL) {
+        return NULL;
+    }
+    if (dr_syntax_is_named(p->syntax, source->name, p->table->name)) {
         bool is_own = p->table->key.count > 0;
         for (uint32_t i = 0; i < p->table->key.count; i++) {
-            is_own = is_own && shares(p, s, k, p->table->key.at[i]);
+            is_own = is_own && shares(p, s, source, p->table->key.at[i]);
         }
         return is_own ? p->table->name : NULL;
     }
-    const json_t *link = selection_only_link(p->links, name);
+    const json_t *link = selection_only_link(p->links, name_at(p, source->name));
     for (size_t i = 0; i < dr_json_get_length(link, "from"); i++) {
-        const struct tie t = {k, text_at(link, "from", i), dr_json_get_text(link, "parent"),
+        const struct tie t = {source, text_at(link, "from", i), dr_json_get_text(link, "parent"),
                               text_at(link, "to", i)};
-        if (!has_tie(&s->ties, t)) {
+        if (!has_tie(p, &s->ties, t)) {
             return NULL;
         }
     }
     return dr_json_get_text(link, "child");
 }
 
-static void follow_source(const struct selection_proof *p, struct scope *s, long k)
+/* The columns by which the children of an own row refer to it are tied too. */
+static void follow_links(const struct selection_proof *p, struct scope *s,
+                         const struct dr_node *source)
 {
-    const struct source *x = &s->source[k];
-    const long only = x->is_optional ? k : ANY_SOURCE;
-    if (is_at(p, x->on.from - 1, "using")) {
-        for (long i = x->on.from + 1; i < x->on.upto; i += 2) {
-            copy_ties(p, s, i, &s->ties, k, name_at(p, i));
-        }
-    } else {
-        follow_condition(p, s, x->on, only);
-    }
-    const char *table = own_table(p, s, k);
-    for (size_t i = 0; table != NULL && i < json_array_size(p->links); i++) {
-        const json_t *link = json_array_get(p->links, i);
+    const char *table = own_table(p, s, source);
+    DR_JSON_EACH (link, table == NULL ? NULL : p->links) {
         const bool is_parent = strcmp(dr_json_get_text(link, "parent"), table) == 0;
         for (size_t n = 0; is_parent && n < dr_json_get_length(link, "to"); n++) {
             const char *column = text_at(link, "to", n);
-            add_tie(p, &s->ties, (struct tie){k, column, table, column});
+            add_tie(p, &s->ties, (struct tie){source, column, table, column});
+        }
+    }
+}
+
+static void spread_ties(const struct selection_proof *p, struct scope *s)
+{
+    for (size_t known = SIZE_MAX; known != s->ties.count;) {
+        known = s->ties.count;
+        follow_condition(p, s, dr_node_child(s->select, DR_NODE_WHERE), ANY_SOURCE);
+        for (size_t k = 0; k < s->sources.count; k++) {
+            const struct dr_node *source = s->sources.at[k];
+            DR_NODE_CHILDREN (column, dr_node_child(source, DR_NODE_USING)) {
+                copy_ties(p, s, column, &s->ties, source, name_at(p, column->name));
+            }
+            follow_condition(p, s, dr_node_child(source, DR_NODE_ON),
+                             source->join == DR_JOIN_LEFT ? source : ANY_SOURCE);
+            follow_links(p, s, source);
         }
     }
 }
 
 /* ---- FROM ---- */
 
-/* Returns the token after the source, its alias and its condition. */
-static long parse_source(const struct selection_proof *p, long i, long upto, struct source *x)
+/* Views have their joins in parentheses, which change nothing if they open at the start. */
+static void list_sources(struct selection_proof *p, struct scope *s, const struct dr_node *from)
 {
-    x->at = is_at(p, i, "(") ? i : end_of_name(p, i);
-    x->alias = name_at(p, x->at);
-    i = p->tokens->partner[x->at + (!is_at(p, i, "(") && is_at(p, x->at + 1, "("))] + 1;
-    i += is_at(p, i, "as");
-    if (i < upto && !is_at(p, i, JOINS " on using , )")) {
-        x->alias = name_at(p, i++);
-        x->columns = is_at(p, i, "(") ? i : 0;
-        i = x->columns > 0 ? p->tokens->partner[i] + 1 : i;
-    }
-    if (i < upto && is_at(p, i, "on using")) {
-        x->on = (struct span){i + 1, find(p, i + 1, upto, JOINS " , )")};
-        return x->on.upto;
-    }
-    return i;
-}
-
-/* Views have their joins in parentheses, which change nothing if they all open at the start. */
-static void parse_sources(struct selection_proof *p, struct scope *s, long i, long upto)
-{
-    bool is_optional = false;
-    while (i < upto && is_at(p, i, "(") && !opens_query(p, i)) {
-        i++;
-    }
-    while (i < upto && !p->is_unknown) {
-        struct source *x = &s->source[s->count++];
-        x->is_optional = is_optional;
-        i = parse_source(p, i + is_at(p, i, "lateral only"), upto, x);
-        is_optional = false;
-        for (; i < upto && is_at(p, i, ") inner cross left outer"); i++) {
-            is_optional |= is_at(p, i, "left");
+    DR_NODE_CHILDREN (table, from) {
+        const struct dr_node *inner = dr_node_child(table, DR_NODE_FROM);
+        p->is_unknown |=
+            table->is_natural || table->join == DR_JOIN_RIGHT || table->join == DR_JOIN_FULL;
+        if (inner == NULL) {
+            dr_nodes_add(p->syntax, &s->sources, table);
+        } else {
+            p->is_unknown |= table != from->first || table->alias != DR_NO_TOKEN;
+            list_sources(p, s, inner);
         }
-        p->is_unknown |= i < upto && (s->count == SOURCES_MAX || !is_at(p, i, ", join"));
-        i++;
     }
 }
 
 /* Turns the names of a list of columns, if there is one, into positions. */
 static struct ties by_position(const struct selection_proof *p, struct ties named, long open)
 {
+    if (open == DR_NO_TOKEN) {
+        return named;
+    }
     struct ties found = {0};
-    for (size_t n = 0; open > 0 && n < named.count; n++) {
-        for (long i = open + 1; i < p->tokens->partner[open]; i += 2) {
+    for (size_t n = 0; n < named.count; n++) {
+        for (long i = open + 1; i < p->syntax->end[open]; i += 2) {
             struct tie t = named.at[n];
             const char *position = position_name(p, (i - open + 1) / 2);
-            if (selection_is_name(p->tokens->at[i], t.name) || strcmp(t.name, position) == 0) {
+            if (dr_syntax_is_named(p->syntax, i, t.name) || strcmp(t.name, position) == 0) {
                 t.name = position;
                 add_tie(p, &found, t);
             }
         }
     }
-    return open > 0 ? found : named;
+    return found;
 }
 
-/* The parenthesis of the query in "[(COLUMNS)] AS [MATERIALIZED] (QUERY)". */
-static long find_body(const struct selection_proof *p, long definition)
+/* `name` is that of the table, or of the function that gives its rows. */
+static void read_table(struct selection_proof *p, const struct scope *s,
+                       const struct dr_node *source, long name)
 {
-    return find(p, find(p, definition, p->tokens->count, "as"), p->tokens->count, "(");
-}
-
-static void read_table(struct selection_proof *p, const struct scope *s, long k)
-{
-    const struct source *x = &s->source[k];
-    p->is_unknown |= p->role[x->at].is_opaque || (x->columns > 0 && p->role[x->at].changes);
-    const bool is_purged = selection_is_name(p->tokens->at[x->at], p->table->name);
+    const bool is_purged = dr_syntax_is_named(p->syntax, name, p->table->name);
+    p->is_unknown |= p->role[name].is_opaque;
     p->may_be_slow |= is_purged || s->ties.count == 0;
-    if (p->role[x->at].changes && own_table(p, s, k) == NULL) {
+    if (p->role[name].changes && own_table(p, s, source) == NULL) {
         p->reads_others = true;
         for (uint32_t i = 0; is_purged && i < p->table->column_count; i++) {
-            p->is_grouped[i] |= shares(p, s, k, i);
+            p->is_grouped[i] |= source->columns == DR_NO_TOKEN && shares(p, s, source, i);
         }
     }
 }
 
-static void read_source(struct selection_proof *p, const struct scope *s, long k)
+static void read_source(struct selection_proof *p, const struct scope *s,
+                        const struct dr_node *source)
 {
-    const struct source *x = &s->source[k];
     struct ties wanted = {0};
     for (size_t i = 0; i < s->ties.count; i++) {
         const struct tie t = s->ties.at[i];
-        if (is_on(&t, k, t.name)) {
+        if (is_on(p, &t, source, t.name)) {
             add_tie(p, &wanted, (struct tie){ANY_SOURCE, t.name, t.table, t.column});
         }
     }
-    wanted = by_position(p, wanted, x->columns);
-    if (is_at(p, x->at, "(")) {
-        read_query(p, is_at(p, x->at - 1, "lateral") ? s : s->outer, inside(p, x->at), wanted);
+    wanted = by_position(p, wanted, source->columns);
+    if (source->name == DR_NO_TOKEN) {
+        if (source->first->kind == DR_NODE_CALL) {
+            read_table(p, s, source, source->first->name);
+        } else {
+            read_query(p, s, source->first, wanted);
+        }
         return;
     }
-    const struct scope *with = is_at(p, x->at - 1, ".") ? NULL : s;
-    while (with != NULL && (with->defined == 0 ||
-                            !selection_is_name(p->tokens->at[with->defined], name_at(p, x->at)))) {
-        with = with->outer;
-    }
-    const long definition = with != NULL ? with->defined + 1 : p->role[x->at].definition;
-    if (definition == 0) {
-        read_table(p, s, k);
+    const struct dr_node *cte = dr_node_cte_of(p->syntax, source);
+    const struct dr_node *definition = cte != NULL ? cte : p->role[source->name].definition;
+    if (definition == NULL) {
+        read_table(p, s, source, source->name);
         return;
     }
-    /* A recursive query ends at QUERIES_MAX. */
+    /* Such a CTE would hide the table from a narrowing. A recursive query ends at QUERIES_MAX. */
+    p->is_unknown |= cte != NULL && dr_syntax_is_named(p->syntax, cte->name, p->table->name);
     p->may_be_slow = true;
-    p->is_unknown |= with != NULL && p->role[with->defined].changes;
-    read_query(p, with, inside(p, find_body(p, definition)),
-               by_position(p, wanted, is_at(p, definition, "(") ? definition : 0));
+    read_query(p, s, definition->first, by_position(p, wanted, definition->columns));
+}
+
+/* ---- windows and limits ---- */
+
+/* Whether the rows that matter are another set for each row. */
+static bool is_tied_to_key(const struct selection_proof *p, const struct scope *s)
+{
+    const struct dr_sql_table *t = p->table;
+    uint32_t tied_parts = 0;
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        bool is_tied = false;
+        for (size_t i = 0; i < s->ties.count; i++) {
+            const struct tie tie = s->ties.at[i];
+            const bool is_of_child = strcmp(tie.table, t->name) != 0;
+            is_tied |= is_of_child || strcmp(tie.column, t->column[t->key.at[k]].name) == 0;
+        }
+        tied_parts += is_tied;
+    }
+    return tied_parts > 0 && tied_parts == t->key.count;
+}
+
+/* Whether one statement would run the SELECT for each row too. */
+static bool mentions_row(const struct selection_proof *p, const struct scope *s)
+{
+    DR_NODE_ALL (n, s->select) {
+        const struct dr_node *source = ANY_SOURCE;
+        const struct scope *own = n->kind == DR_NODE_COLUMN ? resolve(p, s, n, &source) : NULL;
+        if (own != NULL && own->outer == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether a window gives the same values in any order of equal rows. */
+static bool ignores_order(const struct selection_proof *p, const struct dr_node *over)
+{
+    return over->name == DR_NO_TOKEN &&
+           is_at(p, over->parent->name, "rank dense_rank count sum avg min max") &&
+           dr_syntax_find(p->syntax, over->from, over->upto, "rows") == over->upto;
+}
+
+static bool is_sorted_by(const struct selection_proof *p, const struct dr_node *order,
+                         const struct dr_node *column)
+{
+    const char *text = dr_syntax_text(p->syntax, column->from, column->upto);
+    DR_NODE_CHILDREN (key, order) {
+        const long end = dr_syntax_find(p->syntax, key->from, key->upto, "asc desc nulls");
+        if (strcmp(dr_syntax_text(p->syntax, key->from, end), text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A LIMIT 1 whose order covers all that is selected, so that any of the first rows will do. */
+static bool takes_extreme(const struct selection_proof *p, const struct scope *s,
+                          const struct dr_node *limit)
+{
+    const struct dr_node *items = dr_node_child(s->select, DR_NODE_ITEMS);
+    const struct dr_node *order = dr_node_child(limit->parent, DR_NODE_ORDER);
+    bool is_covered =
+        items != NULL && limit->upto == limit->from + 2 && is_at(p, limit->from + 1, "1");
+    DR_NODE_ALL (n, items) {
+        is_covered &= n->kind != DR_NODE_COLUMN || is_sorted_by(p, order, n);
+    }
+    return is_covered;
+}
+
+static bool chooses_across_rows(const struct selection_proof *p, const struct scope *s,
+                                const struct dr_node *n)
+{
+    bool is_harmless = true;
+    if (n->kind == DR_NODE_OVER) {
+        is_harmless = s->ties.count > 0 && ignores_order(p, n);
+    } else if (n->kind == DR_NODE_LIMIT) {
+        is_harmless = takes_extreme(p, s, n);
+    } else if (n->kind == DR_NODE_DISTINCT_ON) {
+        is_harmless = false;
+    }
+    return !is_harmless && !is_tied_to_key(p, s) && !mentions_row(p, s);
 }
 
 /* ---- expressions ---- */
 
-/* The ties that "a IN", "(a, b) NOT IN" or "a = ANY" gives to the query at `open`. */
-static struct ties compared_with(const struct selection_proof *p, const struct scope *s, long open)
+/* The ties that "a IN", "(a, b) NOT IN" or "a = ANY" gives to the query. */
+static struct ties compared_with(const struct selection_proof *p, const struct scope *s,
+                                 const struct dr_node *query)
 {
     struct ties wanted = {0};
-    const bool is_any = is_at(p, open - 1, "any") && is_at(p, open - 2, "=");
-    if (!is_any && !is_at(p, open - 1, "in")) {
+    const struct dr_node *term = query->parent, *left = term->first;
+    long start = term->from;
+    while (is_at(p, start, "not")) {
+        start++;
+    }
+    const long sign = end_of_operand(p, left);
+    const long words = query->from - 1 - sign;
+    const bool is_in = is_at(p, query->from - 2, "in") && words == 1 + is_at(p, sign, "not");
+    const bool is_any = is_at(p, query->from - 2, "any") && words == 2 && is_at(p, sign, "=");
+    if (term->kind != DR_NODE_TERM || left->from != start || !(is_in || is_any)) {
         return wanted;
     }
-    const long last = open - 2 - (is_any || is_at(p, open - 2, "not"));
-    const bool is_row = is_at(p, last, ")");
-    const long first = is_row ? p->tokens->partner[last] : start_of_name(p, last);
-    if (first > 0 && !is_at(p, first - 1, "( and or not where on having when")) {
-        return wanted;
+    if (left->kind == DR_NODE_COLUMN) {
+        copy_ties(p, s, left, &wanted, ANY_SOURCE, position_name(p, 1));
     }
-    for (long i = first + is_row, position = 1; i <= last - is_row; position++) {
-        const long end = find(p, i, last + !is_row, ",");
-        copy_ties(p, s, column_in(p, (struct span){i, end}), &wanted, ANY_SOURCE,
-                  position_name(p, position));
-        i = end + 1;
+    long position = 1;
+    DR_NODE_CHILDREN (part, left->kind == DR_NODE_LIST && sign == left->upto ? left : NULL) {
+        copy_ties(p, s, column_in(p, part), &wanted, ANY_SOURCE, position_name(p, position++));
     }
     return wanted;
 }
 
-/* Reads the subqueries that are not sources. Which rows come first in a window or under a limit may
- * be left to chance, so those must belong to the row. */
-static void read_expressions(struct selection_proof *p, const struct scope *s)
+static bool has_unsteady_token(const struct selection_proof *p, const struct dr_node *n)
 {
-    for (long i = s->all.from, k = 0; i < s->all.upto; i++) {
-        const bool picks = is_at(p, i, "over offset fetch") ||
-                           (is_at(p, i, "limit") && !is_at(p, i + 1, "1")) ||
-                           (is_at(p, i, "on") && is_at(p, i - 1, "distinct"));
-        p->is_unknown |= p->role[i].is_unsteady || (picks && s->ties.count == 0);
-        if (k < s->count && s->source[k].at == i) {
-            read_source(p, s, k++);
-            i = p->tokens->partner[i];
-        } else if (opens_query(p, i)) {
-            read_query(p, s, inside(p, i), compared_with(p, s, i));
-            i = p->tokens->partner[i];
+    for (long i = n->from; i < n->upto; i++) {
+        if (p->role[i].is_unsteady) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reads the scope's sources and subqueries, once its ties are known. */
+static void read_nodes(struct selection_proof *p, const struct scope *s)
+{
+    for (size_t i = 0; i < s->nodes.count; i++) {
+        const struct dr_node *n = s->nodes.at[i];
+        p->depends_on_order |= chooses_across_rows(p, s, n);
+        if (n->kind == DR_NODE_UNKNOWN) {
+            p->is_unknown = true;
+        } else if (n->kind == DR_NODE_TABLE && has_source(s, n)) {
+            read_source(p, s, n);
+        } else if (n->kind == DR_NODE_QUERY && n->parent->kind != DR_NODE_TABLE) {
+            read_query(p, s, n, compared_with(p, s, n));
         }
     }
 }
@@ -426,17 +525,16 @@ static void read_expressions(struct selection_proof *p, const struct scope *s)
 /* ---- SELECT ---- */
 
 /* Whether a list such as that of GROUP BY has the column, or else `position`. */
-static bool lists(const struct selection_proof *p, const struct scope *s, struct span list,
-                  struct tie t, const char *position)
+static bool lists(const struct selection_proof *p, const struct scope *s,
+                  const struct dr_node *list, struct tie t, const char *position)
 {
-    list.upto = find(p, list.from, list.upto, AFTER_WHERE);
-    for (long i = list.from, end = 0; i < list.upto; i = end + 1) {
-        long source = ANY_SOURCE;
-        end = find(p, i, list.upto, ",");
-        const long column = column_in(p, (struct span){i, end});
-        if (column >= 0
-                ? resolve(p, s, column, &source) == s && is_on(&t, source, name_at(p, column))
-                : end == i + 1 && is_at(p, i, position)) {
+    DR_NODE_CHILDREN (e, list) {
+        const struct dr_node *source = ANY_SOURCE, *column = column_in(p, e);
+        if (column == NULL && e->upto == e->from + 1 && is_at(p, e->from, position)) {
+            return true;
+        }
+        if (column != NULL && resolve(p, s, column, &source) == s &&
+            is_on(p, &t, source, name_at(p, column->name))) {
             return true;
         }
     }
@@ -447,22 +545,18 @@ static bool lists(const struct selection_proof *p, const struct scope *s, struct
 static bool separates(const struct selection_proof *p, const struct scope *s, struct tie t,
                       const char *position)
 {
-    const long group = find(p, s->where.upto, s->all.upto, "group");
-    const bool is_grouped = group < s->all.upto;
-    bool is_apart = !is_grouped || lists(p, s, (struct span){group + 2, s->all.upto}, t, position);
-    for (long i = s->all.from; is_apart && i < s->all.upto; i++) {
-        if (opens_query(p, i)) {
-            i = p->tokens->partner[i];
-        } else if (is_at(p, i, "over")) {
-            is_apart = is_at(p, i + 2, "partition") &&
-                       lists(p, s, (struct span){i + 4, p->tokens->partner[i + 1]}, t, "");
-        } else if (is_at(p, i, "on") && is_at(p, i - 1, "distinct")) {
-            is_apart = lists(p, s, inside(p, i + 1), t, position);
-        } else if (is_at(p, i, "min max count sum avg total group_concat") &&
-                   is_at(p, i + 1, "(")) {
-            is_apart = is_grouped || is_at(p, p->tokens->partner[i + 1] + 1, "over");
+    const bool is_grouped = dr_node_child(s->select, DR_NODE_GROUP) != NULL;
+    bool is_apart = true;
+    for (size_t i = 0; is_apart && i < s->nodes.count; i++) {
+        const struct dr_node *n = s->nodes.at[i];
+        if (n->kind == DR_NODE_OVER) {
+            is_apart = lists(p, s, dr_node_child(n, DR_NODE_PARTITION), t, "");
+        } else if (n->kind == DR_NODE_GROUP || n->kind == DR_NODE_DISTINCT_ON) {
+            is_apart = lists(p, s, n, t, position);
+        } else if (n->kind == DR_NODE_CALL && is_at(p, n->name, SELECTION_AGGREGATES)) {
+            is_apart = is_grouped || dr_node_child(n, DR_NODE_OVER) != NULL;
         } else {
-            is_apart = !is_at(p, i, "rollup cube");
+            is_apart = !is_at(p, n->name, "rollup cube");
         }
     }
     return is_apart;
@@ -472,30 +566,32 @@ static bool separates(const struct selection_proof *p, const struct scope *s, st
 static const char *push_down(struct selection_proof *p, struct scope *s, struct tie wanted)
 {
     bool has_star = false;
-    for (long i = s->items.from, end = 0, n = 1; i < s->items.upto; i = end + 1, n++) {
-        end = find(p, i, s->items.upto, ",");
-        const long last = end_of_name(p, i);
-        const bool is_star = is_at(p, last, "*");
-        const bool is_column = selection_is_word(p->tokens->at[last]) &&
-                               !selection_is_keyword(p->tokens->at[last]) &&
-                               end - last <= 2 + is_at(p, last + 1, "as");
+    long n = 0;
+    DR_NODE_CHILDREN (item, dr_node_child(s->select, DR_NODE_ITEMS)) {
+        const struct dr_node *column = dr_node_sole(p->syntax, item->first, DR_NODE_COLUMN);
+        n++;
+        if (column == NULL) {
+            continue;
+        }
+        const bool is_star = is_at(p, column->name, "*");
         has_star |= is_star;
         const char *position = has_star ? "#" : position_name(p, n);
-        const bool is_wanted =
-            is_star ? wanted.name[0] != '#' || (n == 1 && s->count == 1)
-                    : is_column && (strcmp(wanted.name, position) == 0 ||
-                                    selection_is_name(p->tokens->at[end - 1], wanted.name));
+        const long label = item->alias != DR_NO_TOKEN ? item->alias : column->name;
         struct tie t = wanted;
-        t.name = is_star ? t.name : name_at(p, last);
-        if (!is_wanted || resolve(p, s, last, &t.source) != s ||
+        bool is_wanted = wanted.name[0] != '#' || (n == 1 && s->sources.count == 1);
+        if (!is_star) {
+            t.name = name_at(p, column->name);
+            is_wanted = strcmp(wanted.name, position) == 0 ||
+                        dr_syntax_is_named(p->syntax, label, wanted.name);
+        }
+        if (!is_wanted || resolve(p, s, column, &t.source) != s ||
             !separates(p, s, t, position + 1)) {
             continue;
         }
         add_tie(p, &s->ties, t);
         p->may_be_slow = true;
-        if (!is_star && s->count > 0 && strcmp(t.table, p->table->name) == 0) {
-            p->role[s->all.from].narrowing =
-                (struct selection_narrowing){t.column, {i, last + 1}, s->where};
+        if (!is_star && s->sources.count > 0 && strcmp(t.table, p->table->name) == 0) {
+            p->role[s->select->from].narrowing = (struct selection_narrowing){t.column, column};
         }
         if (!has_star) {
             return position;
@@ -504,24 +600,26 @@ static const char *push_down(struct selection_proof *p, struct scope *s, struct 
     return NULL;
 }
 
-/* Returns the wanted ties by position, for the further parts of a UNION. */
-static struct ties read_select(struct selection_proof *p, const struct scope *outer, struct span q,
-                               struct ties wanted)
+static void gather_order_and_limit(const struct selection_proof *p, struct scope *s,
+                                   const struct dr_node *query)
 {
-    struct scope s = {.outer = outer, .all = q};
-    struct ties placed = {0};
-    long from = find(p, q.from, q.upto, "from where " AFTER_WHERE);
-    p->is_unknown |= is_at(p, from - 1, "distinct within");
-    const long where = find(p, from, q.upto, "where " AFTER_WHERE);
-    s.items = (struct span){q.from + 1 + is_at(p, q.from + 1, "distinct all"), from};
-    if (is_at(p, s.items.from, "on")) {
-        s.items.from = p->tokens->partner[s.items.from + 1] + 1;
+    DR_NODE_CHILDREN (n, query) {
+        if (n->kind == DR_NODE_ORDER || n->kind == DR_NODE_LIMIT) {
+            gather(p, s, n);
+        }
     }
-    s.where = (struct span){where + is_at(p, where, "where"), find(p, where, q.upto, AFTER_WHERE)};
-    /* A column may have the name of a clause. */
-    p->is_unknown |= find(p, s.where.upto, q.upto, "from where join") < q.upto;
-    parse_sources(p, &s, from + 1, where);
-    for (size_t i = 0; i < wanted.count && !p->is_unknown; i++) {
+}
+
+/* Returns the wanted ties by position, for the further sides of a UNION. */
+static struct ties read_select(struct selection_proof *p, const struct scope *outer,
+                               const struct dr_node *select, struct ties wanted)
+{
+    struct scope s = {.outer = outer, .select = select};
+    struct ties placed = {0};
+    gather(p, &s, select);
+    gather_order_and_limit(p, &s, is_only_side(select) ? select->parent : NULL);
+    list_sources(p, &s, dr_node_child(select, DR_NODE_FROM));
+    for (size_t i = 0; i < wanted.count; i++) {
         struct tie t = wanted.at[i];
         const char *position = push_down(p, &s, t);
         t.name = t.name[0] == '#' ? t.name : position;
@@ -529,51 +627,53 @@ static struct ties read_select(struct selection_proof *p, const struct scope *ou
             add_tie(p, &placed, t);
         }
     }
-    for (size_t known = SIZE_MAX; known != s.ties.count && !p->is_unknown;) {
-        known = s.ties.count;
-        follow_condition(p, &s, s.where, ANY_SOURCE);
-        for (long k = 0; k < s.count; k++) {
-            follow_source(p, &s, k);
-        }
-    }
-    p->role[q.from].uses++;
-    read_expressions(p, &s);
+    spread_ties(p, &s);
+    p->role[select->from].uses++;
+    read_nodes(p, &s);
     return placed;
 }
 
-static void read_query(struct selection_proof *p, const struct scope *outer, struct span q,
-                       struct ties wanted)
+static void read_query(struct selection_proof *p, const struct scope *outer,
+                       const struct dr_node *query, struct ties wanted)
 {
-    p->is_unknown |= ++p->queries > QUERIES_MAX || is_at(p, q.from + 1, "recursive");
-    while (!p->is_unknown && is_at(p, q.from, "with ,")) {
-        struct scope *with = dr_arena_alloc(p->arena, sizeof *with);
-        *with = (struct scope){.outer = outer, .defined = q.from + 1};
-        outer = with;
-        q.from = p->tokens->partner[find_body(p, q.from + 2)] + 1;
+    if (++p->queries > QUERIES_MAX || query->kind != DR_NODE_QUERY) {
+        p->is_unknown = true;
+        return;
     }
-    if (find(p, q.from, q.upto, "limit offset fetch") < q.upto) {
+    p->is_unknown |= is_at(p, query->from + 1, "recursive") || has_unsteady_token(p, query);
+    if (dr_node_child(query, DR_NODE_LIMIT) != NULL) {
         wanted.count = 0;
     }
-    while (!p->is_unknown && q.from < q.upto) {
-        const struct span part = {q.from, find(p, q.from, q.upto, "union except intersect")};
-        if (is_at(p, part.from, "select values")) {
-            wanted = read_select(p, outer, part, wanted);
-        } else if (is_at(p, part.from, "(") && p->tokens->partner[part.from] == part.upto - 1) {
-            read_query(p, outer, inside(p, part.from), wanted);
+    bool is_one_select = false;
+    DR_NODE_CHILDREN (side, query) {
+        if (side->kind == DR_NODE_SELECT || side->kind == DR_NODE_VALUES) {
+            is_one_select = is_only_side(side);
+            wanted = read_select(p, outer, side, wanted);
+        } else if (is_side(side)) {
+            /* To SQLite, a IN ((SELECT ...)) is a list of one value. */
+            if (is_only_side(side)) {
+                wanted.count = 0;
+            }
+            read_query(p, outer, side, wanted);
             wanted.count = wanted.count == 1 && wanted.at[0].name[0] == '#';
-        } else {
-            p->is_unknown = true;
         }
-        q.from = part.upto + 1 + is_at(p, part.upto + 1, "all distinct");
+    }
+    if (!is_one_select) {
+        struct scope rest = {.outer = outer, .select = query};
+        gather_order_and_limit(p, &rest, query);
+        read_nodes(p, &rest);
     }
 }
 
-void selection_prove(struct selection_proof *p, struct span term)
+void selection_prove(struct selection_proof *p, const struct dr_node *term)
 {
     const struct dr_sql_table *t = p->table;
-    struct scope row = {.all = term, .source = {{.at = -1, .alias = t->name}}, .count = 1};
+    struct scope row = {0};
     for (uint32_t i = 0; i < t->column_count; i++) {
-        add_tie(p, &row.ties, (struct tie){0, t->column[i].name, t->name, t->column[i].name});
+        const char *name = t->column[i].name;
+        add_tie(p, &row.ties, (struct tie){ANY_SOURCE, name, t->name, name});
     }
-    read_expressions(p, &row);
+    gather(p, &row, term);
+    read_nodes(p, &row);
+    p->is_unknown |= p->depends_on_order || has_unsteady_token(p, term);
 }

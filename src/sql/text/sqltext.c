@@ -205,6 +205,18 @@ bool dr_sql_token_is(struct dr_sql_token t, const char *words)
     return false;
 }
 
+char *dr_sql_token_name(struct dr_sql_token t, struct dr_arena *a)
+{
+    const size_t quotes = t.len > 1 && strchr("\"`[", t.at[0]) != NULL;
+    char *name = dr_arena_alloc(a, t.len + 1);
+    size_t len = 0;
+    for (size_t i = quotes; i < t.len - quotes; i += 1U + (quotes && t.at[i] == t.at[t.len - 1])) {
+        name[len++] = t.at[i];
+    }
+    name[len] = '\0';
+    return name;
+}
+
 bool dr_sql_reads_table(const char *text, const char *table)
 {
     size_t bytes = strlen(table);

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/str.h"
 
 enum {
@@ -42,6 +43,7 @@ struct dr_sql_token {
 struct dr_sql_token dr_sql_token_after(struct dr_sql_token before);
 /* Whether it is one of the words, in any case. They are separated by spaces. */
 bool dr_sql_token_is(struct dr_sql_token t, const char *words);
+char *dr_sql_token_name(struct dr_sql_token t, struct dr_arena *a); /* without its quotes */
 bool dr_sql_is_name_byte(char c);
 /* Whether the statement begins with one of the keywords, in any case. The list ends with NULL. */
 bool dr_sql_begins_with(const char *statement, const char *const *keywords);
