@@ -13,6 +13,7 @@
 #include "engine/plan/builder.h"
 #include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/options.h"
+#include "jobs/sql/update/mistake.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/rows/mask.h"
 #include "sql/select/assign.h"
@@ -231,7 +232,8 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     r->allow_scan |= !r->is_policy;
     r->may_select_all = !r->is_policy && !dr_sql_has_name(where, "not exists") &&
                         (u->may_stop_matching || dr_sql_has_name(where, "exists") ||
-                         json_object_get(r->json, "kept") != NULL);
+                         json_object_get(r->json, "kept") != NULL) &&
+                        !update_takes_all_by_mistake(r, s, &u->survey.masks);
     r->why_alone = r->is_policy ? NULL : "another update could change its rows a second time";
     DR_TRY(dr_sql_purge_resolve(r, s, err));
     return visit(r, json_object_get(r->json, "moment"), err);
