@@ -17,10 +17,11 @@
 #include "sql/select/kept.h"
 #include "sql/select/purge_spec.h"
 #include "sql/select/select_private.h"
+#include "sql/table/columns.h"
 #include "sql/walk/lookup.h"
 #include "store/mask.h"
 
-enum { BLOCK_BYTES = 64 * 1024, COSTLY_KEYS_MAX = 500 };
+enum { BLOCK_BYTES = 64 * 1024, COSTLY_KEYS_MAX = 500, IF_TOUCHED_BYTES_MAX = 128 * 1024 };
 
 struct fixing {
     struct dr_sqldb *db;
@@ -40,6 +41,7 @@ struct fixing {
     struct dr_str hash, reads, read_names, order, sql, literals, last_literals, text;
     /* The hashes of rows that a list has found already: 'a' and 'A' may find the same one. */
     struct dr_set seen;
+    uint32_t read_count;
     uint64_t last_row;
     bool is_last_new;
 };
@@ -116,6 +118,7 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
         x->verdict.why = "the expression converts texts";
         dr_str_clear(&x->verdict.asked_again);
         x->verdict.costly_count = 0;
+        x->verdict.if_touched = NULL;
         if (dr_sql_has_name(x->selection->where, "select")) {
             x->verdict.unchecked = "converts texts";
         }
@@ -132,8 +135,8 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
 static void add_read(struct fixing *x, const char *what)
 {
     const char *comma = x->reads.len > 0 ? ", " : "";
-    dr_str_addf(&x->reads, "%s%s AS drover_read_%" PRIu32, comma, what, x->slice.parts);
-    dr_str_addf(&x->read_names, "%sdrover_read_%" PRIu32, comma, x->slice.parts);
+    dr_str_addf(&x->reads, "%s%s AS drover_read_%" PRIu32, comma, what, x->read_count);
+    dr_str_addf(&x->read_names, "%sdrover_read_%" PRIu32, comma, x->read_count++);
 }
 
 static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
@@ -193,6 +196,40 @@ static void choose_names(struct fixing *x)
         add_read(x, x->slice.hash);
     }
     dr_str_add(&x->order, x->slice.parts == 0 ? "1" : "");
+}
+
+/* Every slice repeats the terms, so with very long ones a touched row stays. */
+static void limit_if_touched(struct fixing *x)
+{
+    struct selection_verdict *v = &x->verdict;
+    if (v->if_touched == NULL || strlen(v->if_touched) <= IF_TOUCHED_BYTES_MAX) {
+        return;
+    }
+    for (uint32_t i = 0; i < x->table->column_count; i++) {
+        v->is_watched[i] |= v->is_tested[i];
+    }
+    v->if_touched = NULL;
+}
+
+/* The second hash covers what the first does not, and the key. */
+static void choose_tested_hash(struct fixing *x)
+{
+    const struct dr_sql_table *t = x->table;
+    struct selection_verdict *v = &x->verdict;
+    DR_AUTO(str) struct dr_str hash = {0};
+    bool is_needed = false;
+    for (uint32_t i = 0; v->if_touched != NULL && i < t->column_count; i++) {
+        const bool is_key = dr_sql_columns_have(&t->key, i);
+        const bool is_tested = v->is_tested[i] && !v->is_watched[i] && !t->column[i].is_rowid;
+        is_needed |= is_tested && !is_key;
+        v->is_tested[i] = is_tested || is_key;
+    }
+    if (is_needed) {
+        selection_add_hash(t, v->is_tested, &hash);
+        x->slice.tested_hash = dr_arena_strdup(x->arena, hash.data);
+        x->slice.if_touched = v->if_touched;
+        add_read(x, x->slice.tested_hash);
+    }
 }
 
 /* ---- slices ---- */
@@ -276,7 +313,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
                              struct dr_err *err)
 {
     struct fixing *x = arg;
-    const char *literal[DR_KEY_PARTS_MAX + 1];
+    const char *literal[DR_KEY_PARTS_MAX + 2];
     bool is_repeated = false;
     count -= (uint32_t)x->kept.value_count;
     dr_str_clear(&x->literals);
@@ -521,7 +558,9 @@ static enum dr_code copy_slices(struct fixing *x, struct dr_err *err)
 static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
     DR_TRY(find_lookup(x, err));
+    limit_if_touched(x);
     choose_names(x);
+    choose_tested_hash(x);
     for (size_t i = 0; x->keys == NULL && x->kept.value_count == 0 && i < x->verdict.costly_count;
          i++) {
         if (x->verdict.costly[i].is_proven || x->verdict.has_new_rows != NULL) {

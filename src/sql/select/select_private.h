@@ -42,6 +42,10 @@ struct selection_verdict {
     const char *why; /* the keys must be fixed; NULL: they need not be */
     struct dr_str asked_again;
     bool *is_watched; /* for each column of the table; given zeroed */
+    /* Of an update: what a row must meet once one of the `is_tested` columns has changed, or NULL.
+     */
+    const char *if_touched;
+    bool *is_tested;
     bool may_convert; /* MariaDB may have to read a text column as a number or a date */
     const char
         *unchecked; /* why another's write may go unnoticed, after "the condition"; or NULL */
@@ -61,6 +65,13 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
 /* As dr_sql_set_judge, for the checked `text` of some of its assignments or values. */
 enum dr_code selection_judge_values(const struct dr_sql_set *s, const char *text, const char *mask,
                                     const char **why_out, struct dr_err *err);
+
+/* ---- touched.c ---- */
+
+struct selection_text;
+/* Adds a term to v->if_touched, and its columns to v->is_tested. Blocks. */
+void selection_ask_if_touched(struct dr_sqldb *db, const struct selection_text *t,
+                              const struct dr_node *term, struct selection_verdict *v);
 
 /* ---- again.c ---- */
 
@@ -122,11 +133,14 @@ struct selection_slice {
     enum selection_lookup lookup;
     const char *hash; /* the expression that gives a row's hash, or NULL */
     bool is_sorted;   /* keys come in the server's order */
-    struct dr_str keys, rows, hashes, prefix, next_prefix, first, last;
+    /* A second hash, or NULL. A row in which it has changed is still named if it meets
+     * `if_touched`. */
+    const char *tested_hash, *if_touched;
+    struct dr_str keys, rows, hashes, tested_hashes, prefix, next_prefix, first, last;
     uint64_t count, groups, group_count;
     bool is_array; /* the open group */
 };
-/* `literal` has one for each part, and then one for the hash. */
+/* `literal` has one for each part, and then one for each hash. */
 void selection_slice_add(struct selection_slice *s, const char *const *literal);
 bool selection_slice_is_full(const struct selection_slice *s);
 /* Appends the condition, and begins the next slice. */

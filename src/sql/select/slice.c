@@ -142,14 +142,19 @@ void selection_slice_add(struct selection_slice *s, const char *const *literal)
         dr_str_add(&s->hashes, s->count == 0 ? "" : ",");
         dr_str_add(&s->hashes, literal[s->parts]);
     }
+    if (s->tested_hash != NULL) {
+        dr_str_add(&s->tested_hashes, s->count == 0 ? "" : ",");
+        dr_str_add(&s->tested_hashes, literal[s->parts + (s->hash != NULL)]);
+    }
     s->count++;
 }
 
 bool selection_slice_is_full(const struct selection_slice *s)
 {
+    const size_t hash_bytes = s->hashes.len + s->tested_hashes.len;
     return s->count >= (s->parts == 0 ? KEYLESS_MAX : DR_PURGE_SLICE_KEYS_MAX) ||
-           (has_rows(s) ? s->rows.len + s->hashes.len >= BYTES_MAX
-                        : s->groups >= GROUPS_MAX || s->keys.len + s->hashes.len >= BYTES_MAX);
+           (has_rows(s) ? s->rows.len + hash_bytes >= BYTES_MAX
+                        : s->groups >= GROUPS_MAX || s->keys.len + hash_bytes >= BYTES_MAX);
 }
 
 /* IS TRUE keeps MariaDB from making a join of it. */
@@ -182,6 +187,11 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
         dr_str_add(out, s->parts > 0 ? " AND " : "");
         selection_slice_take_hashes(s, out);
     }
+    if (s->tested_hash != NULL) { /* unlike OR, CASE leaves the order to no planner */
+        dr_str_addf(out, " AND (CASE WHEN %s IN (%s) THEN 1 = 1 ELSE %s END) IS TRUE",
+                    s->tested_hash, dr_str_text(&s->tested_hashes), s->if_touched);
+    }
+    dr_str_clear(&s->tested_hashes);
     dr_str_clear(&s->keys);
     dr_str_clear(&s->rows);
     s->count = s->groups = 0;
@@ -190,7 +200,7 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
 void selection_slice_fini(struct selection_slice *s)
 {
     struct dr_str *all[] = {&s->keys,        &s->rows,  &s->hashes, &s->prefix,
-                            &s->next_prefix, &s->first, &s->last};
+                            &s->next_prefix, &s->first, &s->last,   &s->tested_hashes};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         dr_str_fini(all[i]);
     }

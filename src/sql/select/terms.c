@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "sql/select/roles.h"
 #include "sql/select/select_private.h"
+#include "store/mask.h"
 
 static bool is_at(const struct selection_text *t, long i, const char *words)
 {
@@ -201,6 +202,13 @@ static void watch_columns(const struct selection_text *t, struct selection_verdi
     }
 }
 
+/* A row that was touched is not deleted or masked, because that is harder to take back. */
+static bool asks_touched_rows(const struct selection_text *t)
+{
+    const uint32_t parts = t->table->key.count;
+    return dr_mask_is_update(t->selection->mask) && parts > 0 && parts <= DR_KEY_PARTS_MAX;
+}
+
 enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection *s,
                              const struct dr_sql_table *table, struct dr_arena *a,
                              struct selection_verdict *out, struct dr_err *err)
@@ -213,11 +221,14 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
     out->role = t.role;
     out->has_views = t.has_views;
     out->is_grouped = alloc_column_flags(&t);
+    out->is_tested = alloc_column_flags(&t);
     dr_nodes_add_terms(&t.syntax, &terms, t.own);
     for (size_t i = 0; i < terms.count; i++) {
         out->may_convert |= may_convert(&t, terms.at[i]);
         if (may_ask_again(&t, out, terms.at[i])) {
             selection_note_asked(out, terms.at[i]);
+        } else if (asks_touched_rows(&t)) {
+            selection_ask_if_touched(db, &t, terms.at[i], out);
         } else {
             watch_columns(&t, out, terms.at[i]);
         }
