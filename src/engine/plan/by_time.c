@@ -16,6 +16,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "engine/request/age.h"
+#include "sql/text/sqlclock.h"
 #include "sql/text/sqlscan.h"
 #include "sql/text/traits.h"
 
@@ -26,10 +27,7 @@ enum {
     EPOCH_UNITS = 4,                      /* seconds to nanoseconds */
 };
 
-static const char clocks[] =
-    "now 'now' 'today' 'yesterday' current_timestamp current_date curdate sysdate localtimestamp "
-    "utc_timestamp utc_date unix_timestamp unixepoch clock_timestamp statement_timestamp "
-    "transaction_timestamp";
+static const char clocks[] = DR_SQL_CLOCKS " " DR_SQL_EPOCH_CLOCKS " 'now' 'today' 'yesterday'";
 
 /* ---- values ---- */
 

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/words.h"
 #include "sql/legal/legal_private.h"
+#include "sql/text/sqlclock.h"
 
 enum { SUMMED_ROWS_MAX = 100000 };
 
@@ -80,8 +81,7 @@ static enum dr_code count_location(struct dr_sqldb *db, const struct dr_legal_ho
 /* Version 0.3 did not fix the clock. */
 static bool may_age(const struct dr_legal_hold *hold)
 {
-    static const char clocks[] = "now 'now' 'today' current_timestamp current_date curdate sysdate "
-                                 "localtimestamp utc_timestamp unix_timestamp unixepoch age";
+    static const char clocks[] = DR_SQL_CLOCKS " " DR_SQL_EPOCH_CLOCKS " 'now' 'today' age";
     struct dr_sql_token t = {hold_own_condition(hold), 0};
     while ((t = dr_sql_token_after(t)).len > 0 && !dr_sql_token_is(t, clocks)) {
     }

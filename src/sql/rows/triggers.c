@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "sql/rows/rows_private.h"
+#include "sql/text/sqlclock.h"
 #include "sql/text/sqlscan.h"
 
 enum { ON_CALL = 1 }; /* beside enum dr_sql_event */
@@ -108,9 +109,8 @@ static void read_assignments(struct reader *x, struct dr_sql_token t, struct sql
         t = skip_to(x, sign, ", where returning");
         w.columns = keep(x, first.at, sign.at);
         w.value = keep(x, sign.at + 1, t.at);
-        w.is_clock = dr_sql_token_is(next(x, sign), "now current_timestamp localtimestamp "
-                                                    "clock_timestamp utc_timestamp") ||
-                     strstr(w.value, "'now'") != NULL;
+        w.is_clock =
+            dr_sql_token_is(next(x, sign), DR_SQL_CLOCKS) || strstr(w.value, "'now'") != NULL;
         add_write(x, w);
     } while (*t.at == ',');
 }

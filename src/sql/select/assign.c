@@ -14,9 +14,7 @@
 /* A default is spelled out if it reads the clock, and for SQLite, which lacks the word. */
 static const char *spell_default(const struct dr_sql_set *s, const char *column)
 {
-    static const char clocks[] =
-        "now current_timestamp current_date current_time localtimestamp curdate curtime "
-        "utc_timestamp unix_timestamp statement_timestamp transaction_timestamp";
+    static const char clocks[] = DR_SQL_CLOCKS " " DR_SQL_DAYTIME_CLOCKS " " DR_SQL_EPOCH_CLOCKS;
     const struct dr_sql_reading own = {.dialect = s->dialect, .quotes_enclose_names = true};
     const struct dr_sql_column *c = s->table == NULL ? NULL : dr_sql_table_column(s->table, column);
     const char *sql = c != NULL && c->default_sql != NULL ? c->default_sql : "NULL";

@@ -31,8 +31,7 @@ static const char steady_functions[] =
     "timestampadd timestampdiff to_days to_seconds trim truncate ucase unhex unix_timestamp upper "
     "uuid_to_bin week weekday year yearweek "
     /* Windows are judged by themselves, and only a view can still read the clock. */
-    "row_number rank dense_rank lag lead first_value last_value "
-    "now curdate current_timestamp utc_date utc_timestamp";
+    "row_number rank dense_rank lag lead first_value last_value " DR_SQL_CLOCKS;
 
 static bool is_at(const struct selection_text *t, long i, const char *words)
 {

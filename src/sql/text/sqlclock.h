@@ -6,6 +6,14 @@
 #include "base/mem.h"
 #include "sql/text/dialect.h"
 
+/* The words of any dialect that read the clock: for a date, for the time of day alone, and for
+ * seconds since 1970. The last convert a time if they have an argument. */
+#define DR_SQL_CLOCKS                                                                              \
+    "now sysdate curdate current_date current_timestamp localtimestamp utc_date utc_timestamp "    \
+    "clock_timestamp statement_timestamp transaction_timestamp"
+#define DR_SQL_DAYTIME_CLOCKS "current_time curtime localtime utc_time"
+#define DR_SQL_EPOCH_CLOCKS "unix_timestamp unixepoch"
+
 struct dr_sql_clock {
     enum dr_dialect dialect;
     int64_t at_us;    /* since 1970 UTC */
