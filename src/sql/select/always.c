@@ -25,6 +25,7 @@ struct inquiry {
     struct dr_sql_script x;
     struct dr_syntax syntax;
     const struct dr_node *target; /* the row's TABLE in a query, or NULL */
+    bool takes_any_test;          /* a query of the table alone, such as a ranking, needs no tie */
 };
 
 static bool is_at(const struct inquiry *q, long i, const char *words)
@@ -365,9 +366,12 @@ static bool tells_apart(struct inquiry *q, const struct dr_node *e, bool is_join
     }
     is_join |= dr_sql_has_name(text_of(q, e), "exists");
     if (dr_node_find(e, DR_NODE_UNKNOWN) != NULL) {
-        return is_join || mentions_set_column(q, e);
+        return is_join || q->takes_any_test || mentions_set_column(q, e);
     }
-    return reads_row(q, e) && (mentions_set_column(q, e) || (is_join && reads_other_table(q, e)));
+    if (!reads_row(q, e)) {
+        return false;
+    }
+    return mentions_set_column(q, e) || (is_join ? reads_other_table(q, e) : q->takes_any_test);
 }
 
 /* The TABLE from which a kept query takes its keys, or NULL. */
@@ -377,9 +381,8 @@ static const struct dr_node *find_target(const struct inquiry *q)
         if (n->kind == DR_NODE_ITEM && is_at(q, n->alias, DR_SQL_KEPT_KEY "1")) {
             const struct dr_node *key = dr_node_sole(&q->syntax, n->first, DR_NODE_COLUMN);
             const struct dr_node *table = dr_node_table_of(&q->syntax, key);
-            if (table != NULL && table->name != DR_NO_TOKEN) {
-                return table;
-            }
+            const bool is_derived = table != NULL && table->name == DR_NO_TOKEN;
+            return is_derived ? dr_node_find(table->first, DR_NODE_TABLE) : table;
         }
     }
     return NULL;
@@ -399,7 +402,9 @@ static bool tests_each_row(struct inquiry *q)
     }
     const struct dr_node *select = dr_node_above(q->target, DR_NODE_SELECT);
     const struct dr_node *from = dr_node_child(select, DR_NODE_FROM);
-    return has_telling_clause(q, select, from->first != from->last || from->first != q->target);
+    const bool is_join = from->first != from->last || from->first != q->target;
+    q->takes_any_test = !is_join;
+    return has_telling_clause(q, select, is_join);
 }
 
 bool dr_sql_tests_each_row(struct dr_sqldb *db, const struct dr_sql_update_selection *u)

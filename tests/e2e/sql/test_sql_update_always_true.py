@@ -93,6 +93,10 @@ def statements_and_files_are_judged_alike(site):
     assert len(site.rows("orders", "state = 'open'")) == 20 and not site.rows("customers", "region = 'r3'")
     if site.kind != "mysql":
         run(site, join(site, "c.id = o.customer_id", rank), "--dry-run")
+    if site.dialect == "mariadb":
+        counting = "SET @n = 0; UPDATE orders SET customer_id = (@n := @n + 1) WHERE {} ORDER BY id"
+        assert "--allow-all" in run(site, counting.format("id > 9 OR 1 = 1"), code=REFUSED)
+        run(site, counting.format("customer_id > 0"), "--dry-run")
     run(site, first + join(site, "c.id = o.customer_id", "c.region"))
     assert not site.rows("orders", "state = 'open'")
 
