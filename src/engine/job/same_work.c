@@ -131,6 +131,13 @@ static bool has_same_list(const json_t *a, const json_t *b)
            is_same_known(dr_json_get_text(a, "list_hash"), dr_json_get_text(b, "list_hash"));
 }
 
+/* Such a job's "where" is only a part of its statement. */
+static bool has_same_query(const json_t *a, const json_t *b)
+{
+    const json_t *one = json_object_get(a, "kept"), *other = json_object_get(b, "kept");
+    return (one == NULL && other == NULL) || json_equal(one, other) != 0;
+}
+
 /* The keys that people may write in a job of this kind, as members. */
 static const json_t *keys_of_kind(const json_t *schema, const struct dr_kind *kind)
 {
@@ -154,7 +161,8 @@ static enum dr_code compare_stored(struct dr_work *a, const struct dr_work *b, b
     const json_t *known = keys_of_kind(a->schema, a->kind);
     DR_TRY(pick_work(a->job, known, &a_work, err));
     DR_TRY(pick_work(b->job, known, &b_work, err));
-    *is_same_out = json_equal(a_work, b_work) != 0 && has_same_list(a->job, b->job);
+    *is_same_out = json_equal(a_work, b_work) != 0 && has_same_list(a->job, b->job) &&
+                   has_same_query(a->job, b->job);
     return DR_OK;
 }
 

@@ -159,6 +159,16 @@ def what_the_plain_statement_could_not_do_is_refused(site):
 
 
 @case("sqlite")
+def another_limit_does_not_replace_an_unfinished_one(site):
+    create(site)
+    run(site, "DELETE FROM cards WHERE id > 0 ORDER BY id LIMIT 20", fault="erase.after@1=kill", code=KILLED)
+    run(site, "DELETE FROM cards WHERE id > 0 ORDER BY id DESC LIMIT 5")
+    assert json.loads(site.drover("--json", "status", "1"))["status"] != "stopped"
+    site.drover("run", "1", "--yes")
+    assert site.rows("cards", columns="min(id), max(id)") == ["21|55"]
+
+
+@case("sqlite")
 def the_plan_says_that_a_limit_applies_once(site):
     create(site)
     assert "loop" in run(site, "DELETE FROM cards WHERE id IN (SELECT id FROM cards ORDER BY id LIMIT 10)", "--dry-run")

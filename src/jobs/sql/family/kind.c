@@ -13,6 +13,7 @@ static const struct dr_option keys[] = {
     DR_OPTIONS_SQL_SELECTION,
     DR_KEYS_SQL_LIST,
     DR_OPTIONS_FAMILY,
+    {.key = "kept", .traits = DR_KEY_HASHED},
     {.key = "tenant", .shown = 6, .traits = DR_KEY_SELECTS | DR_KEY_NAMES},
     {.key = "with_children", .shown = 6, .traits = DR_KEY_PLAIN},
     {.key = "relations", .shown = 8, .traits = DR_KEY_SELECTS},

@@ -53,6 +53,7 @@ static const struct dr_option options[] = {
 /* The keys that no option names. */
 const struct dr_option dr_sql_purge_keys[] = {
     DR_KEYS_SQL_LIST,
+    {.key = "kept", .traits = DR_KEY_HASHED},
     {.key = "last_key", .traits = DR_KEY_HASHED},
     {.key = "hold_until", .traits = DR_KEY_PLAIN},
     {.key = "mask",

@@ -93,7 +93,7 @@ static enum dr_code check_untouched(struct run *run, const json_t *job, struct d
 {
     struct dr_err why = {0};
     const char *where = run_untouched_rows(run, job);
-    if (where == NULL) {
+    if (where == NULL || json_object_get(job, "kept") != NULL) {
         return DR_OK;
     }
     DR_AUTO(json) json_t *narrowed = json_copy((json_t *)job);
@@ -146,6 +146,7 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     dr_err_clear(err);
     DR_TRY(dr_json_set(run->current, "is_dependent", json_true(), err));
     DR_TRY(dr_json_set(job, "where", json_sprintf("1 = 0 AND %s", where), err));
+    (void)json_object_del(job, "kept"); /* whose query would still give the rows */
     return preview(run, job, err);
 }
 
