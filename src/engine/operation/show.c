@@ -321,10 +321,6 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "steps", steps_json(op));
     dr_json_put(&j, "source", op->source_op != 0 ? json_integer(op->source_op) : json_null());
     dr_json_put(&j, "parent", op->parent_id != 0 ? json_integer(op->parent_id) : json_null());
-    if (op->parent_id != 0 && !dr_uid_is_private(op->uid)) {
-        char title[DR_PART_TITLE_BYTES];
-        dr_json_put(&j, "part", dr_show_text_json(dr_part_title(q, op, title)));
-    }
     const bool has_failed =
         op->has_children && dr_child_ids(q, op->id, children, &ignored) != DR_OK;
     dr_json_put(&j, "children", children);
@@ -360,6 +356,10 @@ static json_t *whole_json(struct dr_queue *q, const struct dr_op *op, const json
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
 {
     json_t *j = whole_json(q, op, NULL);
+    if (op->parent_id != 0 && !dr_uid_is_private(op->uid)) {
+        char title[DR_PART_TITLE_BYTES];
+        dr_json_put(&j, "part", dr_show_text_json(dr_part_title(q, op, title)));
+    }
     if (dr_parts_are_one(op)) {
         dr_json_put(&j, "by_part", dr_parts_json(q, op));
     }

@@ -138,6 +138,20 @@ def the_unit_tests_of_the_queue_pass(site):
 
 
 @case("postgres")
+def any_machine_continues_restores_and_undoes_a_file(site):
+    whole = make_table(site, "t")
+    statements = "UPDATE t SET v = 'x' WHERE id <= 120;\nDELETE FROM t WHERE id > 100;"
+    run(Machine(site), "sql", "run", statements, "--url", "shop", "--yes", code=KILLED,
+        DROVER_FAULT="child.planned@2=kill")
+    run(Machine(site), "run", 1, "--yes")
+    assert [part["done"] for part in Machine(site).drover("status", 1)["by_part"]] == [120, 100]
+    run(Machine(site), "restore", 1, "--key", 110, "--yes")
+    assert rows(site, "t")[100:] == [whole[109]]
+    run(Machine(site), "rollback", 1, "--yes")
+    assert rows(site, "t") == whole
+
+
+@case("postgres")
 def a_password_in_a_url_serves_one_process_and_is_not_stored(site):
     whole = make_table(site, "t")
     giver, stranger, named = Machine(site, has_store=False), Machine(site, has_store=False), Machine(site)

@@ -11,7 +11,7 @@ from harness import KILLED, ask_json, case, run_cases, run_drover, serving
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb", "mysql")
-INPUT, REFUSED, BLOCKED, NOT_FOUND = 4, 3, 9, 11
+INPUT, REFUSED, BLOCKED, NOT_FOUND, SKIPPED = 4, 3, 9, 11, 14
 FILE = """UPDATE orders SET price = price * 100 WHERE id <= 4;
 UPDATE orders SET state = 'late' WHERE id BETWEEN 3 AND 5;
 
@@ -54,6 +54,34 @@ def the_result_counts_held_rows_by_line(site):
         assert found.get("items", found)["held"] == 1
     assert answer(site, "status")[-1]["items"]["held"] == 1
     assert "line 5" in site.drover("status", "1")
+
+
+@case("sqlite")
+def the_result_counts_skipped_rows_by_line(site):
+    create(site)
+    ranks = ("UPDATE orders SET price = r.n FROM (SELECT id, row_number() OVER (ORDER BY price DESC) n FROM orders) r"
+             " WHERE r.id = orders.id;\nDELETE FROM logs WHERE id < 5;")
+    site.drover("sql", "run", ranks, "--url", site.url, "--yes", "--batch-max", "4", fault="erase.after@1=kill",
+                code=KILLED)
+    site.sql("UPDATE orders SET price = 500 WHERE id = 11;")
+    result = answer(site, "run", "1", code=SKIPPED)
+    assert [(part["done"], part["skipped"]) for part in result["by_part"]] == [(11, 1), (4, 0)]
+    assert result["items"]["skipped"] == 1
+    assert json.loads(site.drover("archive", "conflicts", "1"))["key"] == {"id": 11}
+
+
+@case("sqlite")
+def erased_people_are_left_out(site):
+    create(site)
+    run(site)
+    places = pathlib.Path(site.folder + "-map.json")
+    places.write_text(json.dumps({"identities": ["number"], "stores": {"shop": site.url},
+                                  "places": {"orders": {"store": "shop", "find": [{"id": "number"}]}}}))
+    site.drover("key", "create", site.folder + ".key")
+    site.drover("subject", "erase", "--map", places, "number=3", "--yes")
+    shown = answer(site, "archive", "show", "1", "--table", "orders")
+    assert {row["key"] for row in shown["rows"]} == {"1", "2", "4", "5", "9", "10"}
+    assert [gap["code"] for gap in shown["gaps"]] == ["erased"]
 
 
 @case(*ENGINES)
