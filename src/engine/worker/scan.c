@@ -123,3 +123,30 @@ enum dr_code dr_scan_report(const struct dr_scan_notes *n, const struct dr_lease
            (long long)l->op_id, (long long)l->step_id, what);
     return dr_queue_audit(config->queue, l->op_id, DR_BY_GUARD, what, err);
 }
+
+enum dr_code dr_worker_note_findings(struct worker *w, struct dr_lease *l,
+                                     const struct dr_step_report *report, int64_t begin_us,
+                                     struct dr_err *err)
+{
+    struct dr_queue *q = w->pool->config->queue;
+    const struct dr_scan_batch last = {.batch = w->batch,
+                                       .report = report,
+                                       .is_check = l->kind == DR_STEP_VERIFY,
+                                       .begin_us = begin_us,
+                                       .end_us = dr_mono_us()};
+    if (report->late > 0) {
+        DR_TRY(dr_queue_note_late(q, l->op_id, l->step_id, report->late, err));
+    }
+    if (l->is_undo && l->kind == DR_STEP_ERASE && report->note != NULL) {
+        DR_TRY(dr_queue_note(q, l->op_id, report->note_code, report->note, err));
+    }
+    if (l->key.is_set && w->batch->unclear > 0) {
+        w->batch->unclear_example = "(not stored, because the operation is encrypted)";
+    }
+    if (l->is_undo || (!last.is_check && l->kind != DR_STEP_ERASE)) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);
+    dr_scan_note(&w->scan, &last, &l->checkpoint);
+    return rc;
+}

@@ -281,33 +281,6 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
 
 /* ---- one step ---- */
 
-static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
-                                  const struct dr_step_report *report, int64_t begin_us,
-                                  struct dr_err *err)
-{
-    struct dr_queue *q = w->pool->config->queue;
-    const struct dr_scan_batch last = {.batch = w->batch,
-                                       .report = report,
-                                       .is_check = l->kind == DR_STEP_VERIFY,
-                                       .begin_us = begin_us,
-                                       .end_us = dr_mono_us()};
-    if (report->late > 0) {
-        DR_TRY(dr_queue_note_late(q, l->op_id, l->step_id, report->late, err));
-    }
-    if (l->is_undo && l->kind == DR_STEP_ERASE && report->note != NULL) {
-        DR_TRY(dr_queue_note(q, l->op_id, report->note_code, report->note, err));
-    }
-    if (l->key.is_set && w->batch->unclear > 0) {
-        w->batch->unclear_example = "(not stored, because the operation is encrypted)";
-    }
-    if (l->is_undo || (!last.is_check && l->kind != DR_STEP_ERASE)) {
-        return DR_OK;
-    }
-    const enum dr_code rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);
-    dr_scan_note(&w->scan, &last, &l->checkpoint);
-    return rc;
-}
-
 static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct dr_lease *l,
                               struct dr_step_run *run, bool *is_done, struct dr_err *err)
 {
@@ -352,7 +325,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         return dr_fail(err, DR_STOPPED, "max_items is used up or reserved by other steps");
     }
     if (rc == DR_OK) {
-        rc = note_findings(w, l, &report, begin, err);
+        rc = dr_worker_note_findings(w, l, &report, begin, err);
     }
     if (rc != DR_OK) {
         if (is_counted && budget.items_max > 1 && (rc == DR_UNREACHABLE || rc == DR_BUSY)) {

@@ -380,6 +380,12 @@ struct pool {
 void *dr_worker_main(void *arg); /* arg: struct worker */
 void dr_worker_fini(struct worker *w);
 
+/* scan.c. Stores the late items and notes of a batch that began at `begin_us`, and corrects the
+ * progress in the lease. */
+DR_MUST enum dr_code dr_worker_note_findings(struct worker *w, struct dr_lease *l,
+                                             const struct dr_step_report *report, int64_t begin_us,
+                                             struct dr_err *err);
+
 /* continuity.c. Before a step begins: DR_CONFLICT if the database has lost what earlier children of
  * its parent did. May reset the lease's cursor. */
 DR_MUST enum dr_code dr_continuity_begin(struct worker *w, struct dr_store *store,
