@@ -169,7 +169,8 @@ def partitions_count_as_their_table(site):
     for name in ("t", "other"):
         site.sql(f"CREATE TABLE {name} (id int PRIMARY KEY, a int) PARTITION BY RANGE (id);"
                  f"CREATE TABLE {name}_1 PARTITION OF {name} DEFAULT;")
-    update(site, "a = (SELECT max(a) FROM t_1)", code=REFUSED)
+    site.sql("INSERT INTO t SELECT n, n FROM generate_series(1, 12) n;")
+    check_computed_once(site, "a + (SELECT max(a) FROM t_1)")
     update(site, "a = (SELECT max(a) FROM other)")
 
 
