@@ -180,6 +180,9 @@ static int is_overdue(void *impl)
 static void limit_time(void *impl, int64_t ms)
 {
     struct sqlite_node *n = impl;
+    if (n == NULL) {
+        return;
+    }
     n->deadline = dr_mono_now() + ms;
     sqlite3_progress_handler(n->sql.db, ms > 0 ? STEPS_BETWEEN_CLOCKS : 0, is_overdue, n);
 }

@@ -789,9 +789,7 @@ void dr_sqldb_export_login(struct dr_sqldb *db, struct dr_str *out)
 
 void dr_sqldb_limit_time(struct dr_sqldb *db, int64_t ms)
 {
-    if (db->impl != NULL) {
-        db->driver->limit_time(db->impl, ms);
-    }
+    db->driver->limit_time(db->impl, ms);
 }
 
 void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on)

@@ -215,7 +215,7 @@ struct dr_sqldb_driver {
                          uint64_t *affected, struct dr_err *err);
     struct dr_sqldb_refusal *(*refusal)(void *impl); /* set when a statement fails */
     void (*set_triggers)(void *impl, bool is_on);
-    void (*limit_time)(void *impl, int64_t ms);
+    void (*limit_time)(void *impl, int64_t ms); /* `impl` is NULL without a connection */
     void (*export_login)(void *impl, struct dr_str *out);
     /* Appends "&name=value" for dr_sqldb_complete_url. May be NULL. */
     enum dr_code (*complete)(const char *url, struct dr_str *options, struct dr_err *err);

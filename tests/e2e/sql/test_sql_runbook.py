@@ -266,7 +266,8 @@ def another_schema_reaches_subqueries_and_functions(site):
     site.fill("other.u", "id int PRIMARY KEY", "n + 1", rows=3)
     site.sql(f"{enter} CREATE FUNCTION top() RETURNS int {body};")
     first = "DELETE FROM t WHERE id IN (SELECT min(id) FROM u) OR id = top();"
-    second = "DELETE FROM u WHERE id = 3;" if site.kind == "postgres" else "DELETE u FROM u JOIN t x ON x.id = u.id AND x.id = 3;"
+    joined = "DELETE u FROM u JOIN t x ON x.id = u.id AND x.id = 3;"
+    second = "DELETE FROM u WHERE id = 3;" if site.kind == "postgres" else joined
     for sql in first, first + second + "SELECT count(*) FROM u;":
         done = result(run(site, enter + sql, "--json"))
         assert site.rows("other.t", "id < 6") == ["1", "3", "5"] and site.sql(DUMP) == before

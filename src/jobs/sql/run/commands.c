@@ -141,7 +141,7 @@ static enum dr_code echo(struct run_file *f, const char *arguments, struct dr_er
 static enum dr_code quit(struct run_file *f, const char *arguments, struct dr_err *err)
 {
     f->is_ended = true;
-    if (f->position + 1 < f->entry_count) {
+    if (f->position + 1 < f->entries.count) {
         dr_warn(f->run->request->warnings, DR_WARN_PASSED_OVER,
                 "the file ends at line %d, and what follows is not run", f->entry->line);
     }

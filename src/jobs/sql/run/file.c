@@ -16,15 +16,20 @@ enum { NAMED_LINES_MAX = 12, STEPS_MAX = 3 * DR_SQL_RUN_STATEMENTS_MAX };
 
 /* ---- for the readers of lines ---- */
 
-enum dr_code run_pass_over(struct run_file *f, const char *reason)
+static void note_passed_over(struct run_file *f, int line, const char *reason)
 {
     if (json_object_get(f->passed_over, reason) == NULL) {
         (void)json_object_set_new(f->passed_over, reason, json_array());
     }
     json_t *lines = json_object_get(f->passed_over, reason);
-    if (json_integer_value(json_array_get(lines, json_array_size(lines) - 1)) != f->entry->line) {
-        (void)json_array_append_new(lines, json_integer(f->entry->line));
+    if (json_integer_value(json_array_get(lines, json_array_size(lines) - 1)) != line) {
+        (void)json_array_append_new(lines, json_integer(line));
     }
+}
+
+enum dr_code run_pass_over(struct run_file *f, const char *reason)
+{
+    note_passed_over(f, f->entry->line, reason);
     return DR_OK;
 }
 
@@ -315,9 +320,7 @@ static void drop_echoes_if_plain(struct run_file *f)
             i++;
             continue;
         }
-        f->entry = &(struct dr_sql_run_entry){.line = (int)dr_json_get_integer(step, "line")};
-        (void)run_pass_over(f, RUN_ONLY_DISPLAY);
-        f->entry = NULL;
+        note_passed_over(f, (int)dr_json_get_integer(step, "line"), RUN_ONLY_DISPLAY);
         (void)json_array_remove(steps, i);
     }
 }
@@ -340,15 +343,15 @@ static void tell_passed_over(const struct run_file *f)
 static enum dr_code read_entries(struct run_file *f, struct dr_err *err)
 {
     struct run *run = f->run;
-    const struct dr_sql_run_entries entries = dr_sql_run_split(
-        &run->reader.reading, dr_json_get_text(run->request->json, "sql"), f->arena);
     int line = 0;
-    f->entry_count = entries.count;
-    if (run->request->is_rehearsed && entries.count != 1) {
+    f->entries = dr_sql_run_split(&run->reader.reading, dr_json_get_text(run->request->json, "sql"),
+                                  f->arena);
+
+    if (run->request->is_rehearsed && f->entries.count != 1) {
         return dr_fail(err, DR_INPUT, "with its variables, it is no longer one statement");
     }
-    for (; f->position < entries.count && !f->is_ended; f->position++) {
-        f->entry = &entries.at[f->position];
+    for (; f->position < f->entries.count && !f->is_ended; f->position++) {
+        f->entry = &f->entries.at[f->position];
         const enum dr_code rc =
             f->entry->is_command ? run_read_command(f, err) : read_statement(f, err);
         if (rc != DR_OK) {

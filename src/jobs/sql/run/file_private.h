@@ -19,8 +19,9 @@ struct run_file {
     struct run *run;
     struct dr_arena *arena;
     enum dr_dialect dialect;
+    struct dr_sql_run_entries entries;
     const struct dr_sql_run_entry *entry; /* the current one */
-    size_t position, entry_count;         /* of that entry, and of all */
+    size_t position;                      /* of that entry */
     struct dr_syntax syntax;              /* of its statement, with psql's variables filled in */
 
     json_t *settings;         /* as in struct run_session */

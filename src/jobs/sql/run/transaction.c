@@ -86,7 +86,8 @@ enum dr_code run_read_rollback(struct run_file *f, struct dr_err *err)
 {
     const struct run_transaction *t = &f->transaction;
     /* Without a BEGIN, the author's client may have autocommit off. */
-    const bool is_harmless = t->begun_at != 0 || t->is_implied ? t->changed_at == 0 : f->changes == 0;
+    const bool is_harmless =
+        t->begun_at != 0 || t->is_implied ? t->changed_at == 0 : f->changes == 0;
     if (has_word(&f->syntax, "to")) {
         return dr_fail(err, DR_INPUT,
                        "ROLLBACK TO cannot be kept, because each batch commits; remove it "
