@@ -399,8 +399,9 @@ static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *
         dr_sql_add_where(&due, x->selection->unmasked);
     }
     if (x->ranking.table != NULL) {
-        selection_add_ranked_query(&x->ranking, x->reads.data, x->read_names.data, due.data,
-                                   &x->sql);
+        DR_AUTO(free) char *reads = dr_asprintf("%s%s", x->reads.data, x->kept.reads);
+        DR_AUTO(free) char *names = dr_asprintf("%s%s", x->read_names.data, x->kept.read_names);
+        selection_add_ranked_query(&x->ranking, reads, names, due.data, &x->sql);
     } else {
         dr_str_addf(&x->sql, "SELECT %s%s FROM %s WHERE %s ORDER BY %s", x->reads.data,
                     x->kept.reads, x->kept.from, due.data,

@@ -263,6 +263,8 @@ static enum dr_code read_values(struct selection_kept *k, const struct dr_sql_se
             dr_str_add(&reads, ", ");
             add_read(k, &k->set.at[i], &reads);
             dr_str_addf(&reads, " AS drover_new_%zu", ++k->value_count);
+            k->read_names =
+                dr_arena_printf(k->arena, "%s, drover_new_%zu", k->read_names, k->value_count);
         }
     }
     k->reads = dr_arena_strdup(k->arena, dr_str_text(&reads));
@@ -275,14 +277,13 @@ enum dr_code selection_kept_read(struct selection_kept *k, const struct dr_sql_s
     DR_AUTO(json) json_t *watched = json_array();
     (void)json_array_extend(watched, json_object_get(s->kept, "watched"));
     k->from = k->table->quoted;
-    k->reads = "";
+    k->reads = k->read_names = "";
     if (s->kept == NULL && s->set == NULL) {
         return DR_OK;
     }
-    if (s->newest != NULL || (s->kept != NULL && s->list != NULL)) {
+    if (s->kept != NULL && (s->newest != NULL || s->list != NULL)) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: the newest rows or a list cannot be combined with what is computed "
-                       "once; select the rows with \"where\"",
+                       "%s: \"kept\" selects the rows, so leave out \"keep_newest\" and \"keys\"",
                        k->table->name);
     }
     DR_TRY(selection_read_set_settings(k->db, k->table->dialect, k->arena, &k->reading, err));
@@ -418,10 +419,11 @@ void selection_kept_add(struct selection_kept *k, const char *const *key, const 
     k->row_count++;
 }
 
-/* The server has sorted the rows, and compares integers as it sorts them. */
+/* The server compares integers as it sorts them. */
 static bool can_bisect(const struct selection_kept *k)
 {
-    return k->slice->parts == 1 && k->slice->column[0]->logical == DR_LOGICAL_INTEGER;
+    return k->slice->is_sorted && k->slice->parts == 1 &&
+           k->slice->column[0]->logical == DR_LOGICAL_INTEGER;
 }
 
 /* A longer text would make PostgreSQL compile it, which takes longer than the batch. */

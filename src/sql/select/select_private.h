@@ -174,10 +174,10 @@ struct selection_kept {
     const struct dr_sql_table *table;
     const struct selection_slice *slice;
     struct dr_arena *arena;
-    const char *why;   /* something is kept; NULL: nothing is */
-    const char *from;  /* of the query for the rows: the table, joined with any kept query */
-    const char *reads; /* of the values in that query, each after a comma */
-    const char *where; /* in that query, if the table is not joined; or NULL */
+    const char *why;  /* something is kept; NULL: nothing is */
+    const char *from; /* of the query for the rows: the table, joined with any kept query */
+    const char *reads, *read_names;        /* of the values in that query, each after a comma */
+    const char *where;                     /* in that query, if the table is not joined; or NULL */
     const char *replay_with, *replay_rest; /* checked; NULL without a replay */
     bool has_query, is_in_order, has_copy;
     size_t value_count;

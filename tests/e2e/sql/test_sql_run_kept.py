@@ -135,6 +135,15 @@ def an_update_by_options_keeps_its_values_too(site):
     assert site.rows("t", "hits > 1", "hits") == ["11"]
 
 
+@case("sqlite", long=ENGINES)
+def kept_values_go_with_keep_newest(site):
+    create(site)
+    site.drover("sql", "update", "--url", site.url, "--table", "cards", "--keep-newest", "3", "--newest-per", "list",
+                "--newest-by", "place", "--allow-scan", "--yes",
+                "--set", "score = id + (SELECT m FROM (SELECT max(score) + 84 m FROM cards) d)")
+    assert site.rows("cards", "score = id + 100", "count(*), min(id)") == site.rows("cards", "id > 21", "count(*), 22")
+
+
 @case("postgres", "mariadb")
 def all_tables_of_a_statement_are_chosen_before_the_first_changes(site):
     sql = FORMS[site.kind][1]

@@ -121,7 +121,7 @@ static void add_part(struct dr_sql_run_statement *s, const struct dr_node *chang
 {
     const struct dr_syntax *syntax = &s->syntax;
     refuse_if(s, target == NULL || target->name == DR_NO_TOKEN || dr_node_cte_of(syntax, target),
-              "cannot find the table to change; check its name and those of its columns");
+              "cannot find the table to change; check the names of the table and its columns");
     refuse_if(s, s->part_count == PARTS_MAX, "it changes too many tables");
     for (size_t i = 0; i < s->part_count; i++) {
         if (s->part[i].target == target) {
