@@ -2,16 +2,20 @@
 """The jobs and legal holds that operators type, each with its meaning in plain Python.
 
 A job's plan() gives its stages. A stage is one kind of change that a row can undergo, such as one statement."""
+import collections
 import dataclasses
 import datetime
 import functools
 from typing import Callable
 
 from sim_application import POLICY, POLICY_AGE_DAYS, addresses_of
-from sim_rows import (MENTION, STAMP, children, keys_of, mentioning, with_ancestors, with_descendants, with_values)
+from sim_rows import (MENTION, STAMP, OneOf, children, keys_of, mentioning, with_ancestors, with_descendants,
+                      with_values)
 
 SMALL_BATCHES = ("--batch-min", "1", "--batch-max", "2")
 CONSENT = ("--allow-scan", "--allow-triggers")
+VARIABLE = "<one>"  # in a file. Each dialect has its own way to set it and to use it; SQLite has none.
+VARIABLES = {"postgres": ("\\set one 1\n", ":one"), "mariadb": ("SET @one = 1;\n", "@one"), "sqlite": ("", "1")}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -57,6 +61,7 @@ class Stage:
     values: Callable = None
     is_counted: bool = True
     sets_stamp: bool = False
+    observe: Callable = None  # is shown the rows from which it may compute its values, until it has changed one
 
     def result(self, row):
         return self.values and with_values(row, self.values(row))
@@ -90,7 +95,7 @@ class Job:
     is_exactly_once = False  # typing it again while it is unfinished is refused
     can_be_restored = True
 
-    def prepare(self, terminal):
+    def prepare(self, terminal, dialect):
         """Writes the files that the command needs."""
 
     def subjects(self, rows):
@@ -210,6 +215,26 @@ class Update(Job):
         return f"UPDATE {self.selection.table} SET {', '.join(self.assignments)} WHERE {self.selection.where};"
 
 
+class Ranking(Update):
+    """Gives the selected orders 100 plus their rank by price. A batch would move the ranks of the later ones."""
+
+    def __init__(self, selection):
+        rank = "SELECT count(*) FROM orders o WHERE o.price <= orders.price AND o.id <= orders.id"
+        super().__init__(selection, (f"price = 100 + ({rank})",), None)
+
+    def plan(self, rows, now):
+        prices = collections.defaultdict(OneOf)
+
+        def observe(rows):
+            orders = [rows[key] for key in keys_of(rows, "orders")]
+            for row in orders:
+                rank = sum(other["price"] <= row["price"] and other["id"] <= row["id"] for other in orders)
+                prices[row["id"]].add(100 + rank)
+
+        stage = change_selected(self.selection, now, lambda row: {"price": OneOf(prices[row["id"]])})
+        return [dataclasses.replace(stage, observe=observe)]
+
+
 @dataclasses.dataclass(frozen=True, repr=False)
 class Mask(Job):
     selection: Selection
@@ -226,17 +251,20 @@ class Mask(Job):
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class File(Job):
-    """A file of statements. `jobs` are updates and purges."""
+    """A file of statements. `jobs` are updates and purges, with a check after each if there is one."""
     name: str
     jobs: tuple
+    check: str = ""
     selection = None
     is_exactly_once = True
     can_be_restored = False
 
-    def prepare(self, terminal):
+    def prepare(self, terminal, dialect):
         lines = [job.statement() if isinstance(job, Update)
                  else f"DELETE FROM {job.selection.table} WHERE {job.selection.where};" for job in self.jobs]
-        terminal.write(self.name, "\n".join(lines) + "\n")
+        text = "".join(f"{line}\n{self.check}" for line in lines)
+        setting, use = VARIABLES[dialect]
+        terminal.write(self.name, setting * (VARIABLE in text) + text.replace(VARIABLE, use))
 
     def words(self):
         return "sql", "run", "--url", "app", "--file", self.name, *CONSENT, *SMALL_BATCHES, "--yes"
@@ -401,7 +429,10 @@ FILES = [File("reprice.sql", (RAISE_PRICES, Purge(even("orders")))),
          File("tidy.sql", (Purge(equal("comments", "person_id", 2)), Purge(even("log")))),
          File("cancel.sql", tuple(dataclasses.replace(job, assignments=(*job.assignments, NOW))
                                   for job in (RAISE_PRICES, CANCEL))),
-         File("reopen.sql", (CANCEL_AND_REFUND, REOPEN))]
+         File("reopen.sql", (CANCEL_AND_REFUND, REOPEN)),
+         File("checked.sql", (dataclasses.replace(RAISE_PRICES, assignments=(f"price = price + {VARIABLE}",)), CANCEL),
+              check="SELECT status, sum(price) FROM orders GROUP BY status;\n"),
+         File("rank.sql", (Ranking(OPEN), Purge(even("orders"))))]
 ERASURES = [Erasure(1, True), Erasure(1, False), Erasure(2, False), Erasure(3, True)]
 HOLDS = [hold_rows("orders", "person_id = 1", lambda row, rows: row["person_id"] == 1),
          hold_rows("orders", "person_id IN (SELECT id FROM people WHERE team = 1)",

@@ -72,6 +72,9 @@ class Operation:
     def paths(self, rows):
         """Maps each key to the ways in which the stages can still change its row. A way is a list of changes, and the
         first way leaves out no stage. An update is never done twice."""
+        for stage in self.stages:
+            if stage.observe and not any(change.stage is stage for change in self.certain_changes()):
+                stage.observe(rows)
         tests = [stage.bind(rows) for stage in self.stages]
         done = {(change.key, id(change.stage)) for change in self.certain_changes() if change.after}
         found = {}

@@ -27,6 +27,16 @@ class Anything:
 ANYTHING = Anything()
 
 
+class OneOf(set):
+    """A value that depends on the moment at which drover has computed it."""
+
+    def __eq__(self, value):
+        return value in self
+
+    def __ne__(self, value):
+        return value not in self
+
+
 def matches(expected, found):
     """A column that was added after `expected` was read must have its default."""
     if expected is None or found is None:

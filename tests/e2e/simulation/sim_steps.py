@@ -77,7 +77,7 @@ def fault_of(history, way):
 
 def give_job(history, job, way):
     terminal = history.terminal
-    job.prepare(terminal)
+    job.prepare(terminal, history.database.site.dialect)
     if way == HTTP and terminal.has_daemon() and job.as_json():
         return terminal.post("/operations", job.as_json())
     if way == CTRL_C and type(job) is Purge and not history.model.unfinished():
