@@ -67,6 +67,14 @@ def they_apply_without_a_key(site):
 
 
 @case("postgres")
+def a_computed_value_is_kept_exactly(site):
+    create(site, "day")
+    set_styles(site, *STYLES)
+    there_and_back(site, "UPDATE ~ SET weight = (SELECT avg(weight) / 7 FROM ~), label = (SELECT max(day)::text FROM ~)"
+                         " WHERE day::text LIKE '12/%'")
+
+
+@case("postgres")
 def the_order_of_day_and_month_applies(site):
     create(site, "day")
     set_styles(site, "DateStyle = 'ISO, DMY'")
