@@ -98,6 +98,10 @@ class Job:
     def prepare(self, terminal, dialect):
         """Writes the files that the command needs."""
 
+    def may_skip_rows(self):
+        """Whether it leaves out rows that change after it has computed their values."""
+        return False
+
     def subjects(self, rows):
         """The people that it erases."""
         return []
@@ -219,17 +223,17 @@ class Ranking(Update):
     """Gives the selected orders 100 plus their rank by price. A batch would move the ranks of the later ones."""
 
     def __init__(self, selection):
-        rank = "SELECT count(*) FROM orders o WHERE o.price <= orders.price AND o.id <= orders.id"
-        super().__init__(selection, (f"price = 100 + ({rank})",), None)
+        ranks = "SELECT id, row_number() OVER (ORDER BY price, id) AS place FROM orders"
+        assignment = f"price = 100 + (SELECT place FROM ({ranks}) ranks WHERE ranks.id = orders.id)"
+        super().__init__(selection, (assignment,), None)
 
     def plan(self, rows, now):
         prices = collections.defaultdict(OneOf)
 
         def observe(rows):
-            orders = [rows[key] for key in keys_of(rows, "orders")]
-            for row in orders:
-                rank = sum(other["price"] <= row["price"] and other["id"] <= row["id"] for other in orders)
-                prices[row["id"]].add(100 + rank)
+            orders = sorted((rows[key]["price"], rows[key]["id"]) for key in keys_of(rows, "orders"))
+            for place, (_, id) in enumerate(orders, 1):
+                prices[id].add(100 + place)
 
         stage = change_selected(self.selection, now, lambda row: {"price": OneOf(prices[row["id"]])})
         return [dataclasses.replace(stage, observe=observe)]
@@ -258,6 +262,9 @@ class File(Job):
     selection = None
     is_exactly_once = True
     can_be_restored = False
+
+    def may_skip_rows(self):
+        return any(isinstance(job, Ranking) for job in self.jobs)
 
     def prepare(self, terminal, dialect):
         lines = [job.statement() if isinstance(job, Update)

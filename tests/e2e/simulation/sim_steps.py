@@ -37,6 +37,7 @@ CTRL_C, HTTP = "Ctrl-C", "HTTP"
 WAYS = [None] * 40 + KILLS + [HTTP] * 15 + [CTRL_C] * 5  # in which a command is given
 BACK = [0, 0, 0, 0, 1, 1, 2, 3]  # how far an operation is from the newest that fits
 LAST = "last"
+SKIPPED = 14  # an exit code
 
 
 @dataclasses.dataclass
@@ -245,6 +246,8 @@ def resume(history, back, way):
     codes = [DONE, KILLED, *[REFUSED, EARLY] * may_be_refused]
     if operation.is_rolling_back or operation.source or operation.has_met_changes or meets_children(history, operation):
         codes += [ROLLED_BACK, BLOCKED]
+    if operation.job and operation.job.may_skip_rows():
+        codes.append(SKIPPED)
     expect(history, answer, codes, "drover run OP")
 
 

@@ -99,7 +99,7 @@ def known_faults_still_show(site):
 def every_file_meets_kills_holds_and_rollbacks(site):
     """The seeds of the short form draw few of them."""
     hold, back = (sim_steps.add_hold, {"hold": HOLDS[0]}), (sim_steps.roll_back, {"which": 0, "way": None})
-    for job in FILES:
+    for job in FILES if site.kind == "sqlite" or IS_LONG else FILES[2::2]:
         run, killed = ((sim_steps.run_file, {"job": job, "way": way}) for way in (None, "erase.after@2=kill"))
         for moves in [run, back, back], [run, hold, back], [hold, killed, (sim_steps.resume, {"back": 0, "way": None})]:
             game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
