@@ -91,8 +91,10 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
     bool has_work = false;
     for (uint32_t i = 0; i < m->target.pair_count; i++) {
         is_edited |= m->target.pair[i].is_retyped;
-        if (differs(m, i, archived, before) && !differs(m, i, before, row->now) &&
-            !is_stale(m, row, i)) {
+        const bool is_archived =
+            !sql_mask_is_other(m, i) ||
+            sql_rows_has_value(&m->run, &row->item, i, &archived[i], &before[i]);
+        if (!is_archived && !differs(m, i, before, row->now) && !is_stale(m, row, i)) {
             is_edited |= setting_of(m, i) != SQL_STAMPS;
             doubtful = m->target.pair[i].to->name;
         }
