@@ -220,11 +220,11 @@ class Update(Job):
 
 
 class Ranking(Update):
-    """Gives the selected orders 100 plus their rank by price. A batch would move the ranks of the later ones."""
+    """Raises the selected prices by 100 and by their rank. A batch would move the ranks of the later ones."""
 
     def __init__(self, selection):
         ranks = "SELECT id, row_number() OVER (ORDER BY price, id) AS place FROM orders"
-        assignment = f"price = 100 + (SELECT place FROM ({ranks}) ranks WHERE ranks.id = orders.id)"
+        assignment = f"price = price + 100 + (SELECT place FROM ({ranks}) ranks WHERE ranks.id = orders.id)"
         super().__init__(selection, (assignment,), None)
 
     def plan(self, rows, now):
@@ -232,8 +232,8 @@ class Ranking(Update):
 
         def observe(rows):
             orders = sorted((rows[key]["price"], rows[key]["id"]) for key in keys_of(rows, "orders"))
-            for place, (_, id) in enumerate(orders, 1):
-                prices[id].add(100 + place)
+            for place, (price, id) in enumerate(orders, 1):
+                prices[id].add(price + 100 + place)
 
         stage = change_selected(self.selection, now, lambda row: {"price": OneOf(prices[row["id"]])})
         return [dataclasses.replace(stage, observe=observe)]
