@@ -2,6 +2,7 @@
 /* Detects the encoding of a text and cleans its lines. No state; any thread. */
 #include "base/text.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <iconv.h>
 #include <string.h>
@@ -112,6 +113,7 @@ enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, ch
                             struct dr_err *err)
 {
     DR_TRY(dr_text_convert(name, data, bytes, out, err));
+    assert(*out != NULL);
     clean_lines(*out, strlen(*out));
     return DR_OK;
 }

@@ -47,8 +47,7 @@ static enum dr_code list_skipped(struct dr_step_run *run, struct dr_err *err)
         const struct dr_reject reject = {DR_REJECT_SKIPPED, b->skipped[i],
                                          "what its new value was computed from has changed since",
                                          NULL, NULL};
-        dr_undo_list(list, dr_archive_frames(run->writer), run->spec.range.collection,
-                     &reject);
+        dr_undo_list(list, dr_archive_frames(run->writer), run->spec.range.collection, &reject);
     }
     b->skipped_count = 0;
     return dr_undo_save(list, err);

@@ -28,6 +28,7 @@ struct updating {
     uint32_t old_count;
     json_t *witnesses;     /* their names */
     struct dr_value *rows; /* of one statement, each with all columns of the shape */
+    bool skips_rows;       /* any so far */
     bool *is_skipped;      /* for each of those */
     uint64_t row_count, old_bytes;
     struct dr_str key, row;
@@ -270,6 +271,7 @@ static enum dr_code note_unchanged(void *arg, const struct dr_value *v, uint32_t
     struct updating *w = arg;
     DR_TRY(w->x.count > w->row_count ? fail_key(err) : DR_OK);
     w->is_skipped[w->x.count - 1] = dr_sql_int(v) == 0;
+    w->skips_rows |= w->is_skipped[w->x.count - 1];
     return DR_OK;
 }
 
@@ -299,7 +301,7 @@ static enum dr_code assign(struct updating *w, uint64_t from, uint64_t upto)
         dr_str_add(&x->text, " AND ");
         dr_sql_add_where(&x->text, w->u->where);
     }
-    if (w->u->unchanged != NULL && memchr(w->is_skipped, true, w->row_count) != NULL) {
+    if (w->u->unchanged != NULL && w->skips_rows) {
         dr_str_add(&x->text, " AND ");
         dr_sql_add_where(&x->text, w->u->unchanged);
     }

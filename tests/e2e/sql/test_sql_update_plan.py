@@ -109,7 +109,7 @@ def values_that_depend_on_batches_are_computed_once(site):
         kept.append("a + (SELECT sum(j.a) FROM (t JOIN (SELECT 1 AS n) c ON c.n = t.grp) j)")
     if site.dialect == "sqlite":
         kept += [f"(SELECT sum(x.a) FROM {source})" for source in
-                    ("(t) x", "((t)) AS x", "'t' x", "main.'t' x", "other, 'T' x", "t 'x'", "other, (t) x")]
+                 ("(t) x", "((t)) AS x", "'t' x", "main.'t' x", "other, 'T' x", "t 'x'", "other, (t) x")]
         kept.append("(SELECT max(c) FROM 'v')")
         accepted += " + (SELECT count(*) FROM other WHERE note IN ('t', 'u') AND note IS DISTINCT FROM 't')"
     for value in kept:

@@ -3,6 +3,7 @@
  * the statement's result. Planning thread. */
 #include <string.h>
 
+#include "base/words.h"
 #include "data/consent.h"
 #include "engine/request/slices.h"
 #include "jobs/sql/family_options.h"
@@ -23,8 +24,8 @@ struct making {
     struct dr_sql_run_job job;
 };
 
-/* Runs a statement in the client's form. Returns its first value, or NULL. */
-static const char *ask(struct run *run, const char *sql)
+/* Makes a statement in the client's form the script's next one. */
+static void add_statement(struct run *run, const char *sql)
 {
     struct dr_sql_script *x = &run->x;
     const char *translated = "";
@@ -32,7 +33,13 @@ static const char *ask(struct run *run, const char *sql)
         x->rc = dr_sql_translate(&run->reader.reading, "sql", sql, x->arena, &translated, x->err);
     }
     dr_sql_scan_add(&x->text, x->dialect, x->dialect == DR_SQL_SQLITE ? sql : translated);
-    return dr_sql_string(x, " ");
+}
+
+/* Runs such a statement. Returns its first value, or NULL. */
+static const char *ask(struct run *run, const char *sql)
+{
+    add_statement(run, sql);
+    return dr_sql_string(&run->x, " ");
 }
 #define ASK(run, ...) ask(run, dr_sql_format(&(run)->x, __VA_ARGS__))
 
@@ -240,18 +247,46 @@ static enum dr_code check_speed(const struct making *m, struct dr_err *err)
 
 /* ---- the job ---- */
 
-/* Oracle's MySQL turns an UPDATE with a subquery into a join. It then may put the changes aside
- * until the join has ended, and so computes them all from the old row. */
+static bool mysql_buffers_changes(struct making *m)
+{
+    const char *tree = ASK(m->run, "EXPLAIN FORMAT=TREE %s", m->statement.explained);
+    return tree != NULL && strstr(tree, " (buffered)") != NULL &&
+           strstr(tree, " (immediate)") == NULL;
+}
+
+/* Only the first table of a join, not counting constant ones, is changed row by row. */
+static bool mariadb_buffers_changes(struct making *m)
+{
+    enum { ID, TABLE = 2, TYPE };
+    const struct dr_sql_run_statement *s = &m->statement;
+    if (dr_node_child(m->part->change, DR_NODE_TABLES)->first->next != NULL) {
+        return false; /* in its own joins the order stays undefined */
+    }
+    add_statement(m->run, dr_sql_format(&m->run->x, "EXPLAIN %s", s->explained));
+    const struct dr_sql_rows plan = dr_sql_send_rows(&m->run->x);
+    for (size_t i = 0; i < plan.count && strcmp(dr_sql_cell(&plan, i, ID), "1") == 0; i++) {
+        const char *table = dr_sql_cell(&plan, i, TABLE);
+        if (dr_syntax_is_named(&s->syntax, dr_node_label(m->part->target), table)) {
+            return false;
+        }
+        if (*table != '\0' && !dr_is_listed(dr_sql_cell(&plan, i, TYPE), "const system")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* MySQL, and MariaDB from 11.1 on, turn an UPDATE with a subquery into a join. They then may put
+ * the changes aside until the join has ended, and so compute them all from the old row. */
 static bool assigns_at_once(struct making *m)
 {
-    struct run *run = m->run;
-    if (!run->reader.reading.is_mysql || !dr_sql_run_has_chained_values(&m->statement)) {
+    struct dr_sql_script *x = &m->run->x;
+    if (!dr_sql_run_has_chained_values(&m->statement)) {
         return false;
     }
-    const char *tree = ASK(run, "EXPLAIN FORMAT=TREE %s", m->statement.explained);
-    (void)(dr_sql_ignore_error(&run->x, DR_INPUT) || dr_sql_ignore_error(&run->x, DR_DENIED));
-    const char *buffered = tree == NULL ? NULL : strstr(tree, " (buffered)");
-    return buffered != NULL && strstr(tree, " (immediate)") == NULL;
+    const bool buffers = x->info->is_mysql ? mysql_buffers_changes(m) : mariadb_buffers_changes(m);
+    (void)(dr_sql_ignore_error(x, DR_INPUT) || dr_sql_ignore_error(x, DR_DENIED));
+    return buffers;
 }
 
 /* Sets *why_out if a value reads rows that earlier batches have changed. */

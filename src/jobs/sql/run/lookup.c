@@ -232,7 +232,7 @@ static void write_assignments(struct rewriting *r, const struct terms *terms, co
     struct dr_nodes written = {0};
     bool are_partners_lost = false;
     for (size_t i = 0; i < 2 * all->count; i++) {
-        const size_t k = i % all->count;
+        const size_t k = i < all->count ? i : i - all->count;
         const struct dr_node *assignment = all->at[is_reversed ? all->count - 1 - k : k];
         const bool is_last =
             r->is_mysql && r->sources.count > 1 && finds_partners(r, terms, assignment);
