@@ -67,7 +67,7 @@ bool dr_sql_styles_add_settings(const char *zone, struct dr_str *enter, struct d
         const struct dr_sql_style *style = find_style(at + 1);
         const char *value = style == NULL ? "" : strchr(at, '=') + 1;
         const size_t bytes = strcspn(value, ";");
-        if (!is_plain(value, bytes)) {
+        if (style == NULL || !is_plain(value, bytes)) {
             return false;
         }
         dr_str_addf(enter, ";\nSET %s = '%.*s'", style->name, (int)bytes, value);
