@@ -183,7 +183,9 @@ def foreign_keys_cannot_be_turned_off(site):
     off = "PRAGMA foreign_keys = OFF;" if site.kind == "sqlite" else "SET foreign_key_checks = 0;"
     for sql in "DELETE FROM p WHERE id = 1", "UPDATE c SET p = 77 WHERE id = 1":
         run(site, off + sql, "--with-children", code=4)
-    run(site, off + "DELETE FROM c WHERE id = 1")
+    run(site, off + "DELETE FROM p WHERE id = 1", code=4)
+    run(site, off + "DELETE FROM c WHERE id = 1; DELETE FROM p WHERE id IN (1, 9)")
+    assert (len(site.rows("p")), len(site.rows("c"))) == (7, 3)
 
 
 @case(*ENGINES)

@@ -2,6 +2,7 @@
 /* What a table's constraints mean for the current change of a file. Planning thread. */
 #include <string.h>
 
+#include "data/consent.h"
 #include "jobs/sql/run/run_private.h"
 #include "sql/table/table.h"
 
@@ -39,6 +40,11 @@ enum dr_code run_check_ignored_keys(struct run *run, struct dr_err *err)
     const int line =
         (int)dr_json_get_integer(json_object_get(run->current, "settings"), "ignores_keys");
     if (line == 0 || job == NULL || !dr_sql_ok(&run->x)) {
+        return DR_OK;
+    }
+    /* A DELETE is refused if it would leave children, so the keys make no difference to any other.
+     */
+    if (dr_json_has_text(job, "kind", "sql.purge") && err->consent != DR_CONSENT_CHILDREN) {
         return DR_OK;
     }
     DR_TRY(dr_sql_table_read(run->x.db, dr_json_get_text(job, "database"),
