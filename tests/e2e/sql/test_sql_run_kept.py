@@ -10,7 +10,7 @@ import pathlib
 import sys
 
 import paths  # noqa: F401
-from harness import IS_LONG, KILLED, REFUSED, case, run_cases, start_over
+from harness import BLOCKED, IS_LONG, KILLED, REFUSED, case, run_cases, start_over
 from sql_site import open_site
 
 SKIPPED = 14
@@ -155,6 +155,27 @@ def all_tables_of_a_statement_are_chosen_before_the_first_changes(site):
         assert site.sql(dump()) == on_twin(site, sql), fault
         site.drover("rollback", "1", "--yes")
         assert site.sql(dump()) == before, fault
+
+
+@case("mariadb", long=("mysql",))
+def a_parent_that_stays_keeps_its_children(site):
+    site.fill("posts", "id int PRIMARY KEY, kind int", "n, n % 2", rows=30)
+    site.fill("meta", "id int PRIMARY KEY, post int, KEY (post)", "n, n % 32", rows=90)
+    run(site, "DELETE m, p FROM posts p LEFT JOIN meta m ON (p.id = m.post) WHERE p.kind = 1", "--allow-scan",
+        fault="erase.after@1=kill", code=KILLED)
+    site.sql("UPDATE posts SET kind = 0 WHERE id = 29;")
+    assert "no longer matched" in site.drover("run", "1", "--yes")
+    assert site.rows("posts", "id % 2 = 1", "id") == ["29"]
+    assert site.rows("meta", "post % 2 = 1", "post") == ["29", "29", "31", "31"]
+
+
+@case("sqlite")
+def a_delete_of_marked_parents_warns_of_their_children(site):
+    create(site)
+    sql = "UPDATE lists SET size = 5 WHERE id = 9 OR id = 7; UPDATE lists SET up = NULL WHERE id > 6;" \
+          "DELETE FROM lists WHERE size = 5"
+    assert "--with-children" in run(site, sql, "--dry-run")
+    assert "--with-children" in run(site, sql, code=BLOCKED)
 
 
 @case("mariadb")

@@ -188,6 +188,14 @@ def foreign_keys_cannot_be_turned_off(site):
     assert (len(site.rows("p")), len(site.rows("c"))) == (7, 3)
 
 
+@case("mariadb", long=("mysql",))
+def a_variable_never_differs_from_the_clients(site):
+    site.fill("w", "id int PRIMARY KEY, word varchar(9)", "n, if(n = 1, 'Ab', 'ab')", rows=3)
+    run(site, "UPDATE w SET word = 'ab' WHERE id < 3; SET @n = ROW_COUNT(); DELETE FROM w WHERE id = @n", code=4)
+    run(site, "SET @w = BINARY 'ab'; DELETE FROM w WHERE word = @w")
+    assert site.rows("w", columns="word") == ["Ab"]
+
+
 @case(*ENGINES)
 def one_change_stays_a_plain_job(site):
     create(site)

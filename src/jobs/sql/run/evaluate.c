@@ -254,9 +254,9 @@ static json_t *read_literal(struct run_session *s, const char *name)
     } else if (dr_value_has_bytes(v) && v->len > VALUE_BYTES_MAX) {
         (void)dr_sql_fail(x, DR_REFUSED, "the value of @%s is too long", name);
     } else if (v->type == DR_V_BLOB) {
-        dr_str_add(&literal, "_binary X'");
+        dr_str_add(&literal, "CAST(X'"); /* a literal would take the collation of a column */
         add_hex(v, v->len, &literal);
-        dr_str_addc(&literal, '\'');
+        dr_str_add(&literal, "' AS BINARY)");
     } else if (v->type == DR_V_TEXT && strcmp(collation, "binary") != 0) {
         add_text_literal(s, v, collation, &literal);
     } else {

@@ -117,8 +117,9 @@ static enum dr_code read_change(struct run_file *f, struct dr_err *err)
     DR_AUTO(json) json_t *uses = NULL;
     const char *sql = NULL;
     f->changes++;
+    f->is_after_update = f->syntax.root->kind == DR_NODE_UPDATE;
     DR_TRY(run_note_change(f, err));
-    if (dr_starts_with(dr_or_empty(f->entry->end), "\\gset")) {
+    if (f->entry->end != NULL && dr_starts_with(f->entry->end, "\\gset")) {
         return dr_fail(err, DR_INPUT, "\\gset can follow only a SELECT");
     }
     if (json_object_get(f->settings, "group_concat_max_len") != NULL &&

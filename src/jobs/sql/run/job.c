@@ -7,22 +7,12 @@
 #include "data/consent.h"
 #include "engine/request/slices.h"
 #include "jobs/sql/family_options.h"
-#include "jobs/sql/run/run_private.h"
+#include "jobs/sql/run/job_private.h"
 #include "sql/select/assign.h"
-#include "sql/table/table.h"
 #include "sql/text/sqlscan.h"
 
 enum { GROUPED_ROWS = 5000 };
 enum { TRIED_ROWS = 100, TRIES = 3, TRIED_MS_MAX = 50, LOOKUPS_MS_MAX = 30000 };
-
-struct making {
-    struct run *run;
-    struct dr_sql_run_statement statement;
-    struct dr_sql_table **table; /* of each part */
-    size_t number;               /* of the part whose job is made */
-    const struct dr_sql_run_part *part;
-    struct dr_sql_run_job job;
-};
 
 /* Makes a statement in the client's form the script's next one. */
 static void add_statement(struct run *run, const char *sql)
@@ -79,66 +69,6 @@ static enum dr_code read_table(struct run *run, const struct dr_sql_run_part *pa
     return DR_OK;
 }
 
-static bool is_child(const struct dr_sql_foreign_key *k, const struct dr_sql_table *t)
-{
-    return strcmp(k->root_table != NULL ? k->root_table : k->child_table, t->listed_name) == 0;
-}
-
-/* Whether a part must wait for another: for an UPDATE, or for a DELETE of its children. */
-static bool must_follow(const struct making *m, size_t part, size_t other)
-{
-    const struct dr_sql_table *t = m->table[part];
-    if (m->statement.part[part].change->kind == DR_NODE_UPDATE) {
-        return false;
-    }
-    bool must = m->statement.part[other].change->kind == DR_NODE_UPDATE;
-    for (uint32_t i = 0; i < t->child_count; i++) {
-        must |= !t->child[i].is_self && is_child(&t->child[i], m->table[other]);
-    }
-    return must;
-}
-
-/* The part that runs as number `rank`. In a circle of foreign keys the statement's order decides.
- */
-static size_t find_part(const struct making *m, size_t rank)
-{
-    const size_t count = m->statement.part_count;
-    DR_AUTO(free) bool *has_run = dr_calloc(count, sizeof *has_run);
-    size_t next = 0;
-    for (size_t turn = 0; turn <= rank; turn++) {
-        size_t fewest = SIZE_MAX;
-        for (size_t part = 0; part < count; part++) {
-            size_t waits = 0;
-            for (size_t other = 0; other < count; other++) {
-                waits += !has_run[other] && other != part && must_follow(m, part, other);
-            }
-            if (!has_run[part] && waits < fewest) {
-                next = part;
-                fewest = waits;
-            }
-        }
-        has_run[next] = true;
-    }
-    return next;
-}
-
-/* The preview decides, so that the order stays when foreign keys change. */
-static enum dr_code choose_part(struct making *m, json_t *part, struct dr_err *err)
-{
-    const size_t count = m->statement.part_count;
-    if (part != NULL && json_object_get(part, "number") == NULL) {
-        const size_t number = find_part(m, dr_json_get_count(part, "rank") % count);
-        DR_TRY(dr_json_set(part, "number", json_integer((json_int_t)number), err));
-    }
-    m->number = dr_json_get_count(part, "number");
-    if ((part != NULL) != (count > 1) || m->number >= count) {
-        return dr_fail(err, DR_INPUT,
-                       "cannot tell which tables it changes; write each column with its table");
-    }
-    m->part = &m->statement.part[m->number];
-    return DR_OK;
-}
-
 /* ---- checks ---- */
 
 /* A condition for the child rows that the statement deletes itself. */
@@ -148,7 +78,7 @@ static const char *find_deleted(struct making *m, const struct dr_sql_foreign_ke
     const char *deleted = "1 = 0";
     for (size_t i = 0; i < m->statement.part_count; i++) {
         DR_AUTO(sql_run_job) struct dr_sql_run_job other = {0};
-        if (!is_child(k, m->table[i]) || m->statement.part[i].change->kind != DR_NODE_DELETE) {
+        if (!run_is_child(k, m->table[i]) || m->statement.part[i].change->kind != DR_NODE_DELETE) {
             continue;
         }
         *is_changed_out = true;
@@ -159,6 +89,22 @@ static const char *find_deleted(struct making *m, const struct dr_sql_foreign_ke
         }
     }
     return deleted;
+}
+
+/* The plan cannot tell which rows a statement will select after earlier ones have run. */
+static void warn_of_later_children(const struct making *m, const struct dr_sql_foreign_key *k)
+{
+    const struct run *run = m->run;
+    bool depends = false;
+    DR_JSON_MEMBERS (table, columns, run->set) {
+        depends |= dr_sql_has_name(m->statement.explained, table);
+    }
+    if (depends && m->statement.part_count == 1) {
+        dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED,
+                "the file stops half way if rows of %s refer to rows of %s that earlier lines make "
+                "it delete; --with-children would delete those too",
+                k->child_table, m->part->table);
+    }
 }
 
 /* A purge leaves a row that has children, whereas a DELETE cascades or fails. */
@@ -178,18 +124,29 @@ static enum dr_code check_children(struct making *m, const struct dr_sql_foreign
         may_be_gone |= dr_sql_has_name(dr_json_get_string(run->set, child), k->child_column[i]);
     }
     const bool has_variables = json_object_get(m->job.kept, "variables") != NULL;
-    if (*own == '\0' || !k->is_readable || k->is_implied || may_be_gone || has_variables ||
-        ASK(run,
+    if (*own == '\0' || !k->is_readable || k->is_implied || may_be_gone || has_variables) {
+        return run->x.rc;
+    }
+    if (ASK(run,
             "SELECT sum(1) FROM %s WHERE %s AND (%s) IN "
             "(SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE)",
             m->part->from, m->job.selects, own + 1, other + 1, quote(run, k->child_schema),
             quote(run, is_own_part ? child : k->child_table), deleted) == NULL) {
+        warn_of_later_children(m, k);
         return run->x.rc;
     }
-    return DR_REFUSE_WITHOUT(DR_CONSENT_CHILDREN, err,
-                             "rows of %s refer to the selected rows (on delete: %s); delete them "
-                             "in an earlier statement, or set \"with_children\": true",
-                             k->child_table, dr_sql_action_name(k->on_delete));
+    if (run->request->is_rehearsed) { /* the file has begun, and takes no further option */
+        return dr_fail(err, DR_REFUSED,
+                       "rows of %s refer to the selected rows; delete them and retry, or roll the "
+                       "file back and run it with --with-children",
+                       k->child_table);
+    }
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_CHILDREN, err,
+        "rows of %s refer to the selected rows (on delete: %s); delete them or "
+        "set the reference to NULL in an earlier statement, or set "
+        "\"with_children\": true",
+        k->child_table, dr_sql_action_name(k->on_delete));
 }
 
 /* With LIMIT 1, PostgreSQL would expect an early hit and choose a nested loop. */
@@ -336,6 +293,11 @@ static void add_remarks(const struct making *m)
         dr_warn(warnings, DR_WARN_REMARK,
                 "no rows are returned; drover archive show lists the changed ones afterwards");
     }
+    if (m->statement.part_count > 1) {
+        dr_warn(warnings, DR_WARN_NOT_CHECKED_AGAIN,
+                "a statement changes its tables one after the other, so a row that stops matching "
+                "meanwhile may stay while its partners are changed");
+    }
     if (dr_json_get_flag(m->job.kept, "in_order")) {
         dr_warn(warnings, DR_WARN_REMARK, "ORDER BY matters here, so each batch has one row");
     }
@@ -404,8 +366,9 @@ static enum dr_code make_job(struct making *m, json_t *job, struct dr_err *err)
     for (size_t i = 0; i < m->statement.part_count; i++) {
         DR_TRY(read_table(run, &m->statement.part[i], &m->table[i], err));
     }
-    DR_TRY(choose_part(m, run_part_of(job), err));
+    DR_TRY(run_choose_part(m, run_part_of(job), err));
     DR_TRY(rewrite(m, variables, err));
+    run_await_parents(m);
     const bool is_delete = m->part->change->kind == DR_NODE_DELETE;
     const bool is_family =
         is_delete && m->table[m->number]->child_count > 0 && dr_json_get_flag(job, "with_children");

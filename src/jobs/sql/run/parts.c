@@ -9,6 +9,7 @@
 
 #include "engine/encryption/encryption.h"
 #include "engine/job/children.h"
+#include "engine/queue/children.h"
 #include "engine/queue/step_env.h"
 #include "engine/request/slices.h"
 #include "jobs/sql/run/run_private.h"
@@ -126,7 +127,7 @@ static enum dr_code load_slices(const struct run_turn *turn, const json_t *part,
     return DR_OK;
 }
 
-enum dr_code run_child_batch(const struct run_turn *turn, const json_t *job,
+static enum dr_code run_part(const struct run_turn *turn, const json_t *job,
                              struct dr_step_report *report, struct dr_err *err)
 {
     const json_t *part = run_part_of(job);
@@ -147,4 +148,28 @@ enum dr_code run_child_batch(const struct run_turn *turn, const json_t *job,
     }
     dr_spool_destroy(early.slices);
     return rc;
+}
+
+static enum dr_code tell_unchanged(const struct run_turn *turn, struct dr_err *err)
+{
+    const struct dr_lease *l = turn->lease;
+    DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
+    DR_TRY(dr_queue_next_child(turn->env->queue, l->op_id, l->step_id, 0, child, err));
+    if (child->id == 0 || child->items_done >= child->items_estimated) {
+        return DR_OK;
+    }
+    DR_AUTO(free)
+    char *text =
+        dr_asprintf("%" PRIu64 " of the chosen rows of %s no longer matched, or were gone; "
+                    "the statement may still have changed their partners in its other tables",
+                    child->items_estimated - child->items_done, child->target);
+    return dr_queue_note(turn->env->queue, l->op_id, DR_NOTE_WARNING, text, err);
+}
+
+enum dr_code run_child_batch(const struct run_turn *turn, const json_t *job,
+                             struct dr_step_report *report, struct dr_err *err)
+{
+    DR_TRY(run_part(turn, job, report, err));
+    const bool has_ended = report->is_done && json_object_get(job, RUN_PART_KEY) != NULL;
+    return has_ended ? tell_unchanged(turn, err) : DR_OK;
 }

@@ -186,6 +186,12 @@ static enum dr_code read_variables(struct run_file *f, const char *sql, const ch
         (void)dr_sql_ignore_error(&f->session.x, rc);
     }
     if (is_late && dr_sql_ok(&f->session.x)) {
+        if (f->dialect == DR_SQL_MARIADB && f->is_after_update &&
+            calls(&f->syntax, RUN_ROW_COUNTS)) {
+            return dr_fail(err, DR_INPUT,
+                           "after an UPDATE, drover counts the rows that match, and ROW_COUNT() "
+                           "those that change; count them with a SELECT before the UPDATE");
+        }
         DR_TRY(add_step(f, "assign", "set variables", sql, &step, err));
         DR_TRY(dr_json_set(step, "prefix", json_string(prefix), err));
     }

@@ -177,7 +177,7 @@ bool dr_sql_run_may_keep_row(const struct dr_sql_reading *reading, const char *f
         const char *sql = entries.at[i].text;
         const struct dr_sql_run_mentions list = dr_sql_run_find_variables(reading->dialect, sql, a);
         const struct dr_sql_token first = {sql, dr_sql_scan_bytes(reading->dialect, sql)};
-        bool assigns = dr_starts_with(dr_or_empty(entries.at[i].end), "\\gset");
+        bool assigns = entries.at[i].end != NULL && dr_starts_with(entries.at[i].end, "\\gset");
         bool has_table = dr_sql_scan_find(reading->dialect, sql, "from table") != NULL;
         for (size_t k = 0; k < list.count; k++) {
             assigns |= list.at[k].is_assigned;
