@@ -57,6 +57,7 @@ static struct rows_form *copy_form(struct dr_arena *a, const struct rows_form *f
         shape->column[i].name = copy_text(&c, shape->column[i].name);
         shape->column[i].type = copy_text(&c, shape->column[i].type);
         shape->column[i].charset = copy_text(&c, shape->column[i].charset);
+        shape->column[i].after = copy_text(&c, shape->column[i].after);
     }
     if (form->decoder == NULL) {
         rows_form_complete(form, a);
