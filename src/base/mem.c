@@ -285,6 +285,15 @@ char *dr_arena_strdup(struct dr_arena *a, const char *text)
     return dr_arena_memdup(a, text, strlen(text) + 1);
 }
 
+char *dr_arena_lower(struct dr_arena *a, const char *text)
+{
+    char *copy = dr_arena_strdup(a, text);
+    for (char *c = copy; *c != '\0'; c++) {
+        *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
+    }
+    return copy;
+}
+
 char *dr_arena_printf(struct dr_arena *a, const char *fmt, ...)
 {
     va_list args;

@@ -68,5 +68,6 @@ void *dr_arena_alloc(struct dr_arena *a, size_t bytes); /* 16-byte aligned, not 
 DR_MUST void *dr_arena_try_memdup(struct dr_arena *a, const void *data, size_t bytes);
 void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes);
 char *dr_arena_strdup(struct dr_arena *a, const char *text);
+char *dr_arena_lower(struct dr_arena *a, const char *text); /* a copy with A to Z made small */
 char *dr_arena_printf(struct dr_arena *a, const char *fmt, ...) DR_PRINTF(2, 3);
 char *dr_arena_vprintf(struct dr_arena *a, const char *fmt, va_list args) DR_PRINTF(2, 0);

@@ -8,7 +8,7 @@
  *
  * An update proves nothing if an earlier one has set the same column, since it may only have put
  * the original value back. The search then goes on, but passes over updates whose columns have all
- * been set again.
+ * been set again, in at least as many rows.
  *
  * The cost: a newest batch that the application has reversed exactly looks lost, so a person may
  * overrule the verdict. */
@@ -20,6 +20,7 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "base/set.h"
+#include "base/url.h"
 #include "base/words.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/peek.h"
@@ -27,13 +28,15 @@
 #include "engine/operation/steer.h"
 #include "engine/queue/outcome.h"
 #include "engine/step/fate.h"
+#include "sql/parse/parse.h"
 
 struct search {
     struct dr_queue *queue;
     const struct dr_lease *lease;
-    json_t *children;         /* [{"id", "columns", "repeats_column"}], oldest first */
+    json_t *children;         /* [{"id", "items", "columns", "repeats_column"}], oldest first */
     struct dr_set set_so_far; /* columns, while the children are listed */
     struct dr_set set_again;  /* by later updates whose changes are there */
+    uint64_t items_set_again; /* by those */
     bool has_later_update;
     bool is_over;
     bool needs_new_walk;
@@ -56,10 +59,16 @@ static enum dr_code list_columns(struct dr_queue *q, const struct dr_op *child, 
     DR_AUTO(free) char *text = NULL;
     DR_TRY(dr_encryption_request(q, child->id, &text, err));
     DR_AUTO(json) json_t *job = dr_json_parse_stored(text, strlen(text));
-    DR_JSON_EACH (assignment, json_object_get(job, "set")) {
-        const char *words = dr_or_empty(json_string_value(assignment));
-        DR_TRY(dr_json_add(
-            columns, json_sprintf("%s %.*s", child->target, (int)strcspn(words, "="), words), err));
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    struct dr_syntax set;
+    const bool is_postgres = dr_is_same_text(dr_url_engine(child->store_url), "postgres");
+    DR_TRY(dr_syntax_read_assignments(is_postgres ? DR_SQL_POSTGRES : DR_SQL_MARIADB,
+                                      dr_json_get_string(job, "assignments"), arena, &set, err));
+    DR_NODE_ALL (n, set.root) {
+        if (n->kind == DR_NODE_COLUMN && n->parent->kind == DR_NODE_ASSIGNMENT) {
+            const char *name = dr_arena_lower(arena, dr_syntax_name(&set, n->name));
+            DR_TRY(dr_json_add(columns, json_sprintf("%s %s", child->target, name), err));
+        }
     }
     return DR_OK;
 }
@@ -77,7 +86,8 @@ static enum dr_code list_child(void *arg, const struct dr_op *child, struct dr_e
         repeats_column |= !dr_set_add_text(&s->set_so_far, json_string_value(column));
     }
     return dr_json_add(s->children,
-                       json_pack("{s:I, s:O, s:b}", "id", (json_int_t)child->id, "columns", columns,
+                       json_pack("{s:I, s:I, s:O, s:b}", "id", (json_int_t)child->id, "items",
+                                 (json_int_t)child->items_done, "columns", columns,
                                  "repeats_column", repeats_column),
                        err);
 }
@@ -154,12 +164,14 @@ static enum dr_code visit(struct search *s, const json_t *child, struct dr_err *
 {
     const json_t *columns = json_object_get(child, "columns");
     bool is_kept = false;
-    if (!is_overwritten(s, columns)) {
+    const uint64_t items = dr_json_get_count(child, "items");
+    if (items > s->items_set_again || !is_overwritten(s, columns)) {
         DR_TRY(ask_child(s, dr_json_get_integer(child, "id"), &is_kept, err));
     }
     for (size_t i = 0; is_kept && i < json_array_size(columns); i++) {
         (void)dr_set_add_text(&s->set_again, json_string_value(json_array_get(columns, i)));
     }
+    s->items_set_again += is_kept && json_array_size(columns) > 0 ? items : 0;
     s->has_later_update |= json_array_size(columns) > 0;
     s->is_over = is_kept && !dr_json_get_flag(child, "repeats_column");
     return DR_OK;

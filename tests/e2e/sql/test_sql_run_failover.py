@@ -139,6 +139,15 @@ def a_statement_that_puts_a_value_back_proves_nothing(site):
     assert contents(site) == before
 
 
+@case("sqlite")
+def a_few_rows_that_are_put_back_hide_no_loss(site):
+    create(site)
+    statements = ["UPDATE logs SET level = 2 WHERE id < 50", "UPDATE logs SET `LEVEL` = 1 WHERE id < 9", EMPTY]
+    site.drover(*words(site, statements), fault="child.planned@3=kill", code=KILLED)
+    site.sql("UPDATE logs SET level = 1;")
+    assert "line 1" in site.drover("run", "1", code=BLOCKED)
+
+
 @case(*ENGINES)
 def a_failover_that_lost_nothing_goes_on_although_rows_have_changed_again(site):
     create(site)
