@@ -22,10 +22,13 @@ static bool rewrites(const struct dr_sql_run_reader *reader, const char *text)
                                    .key = {1, &(uint32_t){0}}};
     struct dr_sql_run_statement s;
     bool is_accepted = dr_sql_run_read(reader, text, &s, NULL) == DR_OK;
+    for (size_t i = 0; is_accepted && i < s.part_count; i++) {
+        s.part[i].described = &t;
+    }
     for (size_t i = 0; is_accepted && i < 2 * s.part_count; i++) {
         DR_AUTO(sql_run_job) struct dr_sql_run_job job = {0};
         const char *why_kept = i % 2 == 1 ? "a test" : NULL;
-        is_accepted = dr_sql_run_rewrite(&s, i / 2, &t, why_kept, NULL, &job, NULL) == DR_OK;
+        is_accepted = dr_sql_run_rewrite(&s, i / 2, why_kept, NULL, &job, NULL) == DR_OK;
         must(!is_accepted || (s.part[i / 2].table != NULL && job.where != NULL));
     }
     return is_accepted;

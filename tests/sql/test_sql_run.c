@@ -32,9 +32,13 @@ static void check(enum dr_dialect dialect, const char *sql, const char *expected
                                    .key = {1, &(uint32_t){0}}};
     struct dr_sql_run_statement s;
     struct dr_err err = {0};
-    const bool is_accepted =
-        dr_sql_run_read(&reader, sql, &s, &err) == DR_OK &&
-        dr_sql_run_rewrite(&s, s.part_count - 1, &t, NULL, NULL, &job, &err) == DR_OK;
+    bool is_accepted = dr_sql_run_read(&reader, sql, &s, &err) == DR_OK;
+    for (size_t i = 0; is_accepted && i < s.part_count; i++) {
+        s.part[i].described = &t;
+    }
+    for (size_t i = 0; is_accepted && i < s.part_count; i++) {
+        is_accepted = dr_sql_run_rewrite(&s, i, NULL, NULL, &job, &err) == DR_OK;
+    }
     if (is_accepted != (expected != NULL)) {
         fail_msg("%s: %s", sql, err.msg);
     }
@@ -83,7 +87,7 @@ static void test_what_depends_on_an_order_is_computed_once(void **state)
     check(DR_SQL_POSTGRES,
           "UPDATE t SET a = p.n, b = b + 1 FROM (SELECT rank() OVER () n FROM u FOR SHARE) p",
           "t|1 = 1|a = drover_value_1|b = b + 1|SELECT t.k AS drover_key_1, p.n AS drover_value_1 "
-          "FROM t, (SELECT rank() OVER () n FROM u) p");
+          "FROM t, (SELECT rank() OVER () n FROM u ) p");
     check(DR_SQL_MARIADB, "UPDATE t SET a = 1 ORDER BY b", "t|1 = 1|a = 1");
 }
 
@@ -106,6 +110,13 @@ static void test_what_batches_cannot_keep_is_refused(void **state)
     check(DR_SQL_SQLITE, "UPDATE OR REPLACE t SET a = 1", NULL);
     check(DR_SQL_SQLITE, "UPDATE t WHERE a", NULL);
     check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1 LIMIT 5", NULL);
+    check(DR_SQL_POSTGRES,
+          "WITH d AS (UPDATE u SET k = 1 RETURNING k) DELETE FROM t WHERE a IN (TABLE d)", NULL);
+    check(DR_SQL_POSTGRES, "WITH d AS (UPDATE u SET k = 1 RETURNING f(u) v) DELETE FROM t USING d",
+          NULL);
+    check(DR_SQL_POSTGRES, "WITH d AS (UPDATE u SET k = 1 RETURNING *) DELETE FROM t USING d x(a)",
+          NULL);
+    check(DR_SQL_MARIADB, "DELETE o FROM t o JOIN u O", NULL);
     check(DR_SQL_MARIADB, "DELETE IGNORE FROM t", NULL);
     check(DR_SQL_MARIADB, "DELETE HISTORY FROM t", NULL);
     check(DR_SQL_MARIADB, "DELETE FROM t WHERE a = @a", NULL);

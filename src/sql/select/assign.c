@@ -157,7 +157,7 @@ static enum dr_code add_kept(struct dr_sql_set *s, struct dr_sql_assignment a, s
         a.value =
             dr_sql_single_value(&syntax, n, k, dr_syntax_text(&syntax, value->from, value->upto));
         a.value =
-            dr_sql_keep_digits(&syntax, value, dr_sql_table_column(s->table, a.column), a.value);
+            dr_sql_keep_value(&syntax, value, dr_sql_table_column(s->table, a.column), a.value);
         a.is_kept = true;
         add_assignment(s, a);
     }

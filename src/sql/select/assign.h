@@ -63,6 +63,10 @@ const char *dr_sql_single_value(const struct dr_syntax *s, const struct dr_node 
  * that of `value`, in a form that keeps them. `column` may be NULL. */
 const char *dr_sql_keep_digits(const struct dr_syntax *s, const struct dr_node *value,
                                const struct dr_sql_column *column, const char *text);
+/* The same for a kept query (kept.h), which also keeps those digits for a text, and the number of a
+ * BIT or an ENUM. */
+const char *dr_sql_keep_value(const struct dr_syntax *s, const struct dr_node *value,
+                              const struct dr_sql_column *column, const char *text);
 /* Whether an expression may read that column of the row that is changed. `target` is the TABLE of
  * that row, or NULL if the text has none and the table is called `table`. */
 bool dr_sql_may_read_column(const struct dr_syntax *s, const struct dr_node *expression,

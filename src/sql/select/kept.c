@@ -240,12 +240,14 @@ static bool is_read_as_literal(const struct selection_kept *k, const char *colum
 static void add_read(const struct selection_kept *k, const struct dr_sql_assignment *a,
                      struct dr_str *out)
 {
+    DR_AUTO(str) struct dr_str value = {0};
+    add_query(&value, k->table->dialect, a->value);
     if (!is_read_as_literal(k, a->column)) {
-        dr_sql_add_where(out, a->value);
+        dr_str_add(out, value.data);
         return;
     }
-    dr_str_addf(out, "CONCAT('_', CHARSET(CONCAT(%s)), ' x''', HEX(CONCAT(%s)), '''')", a->value,
-                a->value);
+    dr_str_addf(out, "CONCAT('_', CHARSET(CONCAT(%s)), ' x''', HEX(CONCAT(%s)), '''')", value.data,
+                value.data);
 }
 
 static enum dr_code read_values(struct selection_kept *k, const struct dr_sql_selection *s,

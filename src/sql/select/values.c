@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "sql/select/assign.h"
+#include "sql/select/kept.h"
 #include "sql/table/table.h"
 
 size_t dr_sql_count_targets(const struct dr_node *assignment)
@@ -57,23 +57,65 @@ const char *dr_sql_single_value(const struct dr_syntax *s, const struct dr_node 
         names.data, text, k);
 }
 
+static bool is_number(const struct dr_sql_column *c)
+{
+    return c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_DECIMAL ||
+           c->logical == DR_LOGICAL_FLOAT;
+}
+
+static bool divides(const struct dr_syntax *s, const struct dr_node *value)
+{
+    bool is_found = false;
+    for (long i = value->from; i < value->upto; i++) {
+        is_found |= dr_syntax_is(s, i, "/ avg");
+    }
+    return is_found;
+}
+
+/* Whether the value is a column, or a subquery that gives one as it is. */
+static bool copies_column(const struct dr_syntax *s, const struct dr_node *value)
+{
+    const struct dr_node *query = dr_node_sole(s, value, DR_NODE_QUERY);
+    const struct dr_node *item = dr_node_find(dr_node_child(query, DR_NODE_SELECT), DR_NODE_ITEM);
+    const bool has_variable = dr_node_find(value, DR_NODE_VARIABLE) != NULL;
+    return !has_variable &&
+           dr_node_sole(s, item != NULL ? item->first : value, DR_NODE_COLUMN) != NULL;
+}
+
 const char *dr_sql_keep_digits(const struct dr_syntax *s, const struct dr_node *value,
                                const struct dr_sql_column *column, const char *text)
 {
-    const bool is_number = column != NULL && (column->logical == DR_LOGICAL_INTEGER ||
-                                              column->logical == DR_LOGICAL_DECIMAL ||
-                                              column->logical == DR_LOGICAL_FLOAT);
-    bool divides = false;
-    if (s->dialect == DR_SQL_MARIADB && column != NULL && strcmp(column->base_type, "bit") == 0) {
-        return dr_arena_printf(s->arena, "((%s) + 0)", text); /* or bits may arrive as digits */
-    }
-    for (long i = value->from; i < value->upto; i++) {
-        divides |= dr_syntax_is(s, i, "/ avg");
-    }
-    if (s->dialect != DR_SQL_MARIADB || !is_number || !divides) {
+    if (s->dialect != DR_SQL_MARIADB || column == NULL || !is_number(column) ||
+        !divides(s, value)) {
         return text;
     }
     return dr_arena_printf(s->arena, "((%s) + 0.000000000000000000000000000000)", text);
+}
+
+const char *dr_sql_keep_value(const struct dr_syntax *s, const struct dr_node *value,
+                              const struct dr_sql_column *column, const char *text)
+{
+    if (s->dialect != DR_SQL_MARIADB || column == NULL) {
+        return text;
+    }
+    if (strcmp(column->base_type, "bit") == 0) { /* or bits may arrive as digits */
+        return dr_arena_printf(s->arena,
+                               "IF(CHARSET(%s) = 'binary', (%s) + 0, CONV(HEX(%s), 16, 10))", text,
+                               text, text);
+    }
+    /* Adding 0 gives the number of a BIT or an ENUM, but would round a long one in a text. */
+    if (is_number(column) && copies_column(s, value)) {
+        return dr_arena_printf(s->arena,
+                               "IF(%s + 0 = FLOOR(%s + 0) AND ABS(%s + 0) < 1e15, %s + 0, %s)",
+                               text, text, text, text, text);
+    }
+    if (column->logical == DR_LOGICAL_TEXT && divides(s, value)) { /* a variable has all digits */
+        return dr_arena_printf(s->arena,
+                               "IF((@drover_digits " DR_SQL_KEPT_BECOMES
+                               " (%s)) IS NULL, NULL, CONCAT(@drover_digits))",
+                               text);
+    }
+    return dr_sql_keep_digits(s, value, column, text);
 }
 
 /* Whether a query around the column has the table too, and so takes its unqualified names. */

@@ -43,11 +43,17 @@ MYSQL = (
     "UPDATE ~cards SET place = place * 2, score = place WHERE id IN (SELECT id FROM ~lists)",
     "UPDATE ~lists l RIGHT JOIN ~cards c ON c.id = l.id SET c.note = ifnull(l.up, 'none') WHERE c.id < 50",
     "DELETE FROM ~cards ORDER BY score, id LIMIT 25",
+    f"UPDATE ~cards JOIN {RANKS} USING (id) SET note = r.n / 7",
 )
-FORMS = {"sqlite": STANDARD, "mariadb": MYSQL, "mysql": MYSQL, "postgres": (
+SQLITE = (
+    "UPDATE ~lists SET size = 1 + (SELECT u.size FROM main.~lists u WHERE u.id = ~lists.up) WHERE id > 1",
+)
+FORMS = {"sqlite": STANDARD + SQLITE, "mariadb": MYSQL, "mysql": MYSQL, "postgres": (
     "WITH l AS (DELETE FROM ~lists WHERE id < 4 RETURNING id) DELETE FROM ~cards WHERE list IN (SELECT id FROM l)",
     "WITH d AS (DELETE FROM ~cards WHERE score > 5 RETURNING list)"
     " UPDATE ~lists SET size = size - (SELECT count(*) FROM d WHERE list = id) WHERE id > 1",
+    "UPDATE ~lists l SET size = (SELECT length(~lists::text) FROM ~lists WHERE id = l.up) + length(l::text)"
+    " WHERE id > 1",
     "WITH d AS (DELETE FROM ~cards WHERE score > 5 RETURNING 1) SELECT count(*) FROM d",
 ) + STANDARD}
 

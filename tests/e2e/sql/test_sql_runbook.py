@@ -192,8 +192,18 @@ def foreign_keys_cannot_be_turned_off(site):
 def a_variable_never_differs_from_the_clients(site):
     site.fill("w", "id int PRIMARY KEY, word varchar(9)", "n, if(n = 1, 'Ab', 'ab')", rows=3)
     run(site, "UPDATE w SET word = 'ab' WHERE id < 3; SET @n = ROW_COUNT(); DELETE FROM w WHERE id = @n", code=4)
+    run(site, "DELETE FROM w WHERE id = ROW_COUNT()", code=4)
+    site.admin("CREATE TRIGGER skips BEFORE UPDATE ON w FOR EACH ROW SET NEW.word = if(@skip, NEW.word, 'x');")
+    assert "@skip" in run(site, "SET @skip = 1; UPDATE w SET word = 'c' WHERE id = 1", "--allow-triggers", code=4)
     run(site, "SET @w = BINARY 'ab'; DELETE FROM w WHERE word = @w")
     assert site.rows("w", columns="word") == ["Ab"]
+
+
+@case("postgres")
+def gset_writes_a_boolean_as_psql_does(site):
+    site.fill("w", "id int PRIMARY KEY, word text", "n, NULL", rows=3)
+    run(site, "SELECT true AS yes, 1 AS one \\gset\nUPDATE w SET word = :'yes' || :'one' WHERE id = 1;")
+    assert site.rows("w", "id = 1", "word") == ["t1"]
 
 
 @case(*ENGINES)

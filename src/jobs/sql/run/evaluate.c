@@ -185,6 +185,24 @@ enum dr_code run_evaluate_check(struct run_session *s, const char *sql, const js
 
 /* ---- psql's \gset ---- */
 
+/* The driver gives a boolean as a number. */
+static bool is_boolean(struct run_session *s, const char *sql, const char *name,
+                       const json_t *value)
+{
+    if (!json_is_string(value) || !dr_is_listed(json_string_value(value), "0 1")) {
+        return false;
+    }
+    const char *query = dr_sql_format(&s->x,
+                                      "SELECT pg_typeof(c.%s) = 'boolean'::regtype FROM (SELECT 1) "
+                                      "o LEFT JOIN (SELECT * FROM (%s\n) q "
+                                      "LIMIT 0) c ON true",
+                                      dr_sql_name(&s->x, name), sql);
+    DR_AUTO(json) json_t *rows = json_array();
+    struct reading r = {rows, s->x.arena, .cell_bytes_max = CELL_BYTES_MAX};
+    json_decref(read_rows(s, query, 0, &r));
+    return dr_is_same_text(json_string_value(json_array_get(json_array_get(rows, 0), 0)), "1");
+}
+
 static enum dr_code evaluate_gset(struct run_session *s, const char *sql, const char *prefix,
                                   json_t *out)
 {
@@ -201,6 +219,9 @@ static enum dr_code evaluate_gset(struct run_session *s, const char *sql, const 
     for (size_t i = 0; i < json_array_size(names); i++) {
         json_t *value = dr_sql_ok(&s->x) ? json_array_get(row, i) : json_null();
         const char *name = json_string_value(json_array_get(names, i));
+        if (is_boolean(s, sql, name, value)) {
+            (void)json_string_set(value, *json_string_value(value) == '1' ? "t" : "f");
+        }
         if (json_string_length(value) > VALUE_BYTES_MAX) {
             (void)dr_sql_fail(&s->x, DR_REFUSED, "the value of %s is too long", name);
         }

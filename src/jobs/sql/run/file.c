@@ -112,6 +112,36 @@ static json_t *keys_of(const struct run_file *f, json_t *uses)
                      json_object_size(uses) > 0 ? uses : NULL);
 }
 
+/* Batches have sessions of their own, so a trigger would not see what the file has set. */
+static enum dr_code check_triggers(struct run_file *f, struct dr_err *err)
+{
+    struct dr_sql_script *x = &f->run->x;
+    if (f->dialect != DR_SQL_MARIADB || json_object_size(f->variables) == 0) {
+        return DR_OK;
+    }
+    if (!f->has_read_triggers) {
+        f->triggers =
+            dr_sql_query(x, "SELECT event_object_table, action_statement FROM "
+                            "information_schema.triggers WHERE action_statement LIKE '%%@%%'");
+        f->has_read_triggers = true;
+    }
+    for (size_t i = 0; i < f->triggers.count; i++) {
+        const char *table = dr_sql_cell(&f->triggers, i, 0);
+        const struct dr_sql_run_mentions list = dr_sql_run_find_variables(
+            f->dialect,
+            dr_sql_has_name(f->entry->text, table) ? dr_sql_cell(&f->triggers, i, 1) : "",
+            f->arena);
+        for (size_t k = 0; k < list.count; k++) {
+            if (json_object_get(f->variables, list.at[k].name) != NULL) {
+                return dr_fail(err, DR_INPUT,
+                               "a trigger of %s uses @%s, which drover cannot set for it", table,
+                               list.at[k].name);
+            }
+        }
+    }
+    return x->rc;
+}
+
 static enum dr_code read_change(struct run_file *f, struct dr_err *err)
 {
     DR_AUTO(json) json_t *uses = NULL;
@@ -127,6 +157,14 @@ static enum dr_code read_change(struct run_file *f, struct dr_err *err)
             NULL) {
         return run_refuse_setting("group_concat_max_len", err);
     }
+    DR_NODE_ALL (n, f->dialect != DR_SQL_POSTGRES ? f->syntax.root : NULL) {
+        if (n->kind == DR_NODE_CALL && n->from == n->name && n->first == NULL &&
+            dr_syntax_is(&f->syntax, n->name, RUN_ROW_COUNTS " found_rows total_changes")) {
+            return dr_fail(err, DR_INPUT, "%s() has no value in a batch; write the number",
+                           dr_syntax_name(&f->syntax, n->name));
+        }
+    }
+    DR_TRY(check_triggers(f, err));
     DR_TRY(run_find_uses(f, f->entry->text, &uses, err));
     DR_TRY(follow_variables(f, uses, err));
     DR_TRY(run_qualify(f, &sql, err));

@@ -29,8 +29,10 @@ struct run_file {
     struct run_transaction transaction;
     /* {NAME: its key in run->values}. It is null after a change has assigned the variable. */
     json_t *variables;
-    json_t *passed_over;  /* {REASON: [LINE]} */
-    size_t changes;       /* so far */
+    json_t *passed_over;         /* {REASON: [LINE]} */
+    size_t changes;              /* so far */
+    struct dr_sql_rows triggers; /* of MySQL that may use variables: their table and their code */
+    bool has_read_triggers;
     bool is_after_update; /* the latest change is one */
     bool stops_on_error;
     bool is_ended;              /* by \q or the like */

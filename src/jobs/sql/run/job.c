@@ -82,8 +82,8 @@ static const char *find_deleted(struct making *m, const struct dr_sql_foreign_ke
             continue;
         }
         *is_changed_out = true;
-        if (i == m->number || dr_sql_run_rewrite(&m->statement, i, m->table[i], NULL, variables,
-                                                 &other, NULL) == DR_OK) {
+        if (i == m->number ||
+            dr_sql_run_rewrite(&m->statement, i, NULL, variables, &other, NULL) == DR_OK) {
             deleted = dr_sql_format(&m->run->x, "%s OR %s", deleted,
                                     i == m->number ? m->job.selects : other.selects);
         }
@@ -266,15 +266,14 @@ static enum dr_code judge_values(const struct making *m, const char **why_out, s
 
 static enum dr_code rewrite(struct making *m, const json_t *variables, struct dr_err *err)
 {
-    const struct dr_sql_table *t = m->table[m->number];
     const char *why = NULL;
     m->statement.assigns_at_once = assigns_at_once(m);
-    DR_TRY(dr_sql_run_rewrite(&m->statement, m->number, t, NULL, variables, &m->job, err));
+    DR_TRY(dr_sql_run_rewrite(&m->statement, m->number, NULL, variables, &m->job, err));
     DR_TRY(m->run->x.rc);
     DR_TRY(judge_values(m, &why, err));
     DR_TRY(why == NULL
                ? DR_OK
-               : dr_sql_run_rewrite(&m->statement, m->number, t, why, variables, &m->job, err));
+               : dr_sql_run_rewrite(&m->statement, m->number, why, variables, &m->job, err));
     return m->run->x.rc;
 }
 
@@ -365,6 +364,7 @@ static enum dr_code make_job(struct making *m, json_t *job, struct dr_err *err)
     (void)(run->request->is_dry_run && dr_sql_ignore_error(&run->x, DR_DENIED));
     for (size_t i = 0; i < m->statement.part_count; i++) {
         DR_TRY(read_table(run, &m->statement.part[i], &m->table[i], err));
+        m->statement.part[i].described = m->table[i];
     }
     DR_TRY(run_choose_part(m, run_part_of(job), err));
     DR_TRY(rewrite(m, variables, err));

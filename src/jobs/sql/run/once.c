@@ -4,7 +4,6 @@
  *
  * Whatever needs only the row stays with the batches. They ask those terms again, and compute those
  * values from the current row. */
-#include <ctype.h>
 #include <string.h>
 
 #include "base/json_build.h"
@@ -124,6 +123,16 @@ static bool reads_earlier(const struct rewriting *r, size_t i)
     return is_read;
 }
 
+static bool has_own_table(const struct rewriting *r, const struct dr_node *top)
+{
+    DR_NODE_ALL (n, top) {
+        if (n->kind == DR_NODE_TABLE && dr_syntax_is_named(r->syntax, n->name, r->part->table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether a value of SQLite may see rows that the statement has changed. With FROM, and for a
  * subquery that does not depend on the row, SQLite computes all beforehand. */
 static bool sees_own_changes(const struct rewriting *r)
@@ -131,16 +140,15 @@ static bool sees_own_changes(const struct rewriting *r)
     const struct dr_sql_run_reader *reader = r->statement->reader;
     const bool may =
         r->syntax->dialect == DR_SQL_SQLITE && r->sources.count == 1 && r->table->key.count > 0;
-    bool reads_table = false, depends_on_row = false;
+    bool depends_on_row = false;
     DR_NODE_ALL (n, may ? dr_node_child(r->part->change, DR_NODE_SET) : NULL) {
-        reads_table |=
-            n->kind == DR_NODE_TABLE && dr_syntax_is_named(r->syntax, n->name, r->part->table);
         if (n->kind == DR_NODE_QUERY && dr_node_above(n, DR_NODE_QUERY) == NULL) {
             depends_on_row |= !reader->accepts(reader->arg, "(SELECT 1)",
                                                FORMAT(r, "EXISTS (%s)", rewrite_text(r, n)));
         }
     }
-    return reads_table && depends_on_row;
+    return depends_on_row && (has_own_table(r, dr_node_child(r->part->change, DR_NODE_SET)) ||
+                              has_own_table(r, dr_node_child(r->syntax->root, DR_NODE_WITH)));
 }
 
 static const char *read_from_copy(const struct keeping *k, const char *column)
@@ -154,10 +162,19 @@ static const char *read_from_copy(const struct keeping *k, const char *column)
     return FORMAT(k->r, "%s)", sql);
 }
 
+/* Changes k->text, so call it last. */
 static json_t *describe_replay(const struct keeping *k)
 {
     struct rewriting *r = k->r;
     const struct dr_node *change = r->part->change;
+    DR_NODE_ALL (n, r->syntax->root) { /* main.t would not be the copy */
+        const long table =
+            n->kind == DR_NODE_COLUMN ? dr_syntax_qualifier(r->syntax, n->name) : n->name;
+        const long schema = dr_syntax_qualifier(r->syntax, table);
+        if (schema != DR_NO_TOKEN && dr_syntax_is_named(r->syntax, table, r->part->table)) {
+            statement_replace(k->text, schema, table, "");
+        }
+    }
     const char *rest =
         FORMAT(r, "%s%s%s%s%s",
                statement_join(r->syntax, k->text, r->part->target->name + 1, r->part->target->upto),
@@ -190,7 +207,7 @@ static void add_value(struct keeping *k, size_t i, const struct dr_node *column,
         text = read_from_copy(k, target);
     }
     const char *name = FORMAT(r, DR_SQL_KEPT_VALUE "%zu", ++k->value_count);
-    dr_str_addf(&k->values, ", %s AS %s", dr_sql_keep_digits(r->syntax, value, c, text), name);
+    dr_str_addf(&k->values, ", %s AS %s", dr_sql_keep_value(r->syntax, value, c, text), name);
     rewrite_add_assignment(r, target, name);
     watch(k, value);
 }
@@ -260,10 +277,7 @@ static json_t *list_variables(const struct rewriting *r, const json_t *given)
         if (n->kind != DR_NODE_VARIABLE) {
             continue;
         }
-        char *name = dr_arena_strdup(r->arena, dr_syntax_name(r->syntax, n->name));
-        for (char *c = name; *c != '\0'; c++) {
-            *c = (char)tolower((unsigned char)*c);
-        }
+        const char *name = dr_arena_lower(r->arena, dr_syntax_name(r->syntax, n->name));
         variables = variables != NULL ? variables : json_object();
         dr_json_put(&variables, name, json_string(dr_json_get_text_or(given, name, "NULL")));
     }

@@ -4,11 +4,11 @@
  * statement. Then one query computes it beforehand (once.c).
  *
  * A job's table has no alias. So the alias becomes the table's name, and whatever had that name
- * gets another. Both are renamed at every depth, so no scope can capture a name. */
+ * gets another. Both are renamed at every depth, so no scope can capture a qualified column. */
 #include <string.h>
 
 #include "jobs/sql/run/statement_private.h"
-#include "sql/table/table.h"
+#include "sql/table/columns.h"
 
 #define CHANCE "random rand randomblob uuid uuid_short gen_random_uuid uuid_generate_v4"
 #define OTHER_NAME "drover_other"
@@ -18,11 +18,40 @@ const char *rewrite_text(const struct rewriting *r, const struct dr_node *n)
     return statement_join(r->syntax, r->renamed, n->from, n->upto);
 }
 
+/* In PostgreSQL a table's label alone is its whole row. */
+static bool names_row(const struct rewriting *r, const struct dr_node *top, long label)
+{
+    const char *name = dr_syntax_name(r->syntax, label);
+    DR_NODE_ALL (n, r->syntax->dialect == DR_SQL_POSTGRES ? top : NULL) {
+        if (n->kind == DR_NODE_COLUMN && n->from == n->name && n->parent->kind == DR_NODE_TERM &&
+            dr_syntax_is_named(r->syntax, n->name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only the server can tell such a name from a column, so it cannot be renamed. */
+static bool names_renamed_row(const struct rewriting *r, const struct dr_node *top)
+{
+    const struct dr_node *target = r->part->target;
+    const long labels[] = {target->alias, target->name};
+    bool names = false;
+    for (size_t i = 0; target->alias != DR_NO_TOKEN && i < sizeof labels / sizeof labels[0]; i++) {
+        names |= dr_sql_table_column(r->table, dr_syntax_name(r->syntax, labels[i])) == NULL &&
+                 names_row(r, top, labels[i]);
+    }
+    return names;
+}
+
 bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression)
 {
     const struct dr_sql_run_reader *reader = r->statement->reader;
     const bool is_default = dr_syntax_is(r->syntax, expression->from, "default") &&
                             expression->upto == expression->from + 1;
+    if (names_renamed_row(r, expression)) {
+        return false;
+    }
     return r->sources.count == 1 || is_default ||
            reader->accepts(reader->arg, r->part->from, rewrite_text(r, expression));
 }
@@ -44,51 +73,79 @@ void rewrite_add_assignment(const struct rewriting *r, const char *target, const
 
 /* ---- WITH ---- */
 
-/* Whether the part names such a column where a query of the CTE's rows could mean it. */
-static bool is_named_outside(const struct rewriting *r, const struct dr_node *cte, const char *name)
+/* Whether a node outside the CTE may read that column of its rows, by name or otherwise. */
+static bool may_read_returned(const struct rewriting *r, const struct dr_node *cte,
+                              const struct dr_node *n, const char *name)
+{
+    const struct dr_syntax *s = r->syntax;
+    if (n->kind == DR_NODE_TABLE) {
+        const bool is_renamed = n->columns != DR_NO_TOKEN || n->alias != DR_NO_TOKEN;
+        return n->is_natural || (dr_node_cte_of(s, n) == cte && is_renamed &&
+                                 (n->columns != DR_NO_TOKEN || names_row(r, s->root, n->alias)));
+    }
+    if (n->kind != DR_NODE_COLUMN || n->parent->kind == DR_NODE_ASSIGNMENT) {
+        return n->kind == DR_NODE_UNKNOWN;
+    }
+    const struct dr_node *table = dr_node_table_of(s, n);
+    if (table != NULL && table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == NULL) {
+        return false;
+    }
+    const bool is_counted = n->parent->parent->kind == DR_NODE_CALL && n->from == n->name;
+    return (dr_syntax_is(s, n->name, "*") && !is_counted) || dr_syntax_is_named(s, n->name, name) ||
+           dr_syntax_is_named(s, n->name, dr_syntax_name(s, cte->name));
+}
+
+static bool is_read_outside(const struct rewriting *r, const struct dr_node *cte, const char *name)
 {
     DR_NODE_ALL (n, r->syntax->root) {
-        if (n->kind != DR_NODE_COLUMN || dr_node_contains(cte, n) ||
-            n->parent->kind == DR_NODE_ASSIGNMENT) {
-            continue;
-        }
-        const bool is_all =
-            dr_syntax_is(r->syntax, n->name, "*") && n->parent->parent->kind == DR_NODE_ITEM;
-        const struct dr_node *table = dr_node_table_of(r->syntax, n);
-        const bool is_of_other =
-            table != NULL && table->name != DR_NO_TOKEN && dr_node_cte_of(r->syntax, table) == NULL;
-        if (!is_of_other && (is_all || dr_syntax_is_named(r->syntax, n->name, name))) {
+        if (!dr_node_contains(cte, n) && may_read_returned(r, cte, n, name)) {
             return true;
         }
     }
     return false;
 }
 
-/* A query gives the old values, but an UPDATE returns the new ones. */
-static bool returns_new_value(const struct rewriting *r, const struct dr_node *cte,
-                              const char *name)
+static bool hands_on(const struct rewriting *r, const struct dr_node *cte, const char *name)
 {
     const struct dr_syntax *s = r->syntax;
+    const long label = dr_node_label(dr_node_child(cte->first, DR_NODE_TABLES)->first);
     DR_NODE_CHILDREN (item, dr_node_child(cte->first, DR_NODE_RETURNING)) {
         const bool keeps_name = item->alias == DR_NO_TOKEN && cte->columns == DR_NO_TOKEN &&
                                 dr_node_sole(s, item->first, DR_NODE_COLUMN) != NULL;
+        bool has_it = false;
         DR_NODE_ALL (n, item) {
-            const bool has_it = n->kind == DR_NODE_COLUMN && (dr_syntax_is(s, n->name, "*") ||
-                                                              dr_syntax_is_named(s, n->name, name));
-            if (has_it && (!keeps_name || is_named_outside(r, cte, name))) {
-                return true;
-            }
+            has_it |= n->kind == DR_NODE_COLUMN &&
+                      (dr_syntax_is(s, n->name, "*") || dr_syntax_is_named(s, n->name, name));
+        }
+        if (names_row(r, item, label) ||
+            (has_it && (!keeps_name || is_read_outside(r, cte, name)))) {
+            return true;
         }
     }
     return false;
 }
 
+static bool may_change(const struct rewriting *r, const struct dr_sql_run_part *part, uint32_t i)
+{
+    const struct dr_sql_table *t = part->described;
+    bool may = t->column[i].is_generated ||
+               (dr_sql_table_fires_users(t, DR_SQL_ON_UPDATE) && !dr_sql_columns_have(&t->key, i));
+    DR_NODE_ALL (n, dr_node_child(part->change, DR_NODE_SET)) {
+        may |= n->parent->kind == DR_NODE_ASSIGNMENT &&
+               dr_syntax_is_named(r->syntax, n->name, t->column[i].name);
+    }
+    return may;
+}
+
+/* A query gives the old values, but an UPDATE returns the new ones. */
 static bool returns_new_values(const struct rewriting *r, const struct dr_node *cte)
 {
+    const struct dr_sql_run_statement *s = r->statement;
     bool returns = false;
-    DR_NODE_CHILDREN (assignment, dr_node_child(cte->first, DR_NODE_SET)) {
-        for (const struct dr_node *n = assignment->first; n != assignment->last; n = n->next) {
-            returns |= returns_new_value(r, cte, dr_syntax_name(r->syntax, n->name));
+    for (const struct dr_sql_run_part *part = s->part; part < s->part + s->part_count; part++) {
+        const bool is_it = part->change == cte->first && part->change->kind == DR_NODE_UPDATE;
+        for (uint32_t i = 0; is_it && !returns && i < part->described->column_count; i++) {
+            returns = may_change(r, part, i) && hands_on(r, cte, part->described->column[i].name);
         }
     }
     return returns;
@@ -99,7 +156,9 @@ static bool is_read(const struct rewriting *r, const struct dr_node *cte)
     DR_NODE_ALL (n, r->syntax->root) {
         const bool is_seen =
             dr_node_contains(r->part->change, n) || n->upto <= r->part->change->from;
-        if (n->kind == DR_NODE_TABLE && is_seen && dr_node_cte_of(r->syntax, n) == cte) {
+        const bool may_name_it = n->kind == DR_NODE_UNKNOWN ||
+                                 (n->kind == DR_NODE_TABLE && dr_node_cte_of(r->syntax, n) == cte);
+        if (is_seen && may_name_it) {
             return true;
         }
     }
@@ -184,14 +243,6 @@ static void rename_column(const struct rewriting *r, const struct dr_node *colum
     if (qualifier != DR_NO_TOKEN && new_name(r, qualifier) != NULL) {
         statement_replace(r->renamed, column->from, qualifier + 1, new_name(r, qualifier));
     }
-    /* In PostgreSQL an alias alone is the whole row. */
-    const char *name = dr_syntax_name(r->syntax, column->name);
-    if (qualifier == DR_NO_TOKEN && r->syntax->dialect == DR_SQL_POSTGRES &&
-        dr_syntax_is_named(r->syntax, r->part->target->alias, name) &&
-        dr_sql_table_column(r->table, name) == NULL && r->sources.count == 1 &&
-        dr_node_above(column, DR_NODE_SELECT) == NULL) {
-        r->renamed[column->name] = r->part->qualifier;
-    }
 }
 
 /* A query of the outer WITH becomes a derived table wherever the change itself reads it. */
@@ -260,6 +311,7 @@ static void find_reason_to_keep(struct rewriting *r)
                       "the statement has a LIMIT");
     statement_note_if(why, dr_syntax_is(r->syntax, r->part->target->name + 1, "partition"),
                       "the statement names partitions");
+    statement_note_if(why, names_renamed_row(r, r->syntax->root), "the statement reads whole rows");
     DR_NODE_ALL (n, r->syntax->root) {
         statement_note_if(why, n->kind == DR_NODE_VARIABLE, "the statement assigns a variable");
         statement_note_if(why, n->kind == DR_NODE_TABLE && is_recursive(r, n),
@@ -298,15 +350,14 @@ void dr_sql_run_job_fini(struct dr_sql_run_job *job)
 }
 
 enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t part,
-                                const struct dr_sql_table *t, const char *why_kept,
-                                const json_t *variables, struct dr_sql_run_job *out,
-                                struct dr_err *err)
+                                const char *why_kept, const json_t *variables,
+                                struct dr_sql_run_job *out, struct dr_err *err)
 {
     struct rewriting r = {s,
                           &s->syntax,
                           s->syntax.arena,
                           &s->part[part],
-                          t,
+                          s->part[part].described,
                           out,
                           .is_mysql = s->syntax.dialect == DR_SQL_MARIADB,
                           .why_kept = why_kept};

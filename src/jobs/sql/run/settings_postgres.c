@@ -62,12 +62,7 @@ static const char *name_at(const struct dr_syntax *s, long i)
         }
     }
     const bool has_dot = dr_syntax_is(s, i + 1, ".");
-    char *name =
-        dr_arena_strdup(s->arena, has_dot ? dr_syntax_text(s, i, i + 3) : dr_syntax_name(s, i));
-    for (char *c = name; *c != '\0'; c++) {
-        *c = (char)tolower((unsigned char)*c);
-    }
-    return name;
+    return dr_arena_lower(s->arena, has_dot ? dr_syntax_text(s, i, i + 3) : dr_syntax_name(s, i));
 }
 
 static struct setting read_setting(const struct dr_syntax *s)

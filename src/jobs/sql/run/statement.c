@@ -26,11 +26,15 @@ static void refuse_if(struct dr_sql_run_statement *s, bool is_wrong, const char 
 const char *statement_join(const struct dr_syntax *s, const char *const *text, long from, long upto)
 {
     DR_AUTO(str) struct dr_str out = {0};
+    bool has_gap = false;
     for (long i = from; i < upto; i++) {
         const struct dr_sql_token before = dr_syntax_token(s, i - 1);
-        const bool has_gap = out.len > 0 && s->token[i].at > before.at + before.len;
-        dr_str_add(&out, has_gap && *text[i] != '\0' ? " " : "");
-        dr_str_add(&out, text[i]);
+        has_gap |= out.len > 0 && s->token[i].at > before.at + before.len;
+        if (*text[i] != '\0') {
+            dr_str_add(&out, has_gap ? " " : "");
+            dr_str_add(&out, text[i]);
+            has_gap = false;
+        }
     }
     return dr_arena_strdup(s->arena, dr_str_text(&out));
 }
@@ -248,6 +252,19 @@ static bool is_change(const struct dr_node *n)
     return n->kind == DR_NODE_UPDATE || n->kind == DR_NODE_DELETE;
 }
 
+/* To MySQL those are two, whereas the tree ignores case. */
+static bool has_alias_in_other_case(const struct dr_syntax *s, const struct dr_node *target)
+{
+    const char *alias = dr_syntax_name(s, target->alias);
+    DR_NODE_ALL (n, s->dialect == DR_SQL_MARIADB && *alias != '\0' ? s->root : NULL) {
+        if (n->kind == DR_NODE_TABLE && dr_syntax_is_named(s, n->alias, alias) &&
+            strcmp(dr_syntax_name(s, n->alias), alias) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void read_changes(struct dr_sql_run_statement *s)
 {
     const struct dr_node *root = s->syntax.root;
@@ -267,6 +284,8 @@ static void read_changes(struct dr_sql_run_statement *s)
         const struct dr_sql_run_part *p = &s->part[i];
         refuse_if(s, dr_node_child(p->target, DR_NODE_UNKNOWN) != NULL,
                   "write FOR PORTION, or what else follows the table, as a condition");
+        refuse_if(s, has_alias_in_other_case(&s->syntax, p->target),
+                  "two of its aliases differ only in case; rename one");
         for (const struct dr_sql_run_part *other = s->part; other < p; other++) {
             refuse_if(
                 s,

@@ -18,10 +18,11 @@ struct dr_sql_run_reader {
 
 /* A table that the statement changes. */
 struct dr_sql_run_part {
-    const struct dr_node *change; /* the UPDATE or DELETE, which may stand in a WITH */
-    const struct dr_node *target; /* its TABLE */
-    const char *schema, *table;   /* without quotes; `schema` may be NULL */
-    const char *from, *qualifier; /* the table as SQL, with and without its schema */
+    const struct dr_node *change;         /* the UPDATE or DELETE, which may stand in a WITH */
+    const struct dr_node *target;         /* its TABLE */
+    const char *schema, *table;           /* without quotes; `schema` may be NULL */
+    const char *from, *qualifier;         /* the table as SQL, with and without its schema */
+    const struct dr_sql_table *described; /* the caller sets it before any part is rewritten */
 };
 
 struct dr_sql_run_statement {
@@ -64,9 +65,8 @@ struct dr_sql_run_job {
 void dr_sql_run_job_fini(struct dr_sql_run_job *job);
 #define dr_auto_sql_run_job dr_sql_run_job_fini
 
-/* Makes the job of a part, whose table is `t`. The rows and values are computed once if the
+/* Makes the job of a part. The rows and values are computed once if the
  * statement needs that, or if `why_kept` is not NULL. `variables` is {NAME: SQL} or NULL. */
 DR_MUST enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t part,
-                                        const struct dr_sql_table *t, const char *why_kept,
-                                        const json_t *variables, struct dr_sql_run_job *out,
-                                        struct dr_err *err);
+                                        const char *why_kept, const json_t *variables,
+                                        struct dr_sql_run_job *out, struct dr_err *err);

@@ -58,11 +58,8 @@ static long read_mysql(const struct dr_syntax *s, long i, struct dr_sql_run_ment
         end++;
     }
     const bool has_quotes = end == i + 1 && is_joined(s, end) && is_quoted(s, end);
-    char *name = dr_arena_strdup(s->arena, has_quotes ? dr_syntax_name(s, end)
-                                                      : dr_syntax_text(s, i + 1, end));
-    for (char *c = name; *c != '\0'; c++) {
-        *c = (char)tolower((unsigned char)*c);
-    }
+    const char *name = dr_arena_lower(s->arena, has_quotes ? dr_syntax_name(s, end)
+                                                           : dr_syntax_text(s, i + 1, end));
     out->name = name;
     return *name == '\0' ? i : end + has_quotes;
 }
