@@ -20,7 +20,6 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "base/set.h"
-#include "base/url.h"
 #include "base/words.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/peek.h"
@@ -61,9 +60,9 @@ static enum dr_code list_columns(struct dr_queue *q, const struct dr_op *child, 
     DR_AUTO(json) json_t *job = dr_json_parse_stored(text, strlen(text));
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
     struct dr_syntax set;
-    const bool is_postgres = dr_is_same_text(dr_url_engine(child->store_url), "postgres");
-    DR_TRY(dr_syntax_read_assignments(is_postgres ? DR_SQL_POSTGRES : DR_SQL_MARIADB,
-                                      dr_json_get_string(job, "assignments"), arena, &set, err));
+    /* Any dialect reads a checked text, and this one takes the column of "a.field". */
+    DR_TRY(dr_syntax_read_assignments(DR_SQL_POSTGRES, dr_json_get_string(job, "assignments"),
+                                      arena, &set, err));
     DR_NODE_ALL (n, set.root) {
         if (n->kind == DR_NODE_COLUMN && n->parent->kind == DR_NODE_ASSIGNMENT) {
             const char *name = dr_arena_lower(arena, dr_syntax_name(&set, n->name));
