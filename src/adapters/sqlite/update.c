@@ -3,6 +3,7 @@
 #include "sql/rows/update.h"
 
 #include "adapters/sqlite/sqlite_private.h"
+#include "base/json_scan.h"
 #include "sql/rows/orphans.h"
 #include "store/mask.h"
 #include "store/relational.h"
@@ -76,8 +77,10 @@ enum dr_code sqlite_take(void *impl, const struct dr_range *r, struct dr_take *t
     }
     struct sqlite_node *n = NULL;
     DR_TRY(sqlite_node_find(impl, r->node, &n, err));
-    DR_TRY(
-        dr_sqlite_exec(&n->sql, "PRAGMA cache_size = -12000", err)); /* rows are read four times */
+    /* Rows are read four times. Those of a slice are few enough for the usual cache. */
+    if (!dr_json_scan_has_key(r->spec, "slice")) {
+        DR_TRY(dr_sqlite_exec(&n->sql, "PRAGMA cache_size = -12000", err));
+    }
     DR_TRY(sqlite_scan(impl, r, take->budget, take->from, take->batch, err));
     range.updated = take->batch;
     range.hooks = &(struct dr_commit_hooks){.before_commit = hand_over, .arg = take};

@@ -25,8 +25,9 @@
 #include "sql/text/sqlscan.h"
 
 enum {
-    BRANCHES_MAX = 16,     /* of one CASE, where the key is an integer */
-    LINEAR_ROWS_MAX = 500, /* of a slice with other keys, where each row tries all branches */
+    BRANCHES_MAX = 16,       /* of one CASE, where the key is an integer */
+    LINEAR_ROWS_MAX = 500,   /* of a slice with other keys, where each row tries all branches */
+    SQLITE_VALUES_MAX = 500, /* it compares each constant of a statement with all others */
     VALUES_BYTES_MAX = 256 * 1024,
 };
 
@@ -434,8 +435,9 @@ bool selection_kept_is_full(const struct selection_kept *k)
     if (k->is_in_order || k->value_count == 0) {
         return k->is_in_order;
     }
-    return k->texts.len >= VALUES_BYTES_MAX ||
-           k->row_count * k->value_count >= DR_PURGE_SLICE_KEYS_MAX ||
+    const size_t values_max =
+        k->table->dialect == DR_SQL_SQLITE ? SQLITE_VALUES_MAX : DR_PURGE_SLICE_KEYS_MAX;
+    return k->texts.len >= VALUES_BYTES_MAX || k->row_count * k->value_count >= values_max ||
            (!can_bisect(k) && k->row_count >= LINEAR_ROWS_MAX);
 }
 
