@@ -35,11 +35,12 @@ struct dr_step_env {
 };
 
 struct dr_step_report {
-    bool is_done;    /* nothing of the step is left */
-    bool is_full;    /* the budget limited the batch, even if `read` stayed below it */
-    bool is_restore; /* a step that is not an undo has put items back */
-    uint64_t items;  /* erased or put back by this batch */
-    uint64_t read;   /* items looked at */
+    bool is_done;       /* nothing of the step is left */
+    bool is_full;       /* the budget limited the batch, even if `read` stayed below it */
+    bool must_be_saved; /* the next batch destroys what the checkpoint could be learned from */
+    bool is_restore;    /* a step that is not an undo has put items back */
+    uint64_t items;     /* erased or put back by this batch */
+    uint64_t read;      /* items looked at */
     uint64_t bytes;
     uint64_t trips;              /* a batch of any size may need so many round trips; 0: a few */
     uint64_t late;               /* verify: matches written behind the walk, left to the next run */

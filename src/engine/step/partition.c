@@ -366,6 +366,7 @@ static enum dr_code advance(struct dr_step_run *run, const struct dr_budget *bud
         return dr_fail(err, DR_REFUSED, "max_items is used up");
     }
     if (!run->spec.with_archive && run->cursor.len == 0) {
+        report->must_be_saved = true;
         return count_rows(run, err);
     }
     if (run->spec.with_archive) {

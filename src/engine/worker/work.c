@@ -348,7 +348,8 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     }
     if (!*is_done) {
         /* The next owner can keep to max_items only if no more than one batch is unsaved. */
-        const bool is_durable = c->is_shared && is_counted && o.max_items > 0;
+        const bool is_durable =
+            report.must_be_saved || (c->is_shared && is_counted && o.max_items > 0);
         rc = dr_encryption_save(w->pool->config->queue, l, w->pool->lease_ms, is_durable, err);
         dr_fault_point("worker.saved");
         dr_governor_rest(w, next, is_interrupted, &ask);

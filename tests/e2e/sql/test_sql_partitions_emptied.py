@@ -264,7 +264,8 @@ def without_an_archive_a_kill_after_the_drop_keeps_the_count(db):
         b.run("--irreversible", "--lanes", "1", code=KILLED, fault="partition.dropped=kill")
         db.sql(meanwhile)
         db.drover("run", "1", "--yes")
-        assert db.rows("builds", "id < 900") == b.kept and db.items()["done"] == 198
+        assert db.rows("builds", "id < 900") == b.kept
+        assert db.items()["done"] == 198, (meanwhile, db.items())
 
 
 @case("postgres")
