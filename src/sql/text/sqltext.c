@@ -217,6 +217,11 @@ char *dr_sql_token_name(struct dr_sql_token t, struct dr_arena *a)
     return name;
 }
 
+bool dr_sql_is_word(const char *text, const char *words)
+{
+    return dr_sql_token_is((struct dr_sql_token){text, strlen(text)}, words);
+}
+
 bool dr_sql_reads_table(const char *text, const char *table)
 {
     size_t bytes = strlen(table);

@@ -44,6 +44,7 @@ struct dr_sql_token dr_sql_token_after(struct dr_sql_token before);
 /* Whether it is one of the words, in any case. They are separated by spaces. */
 bool dr_sql_token_is(struct dr_sql_token t, const char *words);
 char *dr_sql_token_name(struct dr_sql_token t, struct dr_arena *a); /* without its quotes */
+bool dr_sql_is_word(const char *text, const char *words);           /* the same for a whole text */
 bool dr_sql_is_name_byte(char c);
 /* Whether the statement begins with one of the keywords, in any case. The list ends with NULL. */
 bool dr_sql_begins_with(const char *statement, const char *const *keywords);

@@ -20,11 +20,6 @@ static const char *const display_commands[DR_SQL_DIALECTS] = {
                       ".stats .tables .timeout .timer .version .width",
 };
 
-static bool is_word(const char *text, const char *words)
-{
-    return dr_sql_token_is((struct dr_sql_token){text, strlen(text)}, words);
-}
-
 /* ---- psql's arguments ---- */
 
 /* Appends what stands between the quotes at `at`, and returns what follows them. NULL for an escape
@@ -113,7 +108,7 @@ static enum dr_code set_variable(struct run_file *f, const char *arguments, stru
     const char *name = dr_arena_printf(f->arena, "%.*s", (int)bytes, arguments);
     DR_TRY(read_value(f, arguments + bytes, &text, err));
     const char *value = dr_str_text(&text);
-    const bool is_off = is_word(value, "off false no 0");
+    const bool is_off = dr_sql_is_word(value, "off false no 0");
     if (strcmp(name, "ON_ERROR_STOP") == 0) {
         f->stops_on_error = !is_off;
     } else if (strcmp(name, "AUTOCOMMIT") == 0) {
@@ -150,7 +145,7 @@ static enum dr_code quit(struct run_file *f, const char *arguments, struct dr_er
 
 static enum dr_code bail(struct run_file *f, const char *arguments, struct dr_err *err)
 {
-    f->stops_on_error = is_word(arguments, "on true yes 1");
+    f->stops_on_error = dr_sql_is_word(arguments, "on true yes 1");
     return DR_OK;
 }
 
@@ -193,7 +188,8 @@ enum dr_code run_read_command(struct run_file *f, struct dr_err *err)
     const size_t bytes = strcspn(text, BLANKS);
     const char *name = dr_arena_printf(f->arena, "%.*s", (int)bytes, text);
     const char *arguments = text + bytes + strspn(text + bytes, BLANKS);
-    bool (*const is_among)(const char *, const char *) = *name == '\\' ? dr_is_listed : is_word;
+    bool (*const is_among)(const char *, const char *) =
+        *name == '\\' ? dr_is_listed : dr_sql_is_word;
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         if (commands[i].dialect == f->dialect && is_among(name, commands[i].names)) {
             return commands[i].read(f, arguments, err);

@@ -20,11 +20,6 @@
     "case_sensitive_like ignore_check_constraints query_only read_uncommitted recursive_triggers " \
     "reverse_unordered_selects writable_schema legacy_alter_table"
 
-static bool is_word(const char *text, const char *words)
-{
-    return dr_sql_token_is((struct dr_sql_token){text, strlen(text)}, words);
-}
-
 enum dr_code run_refuse_setting(const char *name, struct dr_err *err)
 {
     return dr_fail(err, DR_INPUT,
@@ -39,7 +34,7 @@ enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_e
     while (*at != '\0' && (unsigned char)*at < 0x80) {
         at++;
     }
-    if (*at == '\0' || is_word(name, "utf8 utf-8 utf8mb3 utf8mb4 unicode default")) {
+    if (*at == '\0' || dr_sql_is_word(name, "utf8 utf-8 utf8mb3 utf8mb4 unicode default")) {
         return run_pass_over(f, "drover reads and sends UTF-8");
     }
     return dr_fail(err, DR_INPUT,
@@ -51,16 +46,16 @@ enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_e
 static enum dr_code read_switch(struct run_file *f, const char *name, const char *value,
                                 struct dr_err *err)
 {
-    const bool is_on = is_word(value, "on true yes 1");
-    const bool is_off = is_word(value, "off false no 0");
-    if (is_word(name, "foreign_keys") && (is_on || is_off)) {
+    const bool is_on = dr_sql_is_word(value, "on true yes 1");
+    const bool is_off = dr_sql_is_word(value, "off false no 0");
+    if (dr_sql_is_word(name, "foreign_keys") && (is_on || is_off)) {
         if (f->transaction.begun_at == 0) { /* otherwise SQLite ignores it */
             run_change_setting(f, "ignores_keys", is_off ? json_integer(f->entry->line) : NULL,
                                false);
         }
         return run_pass_over(f, "drover always respects foreign keys");
     }
-    if (is_off && is_word(name, PRAGMAS_THAT_ARE_OFF)) {
+    if (is_off && dr_sql_is_word(name, PRAGMAS_THAT_ARE_OFF)) {
         return run_pass_over(f, RUN_OWN_SETTING);
     }
     return run_refuse_setting(name, err);
@@ -76,13 +71,13 @@ enum dr_code run_read_pragma(struct run_file *f, struct dr_err *err)
     if (s->count != (has_value ? value + 1 + dr_syntax_is(s, at + 1, "(") : at + 1)) {
         return dr_fail(err, DR_INPUT, "expected PRAGMA name = value, and a semicolon");
     }
-    if (is_word(name, "optimize incremental_vacuum")) {
+    if (dr_sql_is_word(name, "optimize incremental_vacuum")) {
         return run_read_maintenance(f, err);
     }
-    if (is_word(name, PRAGMAS_WITHOUT_EFFECT)) {
+    if (dr_sql_is_word(name, PRAGMAS_WITHOUT_EFFECT)) {
         return run_pass_over(f, RUN_OWN_SETTING);
     }
-    if (!has_value || is_word(name, PRAGMAS_THAT_READ)) {
+    if (!has_value || dr_sql_is_word(name, PRAGMAS_THAT_READ)) {
         return run_read_query(f, err);
     }
     return read_switch(f, name, dr_syntax_name(s, value), err);

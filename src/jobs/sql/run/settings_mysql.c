@@ -23,11 +23,6 @@
     "NO_ENGINE_SUBSTITUTION NO_ZERO_DATE NO_ZERO_IN_DATE ONLY_FULL_GROUP_BY STRICT_ALL_TABLES "    \
     "STRICT_TRANS_TABLES TRADITIONAL"
 
-static bool is_named(const char *name, const char *words)
-{
-    return dr_sql_token_is((struct dr_sql_token){name, strlen(name)}, words);
-}
-
 /* Whether `others` has each mode of `modes` that changes what a statement means. */
 static bool has_modes(const char *others, const char *modes, struct dr_arena *a)
 {
@@ -65,7 +60,7 @@ static enum dr_code try_setting(struct run_file *f, const char *name, const char
 
 static enum dr_code read_limit(struct run_file *f, const char *name, const char *value)
 {
-    const double unit_ms = is_named(name, "max_statement_time") ? 1000 : 1;
+    const double unit_ms = dr_sql_is_word(name, "max_statement_time") ? 1000 : 1;
     const double ms = strtod(value, NULL) * unit_ms;
     run_change_setting(f, "limit_ms",
                        ms >= 1 && ms < INT32_MAX ? json_integer((json_int_t)ms) : NULL, false);
@@ -76,40 +71,41 @@ static enum dr_code read_value(struct run_file *f, const char *name, const char 
                                struct dr_err *err)
 {
     const char *before = "", *after = "";
-    if (is_named(name, WITHOUT_EFFECT)) {
+    if (dr_sql_is_word(name, WITHOUT_EFFECT)) {
         return run_pass_over(f, RUN_OWN_SETTING);
     }
-    if (is_named(name, "max_statement_time max_execution_time")) {
+    if (dr_sql_is_word(name, "max_statement_time max_execution_time")) {
         return read_limit(f, name, value);
     }
     DR_TRY(try_setting(f, name, value, &before, &after, err));
-    const bool is_off = is_named(after, "0 off");
-    if (is_named(name, "time_zone")) {
+    const bool is_off = dr_sql_is_word(after, "0 off");
+    if (dr_sql_is_word(name, "time_zone")) {
         run_change_setting(f, "zone", json_string(after), false);
         return DR_OK;
     }
-    if (is_named(name, "group_concat_max_len")) {
+    if (dr_sql_is_word(name, "group_concat_max_len")) {
         run_change_setting(f, "group_concat_max_len", json_string(after), false);
         return DR_OK;
     }
-    if (is_named(name, "autocommit")) {
+    if (dr_sql_is_word(name, "autocommit")) {
         if (f->transaction.is_implied && !is_off) { /* that commits */
             f->transaction.begun_at = f->transaction.changed_at = 0;
         }
         f->transaction.is_implied = is_off;
         return run_pass_over(f, "each batch is a transaction of its own");
     }
-    if (is_named(name, "foreign_key_checks")) {
+    if (dr_sql_is_word(name, "foreign_key_checks")) {
         run_change_setting(f, "ignores_keys", is_off ? json_integer(f->entry->line) : NULL, false);
         return run_pass_over(f, "drover always respects foreign keys");
     }
-    if (is_named(name, "character_set_client character_set_connection collation_connection")) {
+    if (dr_sql_is_word(name,
+                       "character_set_client character_set_connection collation_connection")) {
         const char *charset = dr_arena_printf(f->arena, "%.*s", (int)strcspn(after, "_"), after);
         return run_read_encoding(f, charset, err);
     }
-    const bool is_same = is_named(name, "sql_mode") ? has_modes(before, after, f->arena) &&
-                                                          has_modes(after, before, f->arena)
-                                                    : strcmp(before, after) == 0;
+    const bool is_same = dr_sql_is_word(name, "sql_mode") ? has_modes(before, after, f->arena) &&
+                                                                has_modes(after, before, f->arena)
+                                                          : strcmp(before, after) == 0;
     return is_same ? run_pass_over(f, RUN_OWN_SETTING) : run_refuse_setting(name, err);
 }
 
@@ -121,13 +117,13 @@ static enum dr_code read_item(struct run_file *f, long i, long upto, struct dr_e
         return run_read_encoding(f, dr_syntax_name(s, i + 1 + dr_syntax_is(s, i + 1, "set")), err);
     }
     i += dr_syntax_is(s, i, "@") ? 2 : 0;
-    if (is_named(dr_syntax_name(s, i), "session local")) {
+    if (dr_sql_is_word(dr_syntax_name(s, i), "session local")) {
         i += 1 + dr_syntax_is(s, i + 1, ".");
     }
     const long sign = i + 1 + dr_syntax_is(s, i + 1, ":");
     const char *name = dr_syntax_text(s, i, i + 1);
     if (!dr_syntax_is(s, sign, "=") || sign + 1 >= upto || !dr_sql_is_name_byte(*name) ||
-        is_named(name, "password")) {
+        dr_sql_is_word(name, "password")) {
         return dr_fail(err, DR_INPUT,
                        "SET %.40s cannot be run, because it does not set a value of the session; "
                        "remove it",
