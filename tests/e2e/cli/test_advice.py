@@ -24,11 +24,13 @@ NOT_FOLLOWED = {
         "adapters/mongodb/restore/restore_target.c": "--rename-table",
         "adapters/mongodb/survey/select_age.c": "older_than.ages",
         "jobs/redis/stats/plan.c": "keys",
+        "sql/select/kept.c": "keep_newest keys",
         "sql/select/newest.c": "keep_newest",
     },
     "it comes during a run or a rollback, and the tables make only plans": {
         "adapters/opensearch/erase.c": "allow_misfits",
         "adapters/qdrant/erase.c": "--irreversible",
+        "jobs/sql/run/job.c": "--with-children",
         "sql/dest/create.c": "--dest",
         "sql/rows/remove.c": "--keep-dest",
     },
@@ -47,7 +49,7 @@ NOT_FOLLOWED = {
         "jobs/qdrant/reshard/placement.c": "--dedicated",
         "jobs/qdrant/reshard/survey.c": "dedicated",
         "jobs/redis/stats/plan.c": "partition_keys",
-        "jobs/sql/run/kind.c": "allow_scan",
+        "jobs/sql/run/job.c": "allow_scan",
         "sql/table/outline.c": "--database",
     },
     "it takes a cluster, a second database or a server with special settings": {
