@@ -451,8 +451,12 @@ static void an_operation_has_no_key_that_is_not_described(void **state)
     {
         assert_non_null(json_object_get(op, key));
     }
-    assert_null(json_object_get(a.json, "warnings")); /* the only key that may be missing */
-    assert_int_equal(json_object_size(a.json), json_object_size(op) - 1);
+    static const char *const optional[] = {"warnings", "part", "by_part"};
+    const size_t optional_count = sizeof optional / sizeof optional[0];
+    for (size_t i = 0; i < optional_count; i++) {
+        assert_null(json_object_get(a.json, optional[i]));
+    }
+    assert_int_equal(json_object_size(a.json), json_object_size(op) - optional_count);
     free_answer(&a);
     a = ask(b, "GET", "/operations/1/steps?limit=1", NULL, NULL, NULL);
     json_object_foreach(json_array_get(json_object_get(a.json, "steps"), 0), key, value)
