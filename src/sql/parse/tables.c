@@ -101,12 +101,12 @@ static bool is_hint(const struct dr_syntax *s, long i)
 static void read_condition(const struct dr_syntax *s, struct dr_node *table, long on)
 {
     const long upto = table->upto;
-    if (dr_syntax_find(s, on + 1, upto, "on using") < upto) { /* a JOIN b JOIN c ON x ON y */
-        (void)syntax_add(s, table, DR_NODE_UNKNOWN, on, upto);
-    } else if (dr_syntax_is(s, on, "on")) {
+    /* a JOIN b JOIN c ON x ON y */
+    const bool is_nested = dr_syntax_find(s, on + 1, upto, "on using") < upto;
+    if (!is_nested && dr_syntax_is(s, on, "on")) {
         (void)syntax_read_expression(s, syntax_add(s, table, DR_NODE_ON, on + 1, upto), on + 1,
                                      upto);
-    } else if (dr_syntax_is(s, on + 1, "(") && syntax_skip(s, on + 1) == upto) {
+    } else if (!is_nested && dr_syntax_is(s, on + 1, "(") && syntax_skip(s, on + 1) == upto) {
         struct dr_node *using = syntax_add(s, table, DR_NODE_USING, on + 2, upto - 1);
         for (long i = on + 2; i < upto - 1; i += 2) {
             syntax_add(s, using, DR_NODE_COLUMN, i, i + 1)->name = i;
