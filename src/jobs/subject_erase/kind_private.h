@@ -5,10 +5,7 @@
 #include "engine/option.h"
 #include "engine/request/request.h"
 #include "engine/runner.h"
-#include "jobs/subject_erase/search_private.h"
-
-#define SUBJECT_RUNNER "subject"
-#define SUBJECT_ADDRESSES "email" /* the kind of value that verify.c also finds inside texts */
+#include "jobs/subject_erase/check/check.h"
 
 enum subject_stage {
     SUBJECT_STAGE_OTHERS,
@@ -57,24 +54,6 @@ uint64_t subject_count_repeated(const struct subject_search *s, const struct sub
 /* finish.c: corrects a count of people, since a replay takes each further address for a person. */
 void subject_finish_limit_people(const struct subject_erasure *e, json_t *object, const char *key);
 
-/* archives.c: what a search has learned from earlier archives. Zeroed, it is empty. */
-struct subject_archives {
-    struct dr_queue *queue;           /* or NULL */
-    json_t *databases;                /* their ids, by URL */
-    struct dr_erasure_record learned; /* only shared, reused, unowned and former */
-    json_t *recalled;                 /* for subject_search.recalled */
-    struct dr_recall *undoable;       /* the erasures that can still be rolled back */
-};
-/* Runs a search that keeps its connections, and repeats it if archives know more. `q` may be NULL.
- */
-void subject_archives_search(struct subject_search *s, struct dr_queue *q,
-                             struct subject_archives *a);
-/* subject_record, with the ids of the databases. */
-struct dr_erasure_record subject_archives_record(struct subject_search *s,
-                                                 struct subject_archives *a);
-void subject_add_texts(struct erasure_sets *sets, const char *name, const json_t *texts);
-void subject_archives_fini(struct subject_search *s, struct subject_archives *a);
-
 /* steps.c: searches, writes the children's jobs, and plans each of them without running it. */
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err);
@@ -97,18 +76,10 @@ enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, stru
 bool subject_finish_is_emptied(const struct subject_search *s, const json_t *rest,
                                const struct subject_site *site);
 void subject_finish_judge(struct subject_erasure *e, struct dr_queue *q); /* after the record */
-json_t *subject_holds(struct subject_search *s); /* holds.c; see DR_SUBJECT_HOLDS */
 enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_subject_map **out,
                               struct dr_err *err);
 /* plan.c */
 enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err);
-/* verify_plan.c: the commands of the independent search. They contain the people's values. */
-json_t *subject_verify_commands(struct subject_search *s);
-/* verify.c: runs such a command, and changes it. *out has the certificate's lists "still_found" and
- * "not_searched"; release it also after a failure. Only reads; blocks. */
-enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err);
-/* address.c: whether the text contains an address that is a key of `set`. */
-bool subject_has_address(const json_t *set, const char *text);
 
 extern const struct dr_runner subject_runner;
 extern const struct dr_form subject_form;

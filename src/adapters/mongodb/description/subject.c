@@ -2,7 +2,7 @@
 /* Writes the jobs that find, delete or mask a person's documents. Pure. */
 #include <string.h>
 
-#include "jobs/subject_erase/selection.h"
+#include "jobs/subject_erase/walk/selection.h"
 
 static bool may_be_string(const struct dr_subject_term *t)
 {

@@ -5,7 +5,7 @@
 #include "base/set.h"
 #include "engine/encryption/encryption.h"
 #include "engine/operation/steer.h"
-#include "jobs/subject_erase/selection.h"
+#include "jobs/subject_erase/walk/selection.h"
 #include "store/description.h"
 
 enum { TUPLES_MAX = 120 }; /* of up to eight clauses each, where a server allows 1,024 */

@@ -13,7 +13,7 @@
 #include "engine/encryption/encryption.h"
 #include "engine/job/sample.h"
 #include "engine/operation/stored.h"
-#include "jobs/subject_erase/selection.h"
+#include "jobs/subject_erase/walk/selection.h"
 
 enum { SPELLINGS_MAX = 256, READ_POINTS_MAX = 10000 };
 

@@ -4,7 +4,7 @@
 
 #include "jobs/redis/purge/kind.h"
 #include "jobs/redis/purge/names.h"
-#include "jobs/subject_erase/selection.h"
+#include "jobs/subject_erase/walk/selection.h"
 
 static json_t *select_job(const struct dr_subject_selection *sel)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the jobs that find or delete a person's objects. Pure. */
-#include "jobs/subject_erase/selection.h"
+#include "jobs/subject_erase/walk/selection.h"
 
 static json_t *select_job(const struct dr_subject_selection *sel)
 {

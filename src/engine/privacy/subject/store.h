@@ -8,7 +8,7 @@
 
 struct dr_queue;
 struct dr_set;
-struct dr_subject_scan; /* see jobs/subject_erase/selection.h */
+struct dr_subject_scan; /* see jobs/subject_erase/walk/selection.h */
 struct dr_subject_selection;
 
 struct dr_store_subject {

@@ -5,7 +5,7 @@
 
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 #include "sql/table/columns.h"
 #include "sql/table/outline.h"
 

@@ -5,10 +5,13 @@
 
 #include "base/set.h"
 #include "engine/job/sample.h"
+#include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/subject/subject.h"
 #include "engine/privacy/tombstones/record.h"
-#include "jobs/subject_erase/selection.h"
+#include "jobs/subject_erase/walk/selection.h"
 #include "sql/table/table.h"
+
+#define SUBJECT_ADDRESSES "email" /* the kind of value that the check also finds inside texts */
 
 /* How near a lookup or link brings an item to the people. subject_owners_judge sets it. */
 struct subject_weight {
@@ -146,7 +149,7 @@ struct subject_search {
     const json_t *recalled;   /* the same from archives; they count unless somebody else has them */
     json_t *archived_shared;  /* {IDENTIFIER: {VALUE: true}} in others' archived items, or NULL */
     const bool *is_on_record; /* of each person: an identifier was erased before; or NULL */
-    struct subject_archives *archives; /* see kind_private.h; or NULL */
+    struct subject_archives *archives; /* or NULL */
     bool is_erasing, wants_items;
     bool takes_shared;      /* for a legal hold: as if every place had "shared: erase" */
     bool has_holds;         /* so the plans of jobs may count less than there is */
@@ -245,6 +248,7 @@ const struct dr_subject_place *subject_pending_place(const struct subject_search
 /* After the last pass: reports the pending places, and applies "not_exported" to the items. */
 void subject_omit(struct subject_search *s);
 
+json_t *subject_holds(struct subject_search *s);        /* holds.c; see DR_SUBJECT_HOLDS */
 void subject_outside_collect(struct subject_search *s); /* outside.c; after the last pass */
 
 /* ---- values.c ---- */
@@ -448,7 +452,7 @@ void subject_traces_follow(struct subject_search *s); /* after the last pass */
 bool subject_is_excused(const json_t *reasons, const char *schema, const char *table,
                         const char *column);
 
-/* review.c: adds the paths of a document, or of its part at `path`, to site->fields. */
+/* fields.c: adds the paths of a document, or of its part at `path`, to site->fields. */
 void subject_review_see(struct subject_site *site, const char *path, json_t *value);
 /* The column of the table's `n`th unique key, if that is one text of a person, such as a login. It
  * is looked for in columns that are newer than the review. NULL otherwise. */
@@ -500,6 +504,24 @@ const char *subject_shown_name(struct subject_search *s, const struct subject_si
                                const struct dr_sql_table *t);
 
 /* ---- archives.c ---- */
+
+/* What a search has learned from earlier archives. Zeroed, it is empty. */
+struct subject_archives {
+    struct dr_queue *queue;           /* or NULL */
+    json_t *databases;                /* their ids, by URL */
+    struct dr_erasure_record learned; /* only shared, reused, unowned and former */
+    json_t *recalled;                 /* for subject_search.recalled */
+    struct dr_recall *undoable;       /* the erasures that can still be rolled back */
+};
+/* Runs a search that keeps its connections, and repeats it if archives know more. `q` may be NULL.
+ */
+void subject_archives_search(struct subject_search *s, struct dr_queue *q,
+                             struct subject_archives *a);
+/* subject_record, with the ids of the databases. */
+struct dr_erasure_record subject_archives_record(struct subject_search *s,
+                                                 struct subject_archives *a);
+void subject_add_texts(struct erasure_sets *sets, const char *name, const json_t *texts);
+void subject_archives_fini(struct subject_search *s, struct subject_archives *a);
 
 bool subject_key_may_recur(const struct dr_sql_table *t);
 const char *subject_find_joined(const struct dr_sql_table *t); /* for subject_site.joined */

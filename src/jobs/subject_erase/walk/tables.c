@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "base/array.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
 
 enum { NAME_BYTES = 256 };

@@ -10,7 +10,7 @@
 #include "base/keyed_hash.h"
 #include "base/unicode.h"
 #include "base/words.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 enum { OBJECT_ID_DIGITS = 24, UUID_DIGITS = 32, BINARY_BYTES_MAX = 512, SEPARATOR = 0x1f };
 #define EXACT_DOUBLE_MAX 9007199254740992.0

@@ -5,7 +5,7 @@
 #include "base/array.h"
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/verify_private.h"
+#include "jobs/subject_erase/check/verify_private.h"
 #include "sql/table/outline.h"
 
 /* Whether the column is the key of "users", `identity` is like "user_id", and the map looks into no

@@ -8,7 +8,7 @@
 #include "data/warning.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/recall.h"
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 enum { ZONE_AHEAD_S_MAX = 14 * 3600 };
 

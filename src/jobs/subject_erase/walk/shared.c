@@ -6,7 +6,7 @@
 
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 enum { THIRD_PARTIES_MAX = 10000 };
 

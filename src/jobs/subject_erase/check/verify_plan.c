@@ -7,7 +7,7 @@
 #include "base/unicode.h"
 #include "engine/privacy/subject/guess.h"
 #include "engine/privacy/subject/review.h"
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/check/check.h"
 #include "sql/table/outline.h"
 
 enum {

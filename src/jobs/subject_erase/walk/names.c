@@ -7,7 +7,7 @@
 
 #include "base/unicode.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 static const char *const person_fields[] = {"name",      "surname",    "first_name",  "last_name",
                                             "full_name", "given_name", "family_name", "firstName",

@@ -9,7 +9,7 @@
 #include "base/words.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/review.h"
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 enum { LETTERS_MIN = 4, VALUES_MAX = 100 }; /* numbers and short words match by chance */
 

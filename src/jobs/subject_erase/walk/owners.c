@@ -9,7 +9,7 @@
 #include "base/array.h"
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 #include "sql/table/outline.h"
 
 enum { FAR = INT_MAX / (2 * SUBJECT_RANKS) };

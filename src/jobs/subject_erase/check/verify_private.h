@@ -2,7 +2,7 @@
 /* What the files of the independent search share. verify.c describes its command. */
 #pragma once
 
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/check/check.h"
 
 enum { SAMPLE_ROWS = 10000, FREE_TEXT_ROWS_MAX = 1000000, TABLES_PER_SAMPLE = 16 };
 enum { RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };

@@ -8,7 +8,7 @@
 
 #include "base/unicode.h"
 #include "base/words.h"
-#include "jobs/subject_erase/verify_private.h"
+#include "jobs/subject_erase/check/verify_private.h"
 
 enum { UUID_DIGITS = 32, UUID_BYTES = 36 };
 

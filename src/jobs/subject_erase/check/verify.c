@@ -21,7 +21,7 @@
 #include "base/unicode.h"
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/verify_private.h"
+#include "jobs/subject_erase/check/verify_private.h"
 #include "sql/table/outline.h"
 #include "store/description.h"
 
@@ -62,19 +62,6 @@ static void count_item(struct verifier *v, struct probe *probe, const json_t *it
         probe->items++;
         probe->strays += json_is_object(kept) && !is_kept;
     }
-}
-
-const char *dr_subject_fragment(const char *value, struct dr_str *out)
-{
-    dr_str_clear(out);
-    for (size_t len = 0; *value != '\0' && *value != '@'; value += len + (len == 0)) {
-        len = strspn(value, "abcdefghijklmnopqrstuvwxyz0123456789");
-        if (len > out->len) {
-            dr_str_clear(out);
-            dr_str_addn(out, value, len);
-        }
-    }
-    return dr_str_text(out);
 }
 
 /* ---- SQL ---- */

@@ -5,7 +5,7 @@
 
 #include "base/words.h"
 #include "engine/privacy/erasure/erasure.h"
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 struct recorder {
     struct subject_search *search;

@@ -2,7 +2,7 @@
 /* Writes the selections of a legal hold on the people of a search. They ask by values, and in SQL
  * by subqueries too, so that they also select items that are written later. Pure. */
 #include "base/words.h"
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/search.h"
 #include "sql/select/select.h"
 
 enum { DEPTH_MAX = 4 }; /* of subqueries */

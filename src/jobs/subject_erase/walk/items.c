@@ -6,7 +6,7 @@
 #include "archive/rows/cell.h"
 #include "base/url.h"
 #include "data/warning.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 #include "store/description.h"
 
 struct reading {

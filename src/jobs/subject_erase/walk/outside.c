@@ -4,7 +4,7 @@
 #include "base/unicode.h"
 #include "base/words.h"
 #include "data/warning.h"
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 /* The values that the lookup would search a store for, so none that somebody else has too. */
 static json_t *collect(struct subject_search *s, const struct dr_subject_place *p, uint32_t lookup,

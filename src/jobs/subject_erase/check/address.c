@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/check/check.h"
 
 enum { LOCAL_PART_BYTES_MAX = 256 };
 

@@ -8,7 +8,7 @@
 #include "base/words.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 enum { NOTE_BYTES = 300 };
 

@@ -11,7 +11,7 @@
 #include "base/json_write.h"
 #include "base/url.h"
 #include "base/words.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/select.h"
 

@@ -9,7 +9,7 @@
 #include "base/words.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/outline.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/words.h"
 #include "data/warning.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 /* Whether `p` names the table `t` in the site's store, or without one the site's collection. */
 static bool names_table(const struct dr_subject_place *p, const struct subject_site *site,

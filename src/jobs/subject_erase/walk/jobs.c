@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 /* A job stays well below the 4 MiB of a JSON text. */
 enum { JOB_BYTES_MAX = 2 * 1024 * 1024, TUPLES_MAX = 100000 };
@@ -146,6 +146,19 @@ bool dr_subject_may_be(const struct dr_subject_term *t, enum dr_subject_type typ
     dr_str_add(&form, text);
     return t->piece_count == 1 && (t->type == type || t->type == DR_SUBJECT_ANY) &&
            subject_convert(type, &form) && strcmp(dr_str_text(&form), text) == 0;
+}
+
+const char *dr_subject_fragment(const char *value, struct dr_str *out)
+{
+    dr_str_clear(out);
+    for (size_t len = 0; *value != '\0' && *value != '@'; value += len + (len == 0)) {
+        len = strspn(value, "abcdefghijklmnopqrstuvwxyz0123456789");
+        if (len > out->len) {
+            dr_str_clear(out);
+            dr_str_addn(out, value, len);
+        }
+    }
+    return dr_str_text(out);
 }
 
 uint32_t dr_subject_count_varying(const struct dr_subject_lookup *l)

@@ -6,7 +6,7 @@
 
 #include "base/array.h"
 #include "data/warning.h"
-#include "jobs/subject_erase/search_private.h"
+#include "jobs/subject_erase/walk/search.h"
 
 /* A key from the root's table, or from that of a place on the way to it, leads to other people:
  * those whom the person has invited, or the other members of the person's team. */

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The check of an erasure: a search that does not rely on the map. */
+#pragma once
+
+#include "jobs/subject_erase/walk/search.h"
+
+#define SUBJECT_RUNNER "subject"
+
+/* verify_plan.c: the commands of the independent search. They contain the people's values. */
+json_t *subject_verify_commands(struct subject_search *s);
+/* verify.c: runs such a command, and changes it. *out has the certificate's lists "still_found" and
+ * "not_searched"; release it also after a failure. Only reads; blocks. */
+enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err);
+/* address.c: whether the text contains an address that is a key of `set`. */
+bool subject_has_address(const json_t *set, const char *text);
