@@ -359,7 +359,7 @@ json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
     static const char *const keys[] = {"verified",     "result",          "still_found",
                                        "not_searched", "partly_searched", "refused",
                                        "outside",      "stores_verified", "stores_result",
-                                       "unreviewed",   "not_found_again"};
+                                       "unreviewed",   "not_found_again", "open_links"};
     struct dr_err ignored = {0};
     json_t *facts = NULL, *verdict = NULL;
     if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&

@@ -155,14 +155,14 @@ place:
     reason: {<<: *text, description: why the items stay; the certificate quotes it}
     elements: {<<: *text, description: an array of which only the elements that match are masked and reported}
     people: {<<: *flag, description: whether each item is one person}
-    owners: {<<: *name_or_names, description: columns whose reference makes a row the person's}
-    mentions: {<<: *name_or_names, description: columns that only name the person in somebody else's row}
+    owners: {<<: *name_or_names, description: before version 3; columns whose reference makes a row the person's}
+    mentions: {<<: *name_or_names, description: before version 3; columns that only name the person in somebody else's row}
     shared: {<<: *text, enum: [erase, keep], description: what happens to items that also belong to others}
-    review: {<<: *text, description: 'an open question; `subject check` fails, and with version 2 the place is skipped'}
+    review: {<<: *text, description: 'an open question; `subject check` fails, and from version 2 on the place is skipped'}
     not_exported: {<<: *name_or_names, description: columns or fields that the access report leaves out}
     relations:
       type: array
-      description: references that the database does not declare
+      description: before version 3; references that the database does not declare
       items:
         <<: *closed
         required: [column, of]
@@ -185,19 +185,52 @@ place:
       description: tables that refer to it; those that are not listed share its fate
       additionalProperties: {anyOf: [*action, &place {$ref: '#/definitions/place'}]}
 
+link: &link
+  type: [string, object]
+  additionalProperties: false
+  required: [link]
+  properties:
+    link: {<<: *text, description: TABLE.COLUMN; the columns of one key are joined by a plus sign}
+    to: &link_to {<<: *text, description: 'TABLE.COLUMN or an identity; needed without a foreign key, and for same_person'}
+    when: &link_when {<<: *object, description: 'values that a row must have as well, such as the type of a polymorphic link'}
+    confirmed_by: &link_confirmed_by {<<: *text, description: a further identity counts only if this column is true or has a time}
+
+links: &links
+  <<: *link
+  type: [string, object, array, 'null']
+  items: *link
+
 map: &map
   <<: *closed
   title: drover's map of where a person is
   required: [identities, places]
   properties:
-    version: {type: integer, minimum: 1, maximum: 2, description: 'with 2, a place is skipped while it has a `review`'}
+    version: {type: integer, minimum: 1, maximum: 3, description: 'with 3, `links` decides what each link means; from 2 on, a place is skipped while it has a `review`'}
     identities: {<<: *texts, description: 'what a request can name a person by, such as email'}
     stores: {<<: *object, description: URLs by name, additionalProperties: *text}
     places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {anyOf: [{required: [store]}, {required: [outside, send]}]}]}}
+    links:
+      <<: *object
+      description: for each SQL store, what its links mean; needs version 3
+      additionalProperties:
+        type: array
+        items:
+          <<: *closed
+          properties:
+            owner: {<<: *links, description: 'links, such as posts.user_id, that make a row the person''s'}
+            mention: {<<: *links, description: links that only name the person in somebody else's row}
+            same_person: {<<: *links, description: 'links between two rows of one person, or columns with further identities'}
+            unrelated: {<<: *links, description: links that say nothing about a person}
+            undecided: {<<: *links, description: links for which a draft has no safe proposal}
+            to: *link_to
+            when: *link_when
+            confirmed_by: *link_confirmed_by
+            shared: {<<: *text, enum: [erase, keep], description: what happens to rows that also belong to somebody else}
+            review: {<<: *text, description: an open question; these links have no decision until it is removed}
     fail_on:
       type: array
       description: the findings that make `subject check` fail instead of warn
-      items: {<<: *text, enum: [unmapped, missing, review, unsearched, polymorphic, key_value, json, unreviewed, changed, all]}
+      items: {<<: *text, enum: [unmapped, missing, review, undecided, unsearched, polymorphic, key_value, json, unreviewed, changed, all]}
     not_personal:
       <<: *object
       description: for each store, the tables that `subject check` accepts, each with a reason

@@ -203,6 +203,6 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
 __attribute__((constructor)) static void register_service(void)
 {
     static const struct dr_subject_service service = {&dr_subject_erase_kind, find,
-                                                      subject_rows_are_gone};
+                                                      subject_explain_map, subject_rows_are_gone};
     dr_subject_service_register(&service);
 }

@@ -102,7 +102,7 @@ static json_t *step_json(struct subject_search *s, const struct subject_step *st
     json_t *tables = json_object();
     for (size_t i = 0; head->table != NULL && i < s->site_count; i++) {
         if (s->site[i]->root == head->root && s->site[i]->action == DR_SUBJECT_DELETE &&
-            head->action == DR_SUBJECT_DELETE) {
+            !s->site[i]->is_unreached && head->action == DR_SUBJECT_DELETE) {
             dr_json_put(&tables, subject_shown_name(s, head, s->site[i]->table),
                         json_integer((json_int_t)i));
         }
@@ -150,6 +150,29 @@ static size_t add_searches(struct dr_plan *p, struct subject_search *s)
     return count;
 }
 
+static json_t *site_json(struct dr_plan *p, const struct subject_search *s,
+                         const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    const char *database = t != NULL ? t->schema : site->place->database;
+    const char *table = t != NULL ? t->listed_name : site->place->table;
+    if (database != NULL && table != NULL) {
+        table = dr_plan_text(p, "%s.%s", database, table);
+    }
+    json_t *json = json_pack("{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table", table,
+                             "place", site->name, "store", site->place->store, "action",
+                             dr_subject_action_name(site->action), "reason", site->reason, "count",
+                             (json_int_t)(site->count - subject_count_repeated(s, site)),
+                             "searched", site->is_searched && !site->is_partial, "root",
+                             (json_int_t)site->root->index, "shared", (json_int_t)site->shared,
+                             "keeps_shared", site->sharing == DR_SUBJECT_SHARED_KEEP);
+    if (dr_subject_map_has_links(s->map)) {
+        dr_json_put(&json, "blocked", json_integer((json_int_t)site->blocked));
+        dr_json_put(&json, "is_unreached", json_boolean(site->is_unreached));
+    }
+    return json;
+}
+
 /* The last step knows all that the certificate needs, and what outside parties get. */
 static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t searches)
 {
@@ -157,21 +180,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
     json_t *sites = json_array();
     json_t *steps = json_array();
     for (size_t i = 0; i < s->site_count; i++) {
-        const struct subject_site *site = s->site[i];
-        const struct dr_sql_table *t = site->table;
-        const char *database = t != NULL ? t->schema : site->place->database;
-        const char *table = t != NULL ? t->listed_name : site->place->table;
-        dr_json_push(&sites,
-                     json_pack("{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table",
-                               database != NULL && table != NULL
-                                   ? dr_plan_text(p, "%s.%s", database, table)
-                                   : table,
-                               "place", site->name, "store", site->place->store, "action",
-                               dr_subject_action_name(site->action), "reason", site->reason,
-                               "count", (json_int_t)(site->count - subject_count_repeated(s, site)),
-                               "searched", site->is_searched && !site->is_partial, "root",
-                               (json_int_t)site->root->index, "shared", (json_int_t)site->shared,
-                               "keeps_shared", site->sharing == DR_SUBJECT_SHARED_KEEP));
+        dr_json_push(&sites, site_json(p, s, s->site[i]));
     }
     for (size_t i = 0; i < e->step_count; i++) {
         dr_json_push(&steps, step_json(s, &e->step[i]));
@@ -191,6 +200,11 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
     dr_json_put(&command, "left_parents", json_incref(s->left_parents));
     dr_json_put(&command, "left_copies", json_incref(s->left_copies));
     dr_json_put(&command, "not_searched", json_incref(s->unsearched));
+    if (dr_subject_map_has_links(e->map)) {
+        dr_json_put(&command, "link_facts",
+                    json_pack("{s:O, s:O, s:O}", "links", s->decided_links, "open_links",
+                              s->open_links, "unused_identities", s->unused_identities));
+    }
     dr_json_put(&command, "schema_reviewed", json_boolean(e->map->reviewed != NULL));
     dr_json_put(&command, "unreviewed", json_incref(e->unreviewed));
     dr_json_put(&command, "unmasked", json_incref(e->unmasked));
@@ -214,7 +228,8 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     uint64_t held = 0, shared = 0;
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        counts[site->action] += site->count > site->held ? site->count - site->held : 0;
+        const uint64_t staying = site->held + site->blocked;
+        counts[site->action] += site->count > staying ? site->count - staying : 0;
         const uint64_t repeated = subject_count_repeated(s, site);
         held += site->held > repeated ? site->held - repeated : 0;
         shared += site->shared;
@@ -230,6 +245,10 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     if (s->others > 0) {
         dr_plan_add_scope(p, "also", "other people whose items are changed or shared: %s",
                           dr_plan_count_text(p, s->others));
+    }
+    if (subject_count_blocked(s) > 0) {
+        dr_plan_add_scope(p, "also", "rows of the person that stay because of an open link: %s",
+                          dr_plan_count_text(p, subject_count_blocked(s)));
     }
     if (shared > 0) {
         dr_plan_add_scope(p, "also", "items that stay, because they also belong to others: %s",

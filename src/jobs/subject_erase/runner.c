@@ -300,8 +300,10 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
         json_t *row = json_array_get(c->places, i);
         const bool is_searched = dr_json_get_flag(site, "searched");
         const char *action = dr_json_get_text(site, "action");
+        const json_int_t blocked = dr_json_get_integer(site, "blocked");
         const json_int_t rest =
-            dr_json_get_integer(site, "count") - dr_json_get_integer(row, "deleted");
+            dr_json_get_integer(site, "count") - dr_json_get_integer(row, "deleted") - blocked;
+        (void)json_object_set(row, "blocked", json_object_get(site, "blocked"));
         if (strcmp(action, "keep") == 0) {
             dr_json_increase(row, "kept", rest);
         } else if (strcmp(action, "delete") == 0 && dr_json_get_integer(root, "held") > 0 &&
@@ -320,7 +322,7 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
                                    "action", json_object_get(site, "action"), "reason",
                                    json_object_get(site, "reason")));
         }
-        if (!is_searched || json_is_false(json_object_get(root, "verified"))) {
+        if (!is_searched || blocked > 0 || json_is_false(json_object_get(root, "verified"))) {
             (void)json_object_set(row, "verified", json_false());
         }
         *unsearched_out += !is_searched;
@@ -373,6 +375,11 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
     if (dr_json_get_length(facts, "refused") > 0) {
         return "NOT VERIFIED. Some lines of the request were refused, because their identifiers "
                "lead to two people. Nothing was erased for those lines.";
+    }
+    if (dr_json_get_length(facts, "open_links") > 0) {
+        return "NOT VERIFIED. Rows stay because of open links: one has no decision, or its rows "
+               "keep a row of the person from being deleted. Settle them in the map, and erase "
+               "again.";
     }
     if (dr_json_get_integer(facts, "doubted") > 0) {
         return "NOT VERIFIED. Items that were held may remain, because they were not found again, "
@@ -465,6 +472,17 @@ static void mark_unverified(const json_t *places, const json_t *doubts)
     }
 }
 
+static json_t *list_reached(const struct certifier *c)
+{
+    json_t *places = json_array();
+    for (size_t i = 0; i < json_array_size(c->sites); i++) {
+        if (!dr_json_get_flag(json_array_get(c->sites, i), "is_unreached")) {
+            dr_json_push(&places, json_incref(json_array_get(c->places, i)));
+        }
+    }
+    return places;
+}
+
 static json_t *facts_json(struct certifier *c, const json_t *command,
                           const struct dr_erasure *record)
 {
@@ -495,6 +513,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "others", json_integer(dr_json_get_integer(command, "others")));
     dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
     (void)json_object_update(facts, json_object_get(command, "finish"));
+    (void)json_object_update(facts, json_object_get(command, "link_facts"));
     mark_unverified(c->places, json_object_get(facts, "not_found_again"));
     if (dr_json_get_integer(facts, "held") > 0) {
         const json_int_t first = dr_json_get_integer(facts, "finishes");
@@ -513,7 +532,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     (void)json_object_set(facts, "changed", json_object_get(command, "changed"));
     (void)json_object_set(facts, "unmasked", json_object_get(command, "unmasked"));
     dr_json_put(&facts, "stores", stores_json(c));
-    dr_json_put(&facts, "places", json_incref(c->places));
+    dr_json_put(&facts, "places", list_reached(c));
     dr_json_put(&facts, "reasons", reasons);
     dr_json_put(&facts, "result", json_string(doubt != NULL ? doubt : result_of(facts)));
     dr_outside_certify(facts, command);

@@ -57,7 +57,8 @@ static void count_child(struct preparer *p, const struct subject_site *head, con
     bool is_masked = false;
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
-        if (site->db != head->db || strcmp(subject_shown_name(s, head, site->table), table) != 0) {
+        if (site->db != head->db || site->is_unreached ||
+            strcmp(subject_shown_name(s, head, site->table), table) != 0) {
             continue;
         }
         is_masked = is_masked || site->is_releasing;
@@ -200,13 +201,29 @@ bool subject_must_follow(const struct subject_search *s, const struct subject_si
     return false;
 }
 
+/* Whether the source's values come from the family of `root`. */
+static bool has_items_under(const struct subject_search *s, const struct subject_site *source,
+                            const struct subject_site *root)
+{
+    if (source->gathered == NULL) {
+        return source->root == root;
+    }
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->table == source->table && site->root == root && !site->is_unreached) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool subject_is_found_from(const struct subject_search *s, const struct subject_site *site,
                            const struct subject_site *other)
 {
     for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
         const struct dr_subject_place *source = site->place->lookup[i].source;
         if (source != NULL && other->action == DR_SUBJECT_DELETE &&
-            s->site[source->index]->root == other->root) {
+            has_items_under(s, s->site[source->index], other->root)) {
             return true;
         }
     }
@@ -575,9 +592,9 @@ static struct dr_erasure_record record_new_people(struct preparer *p)
     bool is_idle = true, is_repeat = json_array_size(all) > 0;
     for (size_t i = 0; i < p->erasure->step_count; i++) {
         const struct subject_step *step = &p->erasure->step[i];
-        is_idle =
-            is_idle && step->estimated == 0 &&
-            (step->site->action != DR_SUBJECT_DELETE || step->site->count == step->site->held);
+        is_idle = is_idle && step->estimated == 0 &&
+                  (step->site->action != DR_SUBJECT_DELETE ||
+                   step->site->count == step->site->held + step->site->blocked);
     }
     for (size_t i = 0; i < json_array_size(all); i++) {
         const struct history *h = &p->history[i];

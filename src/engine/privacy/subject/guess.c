@@ -89,6 +89,17 @@ bool dr_guess_is_mention(const char *name)
             dr_outline_has_word(name, "user_id poster author"));
 }
 
+bool dr_guess_is_agent(const char *name)
+{
+    const size_t bytes = strlen(name), ending = strlen("er_id");
+    const bool is_thing = dr_outline_has_word(
+        name,
+        "order folder provider server filter tracker runner container cluster worker layer "
+        "number chapter header footer offer voucher transfer trigger partner supplier carrier "
+        "answer manufacturer parameter register tier banner center");
+    return bytes > ending && strcasecmp(name + bytes - ending, "er_id") == 0 && !is_thing;
+}
+
 bool dr_guess_is_maker(const char *name)
 {
     return dr_outline_has_word(name, MAKERS "submitter requester commenter");
@@ -145,11 +156,13 @@ static bool has_only(const char *name, const char *words, const char *word)
 bool dr_guess_is_own_address(const char *table, const char *name, bool is_people)
 {
     static const char own[] = "email e mail address author user customer guest old previous new "
+                              "former prior original second other backup alt "
                               "unconfirmed pending primary secondary alternate recovery";
     char buf[DR_GUESS_WORD_BYTES];
     const char *word = dr_guess_singular(table, buf);
     const bool is_history =
         dr_outline_has_word(table, "email_change email_changes") ||
+        (strcasestr(table, "histor") != NULL && dr_outline_has_word(table, "email emails")) ||
         (strcasestr(table, "histor") != NULL && strcasestr(table, "user") != NULL);
     if (strcasecmp(table, "emails") != 0 && dr_guess_is_further_address(table, name)) {
         return true;

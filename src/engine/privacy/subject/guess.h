@@ -22,6 +22,8 @@ bool dr_guess_is_lookup(const char *table);
 bool dr_guess_is_id_of(const char *name, const char *table);
 /* Whether `name` is like "edited_by": a row that a person has only worked on is not theirs. */
 bool dr_guess_is_mention(const char *name);
+/* Like "uploader_id" or "doer_id": the id of somebody who has done something. */
+bool dr_guess_is_agent(const char *name);
 /* Like "author_id": the person has made the row. */
 bool dr_guess_is_maker(const char *name);
 /* That, or like "recipient", or an id of `people`; but not a mention. */

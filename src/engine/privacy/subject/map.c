@@ -93,8 +93,8 @@ static const char *copy_url(struct map_reader *r, const char *url)
                : dr_arena_strdup(r->map->arena, url);
 }
 
-static enum dr_code read_store(struct map_reader *r, const json_t *node, const char *given,
-                               struct dr_subject_place *p)
+enum dr_code map_read_store(struct map_reader *r, const json_t *node, const char *given,
+                            struct dr_subject_place *p)
 {
     char shown[URL_BYTES];
     DR_AUTO(free) char *record = NULL;
@@ -229,12 +229,12 @@ static enum dr_code check_relation(struct map_reader *r, const json_t *relation)
     return map_finish_object(r, &jr);
 }
 
-void map_read_sharing(struct dr_jr *jr, struct dr_subject_place *p)
+void map_read_sharing(struct dr_jr *jr, enum dr_subject_sharing *out)
 {
     const char *shared = NULL;
     if (dr_jr_string(jr, "shared", false, &shared)) {
-        p->sharing = strcmp(shared, "keep") == 0 ? DR_SUBJECT_SHARED_KEEP : DR_SUBJECT_SHARED_ERASE;
-        if (p->sharing == DR_SUBJECT_SHARED_ERASE && strcmp(shared, "erase") != 0) {
+        *out = strcmp(shared, "keep") == 0 ? DR_SUBJECT_SHARED_KEEP : DR_SUBJECT_SHARED_ERASE;
+        if (*out == DR_SUBJECT_SHARED_ERASE && strcmp(shared, "erase") != 0) {
             jr->rc = dr_fail(jr->err, DR_INPUT, "%s.shared: expected erase or keep", jr->path);
         }
     }
@@ -244,7 +244,7 @@ void map_read_sharing(struct dr_jr *jr, struct dr_subject_place *p)
 static void read_ownership(struct dr_jr *jr, struct dr_subject_place *p)
 {
     bool flag = false;
-    map_read_sharing(jr, p);
+    map_read_sharing(jr, &p->sharing);
     p->people = dr_jr_bool(jr, "people", false, &flag) ? json_boolean(flag) : NULL;
     (void)dr_jr_string(jr, "review", false, &p->review);
     p->owners = read_names(jr, "owners", false);
@@ -266,6 +266,38 @@ static enum dr_code check_sql_keys(struct map_reader *r, const json_t *node,
         DR_TRY(check_relation(r, json_array_get(p->relations, i)));
     }
     return DR_OK;
+}
+
+/* A link has one decision. But "mentions" may still mark a place that only clears its own lookup.
+ */
+static enum dr_code refuse_older_keys(struct map_reader *r, const json_t *node)
+{
+    static const char *const keys[] = {"owners", "relations", "mentions"};
+    const bool clears_lookup =
+        json_object_get(node, "find") != NULL && json_object_get(node, "mask") != NULL;
+    const size_t count = sizeof keys / sizeof keys[0] - clears_lookup;
+    for (size_t i = 0; dr_subject_map_has_links(r->map) && i < count; i++) {
+        if (json_object_get(node, keys[i]) != NULL) {
+            return dr_yaml_fail(r->document, node, keys[i], r->err,
+                                "version 3 decides this under \"links\"; drover subject convert "
+                                "rewrites a map of an earlier version");
+        }
+    }
+    return DR_OK;
+}
+
+/* In a map with links, a table without a lookup only needs a place to say what happens to it. */
+static void mark_table_rule(const struct map_reader *r, const json_t *node, bool has_lookup,
+                            struct dr_subject_place *p)
+{
+    if (!dr_subject_map_has_links(r->map) || !p->traits->is_sql || has_lookup ||
+        p->elements != NULL) {
+        return;
+    }
+    p->is_table_rule = true;
+    p->only_gives_values = json_object_get(node, "action") == NULL && p->mask == NULL &&
+                           json_object_get(node, "shared") == NULL;
+    p->only_limits_export = false;
 }
 
 static enum dr_code add_places(struct map_reader *r, const json_t *places,
@@ -324,7 +356,7 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     if (parent != NULL) {
         inherit(parent, has_lookup, p);
     } else {
-        DR_TRY(read_store(r, node, store, p));
+        DR_TRY(map_read_store(r, node, store, p));
     }
     DR_TRY(check_table(r, p));
     DR_TRY(read_action(r, action, p));
@@ -334,13 +366,31 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
         DR_TRY(check_mask(r, p->mask));
     }
     DR_TRY(check_sql_keys(r, node, p));
+    DR_TRY(refuse_older_keys(r, node));
+    if (parent == NULL) {
+        mark_table_rule(r, node, has_lookup, p);
+    }
     return add_places(r, children, p);
+}
+
+enum dr_code map_append_place(struct map_reader *r, struct dr_subject_place place,
+                              struct dr_subject_place **out)
+{
+    struct dr_subject_map *m = r->map;
+    place.index = m->place_count;
+    *out = dr_arena_memdup(m->arena, &place, sizeof place);
+    if (m->place_count == DR_SUBJECT_PLACES_MAX) {
+        return dr_fail(r->err, DR_INPUT, "%s: a map has at most %d places", place.where,
+                       DR_SUBJECT_PLACES_MAX);
+    }
+    DR_ARRAY_GROW_IN(m->arena, m->place, m->place_count, r->place_room);
+    m->place[m->place_count++] = *out;
+    return dr_json_set(r->indexes, place.name, json_integer(place.index), r->err);
 }
 
 static enum dr_code add_place(struct map_reader *r, const json_t *places, const char *name,
                               const struct dr_subject_place *parent)
 {
-    struct dr_subject_map *m = r->map;
     json_t *node = json_object_get(places, name);
     if (!is_name(name) || json_object_get(r->indexes, name) != NULL) {
         return dr_yaml_fail(r->document, places, name, r->err,
@@ -350,17 +400,10 @@ static enum dr_code add_place(struct map_reader *r, const json_t *places, const 
     if (parent == NULL && json_object_get(node, "outside") != NULL) {
         return DR_OK; /* see map_read_outside */
     }
-    if (m->place_count == DR_SUBJECT_PLACES_MAX) {
-        return dr_yaml_fail(r->document, places, name, r->err, "a map has at most %d places",
-                            DR_SUBJECT_PLACES_MAX);
-    }
-    struct dr_subject_place *p = dr_arena_alloc(m->arena, sizeof *p);
+    struct dr_subject_place *p = NULL;
     const char *where = map_where(r, places, name);
-    DR_ARRAY_GROW_IN(m->arena, m->place, m->place_count, r->place_room);
-    DR_TRY(dr_json_set(r->indexes, name, json_integer(m->place_count), r->err));
+    DR_TRY(map_append_place(r, (struct dr_subject_place){.name = name, .where = where}, &p));
     DR_TRY(dr_json_add(r->nodes, json_incref(node), r->err));
-    *p = (struct dr_subject_place){.name = name, .where = where, .index = m->place_count};
-    m->place[m->place_count++] = p;
     if (parent != NULL && json_is_string(node)) {
         inherit(parent, false, p);
         p->table = name;
@@ -378,143 +421,6 @@ static enum dr_code add_places(struct map_reader *r, const json_t *places,
         DR_TRY(add_place(r, places, name, parent));
     }
     return DR_OK;
-}
-
-/* ---- order ---- */
-
-/* A place that `p` needs and that is not among the first `count`, or NULL. */
-static const struct dr_subject_place *first_missing(const struct dr_subject_place *p,
-                                                    uint32_t count)
-{
-    for (uint32_t i = 0; i < p->lookup_count; i++) {
-        if (p->lookup[i].source != NULL && p->lookup[i].source->index >= count) {
-            return p->lookup[i].source;
-        }
-    }
-    return p->root != NULL && p->root->index >= count ? p->root : NULL;
-}
-
-static enum dr_code refuse_cycle(struct map_reader *r, uint32_t count)
-{
-    DR_AUTO(str) struct dr_str names = {0};
-    const struct dr_subject_place *first = r->map->place[count];
-    for (uint32_t i = count; i < r->map->place_count; i++) { /* this ends inside the cycle */
-        first = first_missing(first, count);
-    }
-    const struct dr_subject_place *p = first;
-    do {
-        p = first_missing(p, count);
-        dr_str_addf(&names, ", which needs %s", p->name);
-    } while (p != first);
-    return dr_fail(r->err, DR_INPUT,
-                   "%s: the places form a cycle: %s%s; move one of these lookups to a second place "
-                   "with the same \"table\"",
-                   first->where, first->name, dr_str_text(&names));
-}
-
-static enum dr_code sort_places(struct map_reader *r)
-{
-    struct dr_subject_place **place = r->map->place;
-    for (uint32_t count = 0; count < r->map->place_count; count++) {
-        uint32_t i = count;
-        while (i < r->map->place_count && first_missing(place[i], count) != NULL) {
-            i++;
-        }
-        if (i == r->map->place_count) {
-            return refuse_cycle(r, count);
-        }
-        struct dr_subject_place *next = place[i];
-        for (; i > count; i--) {
-            place[i] = place[i - 1];
-            place[i]->index = i;
-        }
-        place[count] = next;
-        next->index = count;
-    }
-    return DR_OK;
-}
-
-static bool needs(const struct dr_subject_place *p, const struct dr_subject_place *source,
-                  bool *is_seen)
-{
-    if (p == NULL || p == source || is_seen[p->index]) {
-        return p == source;
-    }
-    is_seen[p->index] = true;
-    bool is_needed = needs(p->root, source, is_seen);
-    for (uint32_t i = 0; !is_needed && i < p->lookup_count; i++) {
-        is_needed = needs(p->lookup[i].source, source, is_seen);
-    }
-    return is_needed;
-}
-
-bool dr_subject_place_needs(const struct dr_subject_place *place,
-                            const struct dr_subject_place *source)
-{
-    bool is_seen[DR_SUBJECT_PLACES_MAX] = {0};
-    return place != source && needs(place, source, is_seen);
-}
-
-static bool is_single(const struct dr_subject_lookup *l)
-{
-    return l->by == DR_SUBJECT_BY_FIELDS && l->term[0].piece_count == 1 &&
-           (l->term_count == 1 || l->term[1].is_constant);
-}
-
-/* Whether it compares `field` with one value of `source`, or with an identity. NULL: any field. */
-static bool compares(const struct dr_subject_place *p, const char *field,
-                     const struct dr_subject_place *source)
-{
-    bool does = false;
-    for (uint32_t i = 0; i < p->lookup_count; i++) {
-        const struct dr_subject_lookup *l = &p->lookup[i];
-        does |= is_single(l) && l->source == source &&
-                (field == NULL || strcmp(l->term[0].field, field) == 0);
-    }
-    return does;
-}
-
-/* A lead needs an identity for the people's key, so a place without one gets it here. */
-static void add_key_identity(struct dr_arena *a, struct dr_subject_place *p,
-                             struct dr_subject_lookup l)
-{
-    const size_t count = p->lookup_count++ + p->lead_count;
-    struct dr_subject_lookup *all = dr_arena_alloc(a, (count + 1) * sizeof l);
-    l.source = NULL;
-    l.term = dr_arena_memdup(a, l.term, l.term_count * sizeof *l.term);
-    l.term[0].piece[0].text = dr_arena_printf(
-        a, "id of %s", strchr(p->name, '.') != NULL ? strrchr(p->name, '.') + 1 : p->name);
-    all[0] = l;
-    memcpy(all + 1, p->lookup, count * sizeof l);
-    p->lookup = all;
-}
-
-/* Of two places that find each other, the people's has the first of these signs. */
-enum { BY_IDENTITY, BY_STATEMENT, BY_KEY_NAME, BY_ORDER, SIGNS };
-
-static bool has_sign(const struct dr_subject_place *p, const char *field, uint32_t sign)
-{
-    return (sign == BY_IDENTITY && compares(p, field, NULL)) ||
-           (sign == BY_STATEMENT && json_is_true(p->people)) ||
-           (sign == BY_KEY_NAME && dr_is_listed(field, "id _id")) || sign == BY_ORDER;
-}
-
-static void split_leads(struct dr_arena *a, struct dr_subject_place *p, uint32_t sign)
-{
-    for (uint32_t i = p->lookup_count; i-- > 0;) {
-        const struct dr_subject_lookup l = p->lookup[i];
-        if (l.source != NULL && l.source != p && is_single(&l) && !json_is_true(l.source->people) &&
-            has_sign(p, l.term[0].field, sign) && compares(l.source, NULL, NULL) &&
-            compares(l.source, l.term[0].piece[0].text, p)) {
-            memmove(&p->lookup[i], &p->lookup[i + 1], (--p->lookup_count - i) * sizeof l);
-            p->lookup[p->lookup_count] = l;
-            p->lead_count++;
-            if (!compares(p, l.term[0].field, NULL)) {
-                add_key_identity(a, p, l);
-                i++;
-            }
-        }
-    }
 }
 
 /* ---- the map ---- */
@@ -575,15 +481,16 @@ static enum dr_code read_map(struct map_reader *r)
 {
     struct dr_subject_map *m = r->map;
     struct dr_jr jr;
-    const json_t *identities = NULL, *places = NULL;
+    const json_t *identities = NULL, *places = NULL, *links = NULL;
     const char *name = NULL;
     json_t *url = NULL;
     dr_jr_init(&jr, m->json, "map", r->err);
     (void)dr_jr_string(&jr, "$schema", false, &name);
-    (void)dr_jr_u64(&jr, "version", false, 1, 2, &m->version);
+    (void)dr_jr_u64(&jr, "version", false, 1, DR_SUBJECT_VERSION_OF_LINKS, &m->version);
     (void)dr_jr_array(&jr, "identities", true, DR_SUBJECT_IDENTITIES_MAX, &identities);
     (void)dr_jr_object(&jr, "stores", false, &r->stores);
     (void)dr_jr_object(&jr, "places", true, &places);
+    (void)dr_jr_object(&jr, "links", false, &links);
     (void)dr_jr_object(&jr, "not_personal", false, &m->not_personal);
     (void)dr_jr_array(&jr, "fail_on", false, FAIL_ON_MAX, &m->fail_on);
     DR_TRY(map_finish_object(r, &jr));
@@ -595,23 +502,20 @@ static enum dr_code read_map(struct map_reader *r)
     }
     DR_TRY(check_not_personal(r));
     DR_TRY(check_fail_on(r));
-    if (json_object_size(places) == 0) {
-        DR_TRY(dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place"));
-    }
     DR_TRY(read_identities(r, identities));
     DR_TRY(add_places(r, places, NULL));
     DR_TRY(map_read_outside(r, places));
     for (uint32_t i = 0; i < m->place_count; i++) {
-        if (m->place[i]->root == NULL) {
+        if (m->place[i]->root == NULL && !m->place[i]->is_table_rule) {
             DR_TRY(map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]));
         }
     }
-    for (uint32_t sign = 0; sign < SIGNS; sign++) {
-        for (uint32_t i = 0; i < m->place_count; i++) {
-            split_leads(m->arena, m->place[i], sign);
-        }
+    DR_TRY(map_read_links(r, links));
+    DR_TRY(map_imply_places(r));
+    if (m->place_count == 0) {
+        return dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place");
     }
-    return sort_places(r);
+    return map_order_places(r);
 }
 
 static enum dr_code parse(const char *name, const char *text, bool is_whole,
@@ -705,6 +609,8 @@ void dr_subject_map_destroy(struct dr_subject_map *m)
         dr_arena_destroy(m->arena);
         json_decref(m->json);
         json_decref(m->reviewed);
+        json_decref(m->implied);
+        dr_set_fini(&m->link_names);
         dr_free(m);
     }
 }

@@ -5,10 +5,13 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/set.h"
 
 enum {
     DR_SUBJECT_IDENTITIES_MAX = 32,
     DR_SUBJECT_PLACES_MAX = 2000,
+    DR_SUBJECT_LINKS_MAX = 20000,
+    DR_SUBJECT_VERSION_OF_LINKS = 3,
     DR_SUBJECT_TERMS_MAX = 8,   /* fields that one lookup compares, with those of "when" */
     DR_SUBJECT_PIECES_MAX = 16, /* texts and references in one template */
 };
@@ -18,6 +21,17 @@ const char *dr_subject_action_name(enum dr_subject_action action); /* "delete" *
 
 /* "shared": what happens to an item that also belongs to somebody else. */
 enum dr_subject_sharing { DR_SUBJECT_UNDECIDED, DR_SUBJECT_SHARED_ERASE, DR_SUBJECT_SHARED_KEEP };
+
+/* What a link means, and so what an erasure does with the rows that have it. */
+enum dr_subject_meaning {
+    DR_SUBJECT_NO_MEANING,
+    DR_SUBJECT_OWNER,
+    DR_SUBJECT_MENTION,
+    DR_SUBJECT_SAME_PERSON,
+    DR_SUBJECT_UNRELATED,
+    DR_SUBJECT_MEANINGS
+};
+const char *dr_subject_meaning_name(enum dr_subject_meaning meaning); /* its key in a map */
 
 /* "as". ANY matches every type in which the value can be written. */
 enum dr_subject_type {
@@ -94,12 +108,38 @@ struct dr_subject_place {
     bool only_lists_mentions;   /* a child without owners or an action of its own */
     const json_t
         *relations; /* {"table" (optional), "column": [NAME], "of", "references": [NAME]} */
+
+    /* Only in a map with links: */
+    const struct dr_subject_link *link; /* that implies this place; NULL if it is written */
+    bool is_table_rule;       /* it has no lookup, and speaks for the person's rows of its table */
+    bool only_gives_values;   /* a rule that does not say what happens to the rows */
+    bool is_same_person;      /* its rows stand for the people as much as their own rows do */
+    const char *confirmed_by; /* in a table of addresses: without it, a row leads to nobody */
+};
+
+/* A decision under "links". */
+struct dr_subject_link {
+    const char *name;                 /* "TABLE.COLUMN"; the columns of one key are joined by "+" */
+    const char *table, *column;       /* the name, split at its last dot */
+    const char *where;                /* "FILE:LINE: KEY", for messages */
+    const char *store, *url;          /* as in a place */
+    enum dr_subject_meaning proposed; /* as it is written */
+    enum dr_subject_meaning meaning;  /* the same, but none while there is a review */
+    const char *review;
+    /* "to" is an identity, or a column. All three are NULL if a foreign key says it. */
+    const char *identity, *to_table, *to_column;
+    const json_t *entry;      /* the object that has its "when", or else its meaning */
+    const json_t *when;       /* or NULL */
+    const char *confirmed_by; /* or NULL */
+    enum dr_subject_sharing sharing;
+    bool goes_up; /* same person: it leads from the row with the column to the row with the key */
 };
 
 struct dr_subject_map {
     struct dr_arena *arena;
     const char *name; /* for messages; its path if it was loaded */
     json_t *json;     /* as it was read */
+    json_t *implied;  /* owns the masks of implied places; or NULL */
     json_t *reviewed; /* see review.h; or NULL */
     uint64_t version; /* 0 unless given */
     uint32_t identity_count, place_count, inactive_count;
@@ -108,6 +148,9 @@ struct dr_subject_map {
     /* Their `store` is a party (engine/outside), and each lookup is one member of "send". */
     struct dr_subject_place *outside;
     uint32_t outside_count;
+    struct dr_subject_link *link;
+    uint32_t link_count;
+    struct dr_set link_names; /* for dr_subject_find_link */
     /* "not_personal": {STORE: {TABLE: REASON}}, which `subject check` accepts; or NULL. */
     const json_t *not_personal;
     const json_t *fail_on; /* the types of finding that `subject check` fails for; or NULL */
@@ -115,7 +158,8 @@ struct dr_subject_map {
 
 /* What "fail_on" and --fail-on accept. */
 #define DR_SUBJECT_FINDING_TYPES                                                                   \
-    "unmapped missing review unsearched polymorphic key_value json unreviewed changed all"
+    "unmapped missing review undecided unsearched polymorphic key_value json unreviewed changed "  \
+    "all"
 
 /* Parses YAML or JSON. `name` is shown in messages. DR_INPUT, with the line, for a mistake, a
  * cycle, an unknown store, or a place that no identity reaches.
@@ -132,6 +176,21 @@ DR_MUST enum dr_code dr_subject_map_load_whole(const char *path, struct dr_subje
                                                struct dr_err *err);
 void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */
 DR_DEFINE_AUTO(subject_map, struct dr_subject_map *, dr_subject_map_destroy)
+
+/* Whether the map decides each link itself. An older one leaves that to the schema and its names.
+ */
+static inline bool dr_subject_map_has_links(const struct dr_subject_map *m)
+{
+    return m->version >= DR_SUBJECT_VERSION_OF_LINKS;
+}
+
+/* The map's entry for `columns` of a table in the store at `url`, or NULL. A name without a schema
+ * fits the table of that name in each schema that the map does not name. */
+const struct dr_subject_link *dr_subject_find_link(const struct dr_subject_map *m, const char *url,
+                                                   const char *schema, const char *table,
+                                                   const char *columns);
+/* The names in the `column` or `to_column` of a link. Release it. */
+json_t *dr_subject_link_columns(const char *columns);
 
 /* Splits PLACE.FIELD at the longest name of a place. An identity has no source. False otherwise. */
 bool dr_subject_map_resolve(const struct dr_subject_map *m, const char *name,

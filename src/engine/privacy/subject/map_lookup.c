@@ -279,39 +279,70 @@ static enum dr_code read_fields(struct lookup_reader *l, const json_t *node, con
     return DR_OK;
 }
 
-static size_t count_choices(const json_t *when)
+/* The combinations of the lists in `when`, which stands in `node`. */
+static enum dr_code count_choices(struct map_reader *r, const json_t *node, const json_t *when,
+                                  size_t *count_out)
 {
-    size_t count = 1;
+    *count_out = 1;
     DR_JSON_MEMBERS (field, value, when) {
-        count *= count <= CHOICES_MAX && json_array_size(value) > 0 ? json_array_size(value) : 1;
+        *count_out *= json_array_size(value) > 0 ? json_array_size(value) : 1;
+        if (*count_out > CHOICES_MAX) {
+            return dr_yaml_fail(r->document, node, "when", r->err,
+                                "its lists allow more than %d combinations", CHOICES_MAX);
+        }
     }
-    return count;
+    return DR_OK;
+}
+
+/* Appends a lookup without terms to the place. */
+static void begin_lookup(struct lookup_reader *l, enum dr_subject_by by, size_t choice)
+{
+    struct dr_subject_place *p = l->place;
+    struct dr_arena *a = l->reader->map->arena;
+    const size_t terms = by == DR_SUBJECT_BY_FIELDS ? DR_SUBJECT_TERMS_MAX : 1;
+    struct dr_subject_term *term = dr_arena_alloc(a, terms * sizeof *term);
+    DR_ARRAY_GROW_IN(a, p->lookup, p->lookup_count, l->room);
+    l->lookup = &p->lookup[p->lookup_count++];
+    *l->lookup = (struct dr_subject_lookup){.by = by, .term = term};
+    l->has_source = false;
+    l->choice = choice;
 }
 
 /* The value of `key` is one lookup, or a list of them. Lists under "when" multiply them. */
 static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const char *key,
                               enum dr_subject_by by)
 {
-    struct dr_subject_place *p = l->place;
-    struct dr_arena *a = l->reader->map->arena;
     const json_t *given = json_object_get(node, key);
     const size_t count = json_is_array(given) ? json_array_size(given) : given != NULL;
-    const size_t choices = count_choices(json_object_get(node, "when"));
-    if (!(choices <= CHOICES_MAX)) {
-        DR_TRY(dr_yaml_fail(l->reader->document, node, "when", l->reader->err,
-                            "its lists allow more than %d combinations", CHOICES_MAX));
-    }
+    size_t choices = 0;
+    DR_TRY(count_choices(l->reader, node, json_object_get(node, "when"), &choices));
     for (size_t i = 0; i < count * choices; i++) {
         const json_t *one = json_is_array(given) ? json_array_get(given, i / choices) : given;
-        const size_t terms = by == DR_SUBJECT_BY_FIELDS ? DR_SUBJECT_TERMS_MAX : 1;
-        struct dr_subject_term *term = dr_arena_alloc(a, terms * sizeof *term);
-        DR_ARRAY_GROW_IN(a, p->lookup, p->lookup_count, l->room);
-        l->lookup = &p->lookup[p->lookup_count++];
-        *l->lookup = (struct dr_subject_lookup){.by = by, .term = term};
-        l->has_source = false;
-        l->choice = i % choices;
+        begin_lookup(l, by, i % choices);
         DR_TRY(by == DR_SUBJECT_BY_FIELDS ? read_fields(l, node, one)
                                           : read_term(l, node, key, one));
+    }
+    return DR_OK;
+}
+
+enum dr_code map_add_lookup(struct map_reader *r, const struct dr_subject_link *link,
+                            struct map_comparison c, struct dr_subject_place *p)
+{
+    const json_t *when = c.field == link->column ? link->when : NULL;
+    struct lookup_reader l = {.reader = r, .place = p, .room = p->lookup_count};
+    size_t choices = 0;
+    DR_TRY(count_choices(r, link->entry, when, &choices));
+    for (size_t i = 0; i < choices; i++) {
+        struct dr_subject_term *t = NULL;
+        begin_lookup(&l, DR_SUBJECT_BY_FIELDS, i);
+        l.lookup->source = c.source;
+        DR_TRY(add_term(&l, link->entry, c.field, &t));
+        t->where = link->where;
+        t->ignores_case = c.ignores_case;
+        DR_TRY(add_piece(&l, t, c.path, true));
+        DR_JSON_MEMBERS (field, value, when) {
+            DR_TRY(read_constant(&l, when, field));
+        }
     }
     return DR_OK;
 }

@@ -47,9 +47,9 @@ enum dr_code map_read_outside(struct map_reader *r, const json_t *places)
         (void)dr_jr_string(&jr, "outside", true, &p->store);
         (void)dr_jr_object(&jr, "send", true, &send);
         (void)dr_jr_bool(&jr, "early", false, &p->is_early);
-        map_read_sharing(&jr, p);
+        map_read_sharing(&jr, &p->sharing);
         DR_TRY(map_finish_object(r, &jr));
-        if (json_object_size(send) == 0 || m->place_count == 0) {
+        if (json_object_size(send) == 0 || (m->place_count == 0 && !dr_subject_map_has_links(m))) {
             return dr_fail(r->err, DR_INPUT,
                            "%s: an outside place needs a value under \"send\", and a map with at "
                            "least one place in a store",

@@ -9,7 +9,7 @@ struct map_reader {
     struct dr_subject_map *map;
     struct dr_yaml *document;
     const json_t *stores;
-    size_t place_room;
+    size_t place_room, link_room;
     json_t *indexes; /* of the places, by name */
     json_t *nodes;   /* the object of each place, or null */
     struct dr_err *err;
@@ -22,9 +22,32 @@ enum map_ability { MAP_ANY, MAP_MASKS, MAP_IGNORES_CASE, MAP_HAS_ONLY_NAMES };
 const char *map_list_stores(const struct map_reader *r, const char *sql, enum map_ability ability);
 /* Reads "find", "when", "keys", "patterns" and "prefixes", once all places have their names. */
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p);
+/* Adds a lookup that compares `field` with a path of `source`, or with an identity if that is NULL.
+ * The "when" of the link applies if `field` is the link's column. */
+struct map_comparison {
+    const char *field;
+    const struct dr_subject_place *source;
+    const char *path;
+    bool ignores_case;
+};
+enum dr_code map_add_lookup(struct map_reader *r, const struct dr_subject_link *link,
+                            struct map_comparison c, struct dr_subject_place *p);
+/* Sets the store, URL and traits of `p`. `given` stands in `node`. */
+enum dr_code map_read_store(struct map_reader *r, const json_t *node, const char *given,
+                            struct dr_subject_place *p);
+/* Appends a copy of `place` to the map. */
+enum dr_code map_append_place(struct map_reader *r, struct dr_subject_place place,
+                              struct dr_subject_place **out);
+enum dr_code map_read_links(struct map_reader *r, const json_t *stores);
+/* Adds the places and lookups that the links imply, and gives each rule a root. */
+enum dr_code map_imply_places(struct map_reader *r);
+/* Also turns the lookups that close a cycle with the people into leads. */
+enum dr_code map_order_places(struct map_reader *r);
+/* The identity that a place gets for its key, if the map gives it none. */
+const char *map_name_key_identity(struct dr_arena *a, const struct dr_subject_place *p);
 /* Moves the inactive places to the end; see dr_subject_map_parse. */
 enum dr_code map_set_aside(struct dr_subject_map *m, struct dr_err *err);
 enum dr_code map_read_outside(struct map_reader *r, const json_t *places); /* likewise */
-void map_read_sharing(struct dr_jr *jr, struct dr_subject_place *p);
+void map_read_sharing(struct dr_jr *jr, enum dr_subject_sharing *out);
 enum dr_code map_finish_object(struct map_reader *r,
                                struct dr_jr *jr); /* adds the line to a mistake */

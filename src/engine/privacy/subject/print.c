@@ -13,7 +13,7 @@ enum { POSITIONS_SHOWN = 10, WIDTH_MAX = 40 };
 
 static bool fill_place(void *places, uint64_t row, struct dr_str *cell)
 {
-    static const char *const staying[] = {"held", "shared"};
+    static const char *const staying[] = {"held", "shared", "blocked"};
     const json_t *place = json_array_get(places, row);
     const char *database = dr_json_get_string(place, "database");
     dr_str_addf(&cell[0], "%s%s", *dr_json_get_string(place, "child_of") != '\0' ? "  " : "",

@@ -77,6 +77,26 @@ static void add_place(json_t *scope, const struct dr_subject_place *p, const cha
     (void)json_array_append_new(json_object_get(scope, "places"), keys);
 }
 
+/* Says of each link what a place would: that it reaches a table, or that it does not. */
+static void add_links(json_t *scope, const struct dr_subject_map *map,
+                      const struct dr_subject_place *place)
+{
+    const struct dr_subject_place anywhere = {0};
+    for (uint32_t i = 0; i < map->link_count; i++) {
+        const struct dr_subject_link *link = &map->link[i];
+        if (strcmp(link->url, place->url) != 0) {
+            continue;
+        }
+        if (link->meaning != DR_SUBJECT_OWNER && link->meaning != DR_SUBJECT_SAME_PERSON) {
+            add_place(scope, &anywhere, link->table,
+                      json_pack("{s:[s], s:b}", "mentions", link->column, "only_mentions", true));
+        } else if (link->to_table != NULL || link->identity != NULL) {
+            add_place(scope, &anywhere, link->goes_up ? link->to_table : link->table,
+                      json_object());
+        }
+    }
+}
+
 json_t *dr_review_scope(const struct dr_subject_map *map, const struct dr_subject_place *place)
 {
     const bool is_sql = place->traits->is_sql;
@@ -96,14 +116,17 @@ json_t *dr_review_scope(const struct dr_subject_map *map, const struct dr_subjec
         const bool has_own = !is_sql || dr_store_describe(p->url)->identity.is_server_wide;
         (void)json_object_set(json_object_get(scope, "databases"),
                               has_own ? dr_or_empty(p->database) : "", json_true());
-        add_place(scope, p, p->table,
-                  json_pack("{s:O*, s:O*, s:b}", "mask", p->mask, "mentions", p->mentions,
-                            "only_mentions", p->only_lists_mentions));
+        if (p->link == NULL && !p->only_gives_values) {
+            add_place(scope, p, p->table,
+                      json_pack("{s:O*, s:O*, s:b}", "mask", p->mask, "mentions", p->mentions,
+                                "only_mentions", p->only_lists_mentions));
+        }
         for (size_t k = 0; k < json_array_size(p->relations); k++) {
             const char *child = dr_json_get_text(json_array_get(p->relations, k), "table");
             add_place(scope, p, child != NULL ? child : p->table, json_object());
         }
     }
+    add_links(scope, map, place);
     return json_incref(scope);
 }
 

@@ -60,10 +60,35 @@ static void add_places(json_t **all, const json_t *places, const char *parent)
     }
 }
 
+/* A link is recorded like a place, so a changed decision needs a review too. */
+static void add_links(json_t **all, const struct dr_subject_map *map)
+{
+    for (uint32_t i = 0; i < map->link_count; i++) {
+        const struct dr_subject_link *link = &map->link[i];
+        const bool is_named = strpbrk(link->store, ":/") == NULL;
+        json_t *settings =
+            json_pack("{s:s*, s:s, s:s*}", "store", is_named ? link->store : NULL, "meaning",
+                      dr_subject_meaning_name(link->meaning), "confirmed_by", link->confirmed_by);
+        if (link->to_table != NULL) {
+            dr_json_put(&settings, "to", json_sprintf("%s.%s", link->to_table, link->to_column));
+        } else if (link->identity != NULL) {
+            dr_json_put(&settings, "to", json_string(link->identity));
+        }
+        DR_AUTO(str) struct dr_str name = {0};
+        dr_str_addf(&name, "link %s %s", is_named ? link->store : "of", link->name);
+        if (link->when != NULL) {
+            dr_str_addc(&name, ' ');
+            dr_json_append(&name, link->when);
+        }
+        dr_json_put(all, dr_str_text(&name), settings);
+    }
+}
+
 json_t *dr_review_places(const struct dr_subject_map *map)
 {
     json_t *all = json_object();
     add_places(&all, json_object_get(map->json, "places"), NULL);
+    add_links(&all, map);
     return all;
 }
 

@@ -27,6 +27,12 @@ struct dr_subject_service {
      *                "reason", "searched": BOOL, "count": N, "shared": N}]} */
     enum dr_code (*find)(struct dr_queue *q, const struct dr_subject_map *map, const json_t *people,
                          enum dr_subject_detail detail, json_t **out, struct dr_err *err);
+    /* What an older map means by each link. Reads only the catalogs; blocks. *out is
+     *   {"links": {ANY KEY: {"store", "link", "meaning", "to", "shared", "is_guessed"}},
+     *    "people": {PLACE: BOOL}, "mentions": [CHILD THAT ONLY CLEARS A MENTION],
+     *    "kept": {ANY KEY: {"root", "table", "reason"}} for tables that stay with a masked person}
+     */
+    enum dr_code (*explain)(const struct dr_subject_map *map, json_t **out, struct dr_err *err);
     /* Whether a selection of the erasure's plan has no rows. False if it cannot be read. Blocks. */
     bool (*is_empty)(const json_t *selection);
 };

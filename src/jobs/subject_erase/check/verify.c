@@ -5,7 +5,7 @@
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND}, "not_personal": as in the map,
  *           "databases": {NAME: {TABLE: MAPPED}}, "review": from dr_review_scope, for runner.c,
- *           "changed": dr_review.unrelated, from runner.c}
+ *           "unrelated": {LINK: true}, "changed": dr_review.unrelated, from runner.c}
  * MAPPED: {"key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
  *          "kept_ids": {ID IN HEX: true}, or null if unknown, "id_columns": [COLUMN],
  *          "conditions": {COLUMN OF A "when": null},
@@ -532,6 +532,7 @@ static void parse_command(struct verifier *v, const json_t *json)
                                   .name = dr_json_get_string(json, "name"),
                                   .is_sql = dr_json_get_flag(json, "is_sql"),
                                   .not_personal = json_object_get(json, "not_personal"),
+                                  .unrelated = json_object_get(json, "unrelated"),
                                   .changed = json_object_get(json, "changed"),
                                   .databases = json_object_get(json, "databases")};
     v->command.kind = dr_calloc(json_object_size(kinds) + 1, sizeof *v->command.kind);

@@ -112,6 +112,11 @@ static void add_probe(struct verifier *v, struct target *t, const json_t *column
     json_t *when = NULL;
     bool is_suggested = false, is_free = false;
     size_t id_bytes = 0;
+    if (kind->is_id && !v->is_excluding && kind->rare[0] == '\0' &&
+        subject_is_excused(v->command.unrelated, dr_json_get_string(t->table, "database"),
+                           dr_json_get_string(t->table, "name"), own)) {
+        return;
+    }
     if (v->is_excluding) {
         is_suggested = strcmp(t->mapped.key, own) == 0 && strcmp(t->mapped.ids, name) == 0;
     } else if (!kind->is_id || t->mapped.kept == 0 || json_is_object(t->mapped.kept_ids)) {

@@ -5,6 +5,7 @@
 
 #include "base/json_write.h"
 #include "base/unicode.h"
+#include "base/words.h"
 #include "engine/privacy/subject/guess.h"
 #include "engine/privacy/subject/review.h"
 #include "jobs/subject_erase/check/check.h"
@@ -85,6 +86,21 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     return is_address ? NULL : kind;
 }
 
+/* A person's own item, or a row such as their account, which that item refers to. */
+static bool has_ids_of_people(const struct subject_search *s, const struct subject_site *site)
+{
+    bool has = site->is_person || (site->root == site && site->place->is_same_person);
+    for (uint32_t i = 0; site->root == site && site->table != NULL && i < site->place->lookup_count;
+         i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        has |=
+            l->source != NULL && s->site[l->source->index]->is_person && !site->is_mention &&
+            subject_compares_key(site, l) &&
+            !dr_is_same_text(l->term[0].piece[0].text, subject_key_of(s->site[l->source->index]));
+    }
+    return has;
+}
+
 static void add_kinds(struct planner *p)
 {
     struct subject_search *s = p->search;
@@ -113,10 +129,10 @@ static void add_kinds(struct planner *p)
                 (void)json_object_set(add_kind(p, site, unique), "is_unique", json_true());
             }
         }
-        json_t *ids =
-            site->is_person && site->action == DR_SUBJECT_DELETE && subject_key_of(site) != NULL
-                ? add_kind(p, site, subject_key_of(site))
-                : NULL;
+        json_t *ids = has_ids_of_people(s, site) && site->action == DR_SUBJECT_DELETE &&
+                              subject_key_of(site) != NULL
+                          ? add_kind(p, site, subject_key_of(site))
+                          : NULL;
         if (ids != NULL) {
             subject_put(s, ids, "of",
                         json_string(site->table ? site->table->listed_name : site->place->table));
@@ -221,7 +237,7 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
              table);
     add_kept(p, t, &site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
              table);
-    if (site->is_person && subject_key_of(site) != NULL) {
+    if (has_ids_of_people(s, site) && subject_key_of(site) != NULL) {
         subject_put(s, table, "key", json_string(subject_key_of(site)));
         subject_put(s, table, "ids", json_string(name_of(s, site->name, subject_key_of(site))));
     }
@@ -258,6 +274,20 @@ static json_t *slice_kinds(struct planner *p, size_t first)
     return slice;
 }
 
+/* {LINK: true} for the columns whose numbers the map says are not people's ids. */
+static json_t *list_unrelated(const struct dr_subject_map *m, const char *url)
+{
+    json_t *names = json_object();
+    for (uint32_t i = 0; i < m->link_count; i++) {
+        const struct dr_subject_link *link = &m->link[i];
+        if (link->meaning == DR_SUBJECT_UNRELATED && link->when == NULL &&
+            strcmp(link->url, url) == 0) {
+            dr_json_put(&names, link->name, json_true());
+        }
+    }
+    return names;
+}
+
 json_t *subject_verify_commands(struct subject_search *s)
 {
     struct planner p = {.search = s, .kinds = json_object(), .kind_of = json_object()};
@@ -274,6 +304,9 @@ json_t *subject_verify_commands(struct subject_search *s)
             subject_put(s, store, "is_sql", json_boolean(place->traits->is_sql));
             (void)json_object_update(member(store, "not_personal"),
                                      json_object_get(s->map->not_personal, place->store));
+            if (json_object_get(store, "unrelated") == NULL) {
+                subject_put(s, store, "unrelated", list_unrelated(s->map, place->url));
+            }
             if (s->map->reviewed != NULL && s->site[i]->is_listed) {
                 (void)json_object_set_new(store, "review", dr_review_scope(s->map, place));
             }

@@ -11,7 +11,7 @@ enum { RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
 struct command {
     const char *store, *name;
     bool is_sql;
-    json_t *not_personal, *databases, *changed;
+    json_t *not_personal, *unrelated, *databases, *changed;
     size_t kind_count;
     struct value_kind {
         const char *name, *of; /* `of` may be NULL */

@@ -245,6 +245,59 @@ static void add_jobs(struct writer *w, struct dr_subject_selection sel)
     }
 }
 
+/* The rows of the link's parent whose children need a job, because they do not go with them. */
+static json_t *list_parents(const struct subject_search *s, const struct subject_link *l)
+{
+    if (l->child->action == DR_SUBJECT_MASK || l->parent->action != DR_SUBJECT_DELETE) {
+        return json_incref(l->parent->rows);
+    }
+    json_t *rows = json_array();
+    for (size_t n = 0; l->parent->blocked > 0 && n < l->parent->seen.ids.count; n++) {
+        if (subject_is_blocked(s, l->parent, n)) {
+            (void)json_array_append(rows, json_array_get(l->parent->seen.rows, n));
+        }
+    }
+    return rows;
+}
+
+/* Marks the site's rows that refer to a blocked row. dr_free the result. */
+static bool *mark_under_blocked(struct subject_search *s, const struct subject_site *site)
+{
+    bool *is_under = dr_calloc(site->seen.ids.count + 1, sizeof *is_under);
+    for (size_t i = 0; i < s->link_count; i++) {
+        const struct dr_sql_foreign_key *k = s->link[i]->key;
+        if (s->link[i]->child != site) {
+            continue;
+        }
+        DR_AUTO(json) json_t *parents = list_parents(s, s->link[i]), *values = json_object();
+        DR_JSON_EACH (row, parents) {
+            subject_combine(s, row, k->parent_column, k->columns.count, values);
+        }
+        for (size_t n = 0; n < site->seen.ids.count; n++) {
+            const json_t *row = json_array_get(site->seen.rows, n);
+            const char *value = subject_join(s, row, k->child_column, k->columns.count);
+            is_under[n] |= json_object_get(values, value) != NULL;
+        }
+    }
+    return is_under;
+}
+
+/* The rows that the site's own job takes. */
+static json_t *list_taken(struct subject_search *s, const struct subject_site *site)
+{
+    if (site->blocked == 0 && !site->is_under_blocked) {
+        return json_incref(site->rows);
+    }
+    DR_AUTO(free) bool *is_under = site->is_under_blocked ? mark_under_blocked(s, site) : NULL;
+    json_t *rows = json_array();
+    for (size_t n = 0; n < site->seen.ids.count; n++) {
+        if (!subject_is_blocked(s, site, n) && (is_under == NULL || is_under[n])) {
+            (void)json_array_append(rows, json_array_get(site->seen.rows, n));
+        }
+    }
+    return rows;
+}
+
 static void add_by_values(struct writer *w)
 {
     const struct subject_site *site = w->site;
@@ -257,10 +310,9 @@ static void add_by_values(struct writer *w)
     for (size_t i = 0; i < w->search->link_count; i++) {
         const struct subject_link *l = w->search->link[i];
         const uint32_t count = l->key->columns.count;
-        if (l->child == site && !l->is_repeated &&
-            (site->action == DR_SUBJECT_MASK || l->parent->action != DR_SUBJECT_DELETE)) {
-            json_t *tuples =
-                subject_rows_tuples(w->search, l->parent, 0, l->key->parent_column, count);
+        if (l->child == site && !l->is_repeated) {
+            DR_AUTO(json) json_t *parents = list_parents(w->search, l);
+            json_t *tuples = subject_tuples_of(w->search, parents, 0, l->key->parent_column, count);
             add_jobs(w, (struct dr_subject_selection){.column = l->key->child_column,
                                                       .column_count = count,
                                                       .tuples = tuples});
@@ -280,7 +332,8 @@ static void add_by_keys(struct writer *w)
     for (uint32_t i = 0; i < t->key.count; i++) {
         column[i] = t->column[t->key.at[i]].name;
     }
-    DR_AUTO(json) json_t *tuples = subject_rows_tuples(w->search, w->site, 0, column, t->key.count);
+    DR_AUTO(json) json_t *rows = list_taken(w->search, w->site);
+    DR_AUTO(json) json_t *tuples = subject_tuples_of(w->search, rows, 0, column, t->key.count);
     add_jobs(w, (struct dr_subject_selection){
                     .column = column, .column_count = t->key.count, .tuples = tuples});
 }
@@ -296,7 +349,8 @@ static bool is_inexact(const struct subject_site *site)
             }
         }
     }
-    return site->place->elements == NULL && (site->near_misses > 0 || site->withheld->count > 0);
+    return site->place->elements == NULL &&
+           (site->near_misses > 0 || site->withheld->count > 0 || site->blocked > 0);
 }
 
 /* An erasure takes the items that were read, where they were. Looking again asks by the values, to
@@ -334,8 +388,8 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
                      "of others that have the same or similar values; add a primary key, or set "
                      "\"shared: erase\" or \"ignore_case\" to take those too",
                      site->place->where);
-    } else if (needs_keys || (has_keys && !has_several_mentions && use != SUBJECT_READ &&
-                              use != SUBJECT_LOOK_AGAIN)) {
+    } else if (needs_keys || (has_keys && !has_several_mentions && !site->is_under_blocked &&
+                              use != SUBJECT_READ && use != SUBJECT_LOOK_AGAIN)) {
         add_by_keys(&w);
     } else {
         add_by_values(&w);

@@ -1,56 +1,79 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Follows the references to a map's SQL places, and decides what happens to the rows of each
- * one: they are deleted, lose the reference, or keep their parent from being deleted. */
-#include <inttypes.h>
+/* Follows the references to a map's SQL places, and turns the meaning of each into what happens to
+ * its rows:
+ *
+ *     owner, same person    they get a site, which is followed in turn
+ *     mention               they lose the reference
+ *     unrelated, none       nothing, so they keep their parent if it is to be deleted
+ *
+ * The meaning is the map's decision, or for an older map the guess of old_roles.c. Reads nothing.
+ */
 #include <string.h>
 
 #include "base/array.h"
 #include "data/warning.h"
 #include "jobs/subject_erase/walk/search.h"
 
-/* A key from the root's table, or from that of a place on the way to it, leads to other people:
- * those whom the person has invited, or the other members of the person's team. */
-static bool leads_back(const struct subject_search *s, const struct subject_link *l,
-                       bool is_called_owner)
-{
-    const struct subject_site *root = l->parent->root;
-    for (size_t i = 0; i <= root->index; i++) {
-        const struct subject_site *other = s->site[i];
-        if (other->table == l->table &&
-            (other == root ? !is_called_owner
-                           : dr_subject_place_needs(root->place, other->place))) {
-            return true;
-        }
-    }
-    return false;
-}
+/* ---- the site of a link's rows ---- */
 
-/* A child that only lists mentions says nothing about the rows that a staying parent owns. */
-static bool speaks_for(const struct subject_site *site, const struct subject_link *l)
+/* A place that a link implies speaks only for what it finds. A child that only lists mentions says
+ * nothing about the rows that a staying parent owns. */
+bool subject_speaks_for(const struct subject_site *site, const struct subject_link *l)
 {
-    return site->table == l->table && (l->parent->action == DR_SUBJECT_DELETE ||
-                                       !site->place->only_lists_mentions || site->wanted.count > 0);
+    const struct dr_subject_place *p = site->place;
+    if (site->table != l->table || p->only_gives_values) {
+        return false;
+    }
+    if (p->link != NULL) {
+        return site == l->parent->root;
+    }
+    return l->parent->action == DR_SUBJECT_DELETE || !p->only_lists_mentions ||
+           site->wanted.count > 0;
 }
 
 static struct subject_site *find_listed(const struct subject_search *s,
                                         const struct subject_link *l)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (speaks_for(s->site[i], l) && s->site[i]->root == l->parent->root) {
+        if (subject_speaks_for(s->site[i], l) && s->site[i]->root == l->parent->root) {
             return s->site[i];
         }
     }
     return NULL;
 }
 
-/* Whether another place of the map says what happens to the table's rows, and they must not simply
- * share the fate of their parent. */
-static bool is_decided_elsewhere(const struct subject_search *s, const struct subject_link *l)
+/* The place under another root that says what happens to the table's rows, if they must not simply
+ * share the fate of their parent; or NULL. Where places disagree, one that does not delete counts.
+ */
+static const struct subject_site *find_elsewhere(const struct subject_search *s,
+                                                 const struct subject_link *l)
 {
+    const struct subject_site *deleting = NULL;
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (speaks_for(s->site[i], l) && !s->site[i]->is_mention &&
-            (s->site[i]->action != DR_SUBJECT_DELETE || l->parent->action != DR_SUBJECT_DELETE)) {
-            return true;
+        const struct subject_site *site = s->site[i];
+        if (!subject_speaks_for(site, l) || site->is_mention ||
+            (l->decision != NULL && site->place->elements != NULL)) {
+            continue;
+        }
+        if (site->action != DR_SUBJECT_DELETE) {
+            return site;
+        }
+        deleting = site;
+    }
+    return l->parent->action != DR_SUBJECT_DELETE ? deleting : NULL;
+}
+
+bool subject_is_looked_up(const struct subject_search *s, const struct subject_link *l)
+{
+    for (size_t i = 0; l->key->columns.count == 1 && i < s->map->place_count; i++) {
+        const struct dr_subject_place *p = s->map->place[i];
+        for (uint32_t k = 0; s->site[i]->table == l->table && k < p->lookup_count; k++) {
+            const struct dr_subject_lookup *by = &p->lookup[k];
+            if (by->term_count == 1 && strcmp(by->term->field, l->key->child_column[0]) == 0 &&
+                (by->source == NULL ? l->parent->is_person
+                                    : by->source->index == l->parent->index)) {
+                return true;
+            }
         }
     }
     return false;
@@ -69,8 +92,16 @@ static enum dr_subject_sharing sharing_of(const struct subject_search *s,
                                                         : l->parent->root->place->sharing;
 }
 
-static struct subject_site *add_child(struct subject_search *s, const struct subject_link *l,
-                                      bool is_deleted)
+static const char *reason_to_stay(struct subject_search *s, const struct subject_site *parent)
+{
+    if (parent->reason != NULL) {
+        return parent->reason;
+    }
+    return dr_arena_printf(s->arena, "they belong to rows of %s, which stay", parent->name);
+}
+
+struct subject_site *subject_add_child(struct subject_search *s, const struct subject_link *l,
+                                       bool is_deleted)
 {
     const struct subject_site *parent = l->parent;
     struct subject_site *site = subject_site_add(s, parent->root->place);
@@ -81,29 +112,65 @@ static struct subject_site *add_child(struct subject_search *s, const struct sub
         site->name = subject_shown_name(s, parent->root, l->table);
         site->action = is_deleted ? DR_SUBJECT_DELETE : DR_SUBJECT_KEEP;
         site->sharing = is_deleted || s->takes_shared ? sharing_of(s, l) : DR_SUBJECT_SHARED_KEEP;
-        site->reason =
-            is_deleted ? NULL
-            : parent->reason != NULL
-                ? parent->reason
-                : dr_arena_printf(s->arena, "they belong to rows of %s, which stay", parent->name);
+        site->reason = is_deleted ? NULL : reason_to_stay(s, parent);
     }
     return site;
 }
 
+struct subject_site *subject_repeat_site(struct subject_search *s, const struct subject_link *l,
+                                         const struct subject_site *entry)
+{
+    struct subject_site *site = subject_add_child(s, l, false);
+    if (site != NULL) {
+        site->name = dr_arena_printf(s->arena, "%s/%s", site->root->name, site->name);
+        site->place = entry->place;
+        site->action = entry->action;
+        site->sharing = entry->sharing;
+        site->reason = entry->reason;
+        site->is_listed = true;
+        site->has_own_job = entry->action == DR_SUBJECT_MASK;
+    }
+    return site;
+}
+
+static struct subject_site *find_repeated(struct subject_search *s, const struct subject_link *l,
+                                          const struct subject_site *entry)
+{
+    for (size_t i = s->map->place_count; i < s->site_count; i++) {
+        struct subject_site *site = s->site[i];
+        if (site->is_listed && site->place == entry->place && site->root == l->parent->root) {
+            return site;
+        }
+    }
+    return subject_repeat_site(s, l, entry);
+}
+
+/* The lines of an invoice that stays, stay with it. But with "links", what a person owns goes even
+ * if their own row is only masked. */
+static bool goes_by_default(const struct subject_search *s, const struct subject_link *l)
+{
+    return l->parent->action == DR_SUBJECT_DELETE ||
+           (l->decision != NULL && subject_is_anchor(s, l->parent->table));
+}
+
 static struct subject_site *find_unlisted(struct subject_search *s, const struct subject_link *l)
 {
-    const struct subject_site *parent = l->parent;
-    const bool is_deleted = parent->action == DR_SUBJECT_DELETE;
+    const bool is_deleted = goes_by_default(s, l);
     for (size_t i = s->map->place_count; i < s->site_count; i++) {
-        if (s->site[i]->table == l->table && s->site[i]->root == parent->root &&
-            !s->site[i]->is_remainder && (s->site[i]->action == DR_SUBJECT_DELETE) == is_deleted) {
+        const struct subject_site *site = s->site[i];
+        const bool is_unlisted = l->decision != NULL ? !site->is_listed : !site->is_remainder;
+        if (is_unlisted && site->table == l->table && site->root == l->parent->root &&
+            (site->action == DR_SUBJECT_DELETE) == is_deleted) {
             return s->site[i];
         }
     }
-    return add_child(s, l, is_deleted);
+    return subject_add_child(s, l, is_deleted);
 }
 
-/* Rows that stay can only lose their parent if a mask takes the reference away first. */
+/* ---- the meanings ---- */
+
+/* Rows that stay can only lose their parent if a mask takes the reference away first. A place that
+ * finds its rows in another way may have none of this link's; blockers.c asks the rows. */
 static void release(struct subject_search *s, struct subject_link *l)
 {
     const struct subject_site *staying = l->child;
@@ -115,7 +182,6 @@ static void release(struct subject_search *s, struct subject_link *l)
             const bool is_releasing = subject_mask_releases(site, l->key);
             site->is_releasing = site->is_releasing || is_releasing;
             is_possible = is_possible || is_releasing || site->action == DR_SUBJECT_DELETE;
-            staying = site;
         }
     }
     if (!is_possible && staying != NULL) {
@@ -129,59 +195,151 @@ static void release(struct subject_search *s, struct subject_link *l)
     }
 }
 
-static void clear_mention(struct subject_link *l)
-{
-    l->is_mention = true;
-    if (l->parent->action == DR_SUBJECT_DELETE && !subject_key_resets(l->key)) {
-        l->rule =
-            subject_key_is_nullable(l->table, l->key) ? SUBJECT_SET_NULL : SUBJECT_GONE_BEFORE;
-    }
-}
-
-static void decide(struct subject_search *s, struct subject_link *l,
-                   const struct subject_reference *r)
+static void follow_owner(struct subject_search *s, struct subject_link *l,
+                         struct subject_site *listed)
 {
     const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
     const bool resets = subject_key_resets(l->key);
-    struct subject_site *listed = find_listed(s, l);
-    /* A key that cannot be cleared takes its rows along, unless it is named like a mention. */
-    const bool takes_rows =
-        is_deleted && listed != NULL && !resets && !subject_key_is_nullable(l->table, l->key) &&
-        subject_role_rank(s, r) != SUBJECT_RANK_WEAK && subject_is_plainly_deleted(s, l->table);
-    if (subject_pending_place(s, l) != NULL) {
-        l->rule = is_deleted ? SUBJECT_GONE_BEFORE : SUBJECT_AS_DECLARED;
-    } else if (l->parent->is_remainder) {
-        l->is_deferred = subject_role_owns(s, r) && !leads_back(s, l, false);
-        l->is_mention = !l->is_deferred;
-    } else if (listed != NULL && listed->is_mention
-                   ? listed->root == listed || !subject_mask_releases(listed, l->key)
-                   : leads_back(s, l, subject_role_given(s, r) == SUBJECT_OWNER) ||
-                         !(takes_rows || subject_role_owns(s, r))) {
-        clear_mention(l);
-        l->is_unclear = !resets && subject_role_is_unclear(s, r) && !leads_back(s, l, false);
-    } else if (listed != NULL) {
+    const struct subject_site *elsewhere = listed == NULL ? find_elsewhere(s, l) : NULL;
+    if (listed != NULL) {
         l->child = listed;
-        if (listed->action == DR_SUBJECT_DELETE) {
-            listed->has_own_job = listed->has_own_job || !is_deleted;
-            l->rule = is_deleted && resets ? SUBJECT_DELETE : SUBJECT_AS_DECLARED;
-        } else if (is_deleted && !resets) {
-            release(s, l);
-        }
-    } else if (!is_decided_elsewhere(s, l)) {
+    } else if (elsewhere == NULL) {
         l->child = find_unlisted(s, l);
-        l->rule = is_deleted && resets ? SUBJECT_DELETE : SUBJECT_AS_DECLARED;
+    } else if (l->decision != NULL && !subject_is_looked_up(s, l)) {
+        l->child = find_repeated(s, l, elsewhere);
     } else {
         l->is_deferred = true;
-        if (is_deleted && !resets) {
-            release(s, l);
-        }
     }
-    if (!l->is_declared && is_deleted && l->rule == SUBJECT_AS_DECLARED) {
-        l->rule = !resets                                ? SUBJECT_DELETE
-                  : l->key->on_delete == DR_SQL_SET_NULL ? SUBJECT_SET_NULL
-                                                         : SUBJECT_GONE_BEFORE;
+    if (l->child != NULL && l->child->action == DR_SUBJECT_DELETE) {
+        l->child->has_own_job |= !is_deleted;
+        l->rule = is_deleted && resets ? SUBJECT_DELETE : SUBJECT_AS_DECLARED;
+    } else if (is_deleted && !resets) {
+        release(s, l);
     }
 }
+
+/* "shared: erase" goes by the link, so blockers.c applies it. An export only asks whether the map
+ * has decided. */
+static void apply_sharing(const struct subject_search *s, const struct subject_link *l)
+{
+    const enum dr_subject_sharing sharing = l->decision->sharing;
+    const bool keeps =
+        sharing == DR_SUBJECT_SHARED_KEEP || (sharing == DR_SUBJECT_SHARED_ERASE && s->wants_items);
+    if (keeps && l->child->sharing == DR_SUBJECT_UNDECIDED) {
+        l->child->sharing = DR_SUBJECT_SHARED_KEEP;
+    }
+}
+
+/* A deletion clears its mentions itself. Those of a masked person need a site with a mask. */
+static void add_clearing_site(struct subject_search *s, struct subject_link *l)
+{
+    struct dr_subject_place place = {.name = subject_link_name(s, l->table, l->key),
+                                     .where = l->decision->where,
+                                     .traits = l->parent->place->traits,
+                                     .store = l->parent->place->store,
+                                     .url = l->parent->place->url,
+                                     .table = l->table->listed_name,
+                                     .option = l->parent->place->option,
+                                     .action = DR_SUBJECT_MASK};
+    json_t *mask = json_object();
+    for (uint32_t i = 0; i < l->key->columns.count; i++) {
+        subject_put(s, mask, l->key->child_column[i], json_null());
+    }
+    subject_push(s, s->masks, mask);
+    place.mask = mask;
+    l->child = subject_site_add(s, dr_arena_memdup(s->arena, &place, sizeof place));
+    if (l->child != NULL) {
+        l->child->root = l->parent->root;
+        l->child->db = l->parent->db;
+        l->child->table = l->table;
+        l->child->is_listed = l->child->is_mention = l->child->has_own_job = true;
+    }
+}
+
+static void clear_mention(struct subject_search *s, struct subject_link *l)
+{
+    const bool is_nullable = subject_key_is_nullable(l->table, l->key);
+    const bool names_masked_person = l->decision != NULL && !l->decision->goes_up &&
+                                     l->parent->action == DR_SUBJECT_MASK &&
+                                     subject_is_anchor(s, l->parent->table);
+    if (names_masked_person && is_nullable && !l->is_repeated) {
+        add_clearing_site(s, l);
+        return;
+    }
+    l->is_mention = true;
+    if (l->parent->action == DR_SUBJECT_DELETE && !subject_key_resets(l->key)) {
+        l->rule = is_nullable ? SUBJECT_SET_NULL : SUBJECT_GONE_BEFORE;
+    }
+}
+
+/* Where the database does not enforce the key, the job must be told what it would have done. */
+static enum subject_rule rule_of_undeclared(const struct dr_sql_foreign_key *k)
+{
+    if (!subject_key_resets(k)) {
+        return SUBJECT_DELETE;
+    }
+    return k->on_delete == DR_SQL_SET_NULL ? SUBJECT_SET_NULL : SUBJECT_GONE_BEFORE;
+}
+
+static enum dr_subject_meaning find_meaning(struct subject_search *s, struct subject_link *l,
+                                            const struct subject_site *listed)
+{
+    if (!dr_subject_map_has_links(s->map)) {
+        return subject_old_meaning(s, l, listed);
+    }
+    if (l->decision == NULL) {
+        return DR_SUBJECT_NO_MEANING;
+    }
+    const bool waits_for_place =
+        l->decision->meaning == DR_SUBJECT_OWNER && subject_pending_place(s, l) != NULL;
+    return waits_for_place ? DR_SUBJECT_NO_MEANING : l->decision->meaning;
+}
+
+/* A same_person link that the walk has come up by is not followed down again. */
+static bool goes_down(const struct subject_link *l)
+{
+    return l->meaning == DR_SUBJECT_OWNER ||
+           (l->meaning == DR_SUBJECT_SAME_PERSON && !l->decision->goes_up);
+}
+
+static void decide(struct subject_search *s, struct subject_link *l)
+{
+    const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
+    struct subject_site *listed = find_listed(s, l);
+    if (l->decision != NULL && listed != NULL && listed->is_mention) {
+        listed = NULL;
+    }
+    l->meaning = find_meaning(s, l, listed);
+    if (l->meaning == DR_SUBJECT_NO_MEANING) {
+        l->rule = is_deleted ? SUBJECT_GONE_BEFORE : SUBJECT_AS_DECLARED;
+    } else if (l->meaning == DR_SUBJECT_UNRELATED) {
+        const bool blocks = is_deleted && !subject_key_resets(l->key);
+        l->rule = blocks ? SUBJECT_GONE_BEFORE : SUBJECT_AS_DECLARED;
+    } else if (!goes_down(l)) {
+        clear_mention(s, l);
+    } else if (l->parent->is_remainder) {
+        l->is_deferred = true;
+    } else {
+        follow_owner(s, l, listed);
+    }
+    if (l->decision != NULL && l->child != NULL) {
+        apply_sharing(s, l);
+    }
+    if (!l->is_declared && is_deleted && l->rule == SUBJECT_AS_DECLARED) {
+        l->rule = rule_of_undeclared(l->key);
+    }
+}
+
+bool subject_reference_owns(const struct subject_search *s, const struct subject_reference *r)
+{
+    if (!dr_subject_map_has_links(s->map)) {
+        return subject_role_owns(s, r);
+    }
+    return r->decision != NULL && goes_down(&(struct subject_link){
+                                      .decision = r->decision, .meaning = r->decision->meaning});
+}
+
+/* ---- following ---- */
 
 static bool is_same_key(const struct subject_link *a, const struct subject_link *b)
 {
@@ -194,7 +352,7 @@ static bool is_same_key(const struct subject_link *a, const struct subject_link 
     return is_same;
 }
 
-static void add_links(struct subject_search *s, struct subject_site *site)
+void subject_add_links(struct subject_search *s, struct subject_site *site)
 {
     for (size_t i = 0; subject_ok(s) && !site->is_mention && i < s->reference_count; i++) {
         const struct subject_reference *r = &s->reference[i];
@@ -206,15 +364,17 @@ static void add_links(struct subject_search *s, struct subject_site *site)
         if (!subject_ok(s)) {
             return;
         }
-        *l = (struct subject_link){
-            .parent = site, .table = r->table, .key = r->key, .is_declared = r->is_declared};
+        *l = (struct subject_link){.parent = site,
+                                   .table = r->table,
+                                   .key = r->key,
+                                   .is_declared = r->is_declared,
+                                   .decision = r->decision};
         for (size_t k = 0; k < s->link_count; k++) {
             l->is_repeated = l->is_repeated || is_same_key(s->link[k], l);
         }
         s->link[s->link_count++] = l;
         site->has_links = true;
-        subject_role_check(s, r);
-        decide(s, l, r);
+        decide(s, l);
     }
 }
 
@@ -222,152 +382,10 @@ static void add_links(struct subject_search *s, struct subject_site *site)
 static void follow_root(struct subject_search *s, struct subject_site *root)
 {
     const size_t first = s->link_count;
-    add_links(s, root);
+    subject_add_links(s, root);
     for (size_t i = first; subject_ok(s) && i < s->link_count; i++) {
         if (s->link[i]->child != NULL && !s->link[i]->child->has_links) {
-            add_links(s, s->link[i]->child);
-        }
-    }
-}
-
-/* ---- tables that are listed under another root ---- */
-
-/* Whether the site is a listed child whose entry is also meant for the link's rows. The lines that
- * go with deleted orders say nothing about those of the orders that stay. */
-static bool applies_to(const struct subject_search *s, const struct subject_site *site,
-                       const struct subject_link *l)
-{
-    for (size_t i = 0; l->parent->action != DR_SUBJECT_DELETE && i < s->link_count; i++) {
-        const struct subject_link *own = s->link[i];
-        if (own->child == site && own->key == l->key && own->parent->action == DR_SUBJECT_DELETE) {
-            return false;
-        }
-    }
-    return site->root != site && !site->is_mention && speaks_for(site, l);
-}
-
-/* The listed child that applies to the link. NULL if the places of its table disagree. */
-static const struct subject_site *find_entry(const struct subject_search *s,
-                                             const struct subject_link *l)
-{
-    const struct subject_site *entry = NULL, *last = NULL;
-    for (size_t i = 0; i < s->map->place_count; i++) {
-        const struct subject_site *site = s->site[i];
-        if (!speaks_for(site, l) || site->is_mention) {
-            continue;
-        }
-        if (last != NULL &&
-            (last->action != site->action || (site->action == DR_SUBJECT_MASK &&
-                                              !json_equal(last->place->mask, site->place->mask)))) {
-            return NULL;
-        }
-        last = site;
-        if (entry == NULL && applies_to(s, site, l)) {
-            entry = site;
-        }
-    }
-    return entry;
-}
-
-/* Whether a place finds all rows of the link by itself. */
-static bool is_looked_up(const struct subject_search *s, const struct subject_link *l)
-{
-    for (size_t i = 0; l->key->columns.count == 1 && i < s->map->place_count; i++) {
-        const struct dr_subject_place *p = s->map->place[i];
-        for (uint32_t k = 0; s->site[i]->table == l->table && k < p->lookup_count; k++) {
-            const struct dr_subject_lookup *by = &p->lookup[k];
-            if (by->term_count == 1 && strcmp(by->term->field, l->key->child_column[0]) == 0 &&
-                (by->source == NULL ? l->parent->is_person
-                                    : by->source->index == l->parent->index)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-/* From version 2 on, a listed child is repeated under each root that reaches its table. Otherwise
- * the rows stay, in a remainder. Such sites are added last, since records name sites by index. */
-static struct subject_site *find_deferred(struct subject_search *s, const struct subject_link *l)
-{
-    const struct subject_site *entry = find_entry(s, l), *root = l->parent->root;
-    const bool stays = entry == NULL || entry->action == DR_SUBJECT_KEEP || s->map->version < 2 ||
-                       l->parent->is_remainder;
-    if (stays && l->rule != SUBJECT_AS_DECLARED && !s->wants_items && !s->takes_shared) {
-        return NULL; /* such rows cannot stay, so subject_links_check refuses */
-    }
-    for (size_t i = s->map->place_count; i < s->site_count; i++) {
-        struct subject_site *site = s->site[i];
-        if (site->table == l->table && site->root == root &&
-            (stays ? site->is_remainder : site->is_listed)) {
-            return site;
-        }
-    }
-    struct subject_site *site = add_child(s, l, false);
-    if (site == NULL) {
-        return NULL;
-    }
-    site->name = dr_arena_printf(s->arena, "%s/%s", root->name, site->name);
-    site->is_remainder = stays;
-    if (!stays) {
-        site->place = entry->place;
-        site->action = entry->action;
-        site->sharing = entry->sharing;
-        site->is_releasing = entry->is_releasing;
-        site->is_listed = site->has_own_job = true;
-    }
-    site->reason = entry != NULL && entry->action == site->action
-                       ? entry->reason
-                       : "no place of the map reaches these rows";
-    return site;
-}
-
-static void follow_deferred(struct subject_search *s)
-{
-    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        struct subject_link *l = s->link[i];
-        if (l->is_deferred && !is_looked_up(s, l) && !subject_is_anchor(s, l->table)) {
-            l->child = find_deferred(s, l);
-        }
-        if (l->child != NULL && !l->child->has_links) {
-            add_links(s, l->child);
-        }
-    }
-}
-
-/* Whether rows of `site` lack what the entry asks for: its action, or the use of their values. */
-static bool is_missed(const struct subject_site *site, const struct subject_site *entry)
-{
-    const bool matters =
-        entry->wanted.count > 0 || (site->is_remainder && entry->action != DR_SUBJECT_KEEP);
-    for (size_t n = 0, bytes = 0; matters && n < site->seen.ids.count; n++) {
-        const char *id = dr_set_key(&site->seen.ids, n, &bytes);
-        if (!dr_set_has(&entry->seen.ids, id, bytes)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void subject_links_report_missed(struct subject_search *s)
-{
-    DR_AUTO(set) struct dr_set reported = {0};
-    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        const struct subject_site *site = s->link[i]->child;
-        const size_t places = s->map->place_count;
-        for (size_t k = 0; site != NULL && site->index >= places && k < places; k++) {
-            const struct subject_site *entry = s->site[k];
-            if (entry->table == site->table && applies_to(s, entry, s->link[i]) &&
-                is_missed(site, entry) && dr_set_add(&reported, &site->index, sizeof site->index)) {
-                subject_record_unsearched(
-                    s, site, subject_record_table(s, site),
-                    dr_arena_printf(s->arena,
-                                    "%s misses the rows that belong to %s; list the table under "
-                                    "the \"children\" of %s too%s",
-                                    entry->name, s->link[i]->parent->name, site->root->name,
-                                    entry->wanted.count > 0 ? ", and take values from both places"
-                                                            : ""));
-            }
+            subject_add_links(s, s->link[i]->child);
         }
     }
 }
@@ -399,6 +417,7 @@ static void choose_read(struct subject_search *s)
             site->table != NULL && (!s->is_erasing || s->has_holds || site->root == site ||
                                     site->has_own_job || site->action != DR_SUBJECT_DELETE ||
                                     site->wanted.count > 0 || has_several_owners(s, site->table));
+        site->is_read |= site->has_links && dr_subject_map_has_links(s->map);
         for (size_t k = 0; site->table != NULL && k < s->site_count; k++) {
             site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
         }
@@ -419,6 +438,36 @@ static void choose_read(struct subject_search *s)
                 has_changed = l->parent->is_read = true;
             }
         }
+    }
+}
+
+// NOLINTNEXTLINE(misc-no-recursion)
+void subject_site_need_rows(const struct subject_search *s, struct subject_site *site)
+{
+    const bool was_read = site->is_read;
+    site->is_read = true;
+    for (size_t i = 0; !was_read && i < s->link_count; i++) {
+        if (s->link[i]->child == site) {
+            subject_site_need_rows(s, s->link[i]->parent);
+        }
+    }
+}
+
+/* A rule need not be reached under its own root. It only does nothing if no link owns its table. */
+static void check_rule(struct subject_search *s, struct subject_site *site)
+{
+    bool is_used = site->place->only_gives_values;
+    site->is_unreached = true;
+    for (size_t i = 0; i < s->link_count; i++) {
+        site->is_unreached &= s->link[i]->child != site;
+        is_used |= s->link[i]->table == site->table && !s->link[i]->is_mention;
+    }
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        is_used |= s->site[i]->table == site->table && s->site[i]->root == s->site[i];
+    }
+    if (!is_used) {
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: no link makes its rows the person's; list one under \"owner\"", site->name);
     }
 }
 
@@ -452,29 +501,9 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
     }
 }
 
-/* A table's only key owns its rows, whatever it is called. The plan names such guesses. */
-static void doubt_role(struct subject_search *s, const struct subject_link *l)
-{
-    const struct subject_reference r = {l->parent->table, l->table, l->key, l->is_declared};
-    if (l->is_unclear && !l->is_repeated && !(s->is_erasing && subject_names_owners(s, NULL))) {
-        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
-                "%s is left out, because %s may be NULL and is taken as a "
-                "mention; list it under \"owners\" or \"mentions\"",
-                l->table->name, l->key->child_column[l->key->columns.count - 1]);
-    }
-    if (l->child != NULL && l->child->action != DR_SUBJECT_KEEP && !l->child->is_mention &&
-        !l->is_repeated && l->key->on_delete != DR_SQL_CASCADE &&
-        subject_role_rank(s, &r) == SUBJECT_RANK_WEAK &&
-        subject_role_given(s, &r) == SUBJECT_NO_ROLE) {
-        dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
-                "%s: its rows count as the person's by %s, which looks like a "
-                "mention; list it under \"owners\" or \"mentions\"",
-                l->child->name, l->key->child_column[l->key->columns.count - 1]);
-    }
-}
-
 void subject_links_follow(struct subject_search *s)
 {
+    const bool has_links = dr_subject_map_has_links(s->map);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         s->site[i]->is_mention = subject_site_only_mentions(s, s->site[i]);
     }
@@ -484,19 +513,23 @@ void subject_links_follow(struct subject_search *s)
             follow_root(s, site);
         }
     }
-    follow_deferred(s);
+    if (!has_links) {
+        subject_follow_deferred(s);
+    }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        if (s->site[i]->root != s->site[i]) {
+        if (s->site[i]->root != s->site[i] && has_links) {
+            check_rule(s, s->site[i]);
+        } else if (s->site[i]->root != s->site[i]) {
             check_reached(s, s->site[i]);
         }
     }
-    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        doubt_role(s, s->link[i]);
+    for (size_t i = 0; subject_ok(s) && !has_links && i < s->link_count; i++) {
+        subject_doubt_role(s, s->link[i]);
     }
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         if (site->table != NULL && site->table->may_hide_rows && !site->is_remainder &&
-            !dr_json_get_flag(site->place->option, "allow_row_security")) {
+            !site->is_unreached && !dr_json_get_flag(site->place->option, "allow_row_security")) {
             subject_fail(s, DR_REFUSED,
                          "%s: row security may hide the person's rows of %s from this login; use "
                          "another, or set allow_row_security under \"options\"",
@@ -505,132 +538,5 @@ void subject_links_follow(struct subject_search *s)
     }
     if (subject_ok(s)) {
         choose_read(s);
-    }
-}
-
-/* ---- rows that are in the way ---- */
-
-struct check {
-    const struct subject_search *search;
-    const struct subject_link *link;
-    uint64_t third_parties;
-};
-
-/* A row is out of the way if a site of its table deletes it, or masks the reference. One that would
- * go together with its parent must go before it. */
-static void count_third_party(void *arg, json_t *row, const char *id, size_t bytes)
-{
-    struct check *c = arg;
-    for (size_t i = 0; i < c->search->site_count; i++) {
-        struct subject_site *site = c->search->site[i];
-        if (site->table == c->link->table && dr_set_has(&site->seen.ids, id, bytes) &&
-            (site->action == DR_SUBJECT_DELETE || subject_mask_releases(site, c->link->key))) {
-            site->has_own_job = site->has_own_job || c->link->rule == SUBJECT_GONE_BEFORE;
-            return;
-        }
-    }
-    c->third_parties++;
-}
-
-/* Whether the rows of a followed key cannot stay, because their parent is deleted. */
-static bool needs_parent(const struct subject_link *l)
-{
-    return l->parent->action == DR_SUBJECT_DELETE &&
-           (l->rule != SUBJECT_AS_DECLARED || !subject_key_resets(l->key));
-}
-
-struct dependents {
-    struct subject_search *search;
-    const struct dr_sql_table *table;
-    struct dr_set ids;
-};
-
-/* A place with "find" speaks only for the rows that it finds. */
-static void take_dependent(void *arg, json_t *row, const char *id, size_t bytes)
-{
-    struct dependents *d = arg;
-    for (size_t i = 0; i < d->search->map->place_count; i++) {
-        const struct subject_site *site = d->search->site[i];
-        if (site->table == d->table && dr_set_has(&site->seen.ids, id, bytes)) {
-            (void)dr_set_add(&d->ids, id, bytes);
-        }
-    }
-}
-
-struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t)
-{
-    struct dependents found = {s, t, {0}};
-    const bool has_any = subject_is_plainly_deleted(s, t);
-    for (size_t i = 0; has_any && i < s->link_count; i++) {
-        const struct subject_link *l = s->link[i];
-        const struct dr_sql_foreign_key *k = l->key;
-        if (l->table == t && l->child != NULL && needs_parent(l)) {
-            DR_AUTO(json)
-            json_t *tuples =
-                subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
-            subject_rows_each(s, t, k->child_column, k->columns.count, tuples, take_dependent,
-                              &found);
-        }
-    }
-    return found.ids;
-}
-
-/* Whether rows that were left out would be deleted with their parent, or keep it. */
-static bool may_be_in_the_way(const struct subject_search *s, const struct subject_link *l)
-{
-    if (l->is_repeated || l->parent->action != DR_SUBJECT_DELETE) {
-        return false;
-    }
-    return l->child == NULL
-               ? l->rule == SUBJECT_GONE_BEFORE || (l->is_unclear && subject_names_owners(s, NULL))
-               : l->child->withheld->count > 0 && needs_parent(l);
-}
-
-void subject_links_check(struct subject_search *s)
-{
-    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        const struct subject_link *l = s->link[i];
-        const struct dr_sql_foreign_key *k = l->key;
-        const char *column = k->child_column[k->columns.count - 1];
-        struct check c = {.search = s, .link = l};
-        if (may_be_in_the_way(s, l)) {
-            DR_AUTO(json)
-            json_t *tuples =
-                subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
-            subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples,
-                              count_third_party, &c);
-        }
-        const struct dr_subject_place *pending = subject_pending_place(s, l);
-        if (c.third_parties > 0 && pending != NULL) {
-            subject_fail(s, DR_REFUSED,
-                         "%s: this place is not confirmed, but its rows refer to rows of %s, which "
-                         "are deleted; answer the \"review\", and remove it",
-                         pending->where, l->parent->name);
-        } else if (c.third_parties > 0 && l->is_unclear) {
-            subject_fail(s, DR_REFUSED,
-                         "%s: %" PRIu64
-                         " rows of %s refer to the person's %s by %s, which may be NULL; under "
-                         "\"children\", list that column in \"mentions\" if those rows stay, or in "
-                         "\"owners\" if they are the person's",
-                         l->parent->root->place->where, c.third_parties, l->table->name,
-                         l->parent->name, column);
-        } else if (c.third_parties > 0 && l->child != NULL) {
-            subject_fail(
-                s, DR_REFUSED,
-                "%s: %" PRIu64 " rows of %s also belong to somebody else, but their %s "
-                "refers to rows of %s, which are deleted; give %s \"shared: erase\"%s%s, or "
-                "mask %s instead",
-                l->child->place->where, c.third_parties, l->table->name, column, l->parent->name,
-                l->child->name, l->child->is_listed ? "" : " under \"children\"",
-                subject_key_is_nullable(l->table, k) ? ", list that column under \"mentions\"" : "",
-                l->parent->name);
-        } else if (c.third_parties > 0) {
-            subject_fail(s, DR_REFUSED,
-                         "%s: rows of %s cannot be deleted, because %" PRIu64 " rows of %s would "
-                         "still refer to them by %s; change those first, %sor mask %s instead",
-                         l->parent->place->where, l->parent->name, c.third_parties, l->table->name,
-                         column, l->is_mention ? "list that column under \"owners\", " : "",
-                         l->parent->name);
-        }
     }
 }

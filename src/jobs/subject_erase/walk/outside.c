@@ -72,7 +72,7 @@ static void add_vacated(struct subject_search *s, const struct dr_subject_lookup
         const struct subject_site *site = s->site[i];
         const char *column = vacated_column(site, l);
         DR_AUTO(json) json_t *keys = json_array();
-        DR_JSON_EACH (row, column != NULL ? site->rows : NULL) {
+        DR_JSON_EACH (row, column != NULL ? subject_source_items(site) : NULL) {
             const char *value = dr_json_get_string(row, column);
             if (dr_set_has_text(&sent, value)) {
                 subject_push(s, keys, json_pack("[s]", value));

@@ -24,6 +24,7 @@ struct edge {
     const struct dr_sql_foreign_key *key;   /* of a link */
     const json_t *tuples;                   /* that the lookup asks for */
     int rank;
+    bool is_decided; /* by a map with links, so that names do not change its rank */
     bool is_mention; /* named like an owner; it only counts against a lookup */
     json_t *owners;  /* by value: true for the people, a text for somebody else, null for nobody */
 };
@@ -34,6 +35,8 @@ struct judge {
     size_t edge_count, edge_room;
     int *depth; /* of each table: the edges between it and the people's */
     bool has_withheld, takes_mentions;
+    struct dr_set dependents; /* see subject_links_dependents; of the site at hand */
+    bool has_dependents;
 };
 
 /* The nearest reference to the people, and to somebody else. */
@@ -58,7 +61,9 @@ static void add_edge(struct judge *j, struct edge e, const struct dr_sql_table *
 {
     const struct dr_sql_foreign_key k = {.columns.count = e.count, .child_column = e.from};
     const struct subject_reference r = {.parent = e.parent, .table = child, .key = &k};
-    e.rank = e.rank != 0 ? e.rank : subject_role_rank(j->search, &r);
+    if (e.rank == SUBJECT_RANK_NAMED && !e.is_decided) {
+        e.rank = subject_role_rank(j->search, &r);
+    }
     if ((!e.is_mention ||
          (e.rank == SUBJECT_RANK_NAMED && subject_is_anchor(j->search, e.parent)))) {
         DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room);
@@ -74,7 +79,12 @@ static void add_link(struct judge *j, size_t n)
         .holder = l->table, .parent = l->parent->table, .count = l->key->columns.count};
     e.key = l->key;
     e.is_mention = l->is_mention;
-    bool is_edge = !l->is_repeated && (l->child == NULL || !l->child->is_mention);
+    e.is_decided = dr_subject_map_has_links(j->search->map) && !l->is_mention;
+    if (e.is_decided && l->meaning == DR_SUBJECT_NO_MEANING) {
+        e.rank = SUBJECT_RANK_MENTION; /* it may be an owner, but not against one that is decided */
+    }
+    bool is_edge = !l->is_repeated && l->meaning != DR_SUBJECT_UNRELATED &&
+                   (l->child == NULL || !l->child->is_mention);
     for (size_t i = 0; is_edge && i < n; i++) {
         is_edge =
             j->search->link[i]->key != l->key || j->search->link[i]->is_mention != l->is_mention;
@@ -181,6 +191,7 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
             (p->lookup[i].source == NULL || subject_is_unique(e.parent, e.to, e.count))) {
             e.holder = holder_of(site);
             e.tuples = site->values[i].tuples;
+            e.is_decided = p->link != NULL;
             e.rank = is_key(e.parent, e.to, e.count) ? 0 : SUBJECT_RANK_VALUE;
             add_edge(j, e, site->table != NULL ? site->table : &named);
         } else if (e.parent == NULL && takes_ids(j->search, site, i)) {
@@ -488,6 +499,16 @@ static void withhold(struct judge *j, const struct subject_site *site, const cha
     }
 }
 
+static bool is_dependent(struct judge *j, const struct subject_site *site, const char *id,
+                         size_t bytes)
+{
+    if (!j->has_dependents) {
+        j->dependents = subject_links_dependents(j->search, site->table);
+        j->has_dependents = true;
+    }
+    return dr_set_has(&j->dependents, id, bytes);
+}
+
 static void touch(struct subject_search *s, const json_t *who)
 {
     if (json_is_string(who)) {
@@ -606,11 +627,32 @@ static void judge_lookup(struct judge *j, const struct subject_site *site, const
     DR_JSON_MEMBERS (name, is_only_theirs, found) {
         size_t n = strtoul(name, NULL, 10), bytes = 0;
         const char *id = dr_set_key(&site->seen.ids, n, &bytes);
+        if (dr_subject_map_has_links(s->map) && is_dependent(j, site, id, bytes)) {
+            continue;
+        }
         if (is_by_key || (own[n] >= w.distance + json_is_false(is_only_theirs) &&
                           must_withhold(s, site, own[n] == w.distance))) {
             withhold(j, site, id, bytes);
         }
     }
+}
+
+/* Whether a link has led to a row in a table of people that no lookup has found. */
+static bool is_second_person(const struct subject_search *s, const struct subject_site *site,
+                             const char *id, size_t bytes)
+{
+    if (!dr_subject_map_has_links(s->map) || site->table == NULL || site->root == site ||
+        !subject_is_anchor(s, site->table)) {
+        return false;
+    }
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *root = s->site[i];
+        if (root->table == site->table &&
+            dr_set_find(&root->seen.ids, id, bytes) < root->looked_up) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* A row that a link has added to the people's own site is another person. */
@@ -631,15 +673,13 @@ static void judge_site(struct judge *j, struct subject_site *site)
             judge_lookup(j, site, v, s->site[i], k);
         }
     }
-    DR_AUTO(set) struct dr_set dependents = {0};
-    bool has_dependents = false;
     for (size_t n = 0, bytes = 0; n < site->seen.ids.count; n++) {
         const char *id = dr_set_key(&site->seen.ids, n, &bytes);
         const json_t *row = json_array_get(site->seen.rows, n);
         const bool is_looked_up = n < site->looked_up;
         const struct verdict *own = &v[n];
         const int distance = is_looked_up && by_lookups < own->own ? by_lookups : own->own;
-        const bool is_another = is_people && !is_looked_up;
+        const bool is_another = is_people ? !is_looked_up : is_second_person(s, site, id, bytes);
         const bool is_shared = own->who != NULL && own->other <= distance;
         DR_AUTO(json)
         json_t *other = is_another                                ? json_stringn_nocheck(id, bytes)
@@ -651,43 +691,16 @@ static void judge_site(struct judge *j, struct subject_site *site)
         if (site->action != DR_SUBJECT_KEEP) {
             touch(s, is_shared && !is_another ? own->who : other);
         }
-        if (must_withhold(s, site, other == NULL && own->other == distance)) {
-            dependents = has_dependents ? dependents : subject_links_dependents(s, site->table);
-            has_dependents = true;
-            if (!dr_set_has(&dependents, id, bytes)) {
-                withhold(j, site, id, bytes);
-            }
+        if (must_withhold(s, site, other == NULL && own->other == distance) &&
+            !is_dependent(j, site, id, bytes)) {
+            withhold(j, site, id, bytes);
         }
     }
+    dr_set_fini(&j->dependents);
+    j->has_dependents = false;
 }
 
 /* ---- rows that others refer to ---- */
-
-struct referrers {
-    struct subject_search *search;
-    const struct subject_link *link;
-    json_t *used; /* the values by which others refer; or NULL */
-};
-
-static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
-{
-    const struct referrers *r = arg;
-    const struct subject_link *l = r->link;
-    if (!subject_is_own(r->search, l->table, id, bytes)) {
-        subject_note_third_party(r->search, l->table, row, id, bytes);
-        subject_combine(r->search, r->used != NULL ? row : NULL, l->key->child_column,
-                        l->key->columns.count, r->used);
-    }
-}
-
-static void read_referrers(struct subject_search *s, const struct subject_link *l, json_t *used)
-{
-    const struct dr_sql_foreign_key *k = l->key;
-    DR_AUTO(json)
-    json_t *tuples = subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
-    subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, take_referrer,
-                      &(struct referrers){s, l, used});
-}
 
 /* Whether the person's items refer to the site's rows, as a user does to an address. */
 static bool is_referred_to(const struct judge *j, const struct subject_site *site)
@@ -704,23 +717,37 @@ static bool is_referred_to(const struct judge *j, const struct subject_site *sit
     return false;
 }
 
-/* Such a row is shared by whoever else refers to it. */
+/* Whether another person's row with this link has a share in the row that it refers to. */
+static bool may_share_parent(const struct judge *j, const struct subject_link *l)
+{
+    const struct subject_site *parent = l->parent;
+    if (l->is_repeated || parent->sharing == DR_SUBJECT_SHARED_ERASE) {
+        return false;
+    }
+    if (parent->place->link != NULL) {
+        return parent->root == parent && l->decision != NULL && l->decision->goes_up;
+    }
+    return (l->child == NULL || l->child->is_read) && is_referred_to(j, parent);
+}
+
+/* An older map cannot say that a row is the person's own profile, which others merely follow. */
+static bool may_be_own_profile(const struct subject_search *s, const struct subject_link *l)
+{
+    const struct dr_subject_place *source = l->parent->place->lookup[0].source;
+    return !dr_subject_map_has_links(s->map) && source != NULL &&
+           s->site[source->index]->is_person && !subject_is_anchor(s, l->table) &&
+           l->child != NULL && l->parent->sharing == DR_SUBJECT_SHARED_KEEP &&
+           l->parent->action != DR_SUBJECT_KEEP;
+}
+
 static void judge_link(struct judge *j, const struct subject_link *l)
 {
-    struct subject_search *s = j->search;
-    const struct dr_sql_foreign_key *k = l->key;
-    DR_AUTO(json) json_t *used = json_object();
-    read_referrers(s, l, used);
-    for (size_t n = 0, bytes = 0; n < l->parent->seen.ids.count; n++) {
-        const char *id = dr_set_key(&l->parent->seen.ids, n, &bytes);
-        const json_t *row = json_array_get(l->parent->seen.rows, n);
-        DR_AUTO(json) json_t *value = json_object();
-        subject_combine(s, row, k->parent_column, k->columns.count, value);
-        if (json_object_size(value) > 0 &&
-            json_object_get(used, json_object_iter_key(json_object_iter(value))) != NULL) {
-            withhold(j, l->parent, id, bytes);
-        }
+    DR_AUTO(set) struct dr_set ids = subject_find_referred(j->search, l);
+    for (size_t n = 0, bytes = 0; n < ids.count; n++) {
+        const char *id = dr_set_key(&ids, n, &bytes);
+        withhold(j, l->parent, id, bytes);
     }
+    l->parent->may_keep_own |= ids.count > 0 && may_be_own_profile(j->search, l);
 }
 
 /* ---- counting ---- */
@@ -733,7 +760,7 @@ static void count_others(struct judge *j)
         const bool is_cleared = l->is_mention ? l->parent->action == DR_SUBJECT_DELETE
                                               : l->child != NULL && l->child->is_mention;
         if (is_cleared && !l->is_repeated && depth_of(j, l->table) < FAR) {
-            read_referrers(s, l, NULL);
+            subject_note_referrers(s, l);
         }
     }
     for (size_t i = 0; i < s->table_count; i++) {
@@ -768,10 +795,8 @@ static void judge_all(struct judge *j)
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        const struct subject_link *l = s->link[i];
-        if (!l->is_repeated && (l->child == NULL || l->child->is_read) &&
-            l->parent->sharing != DR_SUBJECT_SHARED_ERASE && is_referred_to(j, l->parent)) {
-            judge_link(j, l);
+        if (may_share_parent(j, s->link[i])) {
+            judge_link(j, s->link[i]);
         }
     }
     if (subject_ok(s) && !j->has_withheld) {

@@ -31,132 +31,6 @@ struct resolver {
     bool has_conflict, is_new; /* in this round */
 };
 
-/* ---- sites ---- */
-
-const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l)
-{
-    return l->by == DR_SUBJECT_BY_FIELDS && l->source == NULL && l->term[0].piece_count == 1 &&
-                   (l->term_count == 1 || l->term[1].is_constant)
-               ? &l->term[0]
-               : NULL;
-}
-
-const char *subject_key_of(const struct subject_site *site)
-{
-    const struct dr_sql_table *t = site->table;
-    return t == NULL           ? site->place->traits->key_field
-           : t->key.count == 1 ? t->column[t->key.at[0]].name
-                               : NULL;
-}
-
-bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l)
-{
-    const struct dr_sql_table *t = site->table;
-    return t == NULL ? dr_is_same_text(l->term[0].field, subject_key_of(site))
-                     : t->key.count == 1 &&
-                           dr_sql_table_column(t, l->term[0].field) == &t->column[t->key.at[0]];
-}
-
-const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site)
-{
-    for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
-        const struct dr_subject_lookup *l = &site->place->lookup[i];
-        if (subject_identity_term(l) != NULL && subject_compares_key(site, l)) {
-            return l;
-        }
-    }
-    return NULL;
-}
-
-const char *subject_account_field(const struct subject_search *s, const struct subject_site *site,
-                                  const struct subject_site *people)
-{
-    const struct dr_subject_lookup *by_key = subject_key_lookup(people);
-    const char *key = subject_key_of(people) != NULL ? subject_key_of(people) : "_id";
-    if (!people->is_person || site->is_person || site->is_mention || site->root != site) {
-        return NULL;
-    }
-    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
-        const struct dr_subject_lookup *l = &site->place->lookup[i];
-        const char *value = l->term[0].piece[0].text;
-        if (l->source == people->place ? strcasecmp(value, key) == 0
-                                       : l->source == NULL && by_key != NULL &&
-                                             strcmp(value, by_key->term[0].piece[0].text) == 0) {
-            return l->term[0].field;
-        }
-    }
-    for (size_t i = 0; i < s->link_count; i++) {
-        const struct subject_link *l = s->link[i];
-        if (l->parent == people && l->table == site->table &&
-            strcasecmp(l->key->parent_column[0], key) == 0 &&
-            !dr_guess_is_mention(l->key->child_column[0])) {
-            return l->key->child_column[0];
-        }
-    }
-    return NULL;
-}
-
-/* Orders and address books may have many items for one address, so they do not count. */
-static bool seems_people(const struct subject_site *site)
-{
-    const struct dr_subject_place *p = site->place;
-    bool contains_people =
-        dr_guess_contains_people(p->table) && (site->index == 0 || site->wanted.count > 0);
-    for (uint32_t i = 0; i < p->lookup_count; i++) {
-        if (p->lookup[i].source != NULL) {
-            return false;
-        }
-        contains_people = contains_people || (subject_identity_term(&p->lookup[i]) != NULL &&
-                                              subject_compares_key(site, &p->lookup[i]));
-    }
-    return contains_people;
-}
-
-void subject_people_choose_sites(struct subject_search *s)
-{
-    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        struct subject_site *site = s->site[i];
-        const struct dr_subject_place *p = site->place;
-        site->is_person = p->traits->can_hold_people && p->elements == NULL &&
-                          subject_site_starts_at_identity(site) &&
-                          (p->people != NULL ? json_is_true(p->people) : seems_people(site));
-        site->joined =
-            site->is_person && site->table != NULL ? subject_find_joined(site->table) : NULL;
-        for (uint32_t k = p->lookup_count; k < p->lookup_count + p->lead_count; k++) {
-            if (subject_key_lookup(site) == NULL || !subject_compares_key(site, &p->lookup[k])) {
-                subject_fail(s, DR_INPUT,
-                             "%s: the places form a cycle, which may only lead to the primary key "
-                             "of a place of people; give that place \"people: true\", or move this "
-                             "lookup to a second place with the same \"table\"",
-                             p->lookup[k].term[0].where);
-            }
-        }
-        for (uint32_t k = 0; site->is_person && k < p->lookup_count; k++) {
-            for (uint32_t n = 0; n < p->lookup[k].term_count && p->lookup[k].term[n].field != NULL;
-                 n++) {
-                const struct dr_subject_term *t = &p->lookup[k].term[n];
-                subject_site_want(site, t->field, t->where);
-            }
-        }
-    }
-}
-
-bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t)
-{
-    const struct subject_site *first = NULL;
-    for (size_t i = 0; i < s->map->place_count; i++) {
-        const struct subject_site *site = s->site[i];
-        if (site->is_person && site->table == t) {
-            return true;
-        }
-        if (site->table != NULL && site->place->elements == NULL &&
-            (first == NULL || site->is_person)) {
-            first = site;
-        }
-    }
-    return first != NULL && first->table == t;
-}
-
 /* ---- whose an item is ---- */
 
 static const char *note_of(size_t person, const char *identity, char note[NOTE_BYTES])
@@ -270,7 +144,8 @@ const struct dr_set *subject_absent_at(const struct subject_site *site, const ch
 
 struct tie {
     const struct subject_site *people;
-    const struct dr_subject_lookup *lookup; /* of the item's site, by an identity */
+    const struct subject_site *site;        /* of the item */
+    const struct dr_subject_lookup *lookup; /* of that site, by an identity */
     const json_t *row;
     json_t *key; /* of the item's account; NULL for a guest */
     size_t person;
@@ -318,11 +193,15 @@ static void each_tie(struct resolver *r, const struct subject_site *people,
     subject_site_read(s, site);
     for (size_t n = 0; n < site->seen.ids.count; n++) {
         const json_t *row = json_array_get(site->seen.rows, n);
+        if (!subject_is_confirmed(row, site->place->confirmed_by)) {
+            continue;
+        }
         DR_AUTO(json) json_t *keys = json_array();
         subject_extract(s, row, field, keys);
         json_t *key = json_array_get(keys, 0);
         key = key != NULL && !subject_is_placeholder(json_string_value(key)) ? key : NULL;
-        visit_row(r, site, (struct tie){.people = people, .row = row, .key = key}, visit);
+        visit_row(r, site, (struct tie){.people = people, .site = site, .row = row, .key = key},
+                  visit);
     }
     subject_site_clear(site);
 }
@@ -488,6 +367,24 @@ static bool has_value(const json_t *values, const char *value)
     return is_there;
 }
 
+bool subject_add_identity(struct subject_search *s, json_t *person, const char *identity,
+                          const char *value)
+{
+    json_t *values = subject_member(person, identity, json_array);
+    DR_AUTO(json) json_t *text = json_string(value);
+    if (text == NULL || has_value(values, value)) {
+        return false;
+    }
+    if (json_array_size(values) > 0) {
+        subject_push(s, values, json_incref(text));
+    } else if (json_is_array(values)) {
+        subject_put(s, person, identity, json_incref(text));
+    } else {
+        subject_put(s, person, identity, json_pack("[O, O]", values, text));
+    }
+    return true;
+}
+
 /* An empty list says that the person has no such identity. Returns whether a value is new. Another
  * spelling counts, since keys and objects are named by it. */
 static bool learn_term(struct subject_search *s, const struct subject_site *site,
@@ -501,21 +398,10 @@ static bool learn_term(struct subject_search *s, const struct subject_site *site
     subject_add_decoded(s, t->type <= DR_SUBJECT_INTEGER ? site : NULL, t->field, texts);
     (void)subject_member(person, name, json_array);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
-        json_t *values = json_object_get(person, name);
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
-        DR_AUTO(json)
-        json_t *value = subject_convert(t->type, &form) ? json_string(dr_str_text(&form)) : NULL;
-        if (subject_ok(s) && value != NULL && !has_value(values, dr_str_text(&form))) {
-            is_new = true;
-            if (json_array_size(values) > 0) {
-                subject_push(s, values, json_incref(value));
-            } else {
-                subject_put(s, person, name,
-                            json_is_array(values) ? json_incref(value)
-                                                  : json_pack("[O, O]", values, value));
-            }
-        }
+        is_new |= subject_convert(t->type, &form) &&
+                  subject_add_identity(s, person, name, dr_str_text(&form));
     }
     return is_new;
 }
@@ -594,7 +480,8 @@ static void learn_further(struct resolver *r, const struct tie *t)
 {
     const struct dr_subject_term *term = &t->lookup->term[0];
     char note[NOTE_BYTES];
-    if (t->has_key && t->people->own[t->person] != 0 &&
+    const bool is_written = t->site->place->link == NULL; /* or identities.c checks each value */
+    if (is_written && t->has_key && t->people->own[t->person] != 0 &&
         json_object_get(r->doubted, note_of(t->person, term->piece[0].text, note)) == NULL) {
         r->is_new |= learn_term(r->search, NULL, term, t->row,
                                 json_array_get(r->search->completed, t->person));
@@ -702,7 +589,8 @@ static void doubt_two_accounts(struct subject_search *s)
             if (!site->is_person || site->own[n] == 0 || !json_is_true(site->place->people)) {
                 continue;
             }
-            if (first != NULL && strcmp(first->place->url, site->place->url) == 0) {
+            const bool is_joined = site->place->is_same_person;
+            if (first != NULL && !is_joined && strcmp(first->place->url, site->place->url) == 0) {
                 dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
                         "person %zu is in both %s and %s; check that these are "
                         "the same person",

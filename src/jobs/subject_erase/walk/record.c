@@ -96,7 +96,7 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
     erasure_names_add(r->arena, &r->paths, path);
     if (erasure_sets_find(&r->record.identifiers, name) == NULL || type > DR_SUBJECT_INTEGER) {
         DR_AUTO(json) json_t *texts = json_array();
-        subject_extract(s, source != NULL ? source->rows : s->people, path, texts);
+        subject_extract(s, source != NULL ? subject_source_items(source) : s->people, path, texts);
         subject_add_decoded(s, type <= DR_SUBJECT_INTEGER ? source : NULL, path, texts);
         add_values(r, texts, "", type);
         add_values(r, json_object_get(s->known, name), "", type);
@@ -482,6 +482,19 @@ static void add_accounts(struct recorder *r, const struct subject_site *site,
 
 /* ---- lookups and links ---- */
 
+/* The rows of `site` also give the identifiers of each site that gathers them. */
+static void add_gatherers(struct recorder *r, const struct subject_site *site,
+                          struct erasure_place place)
+{
+    for (size_t i = 0; !site->is_mention && i < r->search->map->place_count; i++) {
+        const struct subject_site *other = r->search->site[i];
+        if (other != site && other->gathered != NULL && other->table == site->table) {
+            place.shares = &r->shares[i];
+            add_giver(r, place, &r->gives[i]);
+        }
+    }
+}
+
 static void add_lookup(struct recorder *r, const struct subject_site *site,
                        const struct dr_subject_lookup *l)
 {
@@ -503,8 +516,8 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
         dr_str_add(&r->text, l->by == DR_SUBJECT_BY_PREFIX ? "*" : "");
         put_text(r, match, column_of(r, site, t->field));
     }
-    struct erasure_place *place =
-        add_place(r, site, source != NULL ? source->rows : r->search->people, match);
+    struct erasure_place *place = add_place(
+        r, site, source != NULL ? subject_source_items(source) : r->search->people, match);
     const struct subject_weight weight = site->values[l - site->place->lookup].weight;
     const bool is_people =
         site->is_person || (site->table != NULL && subject_is_anchor(r->search, site->table));
@@ -524,7 +537,9 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
     if (site->is_person && subject_identity_term(l) != NULL) {
         add_identities(r, site, l, place);
     }
-    if (source != NULL && source->is_person && subject_is_lead(r->search, site)) {
+    add_gatherers(r, site, *place);
+    if (source != NULL && source->is_person && subject_is_lead(r->search, site) &&
+        site->place->confirmed_by == NULL) {
         add_giver(r, *place, list_identities(r, site)); /* the person's further addresses */
     }
     if (site->place->lead_count > 0 && l == subject_key_lookup(site)) {
@@ -560,6 +575,10 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         place->distance = l->weight.distance;
         place->names_owner = true;
         place->needs_parent = l->is_declared && !l->is_mention && is_deleted;
+    }
+    if (l->decision != NULL && l->child != NULL) {
+        place->erases_shared |= l->decision->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
+        add_gatherers(r, l->child, *place);
     }
 }
 
@@ -635,7 +654,8 @@ struct dr_erasure_record subject_record(struct subject_search *s)
         add_row_keys(&r, s->site[i]);
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        for (uint32_t k = 0; k < s->site[i]->place->lookup_count; k++) {
+        const bool only_counts = s->site[i]->is_mention && s->site[i]->action == DR_SUBJECT_KEEP;
+        for (uint32_t k = 0; !only_counts && k < s->site[i]->place->lookup_count; k++) {
             add_lookup(&r, s->site[i], &s->site[i]->place->lookup[k]);
         }
         if (s->site[i]->joined != NULL) {

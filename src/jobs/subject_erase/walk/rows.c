@@ -171,6 +171,16 @@ static bool is_exact(struct query *q, const json_t *row)
     return true;
 }
 
+static void gather(struct subject_search *s, const struct subject_site *site, json_t *row)
+{
+    const bool is_needed = dr_subject_map_has_links(s->map) && !site->is_mention;
+    for (size_t i = 0; is_needed && i < s->map->place_count; i++) {
+        if (s->site[i]->gathered != NULL && s->site[i]->table == site->table) {
+            subject_push(s, s->site[i]->gathered, json_incref(row));
+        }
+    }
+}
+
 static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
 {
     struct subject_search *s = q->search;
@@ -197,6 +207,7 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
         (void)json_object_del(row, q->output[i].name);
     }
     subject_push(s, site->rows, json_incref(row));
+    gather(s, site, row);
     if (s->wants_items && !site->is_mention) {
         const struct dr_archived_row whole = {.table = &q->archived, .value = value};
         subject_push(s, site->items,
@@ -329,6 +340,10 @@ static void choose_outputs(struct query *q)
         if (s->site[i]->table == t) {
             add_site_outputs(q, s->site[i]);
         }
+    }
+    const struct dr_set *needed = &s->table[subject_table_index(s, t)].needed;
+    for (size_t i = 0; i < needed->count; i++) {
+        add_path(q, dr_set_key(needed, i, NULL), false);
     }
     q->kept_count = q->output_count;
     if (q->site != NULL && subject_repeated_is_checked(s, q->site)) {
@@ -537,17 +552,17 @@ bool subject_rows_are_gone(const json_t *job)
 
 /* ---- places and links ---- */
 
-json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site *site, size_t first,
-                            const char *const *column, uint32_t count)
+json_t *subject_tuples_of(struct subject_search *s, const json_t *rows, size_t first,
+                          const char *const *column, uint32_t count)
 {
     json_t *tuples = json_array();
     DR_AUTO(set) struct dr_set seen = {0};
     DR_AUTO(str) struct dr_str id = {0};
-    for (size_t n = first; subject_ok(s) && n < json_array_size(site->rows); n++) {
+    for (size_t n = first; subject_ok(s) && n < json_array_size(rows); n++) {
         DR_AUTO(json) json_t *tuple = json_array();
         dr_str_clear(&id);
         for (uint32_t i = 0; i < count; i++) {
-            json_t *value = json_object_get(json_array_get(site->rows, n), column[i]);
+            json_t *value = json_object_get(json_array_get(rows, n), column[i]);
             if (json_is_string(value)) {
                 subject_push(s, tuple, json_incref(value));
                 dr_str_addf(&id, "%zu:%s", json_string_length(value), json_string_value(value));
@@ -558,6 +573,12 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
         }
     }
     return tuples;
+}
+
+json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site *site, size_t first,
+                            const char *const *column, uint32_t count)
+{
+    return subject_tuples_of(s, site->rows, first, column, count);
 }
 
 static void run_by_columns(struct query q, const char *const *column, uint32_t count,
@@ -576,6 +597,15 @@ void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
 {
     run_by_columns((struct query){.search = s, .table = t, .take = take, .take_arg = arg}, column,
                    count, tuples);
+}
+
+void subject_each_referrer(struct subject_search *s, const struct subject_link *l,
+                           subject_take take, void *arg)
+{
+    const struct dr_sql_foreign_key *k = l->key;
+    DR_AUTO(json)
+    json_t *tuples = subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
+    subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, take, arg);
 }
 
 void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, const char *column,

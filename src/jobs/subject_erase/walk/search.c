@@ -110,11 +110,12 @@ static void init_items(struct subject_site *site)
     site->rows = json_array();
     site->keys = json_array();
     site->items = json_array();
+    site->gathered = NULL;
     for (uint32_t i = 0; site->values != NULL && i < site->place->lookup_count; i++) {
         site->values[i] = (struct subject_values){
             .tuples = json_array(), .people = json_object(), .starts = json_object()};
     }
-    site->count = site->held = site->going = site->near_misses = site->misfits = 0;
+    site->count = site->held = site->blocked = site->going = site->near_misses = site->misfits = 0;
     site->is_searched = site->is_partial = false;
 }
 
@@ -131,12 +132,18 @@ static void fini_items(struct subject_site *site)
     json_decref(site->rows);
     json_decref(site->keys);
     json_decref(site->items);
+    json_decref(site->gathered);
 }
 
 void subject_site_clear(struct subject_site *site)
 {
     fini_items(site);
     init_items(site);
+}
+
+json_t *subject_source_items(const struct subject_site *site)
+{
+    return site->gathered != NULL ? site->gathered : site->rows;
 }
 
 static struct dr_set *create_set(struct subject_search *s)
@@ -306,6 +313,12 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                                                   dr_nouns_of(site->place->url)->items,
                                                   dr_set_key(site->blind_paths, i, NULL)));
     }
+    if (site->may_keep_own) {
+        subject_record_unsearched(s, site, subject_record_table(s, site),
+                                  "a row stays as shared only because other people's rows refer "
+                                  "to it; if it is the person's own, run drover subject convert "
+                                  "and give its link the meaning same_person");
+    }
     if (site->near_misses > 0) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: items that are left out, because they differ in case, "
@@ -323,7 +336,15 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                 "%s was not searched%s, because it needs another identity", site->name,
                 site->is_searched ? " in full" : "");
     }
-    if (site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED) {
+    /* With "links", decisions.c names the link that leads to a child's shared rows. */
+    const bool is_named_by_link = dr_subject_map_has_links(s->map) && site->root != site;
+    if (site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED && site->place->link != NULL &&
+        !is_named_by_link) {
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: rows that are left out, because they also belong to somebody else: %" PRIu64
+                "; give the link %s \"shared: keep\" or \"shared: erase\"",
+                site->name, site->shared, site->place->link->name);
+    } else if (site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED && !is_named_by_link) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: items that are left out, because they also belong to "
                 "somebody else: %" PRIu64 "; give %s \"shared: keep\" or "
@@ -353,19 +374,78 @@ static void enable_remainders(struct subject_search *s, bool is_read)
     }
 }
 
+/* In a map with links, a child gives the values of the person's rows under every root. */
+static void begin_gathering(struct subject_search *s)
+{
+    for (size_t i = 0; dr_subject_map_has_links(s->map) && i < s->map->place_count; i++) {
+        struct subject_site *site = s->site[i];
+        if (site->root != site && site->wanted.count > 0 && site->gathered == NULL) {
+            site->gathered = json_array();
+        }
+    }
+}
+
+static size_t count_gathered(const struct subject_search *s, const struct subject_site *root)
+{
+    size_t count = 0;
+    for (uint32_t i = 0; i < root->place->lookup_count; i++) {
+        const struct dr_subject_place *source = root->place->lookup[i].source;
+        count += source != NULL ? json_array_size(s->site[source->index]->gathered) : 0;
+    }
+    return count;
+}
+
+static void read_root(struct subject_search *s, struct subject_site *root)
+{
+    root->sources_read = count_gathered(s, root);
+    subject_site_read(s, root);
+    subject_rows_follow(s, root);
+    for (size_t k = 0; k < s->site_count; k++) {
+        s->site[k]->is_searched = s->site[k]->root->is_searched;
+    }
+}
+
+/* The first root whose sources have gained rows under a later root, or NULL. */
+static struct subject_site *find_outdated(const struct subject_search *s)
+{
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        struct subject_site *site = s->site[i];
+        if (site->root == site && count_gathered(s, site) != site->sources_read) {
+            return site;
+        }
+    }
+    return NULL;
+}
+
+/* Those of a site that gathers rows may be outdated within a pass. */
+static void forget_shared_values(struct subject_search *s, bool is_new_pass)
+{
+    const char *name;
+    json_t *ignored;
+    void *next;
+    json_object_foreach_safe(s->shared_values, next, name, ignored)
+    {
+        const struct dr_subject_place *source = NULL;
+        const char *path = NULL;
+        (void)dr_subject_map_resolve(s->map, name, &source, &path);
+        if (is_new_pass || (source != NULL && s->site[source->index]->gathered != NULL)) {
+            (void)json_object_del(s->shared_values, name);
+        }
+    }
+}
+
 static void read_places(struct subject_search *s)
 {
     enable_remainders(s, false);
-    (void)json_object_clear(s->shared_values);
+    begin_gathering(s);
     (void)json_object_clear(s->usable);
-    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        struct subject_site *site = s->site[i];
-        if (site->root == site) {
-            subject_site_read(s, site);
-            subject_rows_follow(s, site);
-        }
-        for (size_t k = 0; site->root == site && k < s->site_count; k++) {
-            s->site[k]->is_searched = s->site[k]->root->is_searched;
+    for (const struct subject_site *first = s->site[0]; subject_ok(s) && first != NULL;
+         first = find_outdated(s)) {
+        forget_shared_values(s, first == s->site[0]);
+        for (size_t i = first->index; subject_ok(s) && i < s->map->place_count; i++) {
+            if (s->site[i]->root == s->site[i]) {
+                read_root(s, s->site[i]);
+            }
         }
     }
     enable_remainders(s, true);
@@ -419,12 +499,14 @@ static void count_shared(const struct subject_search *s, struct subject_site *si
     }
 }
 
-/* What is claimed or withheld stays so, and each further pass has more of it. So this ends. */
+/* What is claimed, withheld or learned stays so, and each further pass has more of it. So this
+ * ends. */
 static void run_passes(struct subject_search *s)
 {
     read_places(s);
-    while (subject_ok(s) && (subject_claim_third_parties(s) || subject_owners_judge(s) ||
-                             (read_remainders(s) && subject_owners_judge(s)))) {
+    while (subject_ok(s) &&
+           (subject_claim_third_parties(s) || subject_owners_judge(s) ||
+            (read_remainders(s) && subject_owners_judge(s)) || subject_identities_learn(s))) {
         forget_pass(s);
         read_places(s);
     }
@@ -432,10 +514,18 @@ static void run_passes(struct subject_search *s)
         count_shared(s, s->site[i]);
         warn_about(s, s->site[i]);
     }
-    subject_links_report_missed(s);
+    if (dr_subject_map_has_links(s->map)) {
+        subject_decisions_report(s);
+    } else {
+        subject_links_report_missed(s);
+    }
     subject_omit(s);
-    if (s->is_erasing) {
+    const bool shows_blocked =
+        dr_subject_map_has_links(s->map) && !s->wants_items && !s->takes_shared;
+    if (s->is_erasing || shows_blocked) {
         subject_links_check(s);
+    }
+    if (s->is_erasing) {
         subject_traces_follow(s);
     }
     subject_outside_collect(s);
@@ -452,6 +542,11 @@ void subject_search_run(struct subject_search *s)
     s->vacated = json_object();
     s->unsearched = json_array();
     s->left_copies = json_array();
+    s->decided_links = json_array();
+    s->open_links = json_array();
+    s->unused_identities = json_array();
+    s->taken_identities = json_object();
+    s->masks = json_array();
     s->shared_values = json_object();
     s->usable = json_object();
     s->is_found = dr_calloc(json_array_size(s->people) + 1, sizeof *s->is_found);
@@ -470,6 +565,7 @@ void subject_search_run(struct subject_search *s)
     subject_tables_describe(s);
     dr_sqldb_catalog_end();
     subject_links_follow(s);
+    subject_decisions_prepare(s);
     subject_traces_choose(s);
     subject_names_choose(s);
     subject_people_resolve(s);
@@ -489,6 +585,7 @@ void subject_search_repeat(struct subject_search *s)
     }
     dr_set_fini(&s->touched);
     (void)json_array_clear(s->unsearched);
+    subject_blockers_forget(s);
     forget_pass(s);
     run_passes(s);
 }
@@ -518,10 +615,17 @@ void subject_search_fini(struct subject_search *s)
     for (size_t i = 0; i < s->table_count; i++) {
         dr_sql_table_destroy(s->table[i].table);
         subject_rowset_fini(&s->table[i].third_parties);
+        dr_set_fini(&s->table[i].needed);
+        dr_set_fini(&s->table[i].blocked);
     }
     json_decref(s->left_parents);
     json_decref(s->unsearched);
     json_decref(s->left_copies);
+    json_decref(s->decided_links);
+    json_decref(s->open_links);
+    json_decref(s->unused_identities);
+    json_decref(s->taken_identities);
+    json_decref(s->masks);
     json_decref(s->other_addresses);
     json_decref(s->refused);
     json_decref(s->outside);
@@ -531,6 +635,7 @@ void subject_search_fini(struct subject_search *s)
     json_decref(s->shared_values);
     json_decref(s->usable);
     dr_set_fini(&s->touched);
+    dr_str_fini(&s->joined);
     dr_free(s->is_found);
     dr_arena_destroy(s->arena);
     *s = (struct subject_search){0};
@@ -552,6 +657,9 @@ static json_t *site_json(const struct subject_search *s, const struct subject_si
     if (s->is_erasing) {
         dr_json_put(&j, "held", json_integer((json_int_t)site->held));
     }
+    if (site->blocked > 0) {
+        dr_json_put(&j, "blocked", json_integer((json_int_t)site->blocked));
+    }
     if (s->wants_items) {
         dr_json_put(&j, "items", json_incref(site->items));
     }
@@ -569,7 +677,7 @@ json_t *subject_search_json(const struct subject_search *s)
     json_t *missing = json_array();
     for (size_t i = 0; i < s->map->place_count; i++) {
         for (size_t k = i; s->site[i]->root == s->site[i] && k < s->site_count; k++) {
-            if (s->site[k]->root == s->site[i] &&
+            if (s->site[k]->root == s->site[i] && !s->site[k]->is_unreached &&
                 (!s->site[k]->is_remainder || s->site[k]->count > 0)) {
                 dr_json_push(&places, site_json(s, s->site[k]));
             }
@@ -594,6 +702,11 @@ json_t *subject_search_json(const struct subject_search *s)
                   (json_int_t)(people - json_array_size(missing) - json_array_size(s->refused)),
                   "not_found", missing, "refused", s->refused, "others", (json_int_t)s->others,
                   "warnings", dr_warnings_to_texts(s->warnings), "places", places);
+    if (dr_subject_map_has_links(s->map)) {
+        dr_json_put(&found, "links", json_incref(s->decided_links));
+        dr_json_put(&found, "open_links", json_incref(s->open_links));
+        dr_json_put(&found, "unused_identities", json_incref(s->unused_identities));
+    }
     DR_JSON_EACH (row, s->outside) {
         (void)json_array_append_new(
             subject_member(found, "outside", json_array),

@@ -74,25 +74,31 @@ struct subject_site {
     struct dr_set *withheld;    /* ids that all passes leave out; stand-ins add to it too */
     struct dr_set avoided;      /* ids that this pass has left out */
     json_t *rows;               /* the items that were read, as far as they are needed */
+    json_t *gathered; /* a child in a map with links: the rows of all sites of its table; or NULL */
+    size_t sources_read;        /* a root: how many items its sources had when it was read */
     json_t *keys;               /* their keys, as a job lists them */
     json_t *items;              /* the whole items, for an export */
     json_t *spellings;          /* see dr_subject_selection */
     struct dr_set *blind_paths; /* spellings that may be in use but cannot be searched */
     uint64_t count, held;
-    size_t looked_up;     /* the first so many rows were found by lookups, the others by links */
-    uint64_t going;       /* a child: what the plans of its parents delete */
-    uint64_t near_misses; /* the store takes them for equal, but their text differs */
-    uint64_t misfits;     /* values that cannot have the type of their field */
-    bool is_searched;     /* the people have an identity that leads here */
-    bool is_read;         /* otherwise `count` comes from the plans of its jobs */
-    bool has_own_job;     /* otherwise it is kept, or goes with its parent */
-    bool has_links;       /* some table refers to its own */
-    bool is_related;      /* a link leads to its table, or from it */
-    bool is_releasing;    /* its mask lets go of rows that are deleted */
-    bool is_person;       /* each of its items is one person, whom an identity names */
-    bool is_mention;      /* its items are other people's; its mask only clears references */
-    bool is_partial;      /* a lookup was left out, because a person lacks its identity */
-    uint64_t shared;      /* items that stay, because they also belong to others */
+    size_t looked_up;      /* the first so many rows were found by lookups, the others by links */
+    uint64_t going;        /* a child: what the plans of its parents delete */
+    uint64_t near_misses;  /* the store takes them for equal, but their text differs */
+    uint64_t misfits;      /* values that cannot have the type of their field */
+    bool is_searched;      /* the people have an identity that leads here */
+    bool is_read;          /* otherwise `count` comes from the plans of its jobs */
+    bool has_own_job;      /* otherwise it is kept, or goes with its parent */
+    bool has_links;        /* some table refers to its own */
+    bool is_related;       /* a link leads to its table, or from it */
+    bool is_releasing;     /* its mask lets go of rows that are deleted */
+    bool is_person;        /* each of its items is one person, whom an identity names */
+    bool is_mention;       /* its items are other people's; its mask only clears references */
+    bool is_partial;       /* a lookup was left out, because a person lacks its identity */
+    bool may_keep_own;     /* an older map keeps a row as shared that only the person stands for */
+    bool is_unreached;     /* a rule that no link leads to under its root; results leave it out */
+    bool is_under_blocked; /* it has a job only because rows of its parents are blocked */
+    uint64_t blocked;      /* rows that stay, although they are the people's; see blockers.c */
+    uint64_t shared;       /* items that stay, because they also belong to others */
 
     /* Only in a stand-in, which is not among the search's sites: */
     subject_take take; /* gets the items, which are not kept */
@@ -114,6 +120,7 @@ struct subject_reference {
     const struct dr_sql_table *parent, *table;
     const struct dr_sql_foreign_key *key;
     bool is_declared;
+    const struct dr_subject_link *decision; /* in a map with links; or NULL */
 };
 
 /* A reference from the rows of a site. */
@@ -123,6 +130,8 @@ struct subject_link {
     const struct dr_sql_table *table;
     const struct dr_sql_foreign_key *key;
     bool is_declared;
+    const struct dr_subject_link *decision; /* as in its reference */
+    enum dr_subject_meaning meaning;        /* by the decision, or else by old_roles.c */
     enum subject_rule rule;
     bool is_mention;        /* it only names the parent in somebody else's row; `child` is NULL */
     bool is_unclear;        /* a guessed mention; once it has rows, a map with owners must decide */
@@ -139,6 +148,15 @@ struct subject_table {
     struct dr_sql_table *table;          /* NULL in the entry that owns `db` */
     struct subject_rowset third_parties; /* rows of others that the request touches */
     bool is_followed;                    /* the references to it are listed */
+    struct dr_set needed;                /* further columns that each read must give */
+    struct dr_set blocked;               /* ids; see blockers.c */
+};
+
+/* A column that holds further identities, or is proposed as one. */
+struct subject_identity_column {
+    const struct dr_subject_link *decision;
+    const struct dr_sql_table *table;
+    const char *column, *confirmed_by; /* as in the decision */
 };
 
 struct subject_search {
@@ -164,6 +182,8 @@ struct subject_search {
     size_t reference_count, reference_room;
     struct subject_link **link;
     size_t link_count, link_room;
+    struct subject_identity_column *identity_column;
+    size_t identity_column_count, identity_column_room;
     struct subject_table *table;
     size_t table_count, table_room;
     bool *is_found;  /* of each person */
@@ -175,13 +195,17 @@ struct subject_search {
     json_t *left_copies;    /* rows of the certificate's "still_found"; see items.c */
     json_t *outside, *sent; /* of each outside place: its row in the certificate; {NAME: [VALUE]} */
     json_t *vacated;        /* {OUTSIDE PLACE: [SELECTION]} that must be empty before a call */
-    json_t *unsearched;     /* rows of the certificate's "not_searched" */
+    json_t *decided_links, *open_links, *unused_identities; /* rows of the certificate */
+    json_t *taken_identities; /* as keys, folded: further ones that somebody else has too */
+    json_t *masks;            /* owns those of the sites that clear mentions */
+    json_t *unsearched;       /* rows of the certificate's "not_searched" */
 
     struct dr_warnings *lasting_warnings; /* those that do not depend on a pass */
     json_t *completed;     /* what `people` points to, if it is not the caller's list */
     json_t *shared_values; /* {IDENTIFIERS: {VALUES: true}} that others have too; joined by "\n" */
     json_t *usable;        /* `recalled`, as far as it was checked and nobody else has it */
     struct erasure_place *recorded; /* by the last call of subject_record */
+    struct dr_str joined;           /* for subject_join */
     struct dr_set touched;          /* the people who are counted in `others` */
 };
 
@@ -227,6 +251,8 @@ bool subject_site_see(struct subject_search *s, struct subject_site *site, const
 void subject_site_stand_in(struct subject_search *s, const struct subject_site *site,
                            const struct dr_subject_place *p, const json_t *given, subject_take take,
                            void *arg);
+/* The items whose values the site gives to other places. Borrowed. */
+json_t *subject_source_items(const struct subject_site *site);
 /* Forgets what was read. */
 void subject_site_clear(struct subject_site *site);
 /* Reads the items of a root's lookups, without its children. */
@@ -267,6 +293,9 @@ void subject_add_decoded(struct subject_search *s, const struct subject_site *si
 /* Adds to `set` each combination of the item's texts at the paths, as {JOINED BY "\n": TUPLE}. */
 void subject_combine(struct subject_search *s, const json_t *item, const char *const *path,
                      uint32_t count, json_t *set);
+/* The first of those combinations, or "". It is valid until the next call. */
+const char *subject_join(struct subject_search *s, const json_t *item, const char *const *path,
+                         uint32_t count);
 /* Adds to site->values from the people, and from what was found before. Returns whether it has
  * left out values that others share. */
 bool subject_values_make(struct subject_search *s, struct subject_site *site);
@@ -282,7 +311,7 @@ json_t *subject_values_people(struct subject_search *s, const struct subject_sit
 void subject_values_match_key(struct subject_search *s, const struct subject_site *site,
                               uint32_t lookup, const char *key, size_t bytes);
 
-/* ---- people.c ---- */
+/* ---- people.c, people_sites.c ---- */
 
 /* Sets `is_person`, once the tables are described. */
 void subject_people_choose_sites(struct subject_search *s);
@@ -303,6 +332,18 @@ const char *subject_key_of(const struct subject_site *site); /* NULL unless it i
 bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l);
 /* Whether the table's rows stand for people: those of a person's site, or else of the first. */
 bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t);
+
+/* Adds a value to an identity of `person`, one of s->completed. Returns whether it is new. */
+bool subject_add_identity(struct subject_search *s, json_t *person, const char *identity,
+                          const char *value);
+
+/* ---- identities.c: second and former addresses, and the like ---- */
+
+/* Whether the row's `column` is true or has a time. Also if `column` is NULL. */
+bool subject_is_confirmed(const json_t *row, const char *column);
+/* After a pass: gives the people the further identities in their rows, and lists those that must
+ * not be used in s->unused_identities. Returns whether any is new. */
+bool subject_identities_learn(struct subject_search *s);
 
 /* ---- names.c ---- */
 
@@ -359,7 +400,14 @@ bool subject_claim_third_parties(struct subject_search *s);
 /* Withholds such items, and returns whether there are new ones. Otherwise it sets s->others. */
 bool subject_owners_judge(struct subject_search *s);
 
-/* ---- tables.c, links.c, roles.c, rows.c: SQL ---- */
+/* ---- referrers.c ---- */
+
+/* Notes the rows of others that refer by the link as third parties. */
+void subject_note_referrers(struct subject_search *s, const struct subject_link *l);
+/* The same, and returns the ids of the parent's rows that they refer to. Release it. */
+struct dr_set subject_find_referred(struct subject_search *s, const struct subject_link *l);
+
+/* ---- tables.c ---- */
 
 /* Describes the places' tables and those that refer to them. */
 void subject_tables_describe(struct subject_search *s);
@@ -370,8 +418,84 @@ size_t subject_table_index(const struct subject_search *s, const struct dr_sql_t
 const struct dr_sql_column *subject_column_of(const struct dr_sql_table *t, const char *path);
 /* Whether the paths include all columns of a unique index. */
 bool subject_is_unique(const struct dr_sql_table *t, const char *const *path, uint32_t count);
+/* Makes every read of the table give this column. */
+void subject_table_need(struct subject_search *s, const struct dr_sql_table *t, const char *column);
+/* The map's entry for a key of the table, or NULL. */
+const struct dr_subject_link *subject_find_decision(const struct subject_search *s,
+                                                    const struct dr_sql_table *t,
+                                                    const struct dr_sql_foreign_key *k);
+/* "TABLE.COLUMN", as a map would name the key under "links". In the arena. */
+const char *subject_link_name(struct subject_search *s, const struct dr_sql_table *t,
+                              const struct dr_sql_foreign_key *k);
+
+/* ---- links.c ---- */
+
 /* Follows the references, decides what each one means, and refuses what could not work. */
 void subject_links_follow(struct subject_search *s);
+/* Whether the walk goes down the reference. */
+bool subject_reference_owns(const struct subject_search *s, const struct subject_reference *r);
+/* Has an erasure read the site's rows, and those that lead to them. */
+void subject_site_need_rows(const struct subject_search *s, struct subject_site *site);
+/* Whether the site's place says what happens to the link's rows. */
+bool subject_speaks_for(const struct subject_site *site, const struct subject_link *l);
+/* Adds a site for the link's rows that the map does not list. NULL after a failure. */
+struct subject_site *subject_add_child(struct subject_search *s, const struct subject_link *l,
+                                       bool is_deleted);
+/* Adds one that repeats the listed site `entry` under the link's root. NULL after a failure. */
+struct subject_site *subject_repeat_site(struct subject_search *s, const struct subject_link *l,
+                                         const struct subject_site *entry);
+/* Adds and decides the links from a site. */
+void subject_add_links(struct subject_search *s, struct subject_site *site);
+/* Whether a place finds all rows of the link by itself. */
+bool subject_is_looked_up(const struct subject_search *s, const struct subject_link *l);
+
+/* ---- blockers.c: rows that keep a person's row from being deleted ---- */
+
+/* The ids of the table's rows that go even if they are shared. Release it. */
+struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t);
+/* Blocks the rows to be deleted whose columns have one of `values`, as subject_combine makes them.
+ * Removes from `values` what it has found. */
+void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
+                        const char *const *column, uint32_t count, json_t *values);
+/* Whether rows that stay can keep the link's parent from being deleted. */
+bool subject_link_may_block(const struct subject_search *s, const struct subject_link *l);
+/* Finds such rows. With a map of links it blocks their parents; otherwise it refuses. It may give
+ * sites a job of their own. */
+void subject_links_check(struct subject_search *s);
+size_t subject_count_blocked(const struct subject_search *s);
+void subject_blockers_forget(struct subject_search *s); /* before a search is repeated */
+/* Whether row number `n` of the site is blocked. */
+bool subject_is_blocked(const struct subject_search *s, const struct subject_site *site, size_t n);
+
+/* ---- decisions.c: the rows that stay, by the link that leads to them ---- */
+
+void subject_decisions_prepare(struct subject_search *s); /* before the rows are read */
+/* After the last pass: fills s->decided_links and s->open_links, warns, and blocks rows. */
+void subject_decisions_report(struct subject_search *s);
+/* Adds to the count of a link in s->decided_links. */
+void subject_note_decided(struct subject_search *s, const struct dr_subject_link *decision,
+                          const char *outcome, size_t rows);
+
+/* old_explain.c: dr_subject_service.explain. */
+enum dr_code subject_explain_map(const struct dr_subject_map *map, json_t **out,
+                                 struct dr_err *err);
+
+/* ---- old_remainders.c: a table that an older map lists under another root ---- */
+
+void subject_follow_deferred(struct subject_search *s);
+/* Adds to s->unsearched where the entry of a listed child has not reached the person's rows. */
+void subject_links_report_missed(struct subject_search *s);
+
+/* ---- old_roles.c: what a link means in a map without "links" ---- */
+
+/* Owner or mention. `listed` is the link's table under the same root, or NULL. Also sets
+ * l->is_unclear, and refuses a map that says both. */
+enum dr_subject_meaning subject_old_meaning(struct subject_search *s, struct subject_link *l,
+                                            const struct subject_site *listed);
+/* Whether the link leads to the root's table, or to one on the way to it. */
+bool subject_leads_back(const struct subject_search *s, const struct subject_link *l,
+                        bool is_called_owner);
+void subject_doubt_role(struct subject_search *s, const struct subject_link *l); /* warns */
 
 enum subject_role { SUBJECT_NO_ROLE, SUBJECT_OWNER, SUBJECT_MENTION };
 /* What the map says of the reference. */
@@ -383,10 +507,6 @@ bool subject_names_owners(const struct subject_search *s, const struct dr_sql_ta
  * with their parent, whoever else has a share in them. Never true of a table of people, in a map
  * with "owners", or for an export. */
 bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_sql_table *t);
-/* Refuses a map that says both. */
-void subject_role_check(struct subject_search *s, const struct subject_reference *r);
-/* Whether it is a nullable key, not to the people, that only the map could make an owner. */
-bool subject_role_is_unclear(const struct subject_search *s, const struct subject_reference *r);
 bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r);
 /* How clearly a reference says whose a row is, by its names: 0 (most) to SUBJECT_RANKS - 1. */
 enum {
@@ -398,17 +518,27 @@ enum {
     SUBJECT_RANKS
 };
 int subject_role_rank(const struct subject_search *s, const struct subject_reference *r);
-int subject_field_rank(const char *name);              /* the same where the people have no table */
+int subject_field_rank(const char *name); /* the same where the people have no table */
+/* Whether a foreign key other than `key` leads to a table such as "customers". */
+bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_foreign_key *key);
+
+/* ---- keys.c ---- */
+
+/* Whether `name` is a column of the key. */
+bool subject_key_has_column(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k,
+                            const char *name);
+bool subject_is_same_columns(const struct dr_sql_table *t, const struct dr_sql_foreign_key *a,
+                             const struct dr_sql_foreign_key *b);
 bool subject_only_joins(const struct dr_sql_table *t); /* accepts NULL */
 bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
                           const struct dr_subject_lookup *l);
-/* Whether a foreign key other than `key` leads to a table such as "customers". */
-bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_foreign_key *key);
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site);
 bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
 bool subject_is_within(const char *field, const char *name); /* it is that path, or lies below */
 bool subject_key_resets(const struct dr_sql_foreign_key *k);
 bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k);
+
+/* ---- rows.c ---- */
 
 /* Replaces `text` by the form in which the column gives it. False if it cannot be there. */
 bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term *term,
@@ -433,21 +563,26 @@ void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, c
 /* Whether an SQL job of subject_jobs selects no row now, which is much cheaper to ask than to plan
  * it. False for another job, and after any failure. */
 bool subject_rows_are_gone(const json_t *job);
-/* The ids of the rows that go even if they are shared: their table is plainly deleted, and so is a
- * row that they refer to. Release it. */
-struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t);
-/* Adds to s->unsearched where the entry of a listed child has not reached the person's rows. */
-void subject_links_report_missed(struct subject_search *s);
-/* Refuses if rows that nobody erases would keep a row from being deleted. */
-void subject_links_check(struct subject_search *s);
 /* The different values of some columns in the rows that were read, from row `first` on. */
 json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site *site, size_t first,
                             const char *const *column, uint32_t count);
+/* The same for a list of rows. */
+json_t *subject_tuples_of(struct subject_search *s, const json_t *rows, size_t first,
+                          const char *const *column, uint32_t count);
+/* Shows the rows that refer by the link to the rows of its parent. */
+void subject_each_referrer(struct subject_search *s, const struct subject_link *l,
+                           subject_take take, void *arg);
 
 /* ---- traces.c: what an erasure's rows lead to outside the map ---- */
 
 void subject_traces_choose(struct subject_search *s); /* before the rows are read */
 void subject_traces_follow(struct subject_search *s); /* after the last pass */
+/* Removes the values of a key of the site's table that another person's row has too. */
+void subject_drop_shared_parents(struct subject_search *s, const struct subject_site *site,
+                                 const struct dr_sql_foreign_key *k, json_t *values);
+/* Removes the keys of `folded` that other people's items of the site have in the field. */
+void subject_drop_taken_texts(struct subject_search *s, const struct subject_site *site,
+                              const char *field, json_t *folded);
 /* Whether `reasons`, a store's "not_personal", has the table, or unless it is NULL its column. */
 bool subject_is_excused(const json_t *reasons, const char *schema, const char *table,
                         const char *column);

@@ -168,7 +168,7 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
     if (subject_ok(s) && json_object_get(s->shared_values, name.data) == NULL &&
         !is_unique(source, path, count)) {
         json_t *known = json_object_get(s->known, name.data);
-        DR_AUTO(json) json_t *items = json_copy(source->rows);
+        DR_AUTO(json) json_t *items = json_copy(subject_source_items(source));
         json_t *taken = json_object();
         if (known != NULL) {
             subject_push(s, items, json_pack("{s:O}", path[0], known));
@@ -251,8 +251,8 @@ static void ask_source(struct inversion *v, struct subject_site *source, uint32_
         v->lookup->source != NULL ? subject_shared_values(s, source, v->path, count) : NULL;
     const char *id;
     json_t *item;
-    for (size_t n = 0; n < json_array_size(source->rows); n++) {
-        subject_combine(s, json_array_get(source->rows, n), v->path, count, own);
+    DR_JSON_EACH (row, subject_source_items(source)) {
+        subject_combine(s, row, v->path, count, own);
     }
     v->values = values;
     v->sources = sources;

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/array.h"
+#include "base/words.h"
 #include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
 
@@ -171,9 +172,12 @@ static void describe_place(struct subject_search *s, struct subject_site *site)
     if (site->db == NULL) {
         return;
     }
-    const char *schema = p->database != NULL  ? p->database
-                         : site->root != site ? site->root->table->schema
-                                              : dr_sqldb_info(site->db)->schema;
+    const char *schema = dr_sqldb_info(site->db)->schema;
+    if (p->database != NULL) {
+        schema = p->database;
+    } else if (site->root != site && !p->is_table_rule) {
+        schema = site->root->table->schema;
+    }
     if (schema == NULL || schema[0] == '\0') {
         subject_fail(s, DR_INPUT, "%s: name its \"database\"", p->where);
         return;
@@ -204,7 +208,45 @@ bool subject_is_unique(const struct dr_sql_table *t, const char *const *path, ui
     return false;
 }
 
+void subject_table_need(struct subject_search *s, const struct dr_sql_table *t, const char *column)
+{
+    (void)dr_set_add_text(&s->table[subject_table_index(s, t)].needed, column);
+}
+
 /* ---- references ---- */
+
+static void add_key_columns(const struct dr_sql_foreign_key *k, struct dr_str *out)
+{
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        dr_str_addf(out, "%s%s", i > 0 ? "+" : "", k->child_column[i]);
+    }
+}
+
+const struct dr_subject_link *subject_find_decision(const struct subject_search *s,
+                                                    const struct dr_sql_table *t,
+                                                    const struct dr_sql_foreign_key *k)
+{
+    DR_AUTO(str) struct dr_str columns = {0};
+    add_key_columns(k, &columns);
+    const struct dr_subject_link *link =
+        dr_subject_find_link(s->map, s->table[subject_table_index(s, t)].url, t->schema,
+                             t->listed_name, dr_str_text(&columns));
+    const bool is_conditional = link != NULL && link->when != NULL;
+    return is_conditional ? NULL : link;
+}
+
+const char *subject_link_name(struct subject_search *s, const struct dr_sql_table *t,
+                              const struct dr_sql_foreign_key *k)
+{
+    DR_AUTO(str) struct dr_str name = {0};
+    const struct subject_table *entry = &s->table[subject_table_index(s, t)];
+    if (!dr_is_same_text(t->schema, dr_sqldb_info(entry->db)->schema)) {
+        dr_str_addf(&name, "%s.", t->schema);
+    }
+    dr_str_addf(&name, "%s.", t->listed_name);
+    add_key_columns(k, &name);
+    return dr_arena_strdup(s->arena, dr_str_text(&name));
+}
 
 static void add_reference(struct subject_search *s, struct subject_reference r)
 {
@@ -230,16 +272,32 @@ static uint32_t read_columns(struct subject_search *s, const struct subject_site
     return count;
 }
 
+static bool has_foreign_key(const struct subject_search *s, const struct subject_reference *r)
+{
+    for (uint32_t i = 0; i < r->parent->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &r->parent->child[i];
+        const char *table = k->root_table != NULL ? k->root_table : k->child_table;
+        const char *schema = k->root_table != NULL ? k->root_schema : k->child_schema;
+        if (strcmp(table, r->table->listed_name) == 0 && strcmp(schema, r->table->schema) == 0 &&
+            subject_find_decision(s, r->table, k) == r->decision) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* `relation` has the form of an entry under "relations". Its tables are in `schema` by default. */
 static void add_relation(struct subject_search *s, const struct subject_site *site,
-                         const json_t *relation)
+                         const char *schema, const json_t *relation,
+                         const struct dr_subject_link *decision)
 {
     const char *child = dr_json_get_text(relation, "table");
     struct dr_sql_foreign_key *k = dr_arena_alloc(s->arena, sizeof *k);
-    struct subject_reference r = {.table = site->table, .key = k};
+    struct subject_reference r = {.table = site->table, .key = k, .decision = decision};
     if (!subject_ok(s) ||
-        !describe_named(s, site, site->table->schema, dr_json_get_text(relation, "of"),
-                        &r.parent) ||
-        (child != NULL && !describe_named(s, site, site->table->schema, child, &r.table))) {
+        !describe_named(s, site, schema, dr_json_get_text(relation, "of"), &r.parent) ||
+        (child != NULL && !describe_named(s, site, schema, child, &r.table)) ||
+        (decision != NULL && has_foreign_key(s, &r))) {
         return;
     }
     *k = (struct dr_sql_foreign_key){.child_schema = r.table->schema,
@@ -251,11 +309,77 @@ static void add_relation(struct subject_search *s, const struct subject_site *si
         k->columns.count == 0 || k->columns.count > DR_KEY_PARTS_MAX) {
         subject_fail(s, DR_INPUT,
                      "%s: the relation from %s does not fit the key of %s; name the columns it "
-                     "refers to with \"references\"",
-                     site->place->where, r.table->name, r.parent->name);
+                     "refers to with \"%s\"",
+                     site->place->where, r.table->name, r.parent->name,
+                     decision != NULL ? "to" : "references");
     }
     add_reference(s, r);
 }
+
+/* ---- the links of a map that name their target ---- */
+
+static void add_identity_column(struct subject_search *s, const struct subject_site *site,
+                                const char *schema, const struct dr_subject_link *link)
+{
+    struct subject_identity_column c = {link, .column = link->column,
+                                        .confirmed_by = link->confirmed_by};
+    if (!describe_named(s, site, schema, link->table, &c.table)) {
+        return;
+    }
+    const char *const names[] = {c.column, c.confirmed_by};
+    for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
+        need_column(s, c.table, link->where, names[i],
+                    dr_sql_table_column(c.table, names[i]) != NULL);
+        subject_table_need(s, c.table, names[i]);
+    }
+    DR_ARRAY_GROW_IN(s->arena, s->identity_column, s->identity_column_count,
+                     s->identity_column_room);
+    s->identity_column[s->identity_column_count++] = c;
+}
+
+/* Those that map_implied.c has turned into lookups need nothing more. */
+static bool needs_tables(const struct dr_subject_link *link)
+{
+    if (link->identity != NULL) {
+        return link->proposed == DR_SUBJECT_SAME_PERSON;
+    }
+    return link->to_table != NULL && link->when == NULL && link->meaning != DR_SUBJECT_UNRELATED;
+}
+
+/* `first` is the store's first site. */
+static void add_named_links(struct subject_search *s, const struct subject_site *first)
+{
+    const char *usual = dr_sqldb_info(first->db)->schema;
+    const char *schema = usual != NULL && usual[0] != '\0' ? usual : first->table->schema;
+    for (uint32_t i = 0; i < s->map->link_count; i++) {
+        const struct dr_subject_link *link = &s->map->link[i];
+        if (needs_tables(link) && strcmp(link->url, first->place->url) == 0) {
+            dr_sqldb_catalog_expect(first->db, schema, link->table);
+        }
+    }
+    for (uint32_t i = 0; subject_ok(s) && i < s->map->link_count; i++) {
+        const struct dr_subject_link *link = &s->map->link[i];
+        if (!needs_tables(link) || strcmp(link->url, first->place->url) != 0) {
+            continue;
+        }
+        const struct dr_subject_place place = {
+            .where = link->where, .url = link->url, .traits = first->place->traits};
+        const struct subject_site site = {.place = &place, .db = first->db};
+        if (link->identity != NULL) {
+            add_identity_column(s, &site, schema, link);
+            continue;
+        }
+        DR_AUTO(json)
+        json_t *relation = json_pack("{s:s, s:o, s:s, s:o}", "table", link->table, "column",
+                                     dr_subject_link_columns(link->column), "of", link->to_table,
+                                     "references", dr_subject_link_columns(link->to_column));
+        if (subject_have(s, relation != NULL)) {
+            add_relation(s, &site, schema, relation, link);
+        }
+    }
+}
+
+/* ---- foreign keys ---- */
 
 static void expect_children(const struct subject_site *site, const struct dr_sql_table *parent)
 {
@@ -285,6 +409,7 @@ static void add_foreign_keys(struct subject_search *s, const struct subject_site
                                  describe(s, site, is_partition ? k->root_schema : k->child_schema,
                                           is_partition ? k->root_table : k->child_table,
                                           &r.table))) {
+            r.decision = subject_find_decision(s, r.table, k);
             add_reference(s, r);
         }
     }
@@ -304,12 +429,12 @@ static void add_references(struct subject_search *s, const struct subject_site *
     expect_children(site, t);
     add_foreign_keys(s, site, t);
     for (size_t i = 0; subject_ok(s) && i < s->reference_count; i++) {
-        if (s->reference[i].parent == t && subject_role_owns(s, &s->reference[i])) {
+        if (s->reference[i].parent == t && subject_reference_owns(s, &s->reference[i])) {
             expect_children(site, s->reference[i].table);
         }
     }
     for (size_t i = 0, count = s->reference_count; subject_ok(s) && i < count; i++) {
-        if (s->reference[i].parent == t && subject_role_owns(s, &s->reference[i])) {
+        if (s->reference[i].parent == t && subject_reference_owns(s, &s->reference[i])) {
             add_references(s, site, s->reference[i].table);
         }
     }
@@ -325,7 +450,14 @@ void subject_tables_describe(struct subject_search *s)
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         const json_t *relations = s->site[i]->place->relations;
         for (size_t k = 0; subject_ok(s) && k < json_array_size(relations); k++) {
-            add_relation(s, s->site[i], json_array_get(relations, k));
+            add_relation(s, s->site[i], s->site[i]->table->schema, json_array_get(relations, k),
+                         NULL);
+        }
+    }
+    DR_AUTO(set) struct dr_set stores = {0};
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        if (s->site[i]->table != NULL && dr_set_add_text(&stores, s->site[i]->place->url)) {
+            add_named_links(s, s->site[i]);
         }
     }
     subject_people_choose_sites(s);

@@ -73,6 +73,10 @@ static bool leaves_map(const struct subject_search *s, const struct subject_site
                !leads_to(site->table, k, other->table->schema, other->table->listed_name) ||
                !has_own_rows(s, other);
     }
+    if (does && dr_subject_map_has_links(s->map)) { /* decisions.c reports any other */
+        const struct dr_subject_link *decision = subject_find_decision(s, site->table, k);
+        does = decision != NULL && decision->meaning != DR_SUBJECT_NO_MEANING;
+    }
     return does && !is_excused(s, site, k, NULL);
 }
 
@@ -97,24 +101,12 @@ static bool has_personal_parent(struct subject_search *s, const struct subject_s
     return is_personal;
 }
 
-// NOLINTNEXTLINE(misc-no-recursion)
-static void need_rows(const struct subject_search *s, struct subject_site *site)
-{
-    const bool was_read = site->is_read;
-    site->is_read = true;
-    for (size_t i = 0; !was_read && i < s->link_count; i++) {
-        if (s->link[i]->child == site) {
-            need_rows(s, s->link[i]->parent);
-        }
-    }
-}
-
 static void trace(struct subject_search *s, struct subject_site *site, const char *column,
                   uint64_t use)
 {
     uint64_t *known = dr_set_put(&site->traced, column, strlen(column));
     *known = use != SUBJECT_TRACE_KEY_PART ? use : *known;
-    need_rows(s, site);
+    subject_site_need_rows(s, site);
 }
 
 static void choose_columns(struct subject_search *s, struct subject_site *site)
@@ -136,6 +128,15 @@ static void choose_columns(struct subject_search *s, struct subject_site *site)
     }
 }
 
+/* Whether an older map has only guessed that the link is a mention, although nothing else could own
+ * its rows. An upload that loses its user_id is then nobody's, and still the person's data. */
+static bool may_own_alone(const struct subject_search *s, const struct subject_link *l)
+{
+    const struct subject_reference r = {l->parent->table, l->table, .key = l->key};
+    return !dr_subject_map_has_links(s->map) && l->table->foreign_key_count == 1 &&
+           subject_role_given(s, &r) == SUBJECT_NO_ROLE;
+}
+
 /* An order that only loses its customer's id may still have that customer's street. */
 static void choose_personal(struct subject_search *s, struct subject_link *l)
 {
@@ -149,7 +150,9 @@ static void choose_personal(struct subject_search *s, struct subject_link *l)
     }
     DR_AUTO(json) json_t *columns = dr_outline_columns(t);
     for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
-        if (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
+        const bool is_own_text = t->column[i].logical == DR_LOGICAL_TEXT && may_own_alone(s, l) &&
+                                 !dr_guess_is_about_value(t->column[i].name);
+        if ((is_own_text || dr_guess_is_personal(t->listed_name, json_array_get(columns, i))) &&
             !subject_is_excused(reasons, t->schema, t->listed_name, t->column[i].name)) {
             (void)dr_set_add_text(&l->personal, t->column[i].name);
         }
@@ -229,8 +232,8 @@ static const struct dr_sql_foreign_key *traced_key(const struct subject_site *si
 
 /* A shop's address may have millions of orders, so each round reads only a few rows of others. If
  * the server cannot tell in time, the parents count as the person's. */
-static void drop_shared(struct subject_search *s, const struct subject_site *site,
-                        const struct dr_sql_foreign_key *k, json_t *values)
+void subject_drop_shared_parents(struct subject_search *s, const struct subject_site *site,
+                                 const struct dr_sql_foreign_key *k, json_t *values)
 {
     struct sieve v = {s, site, k->child_column, k->columns.count, values, false};
     uint64_t rows_max = THIRD_PARTIES_PER_ROUND;
@@ -280,7 +283,7 @@ static json_t *find_parents(struct subject_search *s, const struct subject_site 
             if (other != NULL && leads_to(asked->table, other, k->parent_schema, k->parent_table) &&
                 (other != k ||
                  !subject_is_unique(site->table, k->child_column, k->columns.count))) {
-                drop_shared(s, asked, other, values);
+                subject_drop_shared_parents(s, asked, other, values);
             }
         }
     }
@@ -292,7 +295,11 @@ static void note_parents(struct subject_search *s, const struct subject_site *si
 {
     DR_AUTO(json) json_t *values = find_parents(s, site, k);
     const char *name = site->table->listed_name;
-    if (json_object_size(values) > 0) {
+    const struct dr_subject_link *decision = subject_find_decision(s, site->table, k);
+    if (decision != NULL && decision->meaning == DR_SUBJECT_UNRELATED) {
+        subject_note_decided(s, decision, "stay, although only the person's rows refer to them",
+                             json_object_size(values));
+    } else if (json_object_size(values) > 0) {
         subject_push(s, s->left_parents,
                      json_pack("{s:s, s:s++, s:s, s:s++, s:I, s:b}", "store", site->place->store,
                                "table", k->parent_schema, ".", k->parent_table, "column",
@@ -416,9 +423,8 @@ static void add_addresses_of(struct subject_search *s, const struct subject_site
     }
 }
 
-/* Drops the addresses that other people's items of the site have in the field, in any case. */
-static void drop_taken_addresses(struct subject_search *s, const struct subject_site *site,
-                                 const char *field)
+void subject_drop_taken_texts(struct subject_search *s, const struct subject_site *site,
+                              const char *field, json_t *folded)
 {
     struct dr_subject_term term = {.field = field,
                                    .where = site->place->where,
@@ -427,10 +433,10 @@ static void drop_taken_addresses(struct subject_search *s, const struct subject_
                                    .piece = {{"address", true}}};
     struct dr_subject_lookup lookup = {.source = site->place, .term_count = 1, .term = &term};
     struct dr_subject_place place = *site->place;
-    struct sieve v = {s, site, &field, 1, s->other_addresses, true};
+    struct sieve v = {s, site, &field, 1, folded, true};
     json_t *items = json_array(), *ignored;
     const char *text;
-    json_object_foreach(s->other_addresses, text, ignored)
+    json_object_foreach(folded, text, ignored)
     {
         subject_push(s, items, json_pack("{s:s}", "address", text));
     }
@@ -455,6 +461,9 @@ static void drop_identities(struct subject_search *s)
                         json_string_length(json_array_get(texts, i)), &folded);
         (void)json_object_del(s->other_addresses, dr_str_text(&folded));
     }
+    DR_JSON_MEMBERS (taken, ignored, s->taken_identities) {
+        (void)json_object_del(s->other_addresses, taken);
+    }
 }
 
 static void drop_accounts(struct subject_search *s, const struct subject_site *site)
@@ -464,14 +473,14 @@ static void drop_accounts(struct subject_search *s, const struct subject_site *s
         const char *name = t->column[i].name;
         if (has_addresses(site, name) &&
             (site->is_person || dr_guess_is_further_address(t->listed_name, name))) {
-            drop_taken_addresses(s, site, name);
+            subject_drop_taken_texts(s, site, name, s->other_addresses);
         }
     }
     for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
         if (term != NULL && dr_outline_has_word(term->piece[0].text, "email mail") &&
             !has_addresses(site, term->field)) {
-            drop_taken_addresses(s, site, term->field);
+            subject_drop_taken_texts(s, site, term->field, s->other_addresses);
         }
     }
 }

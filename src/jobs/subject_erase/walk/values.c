@@ -241,6 +241,16 @@ void subject_combine(struct subject_search *s, const json_t *item, const char *c
     combine_from(s, item, path, count, tuple, set);
 }
 
+const char *subject_join(struct subject_search *s, const json_t *item, const char *const *path,
+                         uint32_t count)
+{
+    DR_AUTO(json) json_t *set = json_object();
+    subject_combine(s, item, path, count, set);
+    dr_str_clear(&s->joined);
+    dr_str_add(&s->joined, dr_or_empty(json_object_iter_key(json_object_iter(set))));
+    return dr_str_text(&s->joined);
+}
+
 static void add_to_id(const struct dr_subject_term *t, const char *text, struct dr_str *id)
 {
     const size_t from = id->len;
@@ -566,7 +576,10 @@ static void add_items(struct maker *m)
     struct subject_site *site = m->site;
     const struct dr_subject_place *from = m->lookup->source;
     struct subject_site *source = from != NULL ? s->site[from->index] : NULL;
-    const json_t *items = site->given != NULL ? site->given : source != NULL ? source->rows : NULL;
+    const json_t *items = site->given;
+    if (items == NULL && source != NULL) {
+        items = subject_source_items(source);
+    }
     m->shared = source != NULL && site->given == NULL && site->sharing != DR_SUBJECT_SHARED_ERASE
                     ? subject_shared_values(s, source, m->path, m->path_count)
                     : NULL;

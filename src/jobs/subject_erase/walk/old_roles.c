@@ -1,58 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tells owners from mentions. The map's word counts; otherwise the schema's, and then the names.
- * A wrong guess of an owner is caught by owners.c, which looks at the rows. Pure. */
+/* Gives each link its meaning where the map is older than "links". The map's "owners" and
+ * "mentions" count; otherwise the schema does, and then the names. Released maps depend on these
+ * guesses, so they must not change. A wrong guess of an owner is caught by owners.c. */
 #include <string.h>
 
 #include "base/words.h"
+#include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/walk/search.h"
-#include "sql/table/columns.h"
 #include "sql/table/outline.h"
 
 enum strength { NONE, DOUBTFUL, FIRM, CASCADING };
-
-bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k)
-{
-    for (uint32_t i = 0; i < k->columns.count; i++) {
-        const struct dr_sql_column *c = dr_sql_table_column(t, k->child_column[i]);
-        if (c == NULL || !c->is_nullable) {
-            return false;
-        }
-    }
-    return true;
-}
-
-bool subject_key_resets(const struct dr_sql_foreign_key *k)
-{
-    return k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT;
-}
-
-static bool has_column(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k,
-                       const char *name)
-{
-    for (uint32_t i = 0; i < k->columns.count; i++) {
-        if (dr_sql_table_column(t, name) == dr_sql_table_column(t, k->child_column[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool is_null_mask(const json_t *mask)
-{
-    return json_is_null(mask) ||
-           (json_is_string(mask) && strcmp(json_string_value(mask), "null") == 0);
-}
-
-bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k)
-{
-    DR_JSON_MEMBERS (name, mask, (site->is_listed ? site->place->mask : NULL)) {
-        if (is_null_mask(mask) && has_column(site->table, k, name)) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* ---- the map ---- */
 
@@ -60,7 +18,8 @@ static size_t count_listed(const json_t *names, const struct subject_reference *
 {
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(names); i++) {
-        count += has_column(r->table, r->key, json_string_value(json_array_get(names, i)));
+        count +=
+            subject_key_has_column(r->table, r->key, json_string_value(json_array_get(names, i)));
     }
     return count;
 }
@@ -120,7 +79,7 @@ enum subject_role subject_role_given(const struct subject_search *s,
                                                       : SUBJECT_NO_ROLE;
 }
 
-void subject_role_check(struct subject_search *s, const struct subject_reference *r)
+static void check_role(struct subject_search *s, const struct subject_reference *r)
 {
     const struct subject_site *owning = find_caller(s, r, SUBJECT_OWNER);
     const struct subject_site *mentioning = find_caller(s, r, SUBJECT_MENTION);
@@ -191,8 +150,8 @@ bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *k = &t->foreign_key[i];
         const char *column = k->columns.count > 0 ? k->child_column[k->columns.count - 1] : NULL;
-        if (column != NULL && !has_column(t, key, column) && !dr_guess_is_mention(column) &&
-            dr_guess_contains_people(k->parent_table) &&
+        if (column != NULL && !subject_key_has_column(t, key, column) &&
+            !dr_guess_is_mention(column) && dr_guess_contains_people(k->parent_table) &&
             !dr_guess_contains_staff(k->parent_table)) {
             return true;
         }
@@ -230,15 +189,6 @@ static enum strength strength_of(const struct subject_search *s, const struct su
     return rank == SUBJECT_RANK_WEAK ? DOUBTFUL : FIRM;
 }
 
-static bool is_same_columns(const struct subject_reference *a, const struct subject_reference *b)
-{
-    bool is_same = a->key->columns.count == b->key->columns.count;
-    for (uint32_t i = 0; is_same && i < a->key->columns.count; i++) {
-        is_same = has_column(a->table, a->key, b->key->child_column[i]);
-    }
-    return is_same;
-}
-
 /* A comment is its author's although it also goes with its post. */
 static bool outweighs(const struct subject_search *s, const struct subject_reference *other,
                       const struct subject_reference *r)
@@ -261,116 +211,102 @@ static bool may_own(const struct subject_search *s, const struct subject_referen
     for (size_t i = 0; i < s->reference_count; i++) {
         const struct subject_reference *other = &s->reference[i];
         if (other->table == r->table && other->parent != other->table &&
-            !is_same_columns(other, r) && outweighs(s, other, r)) {
+            !subject_is_same_columns(r->table, other->key, r->key) && outweighs(s, other, r)) {
             return false;
         }
     }
     return true;
 }
 
-bool subject_role_is_unclear(const struct subject_search *s, const struct subject_reference *r)
+/* A nullable key, not to the people, that only the map could make an owner. */
+static bool is_unclear(const struct subject_search *s, const struct subject_reference *r)
 {
     return is_aside(s, r) && subject_role_given(s, r) == SUBJECT_NO_ROLE && may_own(s, r);
 }
 
 bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r)
 {
-    return may_own(s, r) && !subject_role_is_unclear(s, r);
+    return may_own(s, r) && !is_unclear(s, r);
 }
 
-/* Such as followers or likes. Nothing of the other person is lost with such a row. */
-bool subject_only_joins(const struct dr_sql_table *t)
+/* ---- links ---- */
+
+static struct subject_reference reference_of(const struct subject_link *l)
 {
-    bool only_joins = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
-    for (uint32_t i = 0; only_joins && i < t->column_count; i++) {
-        const struct dr_sql_column *c = &t->column[i];
-        only_joins = c->is_rowid ||
-                     dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
-                     (t->key.count == 1 && t->key.at[0] == i);
-        for (uint32_t k = 0; !only_joins && k < t->foreign_key_count; k++) {
-            only_joins = dr_sql_columns_have(&t->foreign_key[k].columns, i);
-        }
-    }
-    return only_joins;
+    return (struct subject_reference){l->parent->table, l->table, l->key,
+                                      .is_declared = l->is_declared};
 }
 
-/* Where an item can have an account or an author, an address says who has made it. Elsewhere it may
- * be anybody's, such as that of a parcel's recipient. */
-bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
-                          const struct dr_subject_lookup *l)
+/* A key from the root's table, or from that of a place on the way to it, leads to other people:
+ * those whom the person has invited, or the other members of the person's team. */
+bool subject_leads_back(const struct subject_search *s, const struct subject_link *l,
+                        bool is_called_owner)
 {
-    const struct dr_subject_term *t = &l->term[0];
-    if (t->field == NULL || site->is_mention || site->is_person || dr_guess_is_mention(t->field) ||
-        !dr_outline_has_word(t->piece[0].text, "email mail")) {
-        return false;
-    }
-    bool does = dr_guess_is_maker(t->field);
-    for (size_t i = 0; !does && i < s->map->place_count; i++) {
-        does = subject_account_field(s, site, s->site[i]) != NULL;
-    }
-    return does;
-}
-
-/* ---- masks that only clear mentions ---- */
-
-bool subject_is_within(const char *field, const char *name)
-{
-    const size_t bytes = strlen(name);
-    return strncmp(field, name, bytes) == 0 && (field[bytes] == '\0' || field[bytes] == '.');
-}
-
-/* In a document, "editedBy" stands for "editedBy._id". */
-static bool has_field(const struct subject_site *site, const struct dr_subject_lookup *l,
-                      const char *name)
-{
-    for (uint32_t i = 0; i < l->term_count; i++) {
-        if (l->term[i].is_constant || !subject_is_within(l->term[i].field, name)) {
-            continue;
-        }
-        const char *rest = l->term[i].field + strlen(name);
-        if (*rest == '\0' || (site->table == NULL &&
-                              (dr_guess_is_mention(name) || dr_is_listed(rest, "._id .id")))) {
+    const struct subject_site *root = l->parent->root;
+    for (size_t i = 0; i <= root->index; i++) {
+        const struct subject_site *other = s->site[i];
+        if (other->table == l->table &&
+            (other == root ? !is_called_owner
+                           : dr_subject_place_needs(root->place, other->place))) {
             return true;
         }
     }
     return false;
 }
 
-/* Whether the site finds its items by this field, and the field does not sound like an owner. */
-static bool is_mentioning_field(const struct subject_search *s, const struct subject_site *site,
-                                const char *name)
+static bool is_owner(const struct subject_search *s, const struct subject_link *l,
+                     const struct subject_site *listed)
 {
-    const struct dr_subject_place *p = site->place;
-    const char *people = s->site[0]->place->table != NULL ? s->site[0]->place->table : "";
-    const bool is_called_so = dr_json_lists(p->mentions, name) || dr_guess_is_mention(name);
-    bool is_found = false;
-    for (uint32_t i = 0; i < p->lookup_count; i++) {
-        is_found = is_found || (has_field(site, &p->lookup[i], name) &&
-                                (is_called_so || p->lookup[i].source != NULL));
+    const struct subject_reference r = reference_of(l);
+    if (listed != NULL && listed->is_mention) { /* its mask is applied as a child's would be */
+        return listed->root != listed && subject_mask_releases(listed, l->key);
     }
-    for (size_t i = 0; site->root != site && site->table != NULL && i < s->reference_count; i++) {
-        const struct subject_reference *r = &s->reference[i];
-        is_found = is_found || (r->table == site->table && has_column(r->table, r->key, name) &&
-                                (is_called_so || !subject_role_owns(s, r)));
-    }
-    return is_found && !dr_json_lists(p->owners, name) &&
-           (is_called_so || !dr_guess_is_owner(name, people));
+    /* A key that cannot be cleared takes its rows along, unless it is named like a mention. */
+    const bool takes_rows =
+        l->parent->action == DR_SUBJECT_DELETE && listed != NULL && !subject_key_resets(l->key) &&
+        !subject_key_is_nullable(l->table, l->key) &&
+        subject_role_rank(s, &r) != SUBJECT_RANK_WEAK && subject_is_plainly_deleted(s, l->table);
+    const bool is_called_owner = subject_role_given(s, &r) == SUBJECT_OWNER;
+    return !subject_leads_back(s, l, is_called_owner) && (takes_rows || subject_role_owns(s, &r));
 }
 
-bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site)
+enum dr_subject_meaning subject_old_meaning(struct subject_search *s, struct subject_link *l,
+                                            const struct subject_site *listed)
 {
-    const struct dr_subject_place *p = site->place;
-    bool only_mentions = p->mask != NULL && p->elements == NULL &&
-                         (p->reason == NULL || p->mentions != NULL) && site->wanted.count == 0 &&
-                         json_array_size(p->owners) == 0;
-    DR_JSON_MEMBERS (name, mask, p->mask) {
-        only_mentions = only_mentions && is_null_mask(mask) && is_mentioning_field(s, site, name);
+    const struct subject_reference r = reference_of(l);
+    check_role(s, &r);
+    if (subject_pending_place(s, l) != NULL) {
+        return DR_SUBJECT_NO_MEANING;
     }
-    for (uint32_t i = 0; only_mentions && i < p->lookup_count; i++) {
-        only_mentions = false;
-        DR_JSON_MEMBERS (name, mask, p->mask) {
-            only_mentions = only_mentions || has_field(site, &p->lookup[i], name);
-        }
+    if (l->parent->is_remainder) {
+        const bool owns = subject_role_owns(s, &r) && !subject_leads_back(s, l, false);
+        return owns ? DR_SUBJECT_OWNER : DR_SUBJECT_MENTION;
     }
-    return only_mentions;
+    if (is_owner(s, l, listed)) {
+        return DR_SUBJECT_OWNER;
+    }
+    l->is_unclear =
+        !subject_key_resets(l->key) && is_unclear(s, &r) && !subject_leads_back(s, l, false);
+    return DR_SUBJECT_MENTION;
+}
+
+/* A table's only key owns its rows, whatever it is called. The plan names such guesses. */
+void subject_doubt_role(struct subject_search *s, const struct subject_link *l)
+{
+    const struct subject_reference r = reference_of(l);
+    if (l->is_unclear && !l->is_repeated && !(s->is_erasing && subject_names_owners(s, NULL))) {
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s is left out, because %s may be NULL and is taken as a "
+                "mention; list it under \"owners\" or \"mentions\"",
+                l->table->name, l->key->child_column[l->key->columns.count - 1]);
+    }
+    if (l->child != NULL && l->child->action != DR_SUBJECT_KEEP && !l->child->is_mention &&
+        !l->is_repeated && l->key->on_delete != DR_SQL_CASCADE &&
+        subject_role_rank(s, &r) == SUBJECT_RANK_WEAK &&
+        subject_role_given(s, &r) == SUBJECT_NO_ROLE) {
+        dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
+                "%s: its rows count as the person's by %s, which looks like a "
+                "mention; list it under \"owners\" or \"mentions\"",
+                l->child->name, l->key->child_column[l->key->columns.count - 1]);
+    }
 }

@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A row cannot be deleted while a row that stays refers to it. The row in the way may be somebody
+ * else's, or its link may have no decision.
+ *
+ * An older map is then refused. With "links", the row is *blocked* instead: it stays, and so does
+ * each row on the way to it, so that the next erasure finds it again. All else is erased. Since the
+ * other children of a blocked row cannot go with it, they get jobs of their own.
+ *
+ * The search's thread. */
+#include <inttypes.h>
+
+#include "jobs/subject_erase/walk/search.h"
+
+/* Whether the rows of a followed key cannot stay, because their parent is deleted. */
+static bool needs_parent(const struct subject_link *l)
+{
+    return l->parent->action == DR_SUBJECT_DELETE &&
+           (l->rule != SUBJECT_AS_DECLARED || !subject_key_resets(l->key));
+}
+
+/* ---- shared rows that go all the same ---- */
+
+struct dependents {
+    struct subject_search *search;
+    const struct dr_sql_table *table;
+    struct dr_set ids;
+};
+
+/* A place with "find" speaks only for the rows that it finds. */
+static void take_dependent(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    struct dependents *d = arg;
+    for (size_t i = 0; i < d->search->map->place_count; i++) {
+        const struct subject_site *site = d->search->site[i];
+        if (site->table == d->table && dr_set_has(&site->seen.ids, id, bytes)) {
+            (void)dr_set_add(&d->ids, id, bytes);
+        }
+    }
+}
+
+struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t)
+{
+    struct dependents found = {s, t, {0}};
+    const bool is_plain = !dr_subject_map_has_links(s->map) && subject_is_plainly_deleted(s, t);
+    for (size_t i = 0; !s->wants_items && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->table != t || l->child == NULL || l->child->is_mention) {
+            continue;
+        }
+        if (l->decision != NULL && l->decision->sharing == DR_SUBJECT_SHARED_ERASE) {
+            subject_each_referrer(s, l, subject_note_id, &found.ids);
+        } else if (is_plain && needs_parent(l)) {
+            subject_each_referrer(s, l, take_dependent, &found);
+        }
+    }
+    return found.ids;
+}
+
+/* ---- rows in the way ---- */
+
+static struct dr_set *blocked_of(const struct subject_search *s, const struct dr_sql_table *t)
+{
+    return &s->table[subject_table_index(s, t)].blocked;
+}
+
+bool subject_is_blocked(const struct subject_search *s, const struct subject_site *site, size_t n)
+{
+    size_t bytes = 0;
+    const char *id = dr_set_key(&site->seen.ids, n, &bytes);
+    return site->action == DR_SUBJECT_DELETE && dr_set_has(blocked_of(s, site->table), id, bytes);
+}
+
+struct check {
+    struct subject_search *search;
+    const struct subject_link *link;
+    const struct dr_set *blocked; /* of the link's table */
+    uint64_t rows;
+    json_t *values; /* by which those rows refer; or NULL */
+};
+
+/* A row is out of the way if a site of its table deletes it, or masks the reference. One that would
+ * go together with its parent must go before it. */
+static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    struct check *c = arg;
+    const struct subject_link *l = c->link;
+    for (size_t i = 0; i < c->search->site_count; i++) {
+        struct subject_site *site = c->search->site[i];
+        if (site->table != l->table || !dr_set_has(&site->seen.ids, id, bytes)) {
+            continue;
+        }
+        const bool goes = site->action == DR_SUBJECT_DELETE && !dr_set_has(c->blocked, id, bytes);
+        if (goes || subject_mask_releases(site, l->key)) {
+            site->has_own_job |= l->rule == SUBJECT_GONE_BEFORE;
+            return;
+        }
+    }
+    c->rows++;
+    if (c->values != NULL) {
+        subject_combine(c->search, row, l->key->child_column, l->key->columns.count, c->values);
+    }
+}
+
+bool subject_link_may_block(const struct subject_search *s, const struct subject_link *l)
+{
+    if (l->is_repeated || l->parent->action != DR_SUBJECT_DELETE) {
+        return false;
+    }
+    if (l->child != NULL) {
+        return l->child->withheld->count + blocked_of(s, l->table)->count > 0 && needs_parent(l);
+    }
+    return l->rule == SUBJECT_GONE_BEFORE || (l->is_unclear && subject_names_owners(s, NULL));
+}
+
+/* Returns how many rows stay and refer to the link's parent. Adds their references to `values`,
+ * which may be NULL. */
+static uint64_t find_in_the_way(struct subject_search *s, const struct subject_link *l,
+                                json_t *values)
+{
+    struct check c = {s, l, blocked_of(s, l->table), .values = values};
+    if (subject_link_may_block(s, l)) {
+        subject_each_referrer(s, l, take_referrer, &c);
+    }
+    return c.rows;
+}
+
+static void refuse(struct subject_search *s, const struct subject_link *l, uint64_t rows)
+{
+    const struct dr_sql_foreign_key *k = l->key;
+    const char *column = k->child_column[k->columns.count - 1];
+    const struct dr_subject_place *pending = subject_pending_place(s, l);
+    if (pending != NULL) {
+        subject_fail(s, DR_REFUSED,
+                     "%s: this place is not confirmed, but its rows refer to rows of %s, which "
+                     "are deleted; answer the \"review\", and remove it",
+                     pending->where, l->parent->name);
+    } else if (l->is_unclear) {
+        subject_fail(s, DR_REFUSED,
+                     "%s: %" PRIu64
+                     " rows of %s refer to the person's %s by %s, which may be NULL; under "
+                     "\"children\", list that column in \"mentions\" if those rows stay, or in "
+                     "\"owners\" if they are the person's",
+                     l->parent->root->place->where, rows, l->table->name, l->parent->name, column);
+    } else if (l->child != NULL) {
+        subject_fail(s, DR_REFUSED,
+                     "%s: %" PRIu64 " rows of %s also belong to somebody else, but their %s "
+                     "refers to rows of %s, which are deleted; give %s \"shared: erase\"%s%s, or "
+                     "mask %s instead",
+                     l->child->place->where, rows, l->table->name, column, l->parent->name,
+                     l->child->name, l->child->is_listed ? "" : " under \"children\"",
+                     subject_key_is_nullable(l->table, k) ? ", list that column under \"mentions\""
+                                                          : "",
+                     l->parent->name);
+    } else {
+        subject_fail(s, DR_REFUSED,
+                     "%s: rows of %s cannot be deleted, because %" PRIu64 " rows of %s would "
+                     "still refer to them by %s; change those first, %sor mask %s instead",
+                     l->parent->place->where, l->parent->name, rows, l->table->name, column,
+                     l->is_mention ? "list that column under \"owners\", " : "", l->parent->name);
+    }
+}
+
+/* ---- blocking ---- */
+
+void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
+                        const char *const *column, uint32_t count, json_t *values)
+{
+    DR_AUTO(json) json_t *wanted = json_copy(values);
+    for (size_t i = 0; json_object_size(wanted) > 0 && i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        const bool is_deleted = site->table == t && site->action == DR_SUBJECT_DELETE;
+        for (size_t n = 0, bytes = 0; is_deleted && n < site->seen.ids.count; n++) {
+            const char *id = dr_set_key(&site->seen.ids, n, &bytes);
+            const char *value = subject_join(s, json_array_get(site->seen.rows, n), column, count);
+            if (json_object_get(wanted, value) != NULL) {
+                (void)dr_set_add(blocked_of(s, t), id, bytes);
+                (void)json_object_del(values, value);
+            }
+        }
+    }
+}
+
+/* A server may take two spellings for one key. If the parent of a row cannot be told, all stay. */
+static void block_parents(struct subject_search *s, const struct subject_link *l)
+{
+    const struct subject_site *parent = l->parent;
+    DR_AUTO(json) json_t *values = json_object();
+    const uint64_t rows = find_in_the_way(s, l, values);
+    const bool has_values = json_object_size(values) > 0;
+    subject_block_rows(s, parent->table, l->key->parent_column, l->key->columns.count, values);
+    const bool is_unknown = rows > 0 && (!has_values || json_object_size(values) > 0);
+    for (size_t n = 0, bytes = 0; is_unknown && n < parent->seen.ids.count; n++) {
+        const char *id = dr_set_key(&parent->seen.ids, n, &bytes);
+        (void)dr_set_add(blocked_of(s, parent->table), id, bytes);
+    }
+}
+
+/* Blocks the rows from which the root's blocked rows were found. */
+static void block_sources(struct subject_search *s, const struct subject_site *root)
+{
+    for (uint32_t i = 0; i < root->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &root->place->lookup[i];
+        const struct subject_site *source = l->source != NULL ? s->site[l->source->index] : NULL;
+        if (source == NULL || source->table == NULL || l->term[0].piece_count > 1) {
+            continue;
+        }
+        DR_AUTO(json) json_t *values = json_object();
+        for (size_t n = 0; n < root->seen.ids.count; n++) {
+            if (subject_is_blocked(s, root, n)) {
+                subject_combine(s, json_array_get(root->seen.rows, n), &l->term[0].field, 1,
+                                values);
+            }
+        }
+        subject_block_rows(s, source->table, &l->term[0].piece[0].text, 1, values);
+    }
+}
+
+size_t subject_count_blocked(const struct subject_search *s)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < s->table_count; i++) {
+        count += s->table[i].blocked.count;
+    }
+    return count;
+}
+
+/* Children come after their parents in the list of links, so going backwards takes few rounds. */
+static void block_upwards(struct subject_search *s)
+{
+    size_t before = SIZE_MAX;
+    for (bool is_first = true; subject_ok(s) && subject_count_blocked(s) != before;
+         is_first = false) {
+        before = subject_count_blocked(s);
+        for (size_t i = s->link_count; i-- > 0;) {
+            if (is_first || blocked_of(s, s->link[i]->table)->count > 0) {
+                block_parents(s, s->link[i]);
+            }
+        }
+        for (size_t i = 0; i < s->map->place_count; i++) {
+            if (s->site[i]->table != NULL && s->site[i]->root == s->site[i]) {
+                block_sources(s, s->site[i]);
+            }
+        }
+    }
+}
+
+static void give_jobs_to_children(struct subject_search *s)
+{
+    for (size_t i = 0; i < s->site_count; i++) {
+        struct subject_site *site = s->site[i];
+        for (size_t n = 0; site->table != NULL && n < site->seen.ids.count; n++) {
+            site->blocked += subject_is_blocked(s, site, n);
+        }
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        struct subject_site *child = s->link[i]->child;
+        if (s->link[i]->parent->blocked > 0 && child != NULL &&
+            child->action == DR_SUBJECT_DELETE && !child->has_own_job) {
+            child->has_own_job = child->is_under_blocked = true;
+        }
+    }
+}
+
+void subject_blockers_forget(struct subject_search *s)
+{
+    for (size_t i = 0; i < s->table_count; i++) {
+        dr_set_fini(&s->table[i].blocked);
+    }
+    for (size_t i = 0; i < s->site_count; i++) {
+        s->site[i]->has_own_job &= !s->site[i]->is_under_blocked;
+        s->site[i]->is_under_blocked = false;
+    }
+}
+
+void subject_links_check(struct subject_search *s)
+{
+    if (dr_subject_map_has_links(s->map)) {
+        block_upwards(s);
+        give_jobs_to_children(s);
+        return;
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        const uint64_t rows = find_in_the_way(s, s->link[i], NULL);
+        if (rows > 0) {
+            refuse(s, s->link[i], rows);
+        }
+    }
+}

@@ -1,0 +1,330 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Accounts for each row that a link ties to the person's rows, and that the walk has not taken.
+ * The links come from the database as well as from the map, so one that the map lacks is counted
+ * too. Such a row either stays by a decision, which s->decided_links names, or its link is *open*,
+ * and the erasure is not verified. Only for a map with links. The search's thread. */
+#include <string.h>
+
+#include "data/warning.h"
+#include "jobs/subject_erase/walk/search.h"
+
+enum { LINKS_SHOWN = 5 };
+
+/* ---- the lists ---- */
+
+/* Adds `rows` to the entry of `list` that is otherwise equal to `entry`, which it takes. */
+static void add_rows(struct subject_search *s, json_t *list, json_t *entry, size_t rows)
+{
+    DR_AUTO(json) json_t *own = entry;
+    DR_JSON_EACH (known, list) {
+        subject_put(s, own, "rows", dr_json_share(known, "rows"));
+        if (json_equal(known, own)) {
+            dr_json_increase(known, "rows", (json_int_t)rows);
+            return;
+        }
+    }
+    if (rows > 0) {
+        subject_put(s, own, "rows", json_integer((json_int_t)rows));
+        subject_push(s, list, json_incref(own));
+    }
+}
+
+void subject_note_decided(struct subject_search *s, const struct dr_subject_link *decision,
+                          const char *outcome, size_t rows)
+{
+    add_rows(s, s->decided_links,
+             json_pack("{s:s, s:s, s:s, s:i, s:s}", "store", decision->store, "link",
+                       decision->name, "meaning", dr_subject_meaning_name(decision->meaning),
+                       "rows", 0, "outcome", outcome),
+             rows);
+}
+
+/* `advice` says why the link is open, and what to do. */
+static void note_open(struct subject_search *s, const char *store, const char *name,
+                      enum dr_subject_meaning meaning, const char *advice, size_t rows)
+{
+    add_rows(s, s->open_links,
+             json_pack("{s:s, s:s, s:s, s:i, s:s}", "store", store, "link", name, "meaning",
+                       dr_subject_meaning_name(meaning), "rows", 0, "advice", advice),
+             rows);
+}
+
+static const char *advise_decision(const struct dr_subject_link *entry)
+{
+    if (entry == NULL) {
+        return "the link has no decision; list it under \"links\"";
+    }
+    if (entry->proposed == DR_SUBJECT_NO_MEANING) {
+        return "the link has no decision; replace its \"undecided\" with a meaning";
+    }
+    if (entry->review != NULL) {
+        return "the link has no decision; answer its \"review\", and remove that";
+    }
+    return "the place of its table has a \"review\"; answer it, and remove it";
+}
+
+/* ---- rows that refer to the person's ---- */
+
+struct referrers {
+    struct subject_search *search;
+    const struct subject_link *link;
+    size_t rows;
+};
+
+static void count_foreign(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    struct referrers *r = arg;
+    r->rows += !subject_is_own(r->search, r->link->table, id, bytes);
+}
+
+/* Several sites may have the same parent, so `asked` has the keys that are counted already. */
+static size_t count_referrers(struct subject_search *s, const struct subject_link *l,
+                              const char *name, json_t *asked)
+{
+    const struct dr_sql_foreign_key *k = l->key;
+    DR_AUTO(json) json_t *parents = json_array();
+    json_t *keys = subject_member(asked, name, json_object);
+    DR_JSON_EACH (row, l->parent->rows) {
+        const size_t before = json_object_size(keys);
+        subject_combine(s, row, k->parent_column, k->columns.count, keys);
+        if (json_object_size(keys) > before) {
+            subject_push(s, parents, json_incref(row));
+        }
+    }
+    DR_AUTO(json)
+    json_t *tuples = subject_tuples_of(s, parents, 0, k->parent_column, k->columns.count);
+    struct referrers r = {s, l, 0};
+    subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, count_foreign, &r);
+    return r.rows;
+}
+
+/* For rows that have a decision, but keep the person's row from being deleted. */
+static const char *advise_on_blocking(const struct subject_link *l)
+{
+    const bool is_nullable = subject_key_is_nullable(l->table, l->key);
+    if (l->child != NULL && is_nullable) {
+        return "they also belong to somebody else; give the link \"shared: erase\", or make it a "
+               "mention";
+    }
+    if (l->child != NULL) {
+        return "they also belong to somebody else; give the link \"shared: erase\", or mask the "
+               "rows that they refer to";
+    }
+    if (is_nullable) {
+        return "they refer to rows that are to be deleted; make the link a mention or an owner";
+    }
+    return "the column cannot be NULL; change those rows first, make the link an owner, or mask "
+           "the rows that they refer to";
+}
+
+static void report_referrers(struct subject_search *s, const struct subject_link *l, json_t *asked)
+{
+    const char *store = l->parent->place->store;
+    const char *name =
+        l->decision != NULL ? l->decision->name : subject_link_name(s, l->table, l->key);
+    const size_t rows = count_referrers(s, l, name, asked);
+    const bool is_cleared = l->parent->action == DR_SUBJECT_DELETE;
+    if (rows == 0) {
+        return;
+    }
+    if (l->meaning == DR_SUBJECT_NO_MEANING) {
+        note_open(s, store, name, l->meaning, advise_decision(l->decision), rows);
+    } else if (subject_link_may_block(s, l)) {
+        note_open(s, store, name, l->meaning, advise_on_blocking(l), rows);
+    } else if (l->child == NULL) {
+        subject_note_decided(s, l->decision, is_cleared ? "lose the reference" : "stay", rows);
+    } else if (l->child->sharing == DR_SUBJECT_UNDECIDED) {
+        note_open(s, store, name, l->meaning,
+                  "they also belong to somebody else; give the link \"shared: keep\" or "
+                  "\"shared: erase\"",
+                  rows);
+    } else {
+        subject_note_decided(s, l->decision, "stay, because they also belong to others", rows);
+    }
+}
+
+/* ---- rows that the person's refer to ---- */
+
+static bool is_erased(const struct subject_site *site)
+{
+    return site->table != NULL && site->action != DR_SUBJECT_KEEP && !site->is_mention &&
+           !site->is_unreached;
+}
+
+static bool is_undecided(const struct dr_subject_link *entry)
+{
+    return entry == NULL || entry->meaning == DR_SUBJECT_NO_MEANING;
+}
+
+typedef void key_visit(struct subject_search *s, struct subject_site *site,
+                       const struct dr_sql_foreign_key *k, const struct dr_subject_link *entry);
+
+/* Visits the keys without a decision that lead out of the rows that the erasure changes. */
+static void each_undecided_key(struct subject_search *s, key_visit *visit)
+{
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
+        struct subject_site *site = s->site[i];
+        for (uint32_t n = 0; is_erased(site) && n < site->table->foreign_key_count; n++) {
+            const struct dr_sql_foreign_key *k = &site->table->foreign_key[n];
+            const struct dr_subject_link *entry = subject_find_decision(s, site->table, k);
+            if (is_undecided(entry) && k->columns.count > 0 &&
+                k->columns.count <= DR_KEY_PARTS_MAX) {
+                visit(s, site, k, entry);
+            }
+        }
+        for (size_t n = 0; is_erased(site) && n < s->reference_count; n++) {
+            const struct subject_reference *r = &s->reference[n];
+            const bool is_relation = !r->is_declared && !r->key->is_implied;
+            if (r->table == site->table && is_relation && is_undecided(r->decision)) {
+                visit(s, site, r->key, r->decision);
+            }
+        }
+    }
+}
+
+static void need_key(struct subject_search *s, struct subject_site *site,
+                     const struct dr_sql_foreign_key *k, const struct dr_subject_link *entry)
+{
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        subject_table_need(s, site->table, k->child_column[i]);
+    }
+    subject_site_need_rows(s, site);
+}
+
+/* Removes the keys of the person's own rows, which are accounted for already. */
+static void drop_own_parents(struct subject_search *s, const struct subject_site *site,
+                             const struct dr_sql_foreign_key *k, json_t *values)
+{
+    for (size_t i = 0; i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        const bool is_same =
+            l->table == site->table && subject_is_same_columns(l->table, l->key, k);
+        DR_JSON_EACH (row, is_same ? l->parent->rows : NULL) {
+            (void)json_object_del(
+                values, subject_join(s, row, l->key->parent_column, l->key->columns.count));
+        }
+    }
+}
+
+/* A parent that no other row refers to may be the person's, as the address of an order is. */
+static void report_parents(struct subject_search *s, struct subject_site *site,
+                           const struct dr_sql_foreign_key *k, const struct dr_subject_link *entry)
+{
+    DR_AUTO(json) json_t *values = json_object();
+    DR_JSON_EACH (row, site->rows) {
+        subject_combine(s, row, k->child_column, k->columns.count, values);
+    }
+    drop_own_parents(s, site, k, values);
+    subject_drop_shared_parents(s, site, k, values);
+    const char *name = entry != NULL ? entry->name : subject_link_name(s, site->table, k);
+    note_open(s, site->place->store, name, DR_SUBJECT_NO_MEANING, advise_decision(entry),
+              json_object_size(values));
+    subject_block_rows(s, site->table, k->child_column, k->columns.count, values);
+}
+
+/* The person's row is all that leads from them to a former address, so it must stay. */
+static void report_identities(struct subject_search *s, const struct subject_identity_column *c)
+{
+    const struct dr_subject_link *entry = c->decision;
+    DR_AUTO(json) json_t *values = json_object();
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        DR_JSON_EACH (row, site->table == c->table && !site->is_mention ? site->rows : NULL) {
+            subject_combine(s, row, &c->column, 1, values);
+        }
+    }
+    note_open(s, entry->store, entry->name, entry->meaning, advise_decision(entry),
+              json_object_size(values));
+    subject_block_rows(s, c->table, &c->column, 1, values);
+}
+
+/* ---- all links ---- */
+
+void subject_decisions_prepare(struct subject_search *s)
+{
+    if (!dr_subject_map_has_links(s->map)) {
+        return;
+    }
+    each_undecided_key(s, need_key);
+    for (size_t n = 0; n < s->identity_column_count; n++) {
+        for (size_t i = 0; i < s->site_count; i++) {
+            if (s->site[i]->table == s->identity_column[n].table) {
+                subject_site_need_rows(s, s->site[i]);
+            }
+        }
+    }
+}
+
+/* A place that a link implies has found these rows itself. */
+static void report_place(struct subject_search *s, const struct subject_site *site)
+{
+    const struct dr_subject_link *entry = site->place->link;
+    if (entry->meaning == DR_SUBJECT_NO_MEANING) {
+        note_open(s, entry->store, entry->name, entry->meaning, advise_decision(entry),
+                  site->count);
+    } else {
+        subject_note_decided(s, entry, "lose the reference", site->count);
+    }
+}
+
+/* One warning for all links with the same advice. */
+static void warn_of_open(struct subject_search *s, const char *advice)
+{
+    DR_AUTO(str) struct dr_str links = {0};
+    size_t count = 0;
+    DR_JSON_EACH (row, s->open_links) {
+        if (dr_json_has_text(row, "advice", advice) && count++ < LINKS_SHOWN) {
+            dr_str_addf(&links, "%s%s (%lld)", count > 1 ? ", " : "",
+                        dr_json_get_string(row, "link"), dr_json_get_integer(row, "rows"));
+        }
+    }
+    if (count > LINKS_SHOWN) {
+        dr_str_addf(&links, " and %zu more links", count - LINKS_SHOWN);
+    }
+    dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+            "an erasure is not verified, because rows stay under %s: %s", dr_str_text(&links),
+            advice);
+}
+
+static void warn(struct subject_search *s)
+{
+    DR_AUTO(set) struct dr_set said = {0};
+    DR_JSON_EACH (row, s->open_links) {
+        if (dr_set_add_text(&said, dr_json_get_string(row, "advice"))) {
+            warn_of_open(s, dr_json_get_string(row, "advice"));
+        }
+    }
+    DR_JSON_EACH (row, s->unused_identities) {
+        dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
+                "%s: values that are not searched for, because %s: %lld",
+                dr_json_get_string(row, "link"), dr_json_get_string(row, "reason"),
+                dr_json_get_integer(row, "values"));
+    }
+}
+
+void subject_decisions_report(struct subject_search *s)
+{
+    DR_AUTO(json) json_t *asked = json_object();
+    (void)json_array_clear(s->decided_links);
+    (void)json_array_clear(s->open_links);
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->child != NULL && l->child->is_mention) {
+            subject_note_decided(s, l->decision, "lose the reference", l->child->count);
+        } else if (!l->is_repeated && (l->child == NULL || l->child->withheld->count > 0)) {
+            report_referrers(s, l, asked);
+        }
+    }
+    each_undecided_key(s, report_parents);
+    for (size_t i = 0; i < s->identity_column_count; i++) {
+        if (is_undecided(s->identity_column[i].decision)) {
+            report_identities(s, &s->identity_column[i]);
+        }
+    }
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        if (s->site[i]->is_mention && s->site[i]->place->link != NULL) {
+            report_place(s, s->site[i]);
+        }
+    }
+    warn(s);
+}
