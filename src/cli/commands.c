@@ -630,9 +630,13 @@ static const struct dr_command other_commands[] = {
      "(docs/guides/policies.md).",
      dr_cli_policy_suggest_options, .action = dr_cli_policy_suggest, .reach.why_local = drafts},
     {"subject map", "", 0, 0, "draft a map of where a person is",
-     "Prints a commented map from foreign keys and the names of columns. It changes nothing "
-     "(docs/guides/erasure.md).",
+     "Prints a map with a proposed meaning for each link, and a question where the schema cannot "
+     "tell. It changes nothing in the database (docs/guides/erasure.md).",
      dr_cli_subject_map_options, .action = dr_cli_subject_map, .reach.why_local = drafts},
+    {"subject convert", "", 0, 0, "rewrite an older map as one with links",
+     "Prints the map as version 3, with the meaning that it gives to each link of today's schema. "
+     "Comments are lost. It changes nothing in the stores (docs/guides/erasure.md).",
+     dr_cli_subject_convert_options, .action = dr_cli_subject_convert, .reach.why_local = drafts},
     {"subject check", "", 0, 0, "fail if a table that looks personal is in no map",
      "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out or "
      "missing, or if a column that touches a person is new since the review. Doubtful columns are "

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands schema, policy suggest, and subject map, check and review. Main thread. */
+/* The commands schema, policy suggest, and subject map, convert, check and review. Main thread. */
 #include "cli/draft_cmd.h"
 #include "management/policy/runner.h"
 
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/file.h"
 #include "base/text.h"
 #include "base/words.h"
 #include "engine/privacy/subject/review.h"
@@ -28,7 +31,23 @@ const struct dr_option dr_cli_policy_suggest_options[] = {
     {0},
 };
 
-const struct dr_option dr_cli_subject_map_options[] = {OPT_SOURCE, {0}};
+#define OPT_OUTPUT                                                                                 \
+    {                                                                                              \
+        "output", "FILE", "write the map to this new file", .type = DR_OPT_TEXT                    \
+    }
+
+const struct dr_option dr_cli_subject_map_options[] = {
+    OPT_SOURCE,
+    {"ask", NULL, "ask the questions in turn, with samples of rows", .type = DR_OPT_FLAG},
+    OPT_OUTPUT,
+    {0},
+};
+
+const struct dr_option dr_cli_subject_convert_options[] = {
+    {"map", "FILE", "the old map (default: the data folder's)", .type = DR_OPT_TEXT},
+    OPT_OUTPUT,
+    {0},
+};
 
 const struct dr_option dr_cli_subject_check_options[] = {
     {"map", "FILE", "a map (default: the data folder's); may be repeated", DR_OPT_TEXT,
@@ -66,11 +85,35 @@ enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
                    c->word[0]);
 }
 
+/* A map has a person's decisions, so none is replaced. This is asked before the questions. */
+static enum dr_code check_output(const struct dr_cli *c, struct dr_err *err)
+{
+    const char *path = dr_args_text(c->args, "output", NULL);
+    if (path == NULL) {
+        return DR_OK;
+    }
+    int fd = -1;
+    if (dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err) != DR_OK) {
+        dr_wrap(err, "--output needs the name of a new file");
+        return err->code = DR_INPUT;
+    }
+    (void)close(fd);
+    (void)unlink(path);
+    return DR_OK;
+}
+
 /* With --json, the draft is there both as text and as the values that it holds. */
 static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struct dr_err *err)
 {
+    const char *path = dr_args_text(c->args, "output", NULL);
+    if (path != NULL) {
+        DR_TRY(dr_file_replace(path, text->data, text->len, err));
+        dr_cli_say(c, "wrote %s; read it, and then run drover subject review --map %s", path, path);
+    }
     if (!c->is_json) {
-        dr_cli_put_text(text);
+        if (path == NULL) {
+            dr_cli_put_text(text);
+        }
         return DR_OK;
     }
     struct dr_yaml *file = NULL;
@@ -104,9 +147,13 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
     const struct dr_draft_source source = {url,
                                            .database = dr_args_text(c->args, "database", NULL)};
     const struct dr_draft_judge judge = {&c->config.rules, plan_draft};
+    bool has_ended = false;
+    const struct dr_draft_asker terminal = {dr_cli_ask_about_links, &has_ended};
+    const struct dr_draft_asker *asker = dr_args_has(c->args, "ask") ? &terminal : NULL;
     dr_cli_hide_urls(c->args);
+    DR_TRY(check_output(c, err));
     c->error_source = DR_AT_STORE;
-    DR_TRY(is_map ? dr_draft_map(&source, &text, err)
+    DR_TRY(is_map ? dr_draft_map(&source, asker, &text, err)
                   : dr_draft_policies(&source, limit, &judge, &text, err));
     return put_draft(c, &text, err);
 }
@@ -119,6 +166,21 @@ enum dr_code dr_cli_policy_suggest(struct dr_cli *c, int *exit_out, struct dr_er
 enum dr_code dr_cli_subject_map(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     return draft(c, true, err);
+}
+
+enum dr_code dr_cli_subject_convert(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
+    DR_AUTO(str) struct dr_str text = {0};
+    c->error_source = DR_AT_NOTHING;
+    DR_TRY(dr_subject_map_load(dr_args_text(c->args, "map", NULL), &map, err));
+    if (dr_subject_map_has_links(map)) {
+        return dr_fail(err, DR_INPUT, "%s has version 3 already", map->name);
+    }
+    DR_TRY(check_output(c, err));
+    c->error_source = DR_AT_STORE;
+    DR_TRY(dr_draft_convert_map(map, &text, err));
+    return put_draft(c, &text, err);
 }
 
 static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_query *query,

@@ -162,10 +162,13 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
         const json_t *source = l->source != NULL ? table_of(s, l->source) : NULL;
         set_mark(draft_column(source, l->term[0].piece[0].text), "is_source", true);
     }
-    if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
-                                              (p->mentions == NULL || p->owners != NULL)))) {
+    const bool only_mentions = p->link != NULL && p->link->proposed == DR_SUBJECT_MENTION;
+    if (table != NULL && (p->is_table_rule || only_mentions)) {
+        (void)mark_lookups(table, p);
+    } else if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
+                                                     (p->mentions == NULL || p->owners != NULL)))) {
         json_decref(draft_reach(s->outline, table, mark_lookups(table, p)));
-    } else if (table == NULL &&
+    } else if (table == NULL && p->link == NULL &&
                (p->traits->is_sql || draft_store(s->outline)->outline == DR_OUTLINE_GROUPS) &&
                is_same_store(p->url, s->url) && (has_all_schemas || strcmp(home, here) == 0)) {
         add_finding(c, "missing", true, s->name, home, p->table, json_array(), p->where);
@@ -252,6 +255,48 @@ static bool is_plainly_personal(const json_t *table, const json_t *names)
     return is_plain && !dr_json_get_flag(table, "is_view");
 }
 
+static void report_links(struct check *c, const struct site *s, const json_t *findings)
+{
+    DR_JSON_EACH (row, findings) {
+        const char *where = dr_json_get_text(row, "where"), *type = dr_json_get_text(row, "type");
+        const bool fails = dr_json_get_flag(row, "fails") || is_requested(c, type);
+        struct dr_str *text =
+            add_finding(c, type, fails, s->name, database_of(row), dr_json_get_text(row, "table"),
+                        json_incref((json_t *)columns_of(row)), where);
+        dr_str_addf(text, "%s: ", where != NULL ? where : s->name);
+        draft_add_name(text, dr_json_get_text(row, "link"));
+        dr_str_addf(text, " %s\n", dr_json_get_text(row, "text"));
+    }
+}
+
+/* The store's URL in a map with links, or NULL. */
+static const char *url_in(const struct dr_subject_map *m, const struct site *s)
+{
+    for (uint32_t i = 0; dr_subject_map_has_links(m) && i < m->place_count; i++) {
+        if (m->place[i]->traits->is_sql && is_same_store(m->place[i]->url, s->url)) {
+            return m->place[i]->url;
+        }
+    }
+    return NULL;
+}
+
+static void mark_maps(struct check *c, const struct site *s)
+{
+    const struct dr_coverage_query *q = c->query;
+    DR_AUTO(json) json_t *findings = json_array();
+    for_each_place(c, s, mark_relations);
+    for (size_t i = 0; i < q->map_count; i++) {
+        draft_mark_links(s->outline, q->map[i], url_in(q->map[i], s), findings);
+    }
+    for_each_place(c, s, mark_roles);
+    for_each_place(c, s, mark_place);
+    for (size_t i = 0; i < q->map_count; i++) {
+        mark_excuses(s, q->map[i]);
+    }
+    draft_find_undecided(s->outline, findings);
+    report_links(c, s, findings);
+}
+
 static void judge(struct check *c, const struct site *s, const json_t *table)
 {
     DR_AUTO(json) json_t *columns = draft_personal_columns(table);
@@ -326,12 +371,7 @@ static enum dr_code check_store(struct check *c, const char *name, const char *u
     } else if (database[0] != '\0' || !is_repeat(c, url, database_of(s.outline)) ||
                database_of(s.outline)[0] == '\0') {
         const json_t *tables = json_object_get(s.outline, "tables");
-        for_each_place(c, &s, mark_relations);
-        for_each_place(c, &s, mark_roles);
-        for_each_place(c, &s, mark_place);
-        for (size_t i = 0; i < c->query->map_count; i++) {
-            mark_excuses(&s, c->query->map[i]);
-        }
+        mark_maps(c, &s);
         for (size_t i = 0; i < json_array_size(tables); i++) {
             judge(c, &s, json_array_get(tables, i));
         }
@@ -414,6 +454,20 @@ static enum dr_code check_review(struct check *c, const struct dr_subject_map *m
     return DR_OK;
 }
 
+/* Once for each entry, whose links stand together. */
+static void report_reviews(struct check *c, const struct dr_subject_map *m)
+{
+    for (uint32_t i = 0; i < m->link_count; i++) {
+        const struct dr_subject_link *link = &m->link[i];
+        if (link->review != NULL && (i == 0 || link[-1].review != link->review)) {
+            add_finding(c, "review", true, link->store, NULL, link->table,
+                        json_pack("[s]", link->column), link->where);
+            dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", link->where,
+                        link->review);
+        }
+    }
+}
+
 static enum dr_code check_all(struct check *c, struct dr_err *err)
 {
     const struct dr_coverage_query *q = c->query;
@@ -422,6 +476,7 @@ static enum dr_code check_all(struct check *c, struct dr_err *err)
             DR_TRY(check_review(c, q->map[i], q->map[i]->place[k], err));
             DR_TRY(check_place(c, q->map[i]->place[k], err));
         }
+        report_reviews(c, q->map[i]);
         DR_AUTO(json) json_t *changed = dr_review_compare_places(q->map[i]);
         add_rows(c, changed, "unreviewed", q->schemas == NULL,
                  " was added, removed or changed since the review: ");

@@ -55,7 +55,8 @@ const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t 
         json = {"json", "may hold addresses (JSON)"};
     const bool is_owned = dr_json_get_flag(table, "is_owned");
     if (dr_json_get_flag(column, "is_searched") || dr_json_get_flag(column, "is_excused") ||
-        draft_is_ours(table) || dr_json_get_flag(table, "is_view")) {
+        dr_json_get_flag(column, "is_decided") || draft_is_ours(table) ||
+        dr_json_get_flag(table, "is_view")) {
         return NULL;
     }
     if (draft_is_polymorphic(table, column)) {

@@ -23,9 +23,37 @@ struct dr_draft_judge {
 DR_MUST enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t tables_max,
                                        const struct dr_draft_judge *judge, struct dr_str *out,
                                        struct dr_err *err);
-/* DR_NOT_FOUND if no table names a person. */
-DR_MUST enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *out,
+
+struct dr_draft_question {
+    const char *text;
+    /* [{"name", "evidence", "samples" (optional): {"columns": [NAME], "rows": [[TEXT or null]]}}]
+     */
+    const json_t *links;
+    size_t left; /* with this one; an answer may lead to more */
+    enum dr_subject_meaning proposed;
+    bool can_be_same_person, asks_for_sharing;
+};
+
+struct dr_draft_answer { /* zeroed, it leaves the question in the map */
+    enum dr_subject_meaning meaning;
+    enum dr_subject_sharing sharing;
+    bool is_for_each; /* ask again, for one link at a time */
+};
+
+struct dr_draft_asker {
+    enum dr_code (*ask)(void *arg, const struct dr_draft_question *question,
+                        struct dr_draft_answer *answer_out, struct dr_err *err);
+    void *arg;
+};
+
+/* Without an `asker`, each question is a "review" in the map. DR_NOT_FOUND if no table names a
+ * person. */
+DR_MUST enum dr_code dr_draft_map(const struct dr_draft_source *source,
+                                  const struct dr_draft_asker *asker, struct dr_str *out,
                                   struct dr_err *err);
+/* Appends a map of an earlier version as one with links. Its comments are lost. */
+DR_MUST enum dr_code dr_draft_convert_map(const struct dr_subject_map *map, struct dr_str *out,
+                                          struct dr_err *err);
 
 struct dr_coverage_query {
     struct dr_subject_map *const *map;

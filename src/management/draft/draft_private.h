@@ -42,7 +42,7 @@ void draft_add_name(struct dr_str *out, const char *name);
 void draft_add_names(struct dr_str *out, const char *lead, const json_t *names);
 /* "INDENTkey: NAME\n" */
 void draft_add_key(struct dr_str *out, const char *indent, const char *key, const char *name);
-/* On one line. It has no number, and no empty list or object. */
+/* On one line. */
 void draft_add_value(struct dr_str *out, json_t *value);
 bool draft_is_in_default(const json_t *outline, const json_t *table);
 /* The table's name, after its database unless that is the outline's default. */
@@ -63,6 +63,7 @@ void draft_add_store(struct dr_str *out, const char *indent, const char *key, co
  *             is_owned     each of its rows belongs to a person, and is found with that person
  *     link    is_mention   it does not make a row the person's; at first the same as is_reset
  *     column  is_searched  a lookup compares it
+ *             is_decided   it is under "links"
  *             is_excused   it is under "not_personal" */
 DR_MUST enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
                                 json_t **outline_out, struct dr_err *err);
@@ -76,6 +77,7 @@ bool draft_add_child(const json_t *outline, const json_t *table, json_t *link);
 /* Accepts NULL, and returns it if there is none. */
 json_t *draft_column(const json_t *table, const char *name);
 bool draft_is_among(const json_t *list, const json_t *item); /* the same object, or equal text */
+void draft_add_link_columns(const json_t *link, struct dr_str *out); /* joined by "+" */
 /* The last column of a link: the first may be a tenant's, which other links share. */
 const char *draft_link_column(const json_t *link);
 bool draft_is_required(const json_t *table, const char *column); /* it is never NULL */
@@ -87,6 +89,16 @@ bool draft_is_ours(const json_t *table); /* drover's own, such as a held or shar
 bool draft_contains_users(const json_t *table);
 /* The names of the columns that look personal, or NULL if a text is not UTF-8. */
 json_t *draft_personal_columns(const json_t *table);
+
+/* ---- decisions.c ---- */
+/* Marks the links of an outline as the map decides them, and adds those that only the map has.
+ * `url` is that of the outline's store in the map; NULL: it has no links there. Both functions
+ * append {"type", "fails", "link", "text", "where", "database", "table", "columns"} to `findings`.
+ */
+void draft_mark_links(json_t *outline, const struct dr_subject_map *m, const char *url,
+                      json_t *findings);
+/* Once the tables are marked: reports the links that touch them, and that no map decides. */
+void draft_find_undecided(const json_t *outline, json_t *findings);
 
 /* ---- doubts.c ---- */
 struct draft_doubt {

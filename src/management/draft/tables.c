@@ -114,6 +114,14 @@ bool draft_is_among(const json_t *list, const json_t *item)
     return false;
 }
 
+void draft_add_link_columns(const json_t *link, struct dr_str *out)
+{
+    for (size_t i = 0; i < json_array_size(columns_of(link)); i++) {
+        dr_str_addf(out, "%s%s", i > 0 ? "+" : "",
+                    json_string_value(json_array_get(columns_of(link), i)));
+    }
+}
+
 const char *draft_link_column(const json_t *link)
 {
     const json_t *last = json_array_get(columns_of(link), json_array_size(columns_of(link)) - 1);
@@ -153,7 +161,8 @@ json_t *draft_reach(const json_t *outline, json_t *root, bool is_owned)
 
 static bool looks_personal(const json_t *table, const json_t *column)
 {
-    if (dr_guess_has_class(column, "flag") || dr_json_get_flag(column, "is_excused")) {
+    if (dr_guess_has_class(column, "flag") || dr_json_get_flag(column, "is_excused") ||
+        dr_json_get_flag(column, "is_decided")) {
         return false;
     }
     return dr_guess_names_a_person(column)

@@ -70,13 +70,13 @@ void draft_add_value(struct dr_str *out, json_t *value)
     json_t *member;
     if (json_is_string(value)) {
         draft_add_name(out, json_string_value(value));
-    } else if (json_is_array(value)) {
+    } else if (json_array_size(value) > 0) {
         for (size_t i = 0; i < json_array_size(value); i++) {
             dr_str_add(out, i == 0 ? "[" : ", ");
             draft_add_value(out, json_array_get(value, i));
         }
         dr_str_addc(out, ']');
-    } else if (json_is_object(value)) {
+    } else if (json_object_size(value) > 0) {
         json_object_foreach(value, key, member)
         {
             dr_str_add(out, separator);
@@ -87,7 +87,7 @@ void draft_add_value(struct dr_str *out, json_t *value)
         }
         dr_str_addc(out, '}');
     } else {
-        dr_str_add(out, json_is_null(value) ? "null" : json_is_true(value) ? "true" : "false");
+        dr_json_append(out, value);
     }
 }
 

@@ -226,6 +226,15 @@ static bool is_key(const struct dr_sql_table *t, uint32_t column)
     return is;
 }
 
+static bool is_unique(const struct dr_sql_table *t, uint32_t column)
+{
+    bool is = t->key.count == 1 && t->key.at[0] == column;
+    for (uint32_t i = 0; i < t->unique_count; i++) {
+        is = is || (t->unique[i].columns.count == 1 && t->unique[i].columns.at[0] == column);
+    }
+    return is;
+}
+
 static enum dr_code sample_column(struct dr_sqldb *db, const struct dr_sql_table *t, uint32_t i,
                                   struct sample *s, struct dr_err *err)
 {
@@ -263,6 +272,7 @@ static enum dr_code read_columns(struct dr_sqldb *db, const struct dr_sql_table 
                               is_time && s.seen == 0 ? 1U << DR_TIME_DATE : s.seen);
         dr_json_put(&column, "is_list",
                     json_boolean(t->dialect == DR_SQL_POSTGRES && c->base_type[0] == '_'));
+        dr_json_put(&column, "is_unique", json_boolean(is_unique(t, i)));
         dr_json_put(&column, "is_binary", json_boolean(c->logical == DR_LOGICAL_BINARY));
         dr_json_push(columns, column);
     }
@@ -414,8 +424,8 @@ static enum dr_code read_sql(const char *url, const char *database, const char *
 
 /* ---- all stores ---- */
 
-static enum dr_code ask_adapter(const char *url, const char *database, json_t *tables,
-                                struct dr_err *err)
+enum dr_code dr_outline_ask_adapter(const char *url, const char *database, json_t *tables,
+                                    struct dr_err *err)
 {
     struct dr_store *store = NULL;
     DR_TRY(dr_store_open(url, &store, err));
@@ -435,7 +445,7 @@ static enum dr_code read_collections(const char *url, const char *database, json
         return dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database");
     }
     DR_TRY(dr_json_set(outline, "database", json_string(usual), err));
-    return ask_adapter(url, database, json_object_get(outline, "tables"), err);
+    return dr_outline_ask_adapter(url, database, json_object_get(outline, "tables"), err);
 }
 
 static enum dr_code read_outline(const char *url, const char *database, const json_t *named,
@@ -459,9 +469,10 @@ static enum dr_code read_outline(const char *url, const char *database, const js
         rc = read_collections(url, database, *out, err);
     } else if (rc == DR_OK && form == DR_OUTLINE_GROUPS) {
         DR_AUTO(free) char *names = dr_json_text(named);
-        rc = ask_adapter(url, names != NULL ? names : "{}", json_object_get(*out, "tables"), err);
+        rc = dr_outline_ask_adapter(url, names != NULL ? names : "{}",
+                                    json_object_get(*out, "tables"), err);
     } else if (rc == DR_OK && form == DR_OUTLINE_PREFIXES && is_measured) {
-        rc = ask_adapter(url, "", json_object_get(*out, "tables"), err);
+        rc = dr_outline_ask_adapter(url, "", json_object_get(*out, "tables"), err);
     } else if (rc == DR_OK && (only == NULL || store == NULL)) {
         rc = dr_fail(
             err, DR_INPUT,
@@ -523,44 +534,4 @@ enum dr_code dr_outline_list(const char *url, const char *database, const char *
     *out = json_pack("{s:o, s:o, s:b}", "tables", names, "columns", list_columns(chosen), "more",
                      has_more);
     return *out == NULL ? dr_fail_text(err) : DR_OK;
-}
-
-static enum dr_code take_evidence(void *link, const struct dr_value *v, uint32_t count,
-                                  struct dr_err *err)
-{
-    DR_TRY(dr_json_set(link, "sampled", json_integer(v[0].i), err));
-    return dr_json_set(link, "found", json_integer(v[1].i), err);
-}
-
-static enum dr_code test_link(struct dr_sqldb *db, json_t *link, struct dr_err *err)
-{
-    DR_AUTO(str) struct dr_str sql = {0};
-    dr_str_add(&sql, "SELECT count(*), count((SELECT 1 FROM ");
-    dr_sql_quote_table(&sql, dr_json_get_text(link, "database"), dr_json_get_text(link, "table"));
-    dr_str_add(&sql, " p WHERE s.v = p.");
-    dr_sql_quote_name(&sql, dr_json_get_text(link, "references"));
-    dr_str_add(&sql, " LIMIT 1)) FROM (SELECT DISTINCT v FROM (SELECT ");
-    dr_sql_quote_name(&sql, dr_json_get_text(link, "column"));
-    dr_str_add(&sql, " AS v FROM ");
-    dr_sql_quote_table(&sql, dr_json_get_text(link, "database"), dr_json_get_text(link, "child"));
-    dr_str_addf(&sql, " LIMIT %d) r WHERE v IS NOT NULL LIMIT %d) s", DR_OUTLINE_LINK_ROWS,
-                DR_OUTLINE_SAMPLE_ROWS);
-    return dr_sqldb_query(db, sql.data, NULL, 0, take_evidence, link, err);
-}
-
-enum dr_code dr_outline_test_links(const char *url, json_t *links, struct dr_err *err)
-{
-    DR_AUTO(free) char *record = NULL;
-    struct dr_sqldb *db = NULL;
-    DR_TRY(dr_named_record(url, &record, err));
-    url = record != NULL ? record : url;
-    if (dr_sql_traits_of(url) == NULL) {
-        return ask_adapter(url, NULL, links, err);
-    }
-    DR_TRY(dr_sqldb_open_any(url, &db, err));
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        (void)test_link(db, json_array_get(links, i), &(struct dr_err){0});
-    }
-    dr_sqldb_close(db);
-    return DR_OK;
 }

@@ -10,7 +10,8 @@
  * COLUMN: {"name", "class": "text" | "number" | "id" | "time" | "flag" | "json" | "other",
  * "is_nullable", "is_indexed", "time": null or a "type" of older_than}
  *
- * "is_reset" means ON DELETE SET NULL or SET DEFAULT. A column may have "is_list" and "is_binary".
+ * "is_reset" means ON DELETE SET NULL or SET DEFAULT. A column may have "is_list", "is_binary" and
+ * "is_unique".
  * Views and partitions are left out, but unless `is_measured`, a materialized view is a table with
  * "is_view", and with "is_unfilled" if it cannot be read yet. A MongoDB
  * collection's columns are the dotted paths in its first and last documents. Redis is read only
@@ -38,11 +39,9 @@ enum { DR_OUTLINE_LIST_NAMES_MAX = 2000, DR_OUTLINE_LIST_MS = 5000 };
 DR_MUST enum dr_code dr_outline_list(const char *url, const char *database, const char *table,
                                      json_t **out, struct dr_err *err);
 
-/* Tests [{"database", "child", "column", "table", "references": its column}] on the first
- * rows of each child. Adds how many different values were "sampled", and how many were "found" in
- * the table, unless the store cannot tell. An adapter's `outline` gets them with a NULL database.
- */
-DR_MUST enum dr_code dr_outline_test_links(const char *url, json_t *links, struct dr_err *err);
+/* Calls the `outline` of a store that is not SQL. Blocks. */
+DR_MUST enum dr_code dr_outline_ask_adapter(const char *url, const char *database, json_t *tables,
+                                            struct dr_err *err);
 
 struct dr_sql_table;
 /* Its COLUMNs, unmeasured. NULL on a failure. Pure. */

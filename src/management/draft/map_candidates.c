@@ -1,0 +1,472 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists what may be a link: each foreign key, and each column whose name suggests a table or an
+ * address. A name only suggests; the data and then a person must agree. Any thread. */
+#include <ctype.h>
+
+#include "base/array.h"
+#include "management/draft/map_private.h"
+#include "sql/table/evidence.h"
+
+enum { NAME_BYTES = 200, TEXT_COLUMNS_MAX = 8, ABBREVIATION_MIN = 3, TYPES_MAX = 100 };
+
+/* ---- tables ---- */
+
+const char *draft_key_of(const json_t *table)
+{
+    const json_t *key = json_object_get(table, "key");
+    return json_array_size(key) == 1 ? json_string_value(json_array_get(key, 0)) : NULL;
+}
+
+bool draft_is_called(const json_t *table, const char *words)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    return dr_outline_has_word(dr_guess_singular(name_of(table), word), words);
+}
+
+static bool is_usable(const json_t *table)
+{
+    return table != NULL && !draft_is_ours(table) && !dr_json_get_flag(table, "is_view");
+}
+
+/* An SQL array cannot be compared with an address. */
+static bool holds_addresses(const json_t *table, const json_t *column)
+{
+    return dr_guess_is_email(table, column) &&
+           !dr_outline_has_word(name_of(column),
+                                "hash digest notification notifications preference frequency") &&
+           !(dr_json_get_flag(column, "is_list") && dr_guess_has_class(column, "other"));
+}
+
+const char *draft_own_address(const json_t *table)
+{
+    const char *best = NULL;
+    DR_JSON_EACH (column, columns_of(table)) {
+        if (holds_addresses(table, column) && !dr_guess_is_mention(name_of(column)) &&
+            (best == NULL || strlen(name_of(column)) < strlen(best))) {
+            best = name_of(column);
+        }
+    }
+    return best;
+}
+
+/* How much the table looks like that of the application's people; 0: not at all. */
+static size_t rank_as_people(const json_t *outline, const json_t *t)
+{
+    const bool has_address = draft_own_address(t) != NULL,
+               is_staff = dr_guess_contains_staff(name_of(t));
+    if (!is_usable(t) || dr_guess_is_membership(t) ||
+        !(dr_guess_contains_people(name_of(t)) ||
+          (has_address && (is_staff || draft_is_called(t, "account"))))) {
+        return 0;
+    }
+    const bool is_free = draft_column(t, "user_id") == NULL || dr_guess_is_key(t, "user_id");
+    const size_t signs =
+        1U + 8U * is_free + 4U * has_address + 2U * !is_staff + draft_is_in_default(outline, t);
+    return (signs * DR_OUTLINE_TABLES_MAX + dr_json_get_length(t, "children")) * NAME_BYTES -
+           strlen(name_of(t));
+}
+
+json_t *draft_choose_people(const struct drafter *d)
+{
+    json_t *best = NULL;
+    DR_JSON_EACH (table, d->tables) {
+        if (!is_placed(table) &&
+            (draft_own_address(table) != NULL ||
+             (d->people == NULL && draft_key_of(table) != NULL)) &&
+            rank_of(table) > rank_of(best)) {
+            best = table;
+        }
+    }
+    return best;
+}
+
+const char *draft_table_name(const struct drafter *d, const json_t *table)
+{
+    if (draft_is_in_default(d->outline, table)) {
+        return name_of(table);
+    }
+    return dr_arena_printf(d->arena, "%s.%s", database_of(table), name_of(table));
+}
+
+/* ---- candidates ---- */
+
+static json_t *list_texts(const json_t *table)
+{
+    json_t *names = json_array();
+    DR_JSON_EACH (column, columns_of(table)) {
+        if (json_array_size(names) < TEXT_COLUMNS_MAX && dr_guess_has_class(column, "text") &&
+            !dr_guess_is_about_value(name_of(column))) {
+            dr_json_push(&names, json_string(name_of(column)));
+        }
+    }
+    return names;
+}
+
+static json_t *make_evidence(const struct drafter *d, const struct candidate *c)
+{
+    const bool is_guess = c->foreign_key == NULL && c->parent != NULL && c->when == NULL;
+    const json_t *column = draft_column(c->table, c->column);
+    return json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:b, s:o}", "database", database_of(c->table),
+                     "child", name_of(c->table), "column", c->column, "table", name_of(c->parent),
+                     "references", is_guess ? c->key : NULL, "is_number",
+                     is_guess && dr_guess_has_class(column, "number"), "texts",
+                     list_texts(c->table));
+}
+
+static struct candidate *add_candidate(struct drafter *d, struct candidate c)
+{
+    if (c.name == NULL) {
+        c.name = dr_arena_printf(d->arena, "%s.%s", draft_table_name(d, c.table), c.column);
+    }
+    c.evidence = make_evidence(d, &c);
+    c.is_measured = c.when != NULL || (!is_sql(d) && c.parent == NULL);
+    (void)json_array_append_new(d->owned, c.evidence);
+    DR_ARRAY_GROW_IN(d->arena, d->candidate, d->count, d->room);
+    d->candidate[d->count] = c;
+    return &d->candidate[d->count++];
+}
+
+static void add_foreign_keys(struct drafter *d, json_t *table)
+{
+    DR_AUTO(set) struct dr_set names = {0};
+    DR_JSON_EACH (link, links_of(table)) {
+        DR_AUTO(str) struct dr_str name = {0};
+        dr_str_addf(&name, "%s.", draft_table_name(d, table));
+        draft_add_link_columns(link, &name);
+        json_t *parent = draft_parent(d->outline, link);
+        if (parent == NULL) { /* in a schema that the draft does not read */
+            parent = json_pack("{s:O, s:O}", "database", json_object_get(link, "database"), "name",
+                               json_object_get(link, "table"));
+            (void)json_array_append_new(d->owned, parent);
+        }
+        if (json_array_size(columns_of(link)) > 0 && dr_set_add_text(&names, name.data)) {
+            (void)add_candidate(d, (struct candidate){.name = dr_arena_strdup(d->arena, name.data),
+                                                      .table = table,
+                                                      .column = draft_link_column(link),
+                                                      .parent = parent,
+                                                      .key = dr_json_get_text(link, "references"),
+                                                      .foreign_key = link});
+        }
+    }
+}
+
+/* ---- links without a foreign key ---- */
+
+/* Like "repo_id" or "base_repo_id" for the table "repository". */
+static bool abbreviates(const char *name, const json_t *parent)
+{
+    char buffer[DR_GUESS_WORD_BYTES];
+    const char *word = dr_guess_singular(name_of(parent), buffer);
+    const size_t bytes = strlen(name);
+    if (bytes < strlen("xxx_id") || strcasecmp(name + bytes - strlen("_id"), "_id") != 0 ||
+        strchr(name_of(parent), '_') != NULL) {
+        return false;
+    }
+    const char *end = name + bytes - strlen("_id"), *stem = end;
+    while (stem > name && stem[-1] != '_') {
+        stem--;
+    }
+    return end - stem >= ABBREVIATION_MIN && strncasecmp(word, stem, (size_t)(end - stem)) == 0;
+}
+
+/* "task_id" in action_steps plainly means tasks or action_tasks, but hardly hook_tasks. */
+static bool is_near(const json_t *table, const char *column, const json_t *parent)
+{
+    const char *name = name_of(parent);
+    const size_t first_word = strcspn(name, "_");
+    return name[first_word] == '\0' || strncasecmp(name, name_of(table), first_word + 1) == 0 ||
+           strncasecmp(name, column, first_word + 1) == 0;
+}
+
+static enum fit fit_to_people(const struct drafter *d, const json_t *table, const json_t *column,
+                              const json_t *people)
+{
+    const char *name = name_of(column);
+    if (dr_guess_refers_to(column, name_of(people))) {
+        return dr_guess_is_plain_reference(table, column, name_of(people)) ? FITS_NAME : FITS_WORD;
+    }
+    if (dr_guess_is_key(table, name)) {
+        return NO_FIT;
+    }
+    if (dr_guess_has_key_name(d->tables, table, column, people)) {
+        return FITS_NAME;
+    }
+    if (dr_guess_is_loose_role(d->tables, table, column) || dr_guess_is_agent(name)) {
+        return FITS_ROLE;
+    }
+    const bool is_id = dr_guess_has_class(column, "id") ||
+                       (dr_guess_has_class(column, "text") && dr_outline_has_word(name, "id"));
+    return is_id ? FITS_TYPE : NO_FIT;
+}
+
+static enum fit fit_of(const struct drafter *d, const json_t *table, const json_t *column,
+                       const json_t *parent)
+{
+    const char *name = name_of(column);
+    if (rank_of(parent) > 0) {
+        return fit_to_people(d, table, column, parent);
+    }
+    if (parent == table) {
+        return dr_guess_is_key(table, name) || strcasecmp(name, "parent_id") == 0 ? FITS_NAME
+                                                                                  : NO_FIT;
+    }
+    /* A table with the same column refers to the parent too. A number that is just called "order"
+     * is rarely an order's. */
+    const bool is_sibling = draft_column(parent, name) != NULL && !dr_guess_is_key(parent, name);
+    const bool is_bare = dr_guess_has_class(column, "number") && strcasestr(name, "id") == NULL;
+    if (is_sibling || is_bare || strcasecmp(name, "id") == 0) {
+        return NO_FIT;
+    }
+    if (!dr_guess_refers_to(column, name_of(parent))) {
+        return abbreviates(name, parent) ? FITS_WORD : NO_FIT;
+    }
+    if (!is_near(table, name, parent)) {
+        return FITS_ROLE;
+    }
+    return dr_guess_is_plain_reference(table, column, name_of(parent)) ? FITS_NAME : FITS_WORD;
+}
+
+static size_t count_common(const char *a, const char *b)
+{
+    size_t bytes = 0;
+    while (a[bytes] != '\0' && a[bytes] == b[bytes]) {
+        bytes++;
+    }
+    return bytes;
+}
+
+/* Of two tables that fit alike, one that begins the child's name is likelier, and then the shorter:
+ * "order_id" leads to "orders" rather than to "coupons_orders". */
+static bool is_likelier(const json_t *table, const json_t *parent, const json_t *rival)
+{
+    if (rank_of(parent) > 0 || rank_of(rival) > 0) {
+        return rank_of(parent) > rank_of(rival);
+    }
+    const char *own = name_of(parent), *other = name_of(rival);
+    const bool begins = count_common(own, name_of(table)) + 1 >= strlen(own);
+    const bool other_begins = count_common(other, name_of(table)) + 1 >= strlen(other);
+    return begins != other_begins ? begins : strlen(own) < strlen(other);
+}
+
+/* The table of the same schema that the column's name fits best, or NULL. */
+static json_t *guess_parent(const struct drafter *d, const json_t *table, const json_t *column)
+{
+    json_t *best = NULL;
+    enum fit best_fit = NO_FIT;
+    DR_JSON_EACH (parent, d->tables) {
+        const bool is_possible = strcmp(database_of(parent), database_of(table)) == 0 &&
+                                 draft_key_of(parent) != NULL && is_usable(parent);
+        const enum fit fit = is_possible ? fit_of(d, table, column, parent) : NO_FIT;
+        if (fit == NO_FIT || fit < best_fit) {
+            continue;
+        }
+        if (fit > best_fit || is_likelier(table, parent, best)) {
+            best = parent;
+            best_fit = fit;
+        }
+    }
+    return best == table && dr_guess_is_key(table, name_of(column)) ? NULL : best;
+}
+
+static bool types_agree(const json_t *column, const json_t *key)
+{
+    return dr_guess_has_class(column, "other") || dr_guess_has_class(key, "other") ||
+           dr_guess_has_class(column, dr_guess_has_class(key, "number") ? "number" : "text id");
+}
+
+/* Documents often have an "id" of the application beside their key, so both are tried. */
+static void add_guesses(struct drafter *d, json_t *table, const json_t *column)
+{
+    json_t *parent = guess_parent(d, table, column);
+    const enum fit fit = parent != NULL ? fit_of(d, table, column, parent) : NO_FIT;
+    DR_JSON_EACH (key, columns_of(parent)) {
+        const bool is_own_id = !is_sql(d) && strcmp(name_of(key), "id") == 0 && fit != FITS_TYPE;
+        if ((dr_guess_is_key(parent, name_of(key)) || is_own_id) && types_agree(column, key)) {
+            (void)add_candidate(d, (struct candidate){.table = table,
+                                                      .column = name_of(column),
+                                                      .parent = parent,
+                                                      .key = name_of(key),
+                                                      .fit = fit});
+        }
+    }
+}
+
+/* ---- polymorphic links ---- */
+
+/* Without case, underscores and the plural, "Admin::UserNote" and "user_notes" are alike. */
+static const char *reduce_name(const struct drafter *d, const char *name)
+{
+    const char *last = strpbrk(name, ":\\") != NULL ? name + strlen(name) : name;
+    while (last > name && strchr(":\\", last[-1]) == NULL) {
+        last--;
+    }
+    char *reduced = dr_arena_strdup(d->arena, last);
+    size_t bytes = 0;
+    for (const char *at = last; *at != '\0'; at++) {
+        reduced[bytes] = (char)tolower((unsigned char)*at);
+        bytes += *at != '_';
+    }
+    while (bytes > 1 && strchr("eisy", reduced[bytes - 1]) != NULL) {
+        bytes--;
+    }
+    reduced[bytes] = '\0';
+    return reduced;
+}
+
+static json_t *find_model(const struct drafter *d, const json_t *table, const char *model)
+{
+    const char *wanted = reduce_name(d, model);
+    DR_JSON_EACH (other, d->tables) {
+        if (dr_json_has_text(other, "model", wanted) && draft_key_of(other) != NULL &&
+            strcmp(database_of(other), database_of(table)) == 0) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+static json_t *read_values(const struct drafter *d, const json_t *table, json_t *columns,
+                           unsigned rows_max)
+{
+    const struct dr_evidence_query query = {database_of(table), name_of(table), columns, NULL,
+                                            rows_max};
+    json_t *rows = dr_evidence_values(d->source->url, &query);
+    json_decref(columns);
+    return rows;
+}
+
+/* Django names a table by a row of django_content_type. Returns {ID: MODEL}; release it. */
+static json_t *read_content_types(const struct drafter *d, const json_t *table)
+{
+    const json_t *types = draft_find_table(d->outline, database_of(table), "django_content_type");
+    json_t *models = json_object();
+    DR_AUTO(json)
+    json_t *rows = types == NULL
+                       ? NULL
+                       : read_values(d, types, json_pack("[sss]", "id", "app_label", "model"),
+                                     DR_OUTLINE_LINK_ROWS);
+    DR_JSON_EACH (row, rows) {
+        const char *id = NULL, *application = NULL, *model = NULL;
+        if (json_unpack(row, "[sss]", &id, &application, &model) == 0) {
+            dr_json_put(&models, id, json_sprintf("%s_%s", application, model));
+        }
+    }
+    return models;
+}
+
+/* A type is written into the map only if it is the name of a table, or the number of one. */
+static void add_polymorphic(struct drafter *d, json_t *table, const json_t *column)
+{
+    const char *generic = dr_guess_content_type_column(table, column);
+    const char *type = generic != NULL ? generic : dr_guess_type_column(table, column);
+    DR_AUTO(json) json_t *models = generic != NULL ? read_content_types(d, table) : NULL;
+    DR_AUTO(json) json_t *rows = read_values(d, table, json_pack("[s]", type), TYPES_MAX);
+    DR_JSON_EACH (row, rows) {
+        const char *value = json_string_value(json_array_get(row, 0));
+        const char *model =
+            generic != NULL && value != NULL ? dr_json_get_text(models, value) : value;
+        json_t *parent = model != NULL ? find_model(d, table, model) : NULL;
+        if (parent != NULL) {
+            json_t *when = json_pack("{s:s}", type, value);
+            (void)json_array_append_new(d->owned, when);
+            (void)add_candidate(d, (struct candidate){.table = table,
+                                                      .column = name_of(column),
+                                                      .parent = parent,
+                                                      .key = draft_key_of(parent),
+                                                      .when = when,
+                                                      .fit = FITS_NAME});
+        }
+    }
+}
+
+/* ---- all columns ---- */
+
+/* The ids of people whose table is in another store. */
+static const char *find_foreign_identity(const struct drafter *d, const json_t *table,
+                                         const json_t *column)
+{
+    if (d->people != NULL && !dr_guess_contains_staff(name_of(d->people))) {
+        return NULL;
+    }
+    if (dr_guess_is_plain_reference(table, column, "customer")) {
+        return "customer_id";
+    }
+    return dr_guess_is_plain_reference(table, column, "user") ? "user_id" : NULL;
+}
+
+static void add_column(struct drafter *d, json_t *table, const json_t *column)
+{
+    const size_t before = d->count;
+    const bool can_be_named = !is_sql(d) || strpbrk(name_of(column), ".+") == NULL;
+    struct candidate c = {.table = table, .column = name_of(column)};
+    if (!can_be_named || dr_guess_link(table, column) != NULL) {
+        return;
+    }
+    if (holds_addresses(table, column)) {
+        c.identity = "email";
+    } else if (dr_guess_is_list(column)) {
+        return;
+    } else if (draft_is_polymorphic(table, column) && is_sql(d)) {
+        add_polymorphic(d, table, column);
+    } else if (!draft_is_polymorphic(table, column)) {
+        add_guesses(d, table, column);
+        c.identity = d->count == before ? find_foreign_identity(d, table, column) : NULL;
+    }
+    if (c.identity != NULL) {
+        (void)add_candidate(d, c);
+    }
+}
+
+enum dr_code draft_find_candidates(struct drafter *d, struct dr_err *err)
+{
+    DR_JSON_EACH (table, d->tables) {
+        const json_int_t rank = (json_int_t)rank_as_people(d->outline, table);
+        DR_TRY(dr_json_set(table, "rank", json_integer(rank), err));
+        (void)json_object_set_new(table, "model", json_string(reduce_name(d, name_of(table))));
+    }
+    d->people = draft_choose_people(d);
+    DR_JSON_EACH (table, d->tables) {
+        if (!is_usable(table)) {
+            continue;
+        }
+        add_foreign_keys(d, table);
+        DR_JSON_EACH (column, columns_of(table)) {
+            add_column(d, table, column);
+        }
+    }
+    return DR_OK;
+}
+
+/* ---- evidence ---- */
+
+static bool needs_evidence(const struct candidate *c)
+{
+    if (c->foreign_key == NULL && c->parent != NULL) {
+        return is_placed(c->parent) || is_placed(c->table);
+    }
+    const bool is_from_people = c->goes_up && is_people(c->table);
+    return c->is_touched && (c->proposal.question != NO_QUESTION || is_from_people);
+}
+
+enum dr_code draft_measure_touched(struct drafter *d, bool *is_any_out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *links = json_array();
+    for (size_t i = 0; i < d->count; i++) {
+        struct candidate *c = &d->candidate[i];
+        if (!c->is_measured && needs_evidence(c)) {
+            c->is_measured = true;
+            DR_TRY(dr_json_add(links, json_incref(c->evidence), err));
+        }
+    }
+    *is_any_out = json_array_size(links) > 0;
+    return *is_any_out ? dr_evidence_measure(d->source->url, links, err) : DR_OK;
+}
+
+bool draft_is_likely(const struct candidate *c)
+{
+    const json_int_t sampled = dr_json_get_integer(c->evidence, "sampled");
+    if (sampled > 0) {
+        return 2 * dr_json_get_integer(c->evidence, "found") >= sampled;
+    }
+    return c->foreign_key != NULL || c->fit > FITS_TYPE;
+}
