@@ -32,7 +32,7 @@ enum dr_code dr_api_erasure_tasks(struct dr_call *c, struct dr_err *err)
     DR_AUTO(json) json_t *tasks = NULL;
     DR_TRY(dr_erasure_tasks(c->api->serve->queue, c->op_id, true, &tasks, err));
     DR_TRY(dr_api_audit(c, c->op_id, (char[]){"read the identifiers of tasks"}, err));
-    c->reply = json_pack("{s:O}", "tasks", tasks);
+    c->reply = json_incref(tasks);
     return DR_OK;
 }
 

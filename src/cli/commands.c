@@ -582,7 +582,8 @@ static const struct dr_command other_commands[] = {
      .owns_briefly = true, .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"subject tasks", "[OP]", 0, 1, "list what erasures still need outside the stores",
      "Shows the tasks that are due, and the commands and webhooks that have not succeeded. With "
-     "OP, it also shows their identifiers (docs/guides/erasure.md).",
+     "OP, it also shows their identifiers, unless they wait for a legal hold "
+     "(docs/guides/erasure.md).",
      no_options, .action = dr_cli_subject_tasks, .last = {DR_USES_ERASURE, DR_PASSES_UNUSABLE},
      .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"subject confirm", "OP PLACE", 2, 2, "record that an outside place was erased",

@@ -258,6 +258,11 @@ static bool fill_task(void *list, uint64_t row, struct dr_str *cell)
         DR_AUTO(secret) char *text = dr_json_text_in_order(sent);
         dr_str_addf(&cell[3], "  %s\n", text);
     }
+    if (dr_json_get_text(task, "waits_because") != NULL) {
+        dr_str_add(&cell[3], "  NOT YET: ");
+        dr_print_cell(&cell[3], dr_json_get_text(task, "waits_because"), 0, false);
+        dr_str_addc(&cell[3], '\n');
+    }
     return true;
 }
 
@@ -272,9 +277,11 @@ static enum dr_code read_tasks(struct dr_cli *c, json_t **out, struct dr_err *er
         return dr_cli_audit_rows(c, op.id, err);
     }
     DR_TRY(dr_erasure_list(c->queue, NULL, &erasures, err));
-    *out = json_array();
+    *out = json_pack("{s:[], s:[]}", "tasks", "waiting_tasks");
     DR_JSON_EACH (erasure, erasures) {
-        (void)json_array_extend(*out, json_object_get(erasure, "tasks"));
+        DR_JSON_MEMBERS (name, list, *out) {
+            (void)json_array_extend(list, json_object_get(erasure, name));
+        }
     }
     return DR_OK;
 }
@@ -283,13 +290,15 @@ enum dr_code dr_cli_subject_tasks(struct dr_cli *c, int *exit_out, struct dr_err
 {
     static const struct dr_column columns[] = {
         {.head = "operation", .is_number = true}, {.head = "place"}, {.head = "task"}};
-    DR_AUTO(json) json_t *tasks = NULL;
+    DR_AUTO(json) json_t *lists = NULL;
     struct dr_str out = {0};
     DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(read_tasks(c, &tasks, err));
+    DR_TRY(read_tasks(c, &lists, err));
     if (c->is_json) {
-        return dr_cli_put_json(json_pack("{s:O}", "tasks", tasks), err);
+        return dr_cli_put_json(json_incref(lists), err);
     }
+    json_t *tasks = json_object_get(lists, "tasks");
+    (void)json_array_extend(tasks, json_object_get(lists, "waiting_tasks"));
     if (json_array_size(tasks) == 0) {
         dr_str_add(&out, "no tasks are due\n");
     } else {

@@ -109,6 +109,7 @@ static const struct check {
     {.finding = "old_key_versions"},
     {.finding = "open_access"},
     {.finding = "unmatched_protect"},
+    {.finding = "waiting_tasks"},
 };
 enum { CHECK_COUNT = sizeof checks / sizeof checks[0] };
 

@@ -14,8 +14,14 @@ static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
 
 struct look {
     struct dr_queue *queue;
-    json_t *undone, *unfinal;
+    json_t *undone, *unfinal, *waiting_tasks;
+    bool has_had_holds; /* otherwise no task waits, which saves reading the certificates again */
 };
+
+static void note_hold(void *has_had_holds, const struct dr_legal_row *row)
+{
+    *(bool *)has_had_holds = true;
+}
 
 static enum dr_code look_at(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
@@ -28,6 +34,10 @@ static enum dr_code look_at(void *arg, const struct dr_erasure *e, struct dr_err
     } else if (rest != NULL || (e->state == DR_ERASURE_DONE && e->final_at + grace_ms < now)) {
         dr_json_push(&l->unfinal, dr_erasure_json(l->queue, e));
     }
+    if (l->has_had_holds) {
+        DR_AUTO(json) json_t *tasks = dr_erasure_task_list(l->queue, e, "waiting_tasks");
+        (void)json_array_extend(l->waiting_tasks, tasks);
+    }
     return DR_OK;
 }
 
@@ -35,12 +45,16 @@ static void dr_auto_look(struct look *l)
 {
     json_decref(l->undone);
     json_decref(l->unfinal);
+    json_decref(l->waiting_tasks);
 }
 
 enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report *r,
                                      struct dr_err *err)
 {
-    DR_AUTO(look) struct look l = {q, json_array(), json_array()};
+    DR_AUTO(look)
+    struct look l = {
+        .queue = q, .undone = json_array(), .unfinal = json_array(), .waiting_tasks = json_array()};
+    DR_TRY(dr_queue_legal_holds(q, true, note_hold, &l.has_had_holds, err));
     DR_TRY(dr_queue_each_erasure(q, 0, look_at, &l, err));
     DR_TRY(dr_finding_add(
         r, "overdue_erasures", true, json_array_size(l.undone), json_incref(l.undone),
@@ -48,6 +62,11 @@ enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report
         "says why. Finish one with "
         "drover run OPERATION, or after a legal hold with drover subject replay --finish OPERATION",
         err));
+    DR_TRY(dr_finding_add(r, "waiting_tasks", false, json_array_size(l.waiting_tasks),
+                          json_incref(l.waiting_tasks),
+                          "these outside places of erasures are due, but wait because of a legal "
+                          "hold; drover subject tasks says why",
+                          err));
     return dr_finding_add(r, "unfinalized_erasures", false, json_array_size(l.unfinal),
                           json_incref(l.unfinal),
                           "drover subject finalize --due makes them final; those that met a legal "

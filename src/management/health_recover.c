@@ -217,7 +217,7 @@ static const struct answer {
     {"lagging_policies", TELL},       {"suspended_policies", TELL},
     {"shrunken_holds", TELL},         {"uncounted_holds", TELL},
     {"detached_partitions", TELL},    {"old_key_versions", TELL},
-    {"restored_state", TELL},
+    {"restored_state", TELL},         {"waiting_tasks", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,

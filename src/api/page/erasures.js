@@ -15,7 +15,8 @@ function due({state, due_at: at, done_at: done, overdue}) {
   return h('div', when(at), done > at && h('small.warn', 'answered late'));
 }
 
-export const needsPerson = ({state, status, overdue, tasks}) => overdue || tasks?.length > 0 || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
+export const needsPerson = ({state, status, overdue, tasks, waiting_tasks: waiting}) =>
+  overdue || tasks?.length > 0 || waiting?.length > 0 || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
 
 async function showTask({operation, place, task, error}) {
   const identifiers = await post(`erasures/${operation}/tasks`, {}).then(({tasks}) => facts(
@@ -24,11 +25,15 @@ async function showTask({operation, place, task, error}) {
     () => post(`erasures/${operation}/confirm`, {place}));
 }
 
+const showWaitingTask = ({place, task, waits_because: reason}) =>
+  dialog(place, [h('p.warn', `Not yet: ${reason}`), h('p', task ?? 'Its party will be called.')]);
+
 const row = (erasure, note) => [
   h('div.name', operationLink(erasure.operation, note ? h('bdi', note) : undefined),
     h('small', joined([note && `#${erasure.operation}`, erasure.people === 1 ? '1 person' : `${count(erasure.people)} people`]))),
   h('div', badge(erasure.state === 'open' && erasure.status !== 'done' ? erasure.status ?? 'open' : erasure.state), erasure.status === 'done' && erasure.waits_because && h('small', erasure.waits_because),
-    erasure.caveat && h('small.warn', erasure.caveat), erasure.tasks?.map(task => button(`Task: ${task.place}`, () => showTask(task)))),
+    erasure.caveat && h('small.warn', erasure.caveat), erasure.tasks?.map(task => button(`Task: ${task.place}`, () => showTask(task))),
+    erasure.waiting_tasks?.map(task => button(`Waiting: ${task.place}`, () => showWaitingTask(task)))),
   when(erasure.received_at),
   due(erasure),
   erasure.final_at && h('div', when(erasure.final_at), erasure.state === 'done' && new Date(erasure.final_at) > Date.now() && h('small', 'can be rolled back until then')),

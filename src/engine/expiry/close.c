@@ -39,10 +39,10 @@ static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id, family_vis
     }
 }
 
-static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, void *arg,
+static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, void *ignored,
                                   struct dr_err *err)
 {
-    return op->has_children ? DR_OK : dr_legal_hold_guard_archive(q, op, err);
+    return op->has_children ? DR_OK : dr_legal_hold_guard_archive_except(q, op, ignored, err);
 }
 
 struct evidence {
@@ -96,6 +96,17 @@ static enum dr_code guard_evidence(struct dr_queue *q, const struct dr_erasure *
     return dr_each_op(q, guard_older, &(struct evidence){q, tombstones}, err);
 }
 
+enum dr_code erasure_check_holds(struct dr_queue *q, const struct dr_erasure *e, json_t *ignored,
+                                 struct dr_err *err)
+{
+    DR_TRY(each_of_family(q, e->op_id, guard_archive, ignored, err));
+    DR_TRY(guard_evidence(q, e, err));
+    DR_AUTO(json) json_t *rest = NULL; /* a person may accept a doubt, but not held items */
+    DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
+    return dr_json_get_integer(rest, "held") > 0 ? dr_erasure_check_work(q, e, err)
+                                                 : erasure_guard_parties(q, e, err);
+}
+
 enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure *e,
                                     struct dr_err *err)
 {
@@ -104,12 +115,7 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
         return DR_OK;
     }
     if (e->state != DR_ERASURE_OPEN) {
-        DR_TRY(each_of_family(q, e->op_id, guard_archive, NULL, err));
-        DR_TRY(guard_evidence(q, e, err));
-        DR_AUTO(json) json_t *rest = NULL; /* a person may accept a doubt, but not held items */
-        DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
-        return dr_json_get_integer(rest, "held") > 0 ? dr_erasure_check_work(q, e, err)
-                                                     : erasure_guard_parties(q, e, err);
+        return erasure_check_holds(q, e, NULL, err);
     }
     DR_TRY(dr_queue_op(q, e->op_id, &op, err));
     return dr_fail(err, DR_REFUSED,

@@ -34,9 +34,9 @@ bool dr_erasure_is_open(struct dr_queue *q, const struct dr_erasure *e); /* also
 bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e); /* or a party is */
 
 /* {"operation", "state", "status", "people", "received_at", "due_at", "done_at", "final_at",
- * "overdue", "waits_because", "held", "caveat", "tasks"}. `status` is the operation's, `final_at`
- * lies ahead while it is done, and `caveat` is the certificate's result if something of the people
- * may remain, or tells what a rollback has left out. NULL on a failure. */
+ * "overdue", "waits_because", "held", "caveat", "tasks", "waiting_tasks"}. `status` is the
+ * operation's, `final_at` lies ahead while it is done, and `caveat` is the certificate's result if
+ * something of the people may remain, or tells what a rollback has left out. NULL on a failure. */
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
 /* An array of those, newest first. With `identity`, such as {"email": "ann@example.com"}, only the
  * erasures of that person. */
@@ -73,9 +73,13 @@ DR_MUST enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, cons
 
 /* --- outside parties -------------------------------------------------------------------------- */
 
-/* These add the legal holds to dr_outside_due and dr_outside_call. */
+/* {"tasks", "waiting_tasks"}: the rows of dr_outside_due that may be done now, and those that a
+ * legal hold puts off. The latter have "waits_because", and never identifiers. */
 DR_MUST enum dr_code dr_erasure_tasks(struct dr_queue *q, int64_t op_id, bool with_identifiers,
                                       json_t **out, struct dr_err *err);
+/* One of those two lists, without identifiers. It is empty after a failure. Release it. */
+json_t *dr_erasure_task_list(struct dr_queue *q, const struct dr_erasure *e, const char *name);
+/* Gives dr_outside_call the tasks that may be done now. */
 DR_MUST enum dr_code dr_erasure_call_parties(struct dr_queue *q, int64_t op_id, dr_wall_ms sweep_at,
                                              struct dr_err *err);
 /* After the undo period, the last confirmation makes the erasure final. May be repeated. */

@@ -12,6 +12,11 @@ int64_t erasure_count_common(const struct tombstones *m, const struct tombstones
 void expiry_tell_kept(const struct dr_expiry *x, const struct dr_op *op, const char *cause,
                       const char *why);
 
+/* close.c. DR_REFUSED if a legal hold keeps the erasure from becoming final. The holds whose names
+ * are keys of `ignored`, which may be NULL, do not count for its own archives. */
+DR_MUST enum dr_code erasure_check_holds(struct dr_queue *q, const struct dr_erasure *e,
+                                         json_t *ignored, struct dr_err *err);
+
 /* ---- emptied.c ---- */
 
 DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstones *tombstones,
@@ -20,5 +25,4 @@ DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstone
 /* parties.c. The first is DR_REFUSED if a legal hold keeps pending parties from being told. */
 enum dr_code erasure_guard_parties(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err);
-json_t *erasure_open_tasks(struct dr_queue *q, const struct dr_erasure *e); /* empty under a hold */
 bool erasure_has_late_party(struct dr_queue *q, const struct dr_erasure *e);

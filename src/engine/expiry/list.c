@@ -64,7 +64,13 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     bool is_waiting =
         (e->state != DR_ERASURE_ROLLED_BACK && dr_erasure_check_final(q, e, &why) == DR_REFUSED) ||
         has_work;
-    json_t *tasks = erasure_open_tasks(q, e);
+    json_t *tasks = dr_erasure_task_list(q, e, "tasks");
+    json_t *waiting_tasks = dr_erasure_task_list(q, e, "waiting_tasks");
+    if (json_array_size(waiting_tasks) > 0) {
+        is_waiting = true;
+        (void)dr_fail(&why, DR_REFUSED, "outside places are due, but must wait: %s",
+                      dr_json_get_string(json_array_get(waiting_tasks, 0), "waits_because"));
+    }
     if (json_array_size(tasks) > 0) {
         is_waiting = true;
         (void)dr_fail(&why, DR_REFUSED, "outside places are due; see drover subject tasks %" PRId64,
@@ -94,6 +100,7 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(q, e)));
     dr_json_put(&j, "waits_because", is_waiting ? dr_show_text_json(why.msg) : json_null());
     dr_json_put(&j, "tasks", tasks);
+    dr_json_put(&j, "waiting_tasks", waiting_tasks);
     dr_json_put(&j, "held", json_integer(held));
     dr_json_put(&j, "caveat", caveat != NULL ? caveat : json_null());
     return j;

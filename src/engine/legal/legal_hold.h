@@ -72,7 +72,11 @@ DR_MUST enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const cha
  * the archive and its key must stay. */
 DR_MUST enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,
                                                  struct dr_err *err);
-/* The same just before the removal. It first takes over the holds of the archive's writer. */
+/* The same, without the holds whose names are keys of `ignored`, which may be NULL. */
+DR_MUST enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct dr_op *op,
+                                                        const json_t *ignored, struct dr_err *err);
+/* The same for all holds, just before the removal. It first takes over the holds of the archive's
+ * writer. */
 DR_MUST enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct dr_op *op,
                                                 struct dr_err *err);
 /* How many selected items an operation has left because of holds: as its verification has counted,

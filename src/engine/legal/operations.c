@@ -199,8 +199,8 @@ enum dr_code legal_list_archived(struct dr_queue *q, const char *url, struct dr_
     return dr_each_op(q, note_archive, &(struct archives){q, url, out}, err);
 }
 
-enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,
-                                         struct dr_err *err)
+enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct dr_op *op,
+                                                const json_t *ignored, struct dr_err *err)
 {
     struct dr_undo_facts facts = {0};
     DR_AUTO(holds) struct dr_legal_holds holds = {0};
@@ -222,8 +222,11 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
     }
     DR_TRY(holds.first == NULL ? DR_OK : dr_conflicts_read_held(q, op, &awaited, err));
     for (const struct dr_legal_hold *hold = holds.first; hold != NULL; hold = hold->next) {
-        const bool is_awaited =
-            json_object_getn(awaited, hold->name, strcspn(hold->name, "/")) != NULL;
+        const size_t name_bytes = strcspn(hold->name, "/");
+        if (json_object_getn(ignored, hold->name, name_bytes) != NULL) {
+            continue;
+        }
+        const bool is_awaited = json_object_getn(awaited, hold->name, name_bytes) != NULL;
         if (is_awaited || may_contain(summary, hold)) {
             return dr_fail(
                 err, DR_REFUSED,
@@ -233,4 +236,10 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
         }
     }
     return DR_OK;
+}
+
+enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,
+                                         struct dr_err *err)
+{
+    return dr_legal_hold_guard_archive_except(q, op, NULL, err);
 }
