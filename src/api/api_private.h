@@ -315,6 +315,7 @@ DR_API_HANDLER(dr_api_erasures_find);
 DR_API_HANDLER(dr_api_erasure);
 DR_API_HANDLER(dr_api_erasure_tasks);
 DR_API_HANDLER(dr_api_erasure_confirm);
+DR_API_HANDLER(dr_api_erasure_settle);
 DR_API_HANDLER(dr_api_erasure_submit);
 DR_API_HANDLER(dr_api_list);
 DR_API_HANDLER(dr_api_get);

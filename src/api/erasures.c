@@ -47,6 +47,17 @@ enum dr_code dr_api_erasure_confirm(struct dr_call *c, struct dr_err *err)
     return dr_api_erasure(c, err);
 }
 
+enum dr_code dr_api_erasure_settle(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_jr body;
+    const char *note = NULL;
+    dr_jr_init(&body, c->json, "body", err);
+    (void)dr_jr_string(&body, "note", true, &note);
+    DR_TRY(dr_jr_finish(&body));
+    DR_TRY(dr_erasure_settle(c->api->serve->queue, c->op_id, note, c->who, err));
+    return dr_api_erasure(c, err);
+}
+
 static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct dr_err *err)
 {
     struct dr_jr body;
@@ -55,6 +66,7 @@ static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct d
     (void)dr_jr_any(&body, "people", true, &people);
     (void)dr_jr_any(&body, "received", false, &ignored);
     (void)dr_jr_any(&body, "note", false, &ignored);
+    (void)dr_jr_any(&body, "require_verified", false, &ignored);
     DR_TRY(dr_jr_finish(&body));
     if (!json_is_object(people) && !json_is_array(people)) {
         return dr_fail(

@@ -120,6 +120,8 @@ static const struct dr_route routes[] = {
          dr_api_erasure_tasks),
     OURS("POST", "/erasures/{id}/confirm", "confirmErasureTask", DR_ROLE_OPERATE, no_query,
          BODY_MUST, dr_api_erasure_confirm),
+    OURS("POST", "/erasures/{id}/settle", "settleErasure", DR_ROLE_OPERATE, no_query, BODY_MUST,
+         dr_api_erasure_settle),
     OURS("GET", "/daemons", "listDaemons", DR_ROLE_READ, no_query, BODY_NONE, dr_api_daemons),
     OURS("GET", "/session", "getSession", DR_ROLE_READ, no_query, BODY_NONE, dr_api_session),
     OURS("GET", "/events", "watchOperations", DR_ROLE_READ, event_query, BODY_NONE, dr_api_events),

@@ -591,6 +591,12 @@ static const struct dr_command other_commands[] = {
      "called.",
      no_options, .action = dr_cli_subject_confirm, .last = {DR_USES_ERASURE}, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
+    {"subject settle", "OP", 1, 1, "accept an erasure that is not verified",
+     "Ends its alert, and puts your name, the time and the note into the certificate, which still "
+     "says that it is not verified. A rollback, or a verified erasure of the same people, needs no "
+     "such command (docs/guides/erasure.md).",
+     dr_cli_settle_options, .action = dr_cli_subject_settle, .last = {DR_USES_ERASURE},
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"subject replay", "", 0, 0, "erase people again after a database was restored",
      "Reads the identifying columns and keys in every place of the map, and erases those whose "
      "keyed hashes are on record. Give --since the time of the backup, so that somebody who has "

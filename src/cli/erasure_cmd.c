@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* subject list, finalize, tasks, confirm, replay, backup and import. The command's thread. */
+/* subject list, finalize, tasks, confirm, settle, replay, backup and import. The command's thread.
+ */
 #include "cli/erasure_cmd.h"
 
 #include <string.h>
@@ -8,6 +9,7 @@
 #include "base/json_build.h"
 #include "base/text.h"
 #include "cli/served.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/draft.h"
 #include "engine/expiry/erasures.h"
 #include "engine/expiry/expiry.h"
@@ -36,7 +38,14 @@ const struct dr_option dr_cli_replay_options[] = {
     {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS,
      .key = "archive_days"},
     {"note", "TEXT", "a remark for the certificate", DR_OPT_TEXT, .key = "note"},
+    DR_OPTION_REQUIRE_VERIFIED,
     DR_OPTIONS_SPEED,
+    {0},
+};
+
+const struct dr_option dr_cli_settle_options[] = {
+    {"reason", "TEXT", "what was done, or why nothing is needed; do not name the person",
+     DR_OPT_TEXT, .is_required = true, .shown_as = "note"},
     {0},
 };
 
@@ -48,11 +57,29 @@ static void add_day(const json_t *record, const char *key, struct dr_str *cell)
     dr_str_addf(cell, "%.*s", DAY_BYTES, when != NULL ? when : "-");
 }
 
+/* Returns a text for dr_free, or NULL if there is nothing to say. */
+static char *describe_settlement(const json_t *record)
+{
+    const json_int_t later = dr_json_get_integer(record, "settled_by_operation");
+    if (dr_json_get_flag(record, "needs_settling")) {
+        return dr_asprintf(
+            "not settled; erase again, or use drover subject settle %lld --note TEXT",
+            dr_json_get_integer(record, "operation"));
+    }
+    if (dr_json_get_text(record, "settled_by") != NULL) {
+        return dr_asprintf("settled by %s on %.*s: %s", dr_json_get_string(record, "settled_by"),
+                           DAY_BYTES, dr_json_get_string(record, "settled_at"),
+                           dr_json_get_string(record, "settled_note"));
+    }
+    return later != 0 ? dr_asprintf("settled by erasure %lld, which is verified", later) : NULL;
+}
+
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
     const json_t *record = json_array_get(list, row);
     const json_t *op = json_object_get(record, "operation");
-    const char *notes[] = {dr_json_get_text(record, "caveat"),
+    DR_AUTO(free) char *settlement = describe_settlement(record);
+    const char *notes[] = {dr_json_get_text(record, "caveat"), settlement,
                            dr_json_get_text(record, "waits_because")};
     if (json_is_integer(op)) {
         dr_str_addf(&cell[0], "%lld", (long long)json_integer_value(op));
@@ -319,6 +346,72 @@ enum dr_code dr_cli_subject_confirm(struct dr_cli *c, int *exit_out, struct dr_e
     dr_cli_notify_final(c);
     DR_TRY(add_record(c->queue, op.id, list, err));
     return put_list(c, json_incref(list), "", err);
+}
+
+/* ---- erasures that are not verified ---- */
+
+/* The record outlasts the operation, so this needs only the number. */
+enum dr_code dr_cli_subject_settle(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *list = json_array();
+    int64_t op_id = 0;
+    if (!dr_args_has(c->args, "reason")) {
+        return dr_fail(err, DR_USAGE, "drover subject settle needs --note TEXT, which says why");
+    }
+    DR_TRY(dr_cli_id(c, 0, &op_id, err));
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(dr_erasure_settle(c->queue, op_id, dr_args_text(c->args, "reason", ""), c->who, err));
+    DR_TRY(add_record(c->queue, op_id, list, err));
+    return put_list(c, json_incref(list), "", err);
+}
+
+static void say_next_step(const struct dr_erasure *e, const json_t *verdict)
+{
+    const long long op_id = e->op_id;
+    const long long later = e->covered_by;
+    if (dr_certificate_is_verified_in_stores(verdict)) {
+        dr_cli_warn("operation %lld is not verified until its outside parties confirm; drover "
+                    "subject tasks lists them when they are due",
+                    op_id);
+    } else if (later != 0) {
+        dr_cli_warn("operation %lld is not verified, but erasure %lld has settled that; see drover "
+                    "report %lld",
+                    op_id, later, later);
+    } else if (e->verdict == DR_ERASURE_SETTLED) {
+        dr_cli_warn("operation %lld is not verified, but a person has settled that; see drover "
+                    "report %lld",
+                    op_id, op_id);
+    } else {
+        dr_cli_warn(
+            "operation %lld is not verified; remove the cause that drover report %lld names "
+            "and erase again, or accept it with: drover subject settle %lld --note TEXT",
+            op_id, op_id, op_id);
+    }
+}
+
+void dr_cli_conclude_erasure(struct dr_cli *c, int64_t op_id, int *exit_out)
+{
+    struct dr_erasure e;
+    struct dr_err ignored = {0};
+    DR_AUTO(str) struct dr_str text = {0};
+    if (dr_queue_erasure(c->queue, op_id, &e, &ignored) != DR_OK) {
+        return;
+    }
+    DR_AUTO(json) json_t *verdict = dr_certificate_verdict(c->queue, op_id);
+    const bool is_unsettled = dr_erasure_is_unsettled(c->queue, &e);
+    const bool is_doubted = json_is_false(json_object_get(verdict, "verified"));
+    if (is_doubted) {
+        dr_certificate_print_verdict(verdict, &text);
+        dr_cli_write(dr_str_text(&text), stderr);
+    }
+    if (is_doubted || is_unsettled) {
+        say_next_step(&e, verdict);
+    }
+    if (dr_json_get_length(verdict, "refused") > 0) { /* the list is done only in part */
+        *exit_out = DR_EXIT_BLOCKED;
+    } else if (e.must_verify && is_unsettled) {
+        *exit_out = DR_EXIT_UNHEALTHY;
+    }
 }
 
 /* ---- replay ---- */

@@ -22,7 +22,7 @@
     X(ROLLED_BACK, 10, "the operation was rolled back instead of completed")                       \
     X(NOT_FOUND, 11, "not found")                                                                  \
     X(FULL, 12, "disk full or not writable")                                                       \
-    X(UNHEALTHY, 13, "health found an issue, an alert fires, or a rehearsal found a difference")   \
+    X(UNHEALTHY, 13, "an issue, an alert, a rehearsal's difference, or an unverified erasure")     \
     X(SKIPPED, 14, "done, but an update skipped rows that the application had changed")            \
     X(INTERRUPTED, 130, "interrupted; the state is saved")
 

@@ -10,9 +10,9 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/shell.h"
+#include "cli/erasure_cmd.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
-#include "engine/archive_registry/certificate.h"
 #include "engine/job/supersede.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/parts.h"
@@ -618,22 +618,6 @@ static void warn_if_suspended(struct dr_cli *c, int64_t op_id)
     }
 }
 
-/* Also with --quiet. A list with refused lines is done only in part. */
-static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
-{
-    DR_AUTO(str) struct dr_str text = {0};
-    DR_AUTO(json) json_t *verdict = dr_certificate_verdict(c->queue, op_id);
-    if (json_is_false(json_object_get(verdict, "verified"))) {
-        dr_certificate_print_verdict(verdict, &text);
-        dr_cli_warn("operation %lld is not verified; see drover report %lld", (long long)op_id,
-                    (long long)op_id);
-        dr_cli_write(dr_str_text(&text), stderr);
-    }
-    if (dr_json_get_length(verdict, "refused") > 0) {
-        *exit_out = DR_EXIT_BLOCKED;
-    }
-}
-
 static json_t *ending_json(struct dr_queue *q, const struct dr_op *op, json_t *glimpses)
 {
     json_t *j = dr_show_op_json(q, op);
@@ -710,8 +694,8 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
         dr_cli_print_error("operation %lld is %s; see drover explain %lld", (long long)op_id,
                            dr_op_status_name(op.status), (long long)op_id);
     }
-    if (op.status == DR_O_DONE && !is_undo_asked) {
-        warn_unless_verified(c, op_id, exit_out);
+    if (op.status == DR_O_DONE && !is_undo_asked) { /* last, so that nobody overlooks it */
+        dr_cli_conclude_erasure(c, op_id, exit_out);
     }
     return c->is_json ? dr_cli_put_json(ending_json(c->queue, &op, glimpses), err) : DR_OK;
 }

@@ -29,6 +29,10 @@
     {"reclaim", NULL, "give the freed space back to the disk, by rebuilding tables at the end", \
      DR_OPT_FLAG, .key = "reclaim", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}
 
+#define DR_OPTION_REQUIRE_VERIFIED \
+    {"require-verified", NULL, "exit with 13 unless the erasure is verified in the stores", \
+     DR_OPT_FLAG, .key = "require_verified"}
+
 #define DR_OPTIONS_SPEED \
     {"max-delay", "TIME", "how much longer the application's slow requests may take, as 10ms", \
      DR_OPT_MS, .key = "tuning.max_delay_ms"}, \

@@ -96,6 +96,8 @@ static const struct check {
      .hidden_by = "unreachable_nodes"},
     {"non_primary_clusters", "non_primary_clusters", "NonPrimaryClusters",
      "clusters of sharded tables need repair", .hidden_by = "unreachable_nodes"},
+    {"unverified_erasures", "unverified_erasures", "UnverifiedErasures",
+     "erasures are not verified, and nobody has settled them", FINDINGS, .is_mild = true},
     /* These are only warnings. */
     {.finding = "quarantine"},
     {.finding = "cleanup_failing"},

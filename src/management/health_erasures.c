@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds erasures that are not done by their due date, or not final after their undo period, and
- * lets a daemon finish those that a legal hold had stopped. */
+/* Finds erasures that are not done by their due date, not final after their undo period, or not
+ * verified, and lets a daemon finish those that a legal hold had stopped. */
 #include "base/json_build.h"
 #include "engine/expiry/erasures.h"
 #include "engine/job/job.h"
@@ -14,7 +14,7 @@ static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
 
 struct look {
     struct dr_queue *queue;
-    json_t *undone, *unfinal, *waiting_tasks;
+    json_t *undone, *unfinal, *unsettled, *waiting_tasks;
     bool has_had_holds; /* otherwise no task waits, which saves reading the certificates again */
 };
 
@@ -34,6 +34,11 @@ static enum dr_code look_at(void *arg, const struct dr_erasure *e, struct dr_err
     } else if (rest != NULL || (e->state == DR_ERASURE_DONE && e->final_at + grace_ms < now)) {
         dr_json_push(&l->unfinal, dr_erasure_json(l->queue, e));
     }
+    if (dr_erasure_is_unsettled(l->queue, e)) {
+        dr_json_push(&l->unsettled,
+                     json_pack("{s:I, s:I, s:o}", "operation", (json_int_t)e->op_id, "people",
+                               (json_int_t)e->people, "done_at", dr_json_time(e->done_at)));
+    }
     if (l->has_had_holds) {
         DR_AUTO(json) json_t *tasks = dr_erasure_task_list(l->queue, e, "waiting_tasks");
         (void)json_array_extend(l->waiting_tasks, tasks);
@@ -45,6 +50,7 @@ static void dr_auto_look(struct look *l)
 {
     json_decref(l->undone);
     json_decref(l->unfinal);
+    json_decref(l->unsettled);
     json_decref(l->waiting_tasks);
 }
 
@@ -52,8 +58,11 @@ enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report
                                      struct dr_err *err)
 {
     DR_AUTO(look)
-    struct look l = {
-        .queue = q, .undone = json_array(), .unfinal = json_array(), .waiting_tasks = json_array()};
+    struct look l = {.queue = q,
+                     .undone = json_array(),
+                     .unfinal = json_array(),
+                     .unsettled = json_array(),
+                     .waiting_tasks = json_array()};
     DR_TRY(dr_queue_legal_holds(q, true, note_hold, &l.has_had_holds, err));
     DR_TRY(dr_queue_each_erasure(q, 0, look_at, &l, err));
     DR_TRY(dr_finding_add(
@@ -61,6 +70,12 @@ enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report
         "these requests are past their due date, or an outside party is late; drover subject list "
         "says why. Finish one with "
         "drover run OPERATION, or after a legal hold with drover subject replay --finish OPERATION",
+        err));
+    /* Only a warning, so that health keeps its exit code for scripts. It fires an alert anyway. */
+    DR_TRY(dr_finding_add(
+        r, "unverified_erasures", false, json_array_size(l.unsettled), json_incref(l.unsettled),
+        "something of these people may remain; drover subject list says why. Remove the cause and "
+        "erase again, or accept it with drover subject settle OPERATION --note TEXT",
         err));
     DR_TRY(dr_finding_add(r, "waiting_tasks", false, json_array_size(l.waiting_tasks),
                           json_incref(l.waiting_tasks),

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The requests to erase people, with their due dates. Only a task shows identities.
 import {get, may, poll, post} from './api.js';
-import {button, dialog, errorNote, facts, h, render, table} from './dom.js';
-import {badge, count, duration, when} from './format.js';
+import {button, dialog, errorNote, facts, field, h, render, table} from './dom.js';
+import {badge, count, duration, when, who} from './format.js';
 import {erasureNotes, joined, operationLink} from './names.js';
 import {saveCertificate} from './operation.js';
 
@@ -15,8 +15,8 @@ function due({state, due_at: at, done_at: done, overdue}) {
   return h('div', when(at), done > at && h('small.warn', 'answered late'));
 }
 
-export const needsPerson = ({state, status, overdue, tasks, waiting_tasks: waiting}) =>
-  overdue || tasks?.length > 0 || waiting?.length > 0 || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
+export const needsPerson = ({state, status, overdue, tasks, waiting_tasks: waiting, needs_settling: isUnsettled}) =>
+  overdue || isUnsettled || tasks?.length > 0 || waiting?.length > 0 || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
 
 async function showTask({operation, place, task, error}) {
   const identifiers = await post(`erasures/${operation}/tasks`, {}).then(({tasks}) => facts(
@@ -28,11 +28,25 @@ async function showTask({operation, place, task, error}) {
 const showWaitingTask = ({place, task, waits_because: reason}) =>
   dialog(place, [h('p.warn', `Not yet: ${reason}`), h('p', task ?? 'Its party will be called.')]);
 
+function settle({operation, caveat}) {
+  const note = h('input', {required: true, autofocus: true, maxlength: 200});
+  const content = [h('p', caveat), h('p', 'This ends the alert. The certificate keeps your name and note, and still says that it is not verified.'),
+    field('Note', note, 'What was done, or why nothing is needed. Do not name the person.')];
+  dialog('Settle?', content, 'Settle', () => post(`erasures/${operation}/settle`, {note: note.value}));
+}
+
+function settlement(erasure) {
+  if (erasure.needs_settling) return may('operate') && button('Settle', () => settle(erasure));
+  if (erasure.settled_by) return h('small', `Settled by ${who(erasure.settled_by)}: `, h('bdi', erasure.settled_note));
+  return erasure.settled_by_operation && h('small', 'Settled by ', operationLink(erasure.settled_by_operation));
+}
+
 const row = (erasure, note) => [
   h('div.name', operationLink(erasure.operation, note ? h('bdi', note) : undefined),
     h('small', joined([note && `#${erasure.operation}`, erasure.people === 1 ? '1 person' : `${count(erasure.people)} people`]))),
   h('div', badge(erasure.state === 'open' && erasure.status !== 'done' ? erasure.status ?? 'open' : erasure.state), erasure.status === 'done' && erasure.waits_because && h('small', erasure.waits_because),
-    erasure.caveat && h('small.warn', erasure.caveat), erasure.tasks?.map(task => button(`Task: ${task.place}`, () => showTask(task))),
+    erasure.caveat && h('small.warn', erasure.caveat), settlement(erasure),
+    erasure.tasks?.map(task => button(`Task: ${task.place}`, () => showTask(task))),
     erasure.waiting_tasks?.map(task => button(`Waiting: ${task.place}`, () => showWaitingTask(task)))),
   when(erasure.received_at),
   due(erasure),

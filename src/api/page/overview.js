@@ -23,6 +23,13 @@ function size(bytes) {
 const concern = (link, tone, text) => h('li.concern', h('div.name', link), h(`div.${tone}`, text));
 const viewLink = (view, text) => h('a', {href: `#/${view}`}, text);
 
+function erasureConcern({overdue, tasks, needs_settling: isUnsettled, waits_because: reason, status}) {
+  if (overdue) return 'Overdue';
+  if (tasks?.length > 0) return `${counted(tasks.length, 'task')} to confirm`;
+  if (isUnsettled) return 'Not verified';
+  return reason ?? title(status ?? 'open');
+}
+
 /** What no operation in the list stands for. An unanswered question is a concern too. */
 function concerns({policies, erasures, health}, shownIds) {
   const unread = (name, view, answer) => answer?.failure && concern(viewLink(view, name), 'warn', `Cannot be read: ${answer.failure}`);
@@ -32,8 +39,7 @@ function concerns({policies, erasures, health}, shownIds) {
     policies?.file?.error && concern(viewLink('policies', 'The policy file'), 'bad', policies.file.error),
     (policies?.policies ?? []).filter(concernOf).map(policy => concern(['Policy ', policyLink(policy.name)], ...concernOf(policy))),
     (erasures?.erasures ?? []).filter(each => isErasureWaiting(each) && !shownIds.has(each.operation)).map(each =>
-      concern(viewLink('erasures', `Erasure #${each.operation}`), each.overdue ? 'bad' : 'warn',
-        each.overdue ? 'Overdue' : each.tasks?.length > 0 ? `${counted(each.tasks.length, 'task')} to confirm` : each.waits_because ?? title(each.status ?? 'open'))),
+      concern(viewLink('erasures', `Erasure #${each.operation}`), each.overdue ? 'bad' : 'warn', erasureConcern(each))),
     (health?.issues ?? []).filter(issue => !isShown(issue)).map(issue =>
       concern(viewLink('health', `${title(issue.type)} (${count(issue.count)})`), 'bad', issue.advice)),
     unread('Policies', 'policies', policies), unread('Erasures', 'erasures', erasures), unread('Health', 'health', health),

@@ -10,9 +10,11 @@
 #include <unistd.h>
 
 #include "base/html.h"
+#include "base/json_build.h"
 #include "base/words.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
+#include "engine/queue/erasures.h"
 
 enum { WORD_BYTES = 64, LABEL_WIDTH = 22 };
 
@@ -86,6 +88,7 @@ static const char *meaning_of(const json_t *facts, const char *key)
         {"older_archives_until", "when the last of them is to be deleted"},
         {"schema_reviewed",
          "if so, the tables and columns were compared with those that a person has reviewed"},
+        {"settled_by", "this person has accepted that the erasure is not verified"},
         {"masked", "items that stay without their personal values"},
         {"kept", "items that stay unchanged, for the reasons below"},
         {"held", "items that stay because of a legal hold"},
@@ -250,6 +253,9 @@ static bool add_restore(void *arg, json_t *facts)
     if (!is_copy && json_object_get(facts, "result") != NULL) {
         (void)json_object_del(facts, "stores_verified"); /* see engine/outside */
         (void)json_object_del(facts, "stores_result");
+        (void)json_object_del(facts, "settled_by");
+        (void)json_object_del(facts, "settled_at");
+        (void)json_object_del(facts, "settled_note");
         bad |= json_object_set_new(facts, "result",
                                    json_string("NOT VERIFIED. Items were restored afterwards."));
     }
@@ -356,10 +362,10 @@ static void print_list(const char *name, json_t *list, struct dr_str *out)
 
 json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
 {
-    static const char *const keys[] = {"verified",     "result",          "still_found",
-                                       "not_searched", "partly_searched", "refused",
-                                       "outside",      "stores_verified", "stores_result",
-                                       "unreviewed",   "not_found_again", "open_links"};
+    static const char *const keys[] = {
+        "verified",        "result",     "still_found",     "not_searched",  "partly_searched",
+        "refused",         "outside",    "stores_verified", "stores_result", "unreviewed",
+        "not_found_again", "open_links", "settled_by",      "settled_at",    "settled_note"};
     struct dr_err ignored = {0};
     json_t *facts = NULL, *verdict = NULL;
     if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&
@@ -369,8 +375,17 @@ json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
     for (size_t i = 0; verdict != NULL && i < sizeof keys / sizeof keys[0]; i++) {
         (void)json_object_set(verdict, keys[i], json_object_get(facts, keys[i]));
     }
+    struct dr_erasure e;
+    if (verdict != NULL && dr_queue_erasure(q, op_id, &e, &ignored) == DR_OK && e.covered_by != 0) {
+        dr_json_put(&verdict, "settled_by_operation", json_integer(e.covered_by));
+    }
     json_decref(facts);
     return verdict;
+}
+
+bool dr_certificate_is_verified_in_stores(const json_t *facts)
+{
+    return dr_json_get_flag(facts, "verified") || dr_json_get_flag(facts, "stores_verified");
 }
 
 void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)

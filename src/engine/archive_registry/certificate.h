@@ -35,7 +35,9 @@ DR_MUST enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, jso
 void dr_certificate_page(const json_t *facts, struct dr_str *out);
 /* The facts and the path of the page, for a terminal. False if there is no certificate. */
 bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, struct dr_str *out);
-/* Of an erasure of people: "verified", "result", and the lists that say where it is not verified.
- * NULL without such a certificate. Release it with json_decref. */
+/* Of an erasure of people: "verified", "result", the lists that say where it is not verified, and
+ * what has settled that. NULL without such a certificate. Release it with json_decref. */
 json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id);
+/* Whether an erasure's certificate is verified, or only waits for outside parties. */
+bool dr_certificate_is_verified_in_stores(const json_t *facts);
 void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out);

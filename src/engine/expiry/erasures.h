@@ -34,9 +34,10 @@ bool dr_erasure_is_open(struct dr_queue *q, const struct dr_erasure *e); /* also
 bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e); /* or a party is */
 
 /* {"operation", "state", "status", "people", "received_at", "due_at", "done_at", "final_at",
- * "overdue", "waits_because", "held", "caveat", "tasks", "waiting_tasks"}. `status` is the
- * operation's, `final_at` lies ahead while it is done, and `caveat` is the certificate's result if
- * something of the people may remain, or tells what a rollback has left out. NULL on a failure. */
+ * "overdue", "waits_because", "held", "caveat", "tasks", "waiting_tasks", "needs_settling",
+ * "settled_by", "settled_at", "settled_note", "settled_by_operation"}. `status` is the operation's,
+ * `final_at` lies ahead while it is done, and `caveat` is the certificate's result if something of
+ * the people may remain, or tells what a rollback has left out. NULL on a failure. */
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
 /* An array of those, newest first. With `identity`, such as {"email": "ann@example.com"}, only the
  * erasures of that person. */
@@ -70,6 +71,30 @@ DR_MUST enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_ex
  * back. DR_REFUSED says why it cannot. It stays closing while a task is open. May be repeated. */
 DR_MUST enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *by,
                                          struct dr_err *err);
+
+/* --- erasures that are not verified ----------------------------------------------------------- */
+
+/* Whether it is done, is not verified in the stores, and nothing has settled that. It reads the
+ * certificate only of an older release's erasure that is not final yet. */
+bool dr_erasure_is_unsettled(struct dr_queue *q, const struct dr_erasure *e);
+/* Records that `by` accepts the erasure as it is. DR_INPUT for a note that is empty or names the
+ * person, and DR_REFUSED unless it is done and not verified. Repeating it changes nothing. Durable
+ * and audited. */
+DR_MUST enum dr_code dr_erasure_settle(struct dr_queue *q, int64_t op_id, const char *note,
+                                       const char *by, struct dr_err *err);
+/* An erasure that is being planned. */
+struct dr_erasure_request {
+    const json_t *people; /* [{IDENTITY: VALUE}] */
+    struct erasure_place *places;
+    bool is_replay;
+    bool is_repeat;   /* its record leaves out people who are on record already */
+    int64_t finishes; /* the held erasure that it replays, or 0 */
+};
+/* Sets record->covers to the unsettled erasures whose people it searches again, and for a repeat
+ * also record->asked. */
+DR_MUST enum dr_code dr_erasure_note_covered(struct dr_queue *q,
+                                             const struct dr_erasure_request *request,
+                                             struct dr_erasure_record *record, struct dr_err *err);
 
 /* --- outside parties -------------------------------------------------------------------------- */
 

@@ -8,6 +8,14 @@
 /* The number of identities in `other` if `m` has them all, and otherwise -1. */
 int64_t erasure_count_common(const struct tombstones *m, const struct tombstones *other);
 
+/* held.c. Whether `m` has the key of each person's own item in `other`. */
+bool erasure_has_accounts_of(const struct tombstones *m, const struct tombstones *other);
+
+/* settle.c. Before an erasure becomes final: gives its record the verdict of a certificate that an
+ * older release wrote, or that replaces a lost one. */
+DR_MUST enum dr_code erasure_keep_verdict(struct dr_queue *q, const struct dr_erasure *e,
+                                          struct dr_err *err);
+
 /* expire.c. Calls tell_kept, if the operation still has an archive whose date has passed. */
 void expiry_tell_kept(const struct dr_expiry *x, const struct dr_op *op, const char *cause,
                       const char *why);

@@ -75,8 +75,7 @@ static enum dr_code point_to(const struct attempt *a, int64_t op_id, struct dr_e
     return dr_certificate_edit(a->queue, op_id, set_finished_by, &attempt, err);
 }
 
-/* Whether `m` has the key of each person's own item in `other`. */
-static bool has_accounts_of(const struct tombstones *m, const struct tombstones *other)
+bool erasure_has_accounts_of(const struct tombstones *m, const struct tombstones *other)
 {
     bool has_all = true;
     DR_EACH_PLACE (place, other->places) {
@@ -112,9 +111,9 @@ static enum dr_code note_repeat(void *arg, const struct dr_erasure *e, struct dr
     DR_TRY(tombstones_add(a->queue, a->record, false, &own, err));
     DR_TRY(tombstones_add(a->queue, e, false, &earlier, err));
     /* The items of somebody who has signed up again are not those that were held. */
-    const bool is_same = erasure_count_common(own, earlier) >= 0 &&
-                         tombstones_cover(own, earlier) &&
-                         (has_accounts_of(own, earlier) || has_accounts_of(earlier, own));
+    const bool is_same =
+        erasure_count_common(own, earlier) >= 0 && tombstones_cover(own, earlier) &&
+        (erasure_has_accounts_of(own, earlier) || erasure_has_accounts_of(earlier, own));
     return is_same ? point_to(a, e->op_id, err) : DR_OK;
 }
 

@@ -54,6 +54,19 @@ static json_t *caveat_of(const struct dr_erasure *e, const struct dr_op *op, con
     return json_incref(json_object_get(facts, "result"));
 }
 
+static void add_settlement(struct dr_queue *q, const struct dr_erasure *e, const json_t *facts,
+                           json_t **j)
+{
+    static const char *const keys[] = {"settled_by", "settled_at", "settled_note"};
+    const json_t *settlement = e->verdict == DR_ERASURE_SETTLED ? facts : NULL;
+    const bool is_covered = erasure_is_done(e) && e->covered_by != 0;
+    dr_json_put(j, "needs_settling", json_boolean(dr_erasure_is_unsettled(q, e)));
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        dr_json_put(j, keys[i], json_pack("s?", dr_json_get_text(settlement, keys[i])));
+    }
+    dr_json_put(j, "settled_by_operation", is_covered ? json_integer(e->covered_by) : json_null());
+}
+
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
 {
     struct dr_op op;
@@ -85,7 +98,9 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     }
     DR_AUTO(json) json_t *facts = NULL;
     struct dr_err ignored = {0};
-    (void)(has_op && dr_certificate_read(q, e->op_id, &facts, &ignored) == DR_OK);
+    /* The certificate outlasts the operation, and then matters only if it has left a doubt. */
+    const bool has_doubt = e->verdict == DR_ERASURE_UNVERIFIED || e->verdict == DR_ERASURE_SETTLED;
+    (void)((has_op || has_doubt) && dr_certificate_read(q, e->op_id, &facts, &ignored) == DR_OK);
     const json_int_t held = dr_json_get_integer(facts, "held");
     json_t *caveat = caveat_of(e, has_op ? &op : NULL, facts, is_done);
     json_t *j = json_object();
@@ -103,6 +118,7 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     dr_json_put(&j, "waiting_tasks", waiting_tasks);
     dr_json_put(&j, "held", json_integer(held));
     dr_json_put(&j, "caveat", caveat != NULL ? caveat : json_null());
+    add_settlement(q, e, facts, &j);
     return j;
 }
 

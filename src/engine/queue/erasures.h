@@ -14,6 +14,15 @@ enum dr_erasure_state {
     DR_ERASURE_GIVEN_UP,
 };
 
+/* What the certificate says about the stores, whatever outside parties have yet to do. The numbers
+ * are stored. */
+enum dr_erasure_verdict {
+    DR_ERASURE_UNJUDGED, /* it has no certificate yet, or one of an older release */
+    DR_ERASURE_VERIFIED,
+    DR_ERASURE_UNVERIFIED,
+    DR_ERASURE_SETTLED, /* not verified, and a person has accepted that */
+};
+
 struct dr_erasure {
     int64_t id;
     int64_t op_id; /* its parent operation, by which users know it; 0 if it was imported */
@@ -25,6 +34,9 @@ struct dr_erasure {
     bool is_closing;     /* no rollback is possible any more */
     bool is_closed;      /* and its keys are destroyed */
     bool is_traced;      /* its hashes include what only older archives knew */
+    bool must_verify;    /* its job has "require_verified" */
+    enum dr_erasure_verdict verdict;
+    int64_t covered_by; /* a later erasure of its people that is done and verified, or 0 */
 };
 
 /* The record of an operation. DR_NOT_FOUND if that is not an erasure. */
@@ -53,6 +65,7 @@ struct dr_erasure_draft {
     struct dr_erasure record;
     char key[DR_HASH_KEY_BYTES];
     char *places, *hashes; /* JSON; owned */
+    const json_t *covers;  /* see dr_erasure_record; borrowed */
 };
 void dr_erasure_draft_fini(struct dr_erasure_draft *d);
 #define dr_auto_erasure_draft dr_erasure_draft_fini
@@ -71,6 +84,17 @@ DR_MUST enum dr_code dr_queue_trace_erasure(struct dr_queue *q, int64_t id, cons
 /* Stores a final erasure without an operation, unless it is known. */
 DR_MUST enum dr_code dr_queue_import_erasure(struct dr_queue *q, const struct dr_erasure_draft *d,
                                              bool *is_new_out, struct dr_err *err);
+
+/* --- verdicts --------------------------------------------------------------------------------- */
+
+/* For a new or amended certificate. Whatever had settled the erasure no longer counts. */
+DR_MUST enum dr_code dr_queue_judge_erasure(struct dr_queue *q, int64_t op_id, bool is_verified,
+                                            struct dr_err *err);
+/* Records that it is not verified, and keeps whatever has settled it. */
+DR_MUST enum dr_code dr_queue_doubt_erasure(struct dr_queue *q, int64_t op_id, struct dr_err *err);
+/* Makes it DR_ERASURE_SETTLED, and writes `line` to the audit in the same transaction. */
+DR_MUST enum dr_code dr_queue_settle_erasure(struct dr_queue *q, int64_t op_id, const char *by,
+                                             const char *line, struct dr_err *err);
 
 /* --- closing ---------------------------------------------------------------------------------- */
 

@@ -139,6 +139,7 @@ static enum dr_code amend_erasure(struct restorer *x, json_t *entry, bool is_don
     if (erasure == 0) {
         return DR_OK;
     }
+    DR_TRY(is_copy ? DR_OK : dr_queue_judge_erasure(q, erasure, false, err));
     DR_TRY(dr_certificate_amend(q, erasure, entry, is_copy, err));
     return is_done && !is_copy && x->lease->checkpoint.done > 0
                ? restore_release_people(q, x->op_id, x->request, &x->selection, err)

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <text/jobs/subject_erase/schema.yaml.h>
 
+#include "engine/expiry/erasures.h"
 #include "engine/privacy/subject/review.h"
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/kind_private.h"
@@ -75,6 +76,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     const bool is_stored = dr_jr_u64(jr, "people_count", false, 0, DR_SUBJECT_PEOPLE_MAX, &count);
     (void)dr_jr_object(jr, "known", false, &known);
     (void)dr_jr_bool(jr, "replay", false, &e->is_replay);
+    (void)dr_jr_bool(jr, "require_verified", false, &(bool){false}); /* see locate */
     (void)dr_jr_u64(jr, "finish", false, 1, INT64_MAX, &e->finishes);
     e->is_replay |= e->finishes != 0;
     e->job = subject_finish_job(jr->object);
@@ -127,6 +129,24 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
                : DR_OK;
 }
 
+/* What the exit code and the alert need goes into the record, which outlasts the job. */
+static enum dr_code locate(struct dr_request *r, const struct dr_context *context,
+                           struct dr_err *err)
+{
+    struct subject_erasure *e = r->details;
+    DR_TRY(subject_erasure_prepare(r, context, err));
+    e->record.must_verify = dr_json_get_flag(r->json, "require_verified");
+    if (context == NULL || context->queue == NULL) {
+        return DR_OK;
+    }
+    const struct dr_erasure_request request = {.people = e->people,
+                                               .places = e->search.recorded,
+                                               .is_replay = e->is_replay,
+                                               .is_repeat = e->repeats != NULL,
+                                               .finishes = (int64_t)e->finishes};
+    return dr_erasure_note_covered(context->queue, &request, &e->record, err);
+}
+
 static void release(void *details)
 {
     struct subject_erasure *e = details;
@@ -169,7 +189,7 @@ const struct dr_kind dr_subject_erase_kind = {
     .details_bytes = sizeof(struct subject_erasure),
     .parse = parse,
     .guard = guard,
-    .locate = subject_erasure_prepare,
+    .locate = locate,
     .plan = subject_erasure_plan,
     .release = release,
 };

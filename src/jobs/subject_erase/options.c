@@ -17,6 +17,7 @@ static const struct dr_option options[] = {
      .key = "archive_days"},
     {"note", "TEXT", "a remark for the certificate, such as the request's number", DR_OPT_TEXT,
      .key = "note"},
+    DR_OPTION_REQUIRE_VERIFIED,
     {"irreversible", NULL, "archive nothing: faster, and no rollback", DR_OPT_FLAG,
      .key = "irreversible"},
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64,

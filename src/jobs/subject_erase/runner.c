@@ -583,6 +583,8 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
         DR_TRY(subject_finish_save(c->queue, c->lease, json_object_get(command, "job"), c->err));
     }
     DR_TRY(dr_erasure_note_attempt(c->queue, &record, facts, c->err));
+    DR_TRY(dr_queue_judge_erasure(c->queue, c->lease->op_id,
+                                  dr_certificate_is_verified_in_stores(facts), c->err));
     /* A rollback needs to know that, and withdraws the certificate. */
     DR_TRY(dr_queue_note_held(c->queue, c->lease, dr_json_get_count(facts, "held"), c->err));
     enum dr_code rc = facts == NULL

@@ -24,6 +24,7 @@ CHANGES = {"pause last": "blocked", "resume last": "blocked", "stop last": "bloc
            "quarantine retry last": "blocked", "rollback last": "purge", "rollback last --dry-run": "purge",
            "archive restore last": "purge", "archive restore last id=1": "purge", "restore last id=1": "purge",
            "archive expire last": "purge", "subject finalize last": "erasure", "subject confirm last paper": "erasure",
+           "subject settle last --note n": "erasure",
            "subject replay --finish last": "erasure", "run last": None, "tune last --rate 5": None,
            "stop last --rollback": None, "cleanup --same-database last": None}
 SHOP = """CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT UNIQUE); INSERT INTO users VALUES (1, 'a'), (2, 'b');

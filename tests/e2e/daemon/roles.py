@@ -210,6 +210,7 @@ PAIRS = """
     findErasures|subject list email=a|{"person": {"email": "a"}}
     listErasureTasks|subject tasks 9
     confirmErasureTask|subject confirm 9 p
+    settleErasure|subject settle 9 --note n
     listDaemons|daemons
     getHealth|health
     recover|health --recover

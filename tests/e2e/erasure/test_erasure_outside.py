@@ -53,6 +53,9 @@ class Outside(Shop):
     def tasks(self, *op, **more):
         return self.json("subject", "tasks", *op, **more)["tasks"]
 
+    def waiting(self, *op, **more):
+        return self.json("subject", "tasks", *op, **more)["waiting_tasks"]
+
 
 @case("sqlite")
 def a_command_is_told_at_the_end_and_again_after_a_kill(site):
@@ -186,7 +189,7 @@ def an_early_party_waits_for_held_items(site):
     for op in shop.erase(), shop.erase():
         shop.finalize(op, code=REFUSED)
     shop.finalize()
-    assert not shop.told() and not shop.tasks()
+    assert not shop.told() and not shop.tasks() and len(shop.waiting()) == 2
     shop.json("legal-hold", "release", "case")
     shop.replay("--finish", 1)
     shop.finalize()
@@ -204,6 +207,45 @@ def a_hold_on_a_person_counts_without_held_items(site):
     op = shop.erase()
     assert shop.told() == [OF_ANN]
     assert "warning: list " in shop.vault.run("rollback", op, "--yes").stderr
+
+
+@case("sqlite")
+def a_task_that_waits_for_a_hold_is_still_listed(site):
+    for is_early, days in (True, 0), (False, 31):
+        shop = Outside(site, {"task": "Shred the file."}, early=is_early)
+        op = shop.erase()
+        shop.json("legal-hold", "add", "case-19", "--url", shop.db.url, "--table", "users", "--where", "id = 2",
+                  "--note", "x")
+        assert len(shop.waiting()) == is_early
+        then = later(days)
+        shop.finalize(**then)
+        [task] = shop.waiting(**then)
+        assert "case-19" in task["waits_because"] and not shop.tasks(**then)
+        assert shop.waiting(op, **then) == [task] and "identifiers" not in task
+        for command in "tasks", "list":
+            assert "case-19" in shop.vault.run("subject", command, **then).stdout
+        warnings = {one["type"]: one["details"] for one in shop.json("health", **then)["warnings"]}
+        assert warnings["waiting_tasks"] == [task] and "unverified_erasures" not in warnings
+        with serving("--data", shop.vault.data, variables=then) as daemon:
+            assert ask_json(daemon.port, f"/erasures/{op}/tasks", {}) == {"tasks": [], "waiting_tasks": [task]}
+            assert ask_json(daemon.port, f"/erasures/{op}")["waiting_tasks"] == [task]
+        shop.json("legal-hold", "release", "case-19")
+        shop.finalize(**then)
+        assert len(shop.tasks(**then)) == 1 and not shop.waiting(**then)
+
+
+@case("sqlite")
+def only_a_hold_on_the_same_person_delays_an_early_task(site):
+    shop = Outside(site, {"task": "Shred the file."}, early=True)
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"]["users"] |= {"action": "mask", "mask": {"payer": None, "email": None}}
+    shop.map.write_text(json.dumps(the_map))
+    op = shop.erase("--require-verified")
+    shop.json("legal-hold", "add", "of-bob", "id=2", "--map", shop.map, "--note", "x")
+    assert shop.tasks(op)[0]["identifiers"] == OF_ANN and not shop.waiting()
+    shop.finalize(op, code=REFUSED)
+    shop.json("legal-hold", "add", "of-ann", "id=1", "--map", shop.map, "--note", "x")
+    assert not shop.tasks(op) and "of-ann" in shop.waiting()[0]["waits_because"]
 
 
 @case("sqlite")

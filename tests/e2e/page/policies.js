@@ -183,6 +183,19 @@ await travel({
     await until(async () => (await daemon.json(`/erasures/${operation}`)).state === 'final');
   },
 
+  async 'an erasure that is not verified is settled on the page'() {
+    const email = 'person5@example.com';
+    sql('shop.db', `CREATE TABLE newsletter (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO newsletter VALUES (1, '${email}');`);
+    const {operation} = await (await submit({people: {email}}, 'unverified')).json();
+    await until(async () => (await daemon.json(`/erasures/${operation}`)).needs_settling);
+    sql('shop.db', 'DROP TABLE newsletter');
+    await visit('erasures');
+    await page.locator('tr', {hasText: `#${operation}`}).getByRole('button', {name: 'Settle'}).click();
+    await enter('Note', 'Ticket 17');
+    await see('Ticket 17', 'table');
+    assert.equal((await daemon.json(`/erasures/${operation}`)).needs_settling, false);
+  },
+
   async 'a person is held on the page, and erased after the release'() {
     const email = 'person8@example.com';
     await visit('policies');

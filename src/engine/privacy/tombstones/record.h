@@ -15,10 +15,13 @@ struct dr_erasure_record {
     uint64_t people;
     dr_wall_ms received_at; /* 0: now */
     json_t *places;         /* from erasure_places_json; only dr_erasure_draft needs them */
+    json_t *covers; /* the operations of the erasures that it settles if it is verified; or NULL */
+    bool must_verify; /* see dr_erasure */
     struct erasure_sets identifiers;
     struct erasure_sets shared;  /* others have them too, so they never become identifiers */
     struct erasure_sets reused;  /* unique values in archives that another's live item has now */
     struct erasure_sets again;   /* identities whose earlier erasure this one completes */
+    struct erasure_sets asked;   /* a repeated request's identities, which `identifiers` may lack */
     struct erasure_sets unowned; /* ids in archived items that no live or archived person has */
     struct erasure_sets former;  /* keys, with the time until which they were not the person's */
     /* By the name of a place: the identities in the people's live items, which do not claim an item

@@ -78,6 +78,7 @@ static const struct {
     {"bound", offsetof(struct tombstones, bound)},
     {"again", offsetof(struct tombstones, again)},
     {"unowned", offsetof(struct tombstones, unowned)},
+    {"asked", offsetof(struct tombstones, asked)},
 };
 enum { PARTS = sizeof parts / sizeof parts[0] };
 
@@ -135,7 +136,7 @@ enum dr_code tombstones_store(struct dr_queue *q, const struct tombstones *m, bo
     return dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes, text, is_traced, err);
 }
 
-static struct erasure_sets hash_values(const struct erasure_sets *values, const char *key)
+struct erasure_sets erasure_hash_values(const struct erasure_sets *values, const char *key)
 {
     struct erasure_sets hashes = {0};
     DR_EACH_SET (set, values) {
@@ -148,30 +149,32 @@ static struct erasure_sets hash_values(const struct erasure_sets *values, const 
 
 static json_t *hash_part(const struct erasure_sets *values, const char *key)
 {
-    DR_AUTO(sets) struct erasure_sets hashes = hash_values(values, key);
+    DR_AUTO(sets) struct erasure_sets hashes = erasure_hash_values(values, key);
     return times_json(&hashes);
 }
 
 static char *hash_identifiers(const struct dr_erasure_record *r, const char *key)
 {
-    DR_AUTO(sets) struct erasure_sets sets = hash_values(&r->identifiers, key);
+    DR_AUTO(sets) struct erasure_sets sets = erasure_hash_values(&r->identifiers, key);
     DR_AUTO(json)
     json_t *others =
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "shared", hash_part(&r->shared, key), "reused",
-                  hash_part(&r->reused, key), "bound", hash_part(&r->bound, key), "again",
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "shared", hash_part(&r->shared, key),
+                  "reused", hash_part(&r->reused, key), "bound", hash_part(&r->bound, key), "again",
                   hash_part(&r->again, key), "unowned", hash_part(&r->unowned, key), "former",
-                  hash_part(&r->former, key));
+                  hash_part(&r->former, key), "asked", hash_part(&r->asked, key));
     return sets_text(&sets, others);
 }
 
 void dr_erasure_record_fini(struct dr_erasure_record *r)
 {
     json_decref(r->places);
+    json_decref(r->covers);
     erasure_sets_fini(&r->identifiers);
     erasure_sets_fini(&r->shared);
     erasure_sets_fini(&r->reused);
     erasure_sets_fini(&r->again);
     erasure_sets_fini(&r->unowned);
+    erasure_sets_fini(&r->asked);
     erasure_sets_fini(&r->former);
     erasure_sets_fini(&r->bound);
 }
@@ -212,6 +215,8 @@ enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record
 {
     *out = (struct dr_erasure_draft){0};
     DR_TRY(dr_queue_hash_key(q, true, out->key, err));
+    out->covers = erasure->covers;
+    out->record.must_verify = erasure->must_verify;
     out->record.people = erasure->people;
     out->record.received_at = erasure->received_at > 0 ? erasure->received_at : dr_queue_now(q);
     out->record.due_at = one_month_after(out->record.received_at);

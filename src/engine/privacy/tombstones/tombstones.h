@@ -24,11 +24,11 @@ struct tombstones {
     struct erasure_sets reused; /* values that were given out again after that */
     struct erasure_sets shared; /* values that somebody else has too */
     struct erasure_sets bound;  /* see record.h; also the tokens of lasting.c */
-    struct erasure_sets again, unowned; /* see record.h */
-    struct erasure_place *nearby;       /* copies of those in the store of tombstones_select */
-    dr_wall_ms until;                   /* the latest of those times */
-    uint64_t added;                     /* hashes that tracing has found */
-    bool is_folded;                     /* the values were hashed after erasure_fold */
+    struct erasure_sets again, unowned, asked; /* see record.h */
+    struct erasure_place *nearby; /* copies of those in the store of tombstones_select */
+    dr_wall_ms until;             /* the latest of those times */
+    uint64_t added;               /* hashes that tracing has found */
+    bool is_folded;               /* the values were hashed after erasure_fold */
 };
 /* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
 DR_MUST enum dr_code tombstones_add(struct dr_queue *q, const struct dr_erasure *e, bool may_merge,
@@ -62,6 +62,9 @@ bool tombstones_have(const struct tombstones *list, const char *value, size_t by
 /* Adds the hash of a value to a set, unless it is empty or too long. */
 void erasure_sets_add(struct erasure_sets *sets, const char *name, const char *key,
                       const char *value, size_t bytes, dr_wall_ms until);
+
+/* The hashes of all values. Release them with erasure_sets_fini. */
+struct erasure_sets erasure_hash_values(const struct erasure_sets *values, const char *key);
 
 /* Where an archive's items come from, and when their operation was planned. */
 struct erasure_origin {

@@ -12,7 +12,7 @@ enum { ENDED_DONE, ENDED_ROLLED_BACK, ENDED_STOPPED }; /* erasures.rolled_back *
 
 #define ERASURE_COLUMNS                                                                            \
     "id, op_id, people, received_at, due_at, started_at, done_at, final_at, rolled_back,"          \
-    " closed_at, traced"
+    " closed_at, traced, must_verify, verdict, covered_by"
 /* The operation ?1 and its children. */
 #define FAMILY_OF_1                                                                                \
     "(SELECT id FROM operations WHERE id=?1 UNION ALL SELECT id FROM operations WHERE"             \
@@ -44,6 +44,9 @@ static void take_record(struct queue_statement *st, void *arg)
                                                          : DR_ERASURE_DONE,
         .is_closed = dr_q_number(st, 9) != 0,
         .is_traced = dr_q_number(st, 10) != 0,
+        .must_verify = dr_q_number(st, 11) != 0,
+        .verdict = (enum dr_erasure_verdict)dr_q_number(st, 12),
+        .covered_by = dr_q_number(st, 13),
     };
 }
 
@@ -65,8 +68,8 @@ static enum dr_code follow_operation(struct dr_queue *q, struct dr_erasure *e, s
     return DR_OK;
 }
 
-enum dr_code dr_queue_erasure(struct dr_queue *q, int64_t op_id, struct dr_erasure *out,
-                              struct dr_err *err)
+static enum dr_code read_record(struct dr_queue *q, int64_t op_id, struct dr_erasure *out,
+                                struct dr_err *err)
 {
     static const char sql[] =
         "SELECT " ERASURE_COLUMNS " FROM erasures WHERE op_id=? AND op_id>0 LIMIT 1";
@@ -79,6 +82,33 @@ enum dr_code dr_queue_erasure(struct dr_queue *q, int64_t op_id, struct dr_erasu
                        op_id);
     }
     return follow_operation(q, out, err);
+}
+
+/* The later erasure is asked each time, so its rollback or a restore from it needs no write here.
+ */
+static enum dr_code follow_cover(struct dr_queue *q, struct dr_erasure *e, struct dr_err *err)
+{
+    struct dr_erasure later;
+    struct dr_err why = {0};
+    if (e->covered_by == 0) {
+        return DR_OK;
+    }
+    const enum dr_code rc = read_record(q, e->covered_by, &later, &why);
+    if (rc != DR_OK && rc != DR_NOT_FOUND) {
+        return dr_fail(err, rc, "%s", why.msg);
+    }
+    if (rc == DR_NOT_FOUND || later.verdict != DR_ERASURE_VERIFIED ||
+        (later.state != DR_ERASURE_DONE && later.state != DR_ERASURE_FINAL)) {
+        e->covered_by = 0;
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_queue_erasure(struct dr_queue *q, int64_t op_id, struct dr_erasure *out,
+                              struct dr_err *err)
+{
+    DR_TRY(read_record(q, op_id, out, err));
+    return follow_cover(q, out, err);
 }
 
 enum dr_code dr_queue_has_erasures(struct dr_queue *q, bool *has_out, struct dr_err *err)
@@ -100,6 +130,7 @@ static enum dr_code visit_records(struct dr_queue *q, const char *sql, dr_wall_m
         for (size_t i = 0; i < page.count; i++) {
             before = page.at[i].id;
             DR_TRY(follow_operation(q, &page.at[i], err));
+            DR_TRY(follow_cover(q, &page.at[i], err));
             DR_TRY(visit(arg, &page.at[i], err));
         }
     }
@@ -237,10 +268,16 @@ enum dr_code dr_q_insert_erasure(struct dr_queue *q, const struct dr_erasure_dra
 {
     static const char sql[] =
         "INSERT INTO erasures(op_id, people, received_at, due_at, started_at, done_at, final_at,"
-        " closed_at, hash_key, places_json, hashes_json) VALUES(?1,?2,?3,?4,?5,?5,?6,?7,?8,?9,?10)";
+        " closed_at, hash_key, places_json, hashes_json, must_verify)"
+        " VALUES(?1,?2,?3,?4,?5,?5,?6,?7,?8,?9,?10,?11)";
     const struct dr_erasure *e = &d->record;
-    return dr_q_run(&q->w, err, sql, "iiiiiiisss", op_id, (int64_t)e->people, e->received_at,
-                    e->due_at, e->done_at, e->final_at, e->final_at, d->key, d->places, d->hashes);
+    DR_JSON_EACH (earlier, d->covers) {
+        DR_TRY(dr_q_run(&q->w, err, "UPDATE erasures SET covered_by=? WHERE op_id=?", "ii", op_id,
+                        (int64_t)json_integer_value(earlier)));
+    }
+    return dr_q_run(&q->w, err, sql, "iiiiiiisssi", op_id, (int64_t)e->people, e->received_at,
+                    e->due_at, e->done_at, e->final_at, e->final_at, d->key, d->places, d->hashes,
+                    (int64_t)e->must_verify);
 }
 
 struct import_work {
@@ -266,6 +303,55 @@ enum dr_code dr_queue_import_erasure(struct dr_queue *q, const struct dr_erasure
     const enum dr_code rc = dr_q_commit(q, run_import, &w, err);
     *is_new_out = w.known == 0;
     return rc;
+}
+
+/* ---- verdicts ---- */
+
+struct verdict_work {
+    int64_t op_id;
+    enum dr_erasure_verdict verdict;
+    const char *by, *line;
+};
+
+static enum dr_code run_judge(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "UPDATE erasures SET verdict=?, covered_by=0 WHERE op_id=?";
+    const struct verdict_work *w = job->arg;
+    return dr_q_run(&q->w, err, sql, "ii", (int64_t)w->verdict, w->op_id);
+}
+
+enum dr_code dr_queue_judge_erasure(struct dr_queue *q, int64_t op_id, bool is_verified,
+                                    struct dr_err *err)
+{
+    struct verdict_work w = {.op_id = op_id,
+                             .verdict = is_verified ? DR_ERASURE_VERIFIED : DR_ERASURE_UNVERIFIED};
+    return dr_q_commit(q, run_judge, &w, err);
+}
+
+static enum dr_code run_doubt(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "UPDATE erasures SET verdict=? WHERE op_id=? AND verdict<>?";
+    return dr_q_run(&q->w, err, sql, "iii", (int64_t)DR_ERASURE_UNVERIFIED,
+                    *(const int64_t *)job->arg, (int64_t)DR_ERASURE_SETTLED);
+}
+
+enum dr_code dr_queue_doubt_erasure(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    return dr_q_commit(q, run_doubt, &op_id, err);
+}
+
+static enum dr_code run_settle(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct verdict_work *w = job->arg;
+    DR_TRY(run_judge(q, job, err));
+    return dr_q_audit(q, w->op_id, w->by, w->line, err);
+}
+
+enum dr_code dr_queue_settle_erasure(struct dr_queue *q, int64_t op_id, const char *by,
+                                     const char *line, struct dr_err *err)
+{
+    return dr_q_commit(q, run_settle, &(struct verdict_work){op_id, DR_ERASURE_SETTLED, by, line},
+                       err);
 }
 
 /* ---- closing ---- */

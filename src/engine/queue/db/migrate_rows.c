@@ -22,6 +22,7 @@ static const struct {
     {NULL, "id", NULL},
     {NULL, "op_id", OP("op_id")},
     {NULL, "source_op", OP("source_op")},
+    {NULL, "covered_by", OP("covered_by")},
     {NULL, "parent_id", OP("parent_id")},
     {NULL, "parent_step", STEP("parent_step")},
     {NULL, "step_id", STEP("step_id")},
