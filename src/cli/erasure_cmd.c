@@ -365,10 +365,11 @@ enum dr_code dr_cli_subject_settle(struct dr_cli *c, int *exit_out, struct dr_er
     return put_list(c, json_incref(list), "", err);
 }
 
-static void say_next_step(const struct dr_erasure *e, const json_t *verdict)
+static void say_next_step(struct dr_queue *q, const struct dr_erasure *e, const json_t *verdict)
 {
     const long long op_id = e->op_id;
     const long long later = e->covered_by;
+    struct dr_err why = {0};
     if (dr_certificate_is_verified_in_stores(verdict)) {
         dr_cli_warn("operation %lld is not verified until its outside parties confirm; drover "
                     "subject tasks lists them when they are due",
@@ -381,6 +382,8 @@ static void say_next_step(const struct dr_erasure *e, const json_t *verdict)
         dr_cli_warn("operation %lld is not verified, but a person has settled that; see drover "
                     "report %lld",
                     op_id, op_id);
+    } else if (dr_erasure_check_work(q, e, &why) == DR_REFUSED) {
+        dr_cli_warn("operation %lld is not verified; %s", op_id, why.msg);
     } else {
         dr_cli_warn(
             "operation %lld is not verified; remove the cause that drover report %lld names "
@@ -405,7 +408,7 @@ void dr_cli_conclude_erasure(struct dr_cli *c, int64_t op_id, int *exit_out)
         dr_cli_write(dr_str_text(&text), stderr);
     }
     if (is_doubted || is_unsettled) {
-        say_next_step(&e, verdict);
+        say_next_step(c->queue, &e, verdict);
     }
     if (dr_json_get_length(verdict, "refused") > 0) { /* the list is done only in part */
         *exit_out = DR_EXIT_BLOCKED;

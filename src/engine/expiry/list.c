@@ -51,6 +51,9 @@ static json_t *caveat_of(const struct dr_erasure *e, const struct dr_op *op, con
     if (is_verified && dr_json_get_integer(facts, "held") == 0) {
         return NULL;
     }
+    if (json_is_false(json_object_get(facts, "stores_verified"))) { /* more urgent than a party */
+        return json_incref(json_object_get(facts, "stores_result"));
+    }
     return json_incref(json_object_get(facts, "result"));
 }
 

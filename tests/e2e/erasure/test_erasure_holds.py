@@ -41,7 +41,7 @@ def it_stays_open_through_two_holds_a_kill_and_a_rollback(site):
     assert not shop.json("subject", "finalize", "--due", **later(40))["erasures"]
     assert shop.json("health", code=UNHEALTHY, **later(40))["checks"]["overdue_erasures"]["count"] == 1
     alerts = shop.json("alerts", "check", code=UNHEALTHY, **later(40))
-    assert [one["alert"] for one in alerts if one["firing"]] == ["overdue_erasures"]
+    assert [one["alert"] for one in alerts if one["firing"]] == ["overdue_erasures", "unverified_erasures"]
     part = finish(shop, op)["id"]
     assert (ids(shop, "users"), ids(shop, "notes"), shop.states()[-1]) == ([1, 2], [1, 4], "open")
     finish(shop, op, code=REFUSED)
@@ -51,6 +51,7 @@ def it_stays_open_through_two_holds_a_kill_and_a_rollback(site):
     rest = shop.json("subject", "list")["erasures"][0]["operation"]
     shop.json("run", rest)
     assert (ids(shop, "notes"), shop.states()) == ([1], ["done"] * 3)
+    assert not shop.json("health")["warnings"]
     roll_back(shop, rest)
     assert shop.states()[-1] == "open"
     roll_back(shop, part, op)

@@ -224,6 +224,8 @@ def the_end_of_a_hold_settles_only_what_the_hold_had_left(site):
         shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", table, "--where", "id = 1",
                   "--note", "x")
         op = shop.erase(who=ANN)
+        if op in shop.unsettled():
+            assert f"--finish {op} " in shop.vault.run("run", op).stderr.splitlines()[-1]
         shop.json("legal-hold", "release", "case")
         shop.replay("--finish", op)
         assert (op in shop.unsettled()) == has_rest, (table, has_rest)

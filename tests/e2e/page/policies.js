@@ -167,7 +167,7 @@ await travel({
     assert.equal((await submit({people: {email: 'nobody@example.com'}}, 'b')).status, 202);
     assert.equal((await daemon.ask('/erasures/1')).status, 404);
     await visit('erasures');
-    const certificate = await saved(() => page.locator('tr', {hasText: `#${operation}`}).getByRole('button').click());
+    const certificate = await saved(() => page.locator('tr', {hasText: `#${operation}`}).getByRole('button', {name: 'Certificate'}).click());
     await checkLayout('erasures');
     await page.getByRole('link', {name: `#${operation}`, exact: true}).click();
     await see('sql.purge', 'table');
@@ -184,7 +184,7 @@ await travel({
   },
 
   async 'an erasure that is not verified is settled on the page'() {
-    const email = 'person5@example.com';
+    const email = 'reader@example.com';
     sql('shop.db', `CREATE TABLE newsletter (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO newsletter VALUES (1, '${email}');`);
     const {operation} = await (await submit({people: {email}}, 'unverified')).json();
     await until(async () => (await daemon.json(`/erasures/${operation}`)).needs_settling);
