@@ -591,7 +591,7 @@ static const struct dr_command other_commands[] = {
      "called.",
      no_options, .action = dr_cli_subject_confirm, .last = {DR_USES_ERASURE}, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
-    {"subject settle", "OP", 1, 1, "accept an erasure that is not verified",
+    {"subject settle", "OP", 1, 1, "accept an unverified erasure",
      "Ends its alert, and puts your name, the time and the note into the certificate, which still "
      "says that it is not verified. A rollback, or a verified erasure of the same people, needs no "
      "such command (docs/guides/erasure.md).",

@@ -91,9 +91,10 @@ static enum dr_code check_telling(struct dr_queue *q, const struct dr_erasure *e
     DR_AUTO(tombstones) struct tombstones *record = NULL;
     DR_AUTO(json) json_t *ignored = json_object();
     DR_TRY(dr_queue_legal_holds(q, false, take_people, &h, err));
-    if (json_array_size(h.people) > 0) {
-        DR_TRY(tombstones_add(q, e, false, &record, err));
+    if (json_array_size(h.people) == 0) {
+        return erasure_check_holds(q, e, NULL, err);
     }
+    DR_TRY(tombstones_add(q, e, false, &record, err));
     for (size_t i = 0; i < json_array_size(h.people); i++) {
         const char *name = json_string_value(json_array_get(h.hold_names, i));
         if (can_compare(record, json_array_get(h.people, i))) {
