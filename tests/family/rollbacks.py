@@ -103,9 +103,9 @@ def test_a_dry_run_counts_on_parents_in_distant_batches(site):
     site.insert("posts", [(n, 1, 1 + (n == 0)) for n in range(60)])
     site.purge(*LEFT, "--batch-max", "1")
     site.sql("DELETE FROM teams WHERE id = 2")
-    wanted = (61, 0, 0, 0) if site.kind == "sqlite" else (60, 0, 1, 0)
+    wanted = (60, 0, 1, 0)
     same(dry_run(site), wanted)
-    site.drover(*ROLLBACK, code=BLOCKED * wanted[2])
+    site.drover(*ROLLBACK, code=BLOCKED)
     same((site.counts(), site.numbers("SELECT u FROM notes")), (wanted, [1]))
 
 
