@@ -704,4 +704,5 @@ def open_site(kind, folder):
     return SubjectSite(kind, f"{folder}/{kind}")
 
 
-sys.exit(run_cases(open_site))
+if __name__ == "__main__":
+    sys.exit(run_cases(open_site))

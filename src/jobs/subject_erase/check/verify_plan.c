@@ -68,7 +68,10 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     }
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));
-        if (!subject_is_placeholder(text) && !subject_is_mask(s, text)) {
+        dr_unicode_fold(text, strlen(text), &p->text);
+        const bool is_taken =
+            site != NULL && json_object_get(s->taken_identities, dr_str_text(&p->text)) != NULL;
+        if (!is_taken && !subject_is_placeholder(text) && !subject_is_mask(s, text)) {
             kind = member(p->kinds, is_address ? SUBJECT_ADDRESSES : name);
             subject_put(s, member(kind, "values"), text, json_true());
         }

@@ -149,14 +149,14 @@ static void drop_taken(struct subject_search *s, const char *identity, json_t *f
         const struct subject_site *site = s->site[i];
         const char *field = site->is_person ? subject_identity_field(site, identity) : NULL;
         if (field != NULL) {
-            subject_drop_taken_texts(s, site, field, folded);
+            subject_drop_taken_texts(s, site, field, NULL, folded);
         }
     }
     for (size_t i = 0; i < s->identity_column_count; i++) {
         const struct subject_identity_column *c = &s->identity_column[i];
         const struct subject_site *site = find_site(s, c->table);
         if (site != NULL && strcmp(c->decision->identity, identity) == 0) {
-            subject_drop_taken_texts(s, site, c->column, folded);
+            subject_drop_taken_texts(s, site, c->column, c->confirmed_by, folded);
         }
     }
 }
@@ -190,7 +190,9 @@ static bool learn_column(struct subject_search *s, const struct subject_identity
     bool is_new = false;
     DR_JSON_MEMBERS (folded, one, subject_ok(s) ? found : NULL) {
         if (json_object_get(untaken, folded) == NULL) {
-            subject_put(s, s->taken_identities, folded, json_true());
+            subject_put(s, s->taken_identities, folded,
+                        json_pack("{s:s, s:O}", "identity", c->decision->identity, "value",
+                                  json_object_get(one, "value")));
             taken++;
         } else if (!dr_json_get_flag(one, "is_confirmed")) {
             unconfirmed++;

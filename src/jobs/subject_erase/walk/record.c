@@ -495,6 +495,20 @@ static void add_gatherers(struct recorder *r, const struct subject_site *site,
     }
 }
 
+/* Adds the term's values as the rows spell them. A row that another lookup has found may have
+ * somebody else's value there. */
+static void add_spellings(struct recorder *r, const struct subject_site *site,
+                          const struct dr_subject_lookup *l, const struct dr_subject_term *t)
+{
+    DR_AUTO(json) json_t *rows = json_array();
+    DR_JSON_EACH (row, site->rows) {
+        if (subject_values_match(r->search, site, (uint32_t)(l - site->place->lookup), row, NULL)) {
+            subject_push(r->search, rows, json_incref(row));
+        }
+    }
+    add_values(r, rows, t->field, t->type);
+}
+
 static void add_lookup(struct recorder *r, const struct subject_site *site,
                        const struct dr_subject_lookup *l)
 {
@@ -510,8 +524,8 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
                 add_text(r, t->piece[i].text, l->by == DR_SUBJECT_BY_PATTERN);
             }
         }
-        if (t->ignores_case && t->piece_count == 1) { /* as the rows spell it */
-            add_values(r, site->rows, t->field, t->type);
+        if (t->ignores_case && t->piece_count == 1) {
+            add_spellings(r, site, l, t);
         }
         dr_str_add(&r->text, l->by == DR_SUBJECT_BY_PREFIX ? "*" : "");
         put_text(r, match, column_of(r, site, t->field));
@@ -585,6 +599,10 @@ static void add_link(struct recorder *r, const struct subject_link *l)
 /* What others have too does not identify anybody. */
 static void drop_shared(struct recorder *r)
 {
+    DR_JSON_MEMBERS (folded, taken, r->search->taken_identities) {
+        erasure_set_add(erasure_sets_open(&r->record.shared, dr_json_get_text(taken, "identity")),
+                        dr_json_get_text(taken, "value"));
+    }
     DR_JSON_MEMBERS (name, values, r->search->shared_values) {
         struct erasure_set *own = erasure_sets_find(&r->record.identifiers, name);
         DR_EACH_MEMBER (value, own) {

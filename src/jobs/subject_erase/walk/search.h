@@ -196,7 +196,7 @@ struct subject_search {
     json_t *outside, *sent; /* of each outside place: its row in the certificate; {NAME: [VALUE]} */
     json_t *vacated;        /* {OUTSIDE PLACE: [SELECTION]} that must be empty before a call */
     json_t *decided_links, *open_links, *unused_identities; /* rows of the certificate */
-    json_t *taken_identities; /* as keys, folded: further ones that somebody else has too */
+    json_t *taken_identities; /* {FOLDED: {"identity", "value"}} that somebody else has too */
     json_t *masks;            /* owns those of the sites that clear mentions */
     json_t *unsearched;       /* rows of the certificate's "not_searched" */
 
@@ -580,9 +580,10 @@ void subject_traces_follow(struct subject_search *s); /* after the last pass */
 /* Removes the values of a key of the site's table that another person's row has too. */
 void subject_drop_shared_parents(struct subject_search *s, const struct subject_site *site,
                                  const struct dr_sql_foreign_key *k, json_t *values);
-/* Removes the keys of `folded` that other people's items of the site have in the field. */
+/* Removes the keys of `folded` that other people's items of the site have in the field. See
+ * subject_is_confirmed for `confirmed_by`. */
 void subject_drop_taken_texts(struct subject_search *s, const struct subject_site *site,
-                              const char *field, json_t *folded);
+                              const char *field, const char *confirmed_by, json_t *folded);
 /* Whether `reasons`, a store's "not_personal", has the table, or unless it is NULL its column. */
 bool subject_is_excused(const json_t *reasons, const char *schema, const char *table,
                         const char *column);

@@ -92,7 +92,7 @@ static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
     if (elements != NULL && !subject_is_within(p->path[0], elements)) {
         is_own = dr_set_has(&p->source->seen.ids, id, bytes);
     }
-    if (is_own) {
+    if (is_own || !subject_is_confirmed(row, p->source->place->confirmed_by)) {
         return;
     }
     subject_combine(p->search, row, p->path, p->count, p->taken);

@@ -193,6 +193,7 @@ struct sieve {
     uint32_t count;
     json_t *values; /* as subject_combine makes them; it loses those of other people's items */
     bool is_folded;
+    const char *confirmed_by; /* a row without it does not count; or NULL */
 };
 
 static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
@@ -200,6 +201,9 @@ static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
     const struct sieve *v = arg;
     if (v->site->table != NULL ? subject_is_own(v->search, v->site->table, id, bytes)
                                : dr_set_has(&v->site->seen.ids, id, bytes)) {
+        return;
+    }
+    if (!subject_is_confirmed(row, v->confirmed_by)) {
         return;
     }
     json_t *theirs = json_object(), *ignored;
@@ -235,7 +239,7 @@ static const struct dr_sql_foreign_key *traced_key(const struct subject_site *si
 void subject_drop_shared_parents(struct subject_search *s, const struct subject_site *site,
                                  const struct dr_sql_foreign_key *k, json_t *values)
 {
-    struct sieve v = {s, site, k->child_column, k->columns.count, values, false};
+    struct sieve v = {s, site, k->child_column, k->columns.count, .values = values};
     uint64_t rows_max = THIRD_PARTIES_PER_ROUND;
     for (size_t i = 0; i < s->site_count; i++) {
         rows_max += s->site[i]->table == site->table ? s->site[i]->count : 0;
@@ -424,7 +428,7 @@ static void add_addresses_of(struct subject_search *s, const struct subject_site
 }
 
 void subject_drop_taken_texts(struct subject_search *s, const struct subject_site *site,
-                              const char *field, json_t *folded)
+                              const char *field, const char *confirmed_by, json_t *folded)
 {
     struct dr_subject_term term = {.field = field,
                                    .where = site->place->where,
@@ -433,7 +437,7 @@ void subject_drop_taken_texts(struct subject_search *s, const struct subject_sit
                                    .piece = {{"address", true}}};
     struct dr_subject_lookup lookup = {.source = site->place, .term_count = 1, .term = &term};
     struct dr_subject_place place = *site->place;
-    struct sieve v = {s, site, &field, 1, folded, true};
+    struct sieve v = {s, site, &field, 1, folded, true, confirmed_by};
     json_t *items = json_array(), *ignored;
     const char *text;
     json_object_foreach(folded, text, ignored)
@@ -473,14 +477,14 @@ static void drop_accounts(struct subject_search *s, const struct subject_site *s
         const char *name = t->column[i].name;
         if (has_addresses(site, name) &&
             (site->is_person || dr_guess_is_further_address(t->listed_name, name))) {
-            subject_drop_taken_texts(s, site, name, s->other_addresses);
+            subject_drop_taken_texts(s, site, name, NULL, s->other_addresses);
         }
     }
     for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
         if (term != NULL && dr_outline_has_word(term->piece[0].text, "email mail") &&
             !has_addresses(site, term->field)) {
-            subject_drop_taken_texts(s, site, term->field, s->other_addresses);
+            subject_drop_taken_texts(s, site, term->field, NULL, s->other_addresses);
         }
     }
 }
