@@ -26,7 +26,7 @@ WRITERS = {
     "sqlite-notes": "engine/legal/counts.c engine/archive_view/census.c management/alerts_send.c:2 "
                     "management/health_archives.c",
     "sqlite-operation-erase": "engine/archive_registry/certificate.c:3 jobs/subject_erase/runner.c:2",
-    "sqlite-people": "jobs/subject_erase/finish.c",
+    "sqlite-people": "jobs/subject_erase/check/certificate.c",
     "table-operation": "tables/catalog/files.c:2",
     "peers-operation": "jobs/qdrant/promote/files.c",
     "catalog": "collections/catalog/files.c:2 collections/peer/folder.c raft/node.c",

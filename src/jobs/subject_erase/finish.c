@@ -22,16 +22,6 @@ json_t *subject_finish_job(const json_t *job)
                      json_object_get(job, "archive_days"));
 }
 
-enum dr_code subject_finish_save(struct dr_queue *q, const struct dr_lease *l, const json_t *job,
-                                 struct dr_err *err)
-{
-    DR_AUTO(free) char *name = dr_asprintf(DR_ERASURE_JOB, (long long)l->op_id);
-    DR_AUTO(secret) char *text = dr_json_text_in_order(job);
-    DR_AUTO(free) char *sealed = dr_cipher_seal_text(&l->key, "job", text);
-    DR_AUTO(free) char *document = dr_asprintf("{\"sealed\":\"%s\"}", sealed);
-    return dr_queue_save_document(q, name, document, err);
-}
-
 static enum dr_code load_job(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
     DR_AUTO(free) char *name = dr_asprintf(DR_ERASURE_JOB, (long long)op_id);

@@ -70,8 +70,6 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
                                     struct dr_err *err);
 /* finish.c. The first returns what must be saved of a job in order to finish it later. */
 json_t *subject_finish_job(const json_t *job);
-enum dr_code subject_finish_save(struct dr_queue *q, const struct dr_lease *l, const json_t *job,
-                                 struct dr_err *err);
 enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, struct dr_err *err);
 bool subject_finish_is_emptied(const struct subject_search *s, const json_t *rest,
                                const struct subject_site *site);

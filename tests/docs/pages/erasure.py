@@ -1,17 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """One of three customers is erased and comes back. Then two are erased for good, and again after a restore."""
-import re
-
 import servers
 from harness import same
 
 
 def prepare(host):
     host.db, host.redis = servers.postgres(host, "db"), servers.redis(host, "cache")
-    host.db.sql("""CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE);
-        CREATE TABLE orders (id int PRIMARY KEY, user_id int REFERENCES users);
+    host.db.sql("""CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, former_email text);
+        CREATE TABLE orders (id int PRIMARY KEY, user_id int REFERENCES users, packed_by int REFERENCES users);
         CREATE TABLE invoices (id int PRIMARY KEY, user_id int REFERENCES users, name text);
-        CREATE TABLE audit_log (id int PRIMARY KEY, actor_type text, actor_id int);
         INSERT INTO users VALUES (1, 'ann@example.com'), (2, 'bob@example.com'), (3, 'eve@example.com');
         INSERT INTO orders SELECT n, n % 3 + 1 FROM generate_series(1, 6) n;
         INSERT INTO invoices SELECT id, user_id, 'name' FROM orders;""")
@@ -21,14 +18,15 @@ def prepare(host):
 
 def full_map(host, text):
     """Its SQL places fit, so the search gets as far as the MongoDB that is not there."""
+    host.db.sql("""CREATE TABLE events (id int PRIMARY KEY, actor_type text, actor_id int);
+        CREATE TABLE emails (id int PRIMARY KEY, user_id int REFERENCES users, address text, verified_at date);
+        CREATE TABLE newsletter (address text PRIMARY KEY);""")
     host.write("full.yaml", text)
     assert "places.carts" in host.run("drover subject find --map full.yaml email=eve@example.com", code=5)
+    host.db.sql("DROP TABLE events, emails, newsletter")
 
 
 def add_suppliers(host):
-    """First decides the draft's review, which is about the polymorphic reference."""
-    draft = re.sub(r" +review: >-\n( {10}.*\n)+", "", host.run("cat draft.yaml"))
-    host.write("draft.yaml", draft + "  audit_log: {store: db, find: {actor_id: users.id}, when: {actor_type: User}}\n")
     host.db.sql("CREATE TABLE suppliers (id int PRIMARY KEY, phone text);")
 
 
@@ -37,6 +35,7 @@ def erasures_of_ann(host, folder):
 
 
 def restore_backup(host):
+    host.db.sql("DROP TABLE suppliers")
     same(erasures_of_ann(host, "drover-data"), ["final"])
     host.run("psql -h db -U app -v ON_ERROR_STOP=1 shop <backup.sql")
     same(host.db.number("SELECT count(*) FROM users"), 3)

@@ -13,3 +13,17 @@ json_t *subject_verify_commands(struct subject_search *s);
 enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err);
 /* address.c: whether the text contains an address that is a key of `set`. */
 bool subject_has_address(const json_t *set, const char *text);
+
+/* ---- certificate.c ---- */
+
+enum { SUBJECT_NAME_BYTES = 96 };
+struct dr_lease;
+
+/* The name of the document in which a step notes what it has left. */
+const char *subject_left_name(int64_t op_id, int64_t step_id, char name[SUBJECT_NAME_BYTES]);
+/* {"held", "remaining"} from the summary of a plan. Rows remain if others still refer to them. */
+json_t *subject_left_json(const json_t *summary);
+/* Runs an erasure's last step. Stores the verdict, and the job if items are held. Changes
+ * `command`. DR_CONFLICT if rows remain that were to be deleted. */
+enum dr_code subject_certify(struct dr_queue *q, const struct dr_lease *lease,
+                             const json_t *command, struct dr_err *err);

@@ -1,0 +1,552 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Adds up what an erasure's steps have done and left, gives the verdict, and writes the
+ * certificate. A worker's thread. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "base/text.h"
+#include "base/words.h"
+#include "engine/archive_registry/certificate.h"
+#include "engine/encryption/encryption.h"
+#include "engine/expiry/erasures.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/operation/stored.h"
+#include "engine/outside/outside.h"
+#include "engine/queue/children.h"
+#include "engine/queue/documents.h"
+#include "engine/queue/legal_holds.h"
+#include "jobs/subject_erase/check/check.h"
+
+enum { WHEN_BYTES = 40 };
+
+static const char *const counts[] = {"deleted", "masked", "kept", "held", "shared"};
+
+const char *subject_left_name(int64_t op_id, int64_t step_id, char name[SUBJECT_NAME_BYTES])
+{
+    (void)snprintf(name, SUBJECT_NAME_BYTES, DR_DOCUMENTS_OF_OP "left-%" PRId64 ".json",
+                   (long long)op_id, step_id);
+    return name;
+}
+
+json_t *subject_left_json(const json_t *summary)
+{
+    return json_pack("{s:I, s:I}", "held", dr_json_get_integer(summary, "held"), "remaining",
+                     dr_json_get_integer(json_object_get(summary, "layout"), "kept"));
+}
+
+struct certifier {
+    struct dr_queue *queue;
+    const struct dr_lease *lease;
+    const json_t *sites;
+    json_t *places;                      /* a row for each site */
+    json_t *found, *unsearched, *partly; /* by the independent search */
+    json_t *unreviewed;                  /* borrowed from the command; or NULL */
+    size_t left_parents;                 /* so many rows of `found` come from the plan instead */
+    bool has_copies;                     /* further ones are in the other copy of a reshard */
+    bool has_repeated;                   /* and further ones repeat a masked value */
+    json_int_t cleared, remaining, undecided;
+    uint64_t older_archives;
+    dr_wall_ms older_until;
+    struct dr_err *err;
+};
+
+static json_t *row_json(const char *place, const char *store)
+{
+    return json_pack("{s:s*, s:s, s:i, s:i, s:i, s:i, s:i, s:b}", "place", place, "store", store,
+                     "deleted", 0, "masked", 0, "kept", 0, "held", 0, "shared", 0, "verified",
+                     true);
+}
+
+/* A purge with children has a certificate of its own, with the rows of each table. */
+static enum dr_code add_child(struct certifier *c, const json_t *step, const struct dr_op *child)
+{
+    const size_t site = (size_t)dr_json_get_integer(step, "site");
+    const char *action = dr_json_get_text(json_array_get(c->sites, site), "action");
+    DR_AUTO(json) json_t *own = NULL;
+    const enum dr_code rc = dr_certificate_read(c->queue, child->id, &own, c->err);
+    const json_t *tables = json_object_get(own, "tables");
+    json_int_t rest = (json_int_t)child->items_done;
+    DR_JSON_EACH (table, tables) {
+        const json_t *other =
+            json_object_get(json_object_get(step, "tables"), dr_json_get_text(table, "table"));
+        c->cleared += dr_json_get_integer(table, "changed");
+        if (other != NULL) {
+            dr_json_increase(json_array_get(c->places, (size_t)json_integer_value(other)),
+                             "deleted", dr_json_get_integer(table, "deleted"));
+            rest -= dr_json_get_integer(table, "deleted");
+        }
+    }
+    dr_json_increase(json_array_get(c->places, site),
+                     strcmp(action, "mask") == 0 ? "masked" : "deleted", rest);
+    return rc;
+}
+
+/* Whether a hold has kept an earlier step from masking or deleting rows that refer to this one's.
+ */
+static bool waits_for_held(const struct certifier *c, const json_t *step)
+{
+    DR_JSON_EACH (number, json_object_get(step, "blockers")) {
+        const json_t *row = json_array_get(c->places, (size_t)json_integer_value(number));
+        if (dr_json_get_integer(row, "held") > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* `last` is the step's newest child, or has the id 0. */
+static enum dr_code add_left(struct certifier *c, const json_t *step, int64_t step_id,
+                             const struct dr_op *last)
+{
+    char name[SUBJECT_NAME_BYTES];
+    json_t *row = json_array_get(c->places, (size_t)dr_json_get_integer(step, "site"));
+    DR_AUTO(json) json_t *left = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
+    uint64_t held = 0;
+    DR_TRY(dr_queue_load_document(c->queue, subject_left_name(c->lease->op_id, step_id, name),
+                                  &left, c->err));
+    if (left == NULL && last->id != 0 && last->items_done == 0) {
+        DR_TRY(dr_job_read_summary(c->queue, last->id, &summary, c->err));
+        DR_TRY(dr_legal_hold_count_left(c->queue, last->id, &held, c->err));
+        left = subject_left_json(summary);
+        dr_json_increase(left, "held", (json_int_t)held - dr_json_get_integer(left, "held"));
+    }
+    /* Rows that held rows refer to count as both. */
+    const json_int_t remaining =
+        dr_json_get_integer(left, "remaining") - dr_json_get_integer(left, "held");
+    dr_json_increase(row, "held", dr_json_get_integer(left, "held"));
+    if (remaining > 0 && waits_for_held(c, step)) {
+        dr_json_increase(row, "held", remaining);
+    } else if (remaining > 0) {
+        c->remaining += remaining;
+        (void)json_object_set(row, "verified", json_false());
+    }
+    return DR_OK;
+}
+
+static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t step_id)
+{
+    struct dr_op child = {0}, last = {0};
+    enum dr_code rc = DR_OK;
+    while ((rc = dr_queue_next_child(c->queue, c->lease->op_id, step_id, last.id, &child,
+                                     c->err)) == DR_OK &&
+           child.id != 0 && (rc = add_child(c, step, &child)) == DR_OK) {
+        last = child;
+    }
+    return rc == DR_OK && dr_json_get_flag(step, "again") ? add_left(c, step, step_id, &last) : rc;
+}
+
+static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_err *err)
+{
+    char name[SUBJECT_NAME_BYTES];
+    DR_AUTO(json) json_t *left = NULL;
+    DR_TRY(dr_queue_load_document(c->queue, subject_left_name(c->lease->op_id, step_id, name),
+                                  &left, err));
+    if (left == NULL) {
+        return dr_fail(err, DR_CORRUPT, "the result of step %" PRId64 " is missing", step_id);
+    }
+    DR_JSON_EACH (row, json_object_get(left, "unreviewed")) {
+        bool is_known = false;
+        for (size_t k = 0; k < json_array_size(c->unreviewed); k++) {
+            is_known |= json_equal(json_array_get(c->unreviewed, k), row);
+        }
+        if (!is_known) {
+            (void)json_array_append(c->unreviewed, row);
+        }
+    }
+    if (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
+        json_array_extend(c->partly, json_object_get(left, "partly_searched")) != 0 ||
+        json_array_extend(c->unsearched, json_object_get(left, "not_searched")) != 0) {
+        return dr_fail_text(err);
+    }
+    return DR_OK;
+}
+
+/* Whether a row of the independent search is about the store, and unless it is NULL, the table. */
+static bool is_listed(const struct certifier *c, const json_t *store, const json_t *table)
+{
+    const json_t *lists[] = {c->found, c->unsearched, c->partly, c->unreviewed};
+    for (size_t k = 0; k < sizeof lists / sizeof lists[0]; k++) {
+        DR_JSON_EACH (row, lists[k]) {
+            const char *database = dr_json_get_text(row, "database");
+            DR_AUTO(json)
+            json_t *own = json_sprintf("%s%s%s", dr_or_empty(database), database != NULL ? "." : "",
+                                       dr_json_get_string(row, "table"));
+            if (json_equal(json_object_get(row, "store"), store) &&
+                !dr_json_get_flag(row, "not_personal") &&
+                (table == NULL || json_equal(own, table) ||
+                 strstr(json_string_value(own), ".*") != NULL)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static json_t *stores_json(const struct certifier *c)
+{
+    const json_t *places = c->places;
+    json_t *stores = json_array();
+    for (size_t i = 0; stores != NULL && i < json_array_size(places); i++) {
+        const json_t *place = json_array_get(places, i);
+        const json_t *store = json_object_get(place, "store");
+        size_t k = 0;
+        while (k < json_array_size(stores) &&
+               !json_equal(json_object_get(json_array_get(stores, k), "store"), store)) {
+            k++;
+        }
+        if (k == json_array_size(stores)) {
+            dr_json_push(&stores, row_json(NULL, json_string_value(store)));
+        }
+        for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
+            dr_json_increase(json_array_get(stores, k), counts[n],
+                             dr_json_get_integer(place, counts[n]));
+        }
+        if (json_is_false(json_object_get(place, "verified")) || is_listed(c, store, NULL)) {
+            (void)json_object_set(json_array_get(stores, k), "verified", json_false());
+        }
+    }
+    return stores;
+}
+
+/* Fills in what stays, and returns the reasons. A child is verified together with its root. */
+static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
+{
+    json_t *reasons = json_array();
+    for (size_t i = 0; i < json_array_size(c->sites); i++) {
+        const json_t *site = json_array_get(c->sites, i);
+        const json_t *root = json_array_get(c->places, (size_t)dr_json_get_integer(site, "root"));
+        json_t *row = json_array_get(c->places, i);
+        const bool is_searched = dr_json_get_flag(site, "searched");
+        const char *action = dr_json_get_text(site, "action");
+        const json_int_t blocked = dr_json_get_integer(site, "blocked");
+        const json_int_t rest =
+            dr_json_get_integer(site, "count") - dr_json_get_integer(row, "deleted") - blocked;
+        (void)json_object_set(row, "blocked", json_object_get(site, "blocked"));
+        if (strcmp(action, "keep") == 0) {
+            dr_json_increase(row, "kept", rest);
+        } else if (strcmp(action, "delete") == 0 && dr_json_get_integer(root, "held") > 0 &&
+                   dr_json_get_integer(row, "held") == 0 && rest > 0) {
+            dr_json_increase(row, "held", rest); /* a held row keeps its whole family */
+        }
+        const json_int_t left = rest - dr_json_get_integer(row, "masked");
+        if (left > 0 && dr_json_get_integer(row, "held") >
+                            left) { /* several lookups have found the same items */
+            dr_json_increase(row, "held", left - dr_json_get_integer(row, "held"));
+        }
+        if (json_is_string(json_object_get(site, "reason")) &&
+            dr_json_get_integer(site, "count") > 0) {
+            dr_json_push(&reasons,
+                         json_pack("{s:O, s:O, s:O}", "place", json_object_get(site, "place"),
+                                   "action", json_object_get(site, "action"), "reason",
+                                   json_object_get(site, "reason")));
+        }
+        if (!is_searched || blocked > 0 || json_is_false(json_object_get(root, "verified"))) {
+            (void)json_object_set(row, "verified", json_false());
+        }
+        *unsearched_out += !is_searched;
+    }
+    for (size_t i = 0; i < json_array_size(c->sites); i++) {
+        const json_t *site = json_array_get(c->sites, i), *table = json_object_get(site, "table");
+        const json_int_t shared = dr_json_get_integer(site, "shared");
+        const bool is_undecided =
+            shared > 0 && json_is_false(json_object_get(site, "keeps_shared"));
+        json_t *row = json_array_get(c->places, i);
+        dr_json_increase(row, "shared", shared);
+        c->undecided += is_undecided;
+        if (is_undecided ||
+            (table != NULL && is_listed(c, json_object_get(site, "store"), table))) {
+            (void)json_object_set(row, "verified", json_false());
+        }
+    }
+    return reasons;
+}
+
+static json_t *day_json(dr_wall_ms at)
+{
+    char when[WHEN_BYTES];
+    return json_stringn(dr_wall_text(at, when, sizeof when), strlen("2000-01-31"));
+}
+
+static const char *result_with_kept(const json_t *facts, bool is_all_email)
+{
+    if (dr_json_get_integer(facts, "held") > 0) {
+        return "NOT COMPLETE. What is listed as held or kept still identifies the person. The "
+               "erasure stays open until the held items are erased.";
+    }
+    return is_all_email
+               ? "Erased, except what is listed as kept, which still holds the person's email."
+               : "Erased, except what is listed as kept, which still identifies the person.";
+}
+
+/* Why the certificate cannot say that the people are gone, or NULL. */
+static const char *doubt_of(const struct certifier *c, const json_t *facts)
+{
+    bool is_all_kept = true, is_all_email = true;
+    DR_JSON_EACH (row, c->found) {
+        is_all_kept = is_all_kept && dr_json_get_flag(row, "kept");
+        is_all_email =
+            is_all_email && strcmp(dr_json_get_text(row, "holds"), SUBJECT_ADDRESSES) == 0;
+    }
+    if (c->remaining > 0) {
+        return "NOT VERIFIED. Rows remain, because other rows refer to them.";
+    }
+    if (dr_json_get_length(facts, "refused") > 0) {
+        return "NOT VERIFIED. Some lines of the request were refused, because their identifiers "
+               "lead to two people. Nothing was erased for those lines.";
+    }
+    if (dr_json_get_length(facts, "open_links") > 0) {
+        return "NOT VERIFIED. Rows stay because of open links: one has no decision, or its rows "
+               "keep a row of the person from being deleted. Settle them in the map, and erase "
+               "again.";
+    }
+    if (dr_json_get_integer(facts, "doubted") > 0) {
+        return "NOT VERIFIED. Items that were held may remain, because they were not found again, "
+               "or seem to be somebody else's now.";
+    }
+    if (c->left_parents > 0) {
+        return "NOT VERIFIED. Rows stay that look personal, and that were tied only to the "
+               "person's rows. Roll back, add their tables to the map or to \"not_personal\", and "
+               "erase again.";
+    }
+    if (c->has_copies) {
+        return "NOT VERIFIED. The other copy of a resharded collection still has the person's "
+               "points. Finish the reshard or roll it back, or delete that copy if the reshard was "
+               "stopped, and erase again.";
+    }
+    if (json_array_size(c->unreviewed) > 0) {
+        return "NOT VERIFIED. The map, or columns that touch the person, changed after the review. "
+               "Roll back, correct the map or list them under \"not_personal\", run drover subject "
+               "review, and erase again.";
+    }
+    if (c->has_repeated) {
+        return "NOT VERIFIED. Other columns repeat values that were masked. Roll back, mask them "
+               "too or list them under \"not_personal\", and erase again.";
+    }
+    if (!is_all_kept) {
+        return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
+               "items are somebody else's, add their columns to the map, give the person's earlier "
+               "addresses too, or refresh their materialized view, and erase again.";
+    }
+    if (json_array_size(c->unsearched) > 0) {
+        return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards, or wait for "
+               "a review of the map.";
+    }
+    for (size_t i = 0; i < json_array_size(c->partly); i++) {
+        if (json_is_false(json_object_get(json_array_get(c->partly, i), "not_personal"))) {
+            return "NOT VERIFIED EVERYWHERE. The free text of some tables was not searched in "
+                   "full. If it cannot name people, list those tables or columns under "
+                   "\"not_personal\".";
+        }
+    }
+    if (dr_json_get_integer(facts, "places_not_searched") > 0) {
+        return "NOT VERIFIED EVERYWHERE. Some places need an identity that the request lacked. "
+               "The others were erased, and a second search found nothing more in them.";
+    }
+    if (c->undecided > 0) {
+        return "NOT VERIFIED. Items stay that also belong to somebody else. Give their places "
+               "\"shared\" in the map, and erase again.";
+    }
+    return json_array_size(c->found) > 0 ? result_with_kept(facts, is_all_email) : NULL;
+}
+
+static const char *result_of(const json_t *facts)
+{
+    if (dr_json_get_integer(facts, "held") > 0) {
+        return "Verified, except for items under a legal hold. The erasure stays open for them.";
+    }
+    if (dr_json_get_length(facts, "unmasked") > 0 && !dr_json_get_flag(facts, "schema_reviewed")) {
+        return "Verified, except what is listed as kept or unmasked. Nobody has reviewed whether "
+               "the unmasked columns are personal.";
+    }
+    if (dr_json_get_length(facts, "partly_searched") > 0) {
+        return "Verified, except what is listed as kept, and free text that the map "
+               "calls not personal.";
+    }
+    return dr_json_get_integer(facts, "deleted") + dr_json_get_integer(facts, "masked") +
+                       dr_json_get_integer(facts, "kept") ==
+                   0
+               ? "Verified. Two searches found nothing to erase in any place of the map."
+               : "Verified. A second search found nothing more in any place of the map, except "
+                 "what is listed as kept.";
+}
+
+static json_t *positions_json(const json_t *positions)
+{
+    json_t *rows = json_array();
+    for (size_t i = 0; i < json_array_size(positions); i++) {
+        dr_json_push(&rows, json_pack("{s:O}", "position", json_array_get(positions, i)));
+    }
+    return rows;
+}
+
+static void mark_unverified(const json_t *places, const json_t *doubts)
+{
+    DR_JSON_EACH (doubt, doubts) {
+        DR_JSON_EACH (row, places) {
+            if (dr_json_has_text(row, "place", dr_json_get_string(doubt, "place"))) {
+                (void)json_object_set(row, "verified", json_false());
+            }
+        }
+    }
+}
+
+static json_t *list_reached(const struct certifier *c)
+{
+    json_t *places = json_array();
+    for (size_t i = 0; i < json_array_size(c->sites); i++) {
+        if (!dr_json_get_flag(json_array_get(c->sites, i), "is_unreached")) {
+            dr_json_push(&places, json_incref(json_array_get(c->places, i)));
+        }
+    }
+    return places;
+}
+
+static json_t *facts_json(struct certifier *c, const json_t *command,
+                          const struct dr_erasure *record)
+{
+    char when[WHEN_BYTES];
+    const dr_wall_ms now = dr_wall_now();
+    json_int_t unsearched = 0;
+    json_t *reasons = finish_places(c, &unsearched);
+    json_t *facts = json_pack(
+        "{s:n, s:I, s:O, s:O, s:O, s:o, s:o, s:s, s:o}", "result", "operation",
+        (json_int_t)c->lease->op_id, "note", json_object_get(command, "note"), "people",
+        json_object_get(command, "people"), "people_found", json_object_get(command, "found"),
+        "received_on", day_json(record->received_at), "due_on", day_json(record->due_at), "ended",
+        dr_wall_text(now, when, sizeof when), "final_on",
+        day_json(now + dr_json_get_integer(command, "undo_days") * DR_DAY_MS));
+    for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
+        json_int_t sum = 0;
+        for (size_t i = 0; i < json_array_size(c->places); i++) {
+            sum += dr_json_get_integer(json_array_get(c->places, i), counts[n]);
+        }
+        dr_json_put(&facts, counts[n], json_integer(sum));
+    }
+    dr_json_put(&facts, "references_cleared", json_integer(c->cleared));
+    dr_json_put(&facts, "remaining", json_integer(c->remaining));
+    dr_json_put(&facts, "places_not_searched", json_integer(unsearched));
+    dr_json_put(&facts, "older_archives", json_integer((json_int_t)c->older_archives));
+    dr_json_put(&facts, "older_archives_until",
+                c->older_archives > 0 ? day_json(c->older_until) : json_null());
+    dr_json_put(&facts, "others", json_integer(dr_json_get_integer(command, "others")));
+    dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
+    (void)json_object_update(facts, json_object_get(command, "finish"));
+    (void)json_object_update(facts, json_object_get(command, "link_facts"));
+    mark_unverified(c->places, json_object_get(facts, "not_found_again"));
+    if (dr_json_get_integer(facts, "held") > 0) {
+        const json_int_t first = dr_json_get_integer(facts, "finishes");
+        dr_json_put(&facts, "finish_with",
+                    json_sprintf("drover subject replay --finish %lld",
+                                 first != 0 ? first : c->lease->op_id));
+    }
+    const char *doubt = doubt_of(c, facts);
+    dr_json_put(&facts, "verified", json_boolean(doubt == NULL));
+    dr_json_put(&facts, "schema_reviewed",
+                json_boolean(dr_json_get_flag(command, "schema_reviewed")));
+    dr_json_put(&facts, "still_found", json_incref(c->found));
+    dr_json_put(&facts, "not_searched", json_incref(c->unsearched));
+    dr_json_put(&facts, "partly_searched", json_incref(c->partly));
+    (void)json_object_set(facts, "unreviewed", c->unreviewed);
+    (void)json_object_set(facts, "changed", json_object_get(command, "changed"));
+    (void)json_object_set(facts, "unmasked", json_object_get(command, "unmasked"));
+    dr_json_put(&facts, "stores", stores_json(c));
+    dr_json_put(&facts, "places", list_reached(c));
+    dr_json_put(&facts, "reasons", reasons);
+    dr_json_put(&facts, "result", json_string(doubt != NULL ? doubt : result_of(facts)));
+    dr_outside_certify(facts, command);
+    return facts;
+}
+
+static void push_all(json_t **list, const json_t *rows)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        dr_json_push(list, json_incref(json_array_get(rows, i)));
+    }
+}
+
+/* The job that finish.c needs once a hold is released. */
+static enum dr_code save_job(struct dr_queue *q, const struct dr_lease *l, const json_t *job,
+                             struct dr_err *err)
+{
+    DR_AUTO(free) char *name = dr_asprintf(DR_ERASURE_JOB, (long long)l->op_id);
+    DR_AUTO(secret) char *text = dr_json_text_in_order(job);
+    DR_AUTO(free) char *sealed = dr_cipher_seal_text(&l->key, "job", text);
+    DR_AUTO(free) char *document = dr_asprintf("{\"sealed\":\"%s\"}", sealed);
+    return dr_queue_save_document(q, name, document, err);
+}
+
+/* An operation's step ids are contiguous, and this step is the last. The searches come before it;
+ * a plan of version 0.3.0 has none. */
+static enum dr_code certify(struct certifier *c, const json_t *command)
+{
+    const json_t *steps = json_object_get(command, "steps");
+    const int64_t first_search = c->lease->step_id - dr_json_get_integer(command, "searches");
+    const int64_t first = first_search - (int64_t)json_array_size(steps);
+    struct dr_erasure record;
+    DR_JSON_EACH (site, c->sites) {
+        dr_json_push(&c->places,
+                     row_json(dr_json_get_text(site, "place"), dr_json_get_text(site, "store")));
+    }
+    json_t *parents = json_object_get(command, "left_parents");
+    c->left_parents = json_array_size(parents);
+    push_all(&c->unsearched, json_object_get(command, "not_searched"));
+    push_all(&c->found, parents);
+    push_all(&c->found, json_object_get(command, "left_copies"));
+    c->has_copies = json_array_size(c->found) > c->left_parents;
+    push_all(&c->found, json_object_get(command, "left_repeated"));
+    c->has_repeated = dr_json_get_length(command, "left_repeated") > 0;
+    if (c->places == NULL || c->found == NULL || c->unsearched == NULL) {
+        return dr_fail_text(c->err);
+    }
+    DR_TRY(dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err));
+    for (size_t i = 0; i < json_array_size(steps); i++) {
+        DR_TRY(add_step(c, json_array_get(steps, i), first + (int64_t)i));
+    }
+    for (int64_t id = first_search; id < c->lease->step_id; id++) {
+        DR_TRY(add_search(c, id, c->err));
+    }
+    DR_TRY(
+        dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
+    DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
+    if (dr_json_get_count(facts, "held") > 0 && json_object_get(command, "job") != NULL) {
+        DR_TRY(save_job(c->queue, c->lease, json_object_get(command, "job"), c->err));
+    }
+    DR_TRY(dr_erasure_note_attempt(c->queue, &record, facts, c->err));
+    DR_TRY(dr_queue_judge_erasure(c->queue, c->lease->op_id,
+                                  dr_certificate_is_verified_in_stores(facts), c->err));
+    /* A rollback needs to know that, and withdraws the certificate. */
+    DR_TRY(dr_queue_note_held(c->queue, c->lease, dr_json_get_count(facts, "held"), c->err));
+    enum dr_code rc = facts == NULL
+                          ? dr_fail_text(c->err)
+                          : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);
+    dr_fault_point("subject.certified");
+    return rc != DR_OK || c->remaining == 0
+               ? rc
+               : dr_fail(c->err, DR_CONFLICT,
+                         "%" JSON_INTEGER_FORMAT " rows remain, because other rows refer to them "
+                         "or they could not be put back; stop this operation and erase again",
+                         c->remaining);
+}
+
+enum dr_code subject_certify(struct dr_queue *q, const struct dr_lease *lease,
+                             const json_t *command, struct dr_err *err)
+{
+    struct certifier c = {.queue = q,
+                          .lease = lease,
+                          .sites = json_object_get(command, "sites"),
+                          .unreviewed = json_object_get(command, "unreviewed"),
+                          .places = json_array(),
+                          .found = json_array(),
+                          .unsearched = json_array(),
+                          .partly = json_array(),
+                          .err = err};
+    const enum dr_code rc = certify(&c, command);
+    json_decref(c.places);
+    json_decref(c.found);
+    json_decref(c.partly);
+    json_decref(c.unsearched);
+    return rc;
+}
