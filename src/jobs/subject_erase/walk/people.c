@@ -62,10 +62,12 @@ static const char *find_contradiction(struct subject_search *s, const struct sub
     const char *identity = NULL;
     for (uint32_t i = 0; identity == NULL && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
-        const json_t *own =
-            t != NULL ? json_object_get(json_array_get(s->people, person), t->piece[0].text) : NULL;
+        if (t == NULL) {
+            continue;
+        }
+        const json_t *own = json_object_get(json_array_get(s->people, person), t->piece[0].text);
         (void)json_array_clear(texts);
-        if (t != NULL && (json_is_string(own) || json_array_size(own) > 0)) {
+        if (json_is_string(own) || json_array_size(own) > 0) {
             subject_extract(s, row, t->field, texts);
         }
         if (json_array_size(texts) > 0 && !subject_values_match(s, site, i, row, NULL)) {

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What owners.c and edges.c share. */
+#pragma once
+
+#include <limits.h>
+
+#include "jobs/subject_erase/walk/search.h"
+
+enum { FAR = INT_MAX / (2 * SUBJECT_RANKS) };
+
+/* An owning reference: a link, or a lookup by a unique value. */
+struct edge {
+    const void *holder;                /* the table of its items, or else their site */
+    const struct dr_sql_table *parent; /* NULL: to people who have no SQL table */
+    uint32_t count;
+    const char *from[DR_KEY_PARTS_MAX], *to[DR_KEY_PARTS_MAX];
+    const struct dr_subject_lookup *lookup; /* or NULL */
+    const struct dr_sql_foreign_key *key;   /* of a link */
+    const json_t *tuples;                   /* that the lookup asks for */
+    int rank;
+    bool is_decided; /* by a map with links, so that names do not change its rank */
+    bool is_mention; /* named like an owner; it only counts against a lookup */
+    json_t *owners;  /* by value: true for the people, a text for somebody else, null for nobody */
+};
+
+struct judge {
+    struct subject_search *search;
+    struct edge *edge;
+    size_t edge_count, edge_room;
+    int *depth; /* of each table: the edges between it and the people's */
+    bool has_withheld, takes_mentions;
+    struct dr_set dependents; /* see subject_links_dependents; of the site at hand */
+    bool has_dependents;
+};
+
+static inline const void *holder_of(const struct subject_site *site)
+{
+    return site->table != NULL ? (const void *)site->table : site;
+}
+
+static inline int depth_of(const struct judge *j, const struct dr_sql_table *t)
+{
+    return t == NULL ? 0 : j->depth[subject_table_index(j->search, t)];
+}
+
+static inline int distance_of(const struct judge *j, const struct edge *e)
+{
+    return depth_of(j, e->parent) * SUBJECT_RANKS + e->rank;
+}
+
+/* Fills j->edge and j->depth, and sets the weight of each link and lookup. */
+void subject_edges_list(struct judge *j);
+/* False unless each term compares a field with a column of one table. */
+bool subject_edge_of_lookup(const struct subject_search *s, const struct dr_subject_lookup *l,
+                            struct edge *e);
+bool subject_is_key(const struct dr_sql_table *t, const char *const *path, uint32_t count);
