@@ -59,6 +59,7 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, const struct dr_
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     DR_AUTO(json) json_t *outline = NULL, *roots = json_array(), *owned = json_array();
+    DR_AUTO(json) json_t *misfits = json_array();
     DR_TRY(draft_read(source, false, &outline, err));
     struct drafter d = {.source = source,
                         .arena = arena,
@@ -66,6 +67,7 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, const struct dr_
                         .tables = json_object_get(outline, "tables"),
                         .store = dr_named_is_name(source->url) ? source->url : "db",
                         .people_roots = roots,
-                        .owned = owned};
+                        .owned = owned,
+                        .misfits = misfits};
     return draft(&d, asker, out, err);
 }

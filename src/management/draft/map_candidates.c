@@ -248,14 +248,38 @@ static bool is_likelier(const json_t *table, const json_t *parent, const json_t 
     return begins != other_begins ? begins : strlen(own) < strlen(other);
 }
 
+/* Lists the tables that a guess can lead to. Each column is compared with each of them, so a
+ * quick test of the name comes before fit_of. */
+static void list_targets(struct drafter *d)
+{
+    size_t room = 0;
+    DR_JSON_EACH (table, d->tables) {
+        char word[DR_GUESS_WORD_BYTES];
+        if (draft_key_of(table) == NULL || !is_usable(table)) {
+            continue;
+        }
+        const char *stem = dr_guess_singular(name_of(table), word);
+        if (rank_of(table) > 0) {
+            stem = "";
+        } else if (strchr(name_of(table), '_') == NULL) {
+            stem = dr_arena_printf(d->arena, "%.*s", ABBREVIATION_MIN, stem);
+        }
+        DR_ARRAY_GROW_IN(d->arena, d->target, d->target_count, room);
+        d->target[d->target_count++] =
+            (struct target){table, database_of(table), dr_arena_strdup(d->arena, stem)};
+    }
+}
+
 /* The table of the same schema that the column's name fits best, or NULL. */
 static json_t *guess_parent(const struct drafter *d, const json_t *table, const json_t *column)
 {
     json_t *best = NULL;
     enum fit best_fit = NO_FIT;
-    DR_JSON_EACH (parent, d->tables) {
-        const bool is_possible = strcmp(database_of(parent), database_of(table)) == 0 &&
-                                 draft_key_of(parent) != NULL && is_usable(parent);
+    const char *database = database_of(table), *name = name_of(column);
+    for (size_t i = 0; i < d->target_count; i++) {
+        json_t *parent = d->target[i].table;
+        const bool has_stem = parent == table || strcasestr(name, d->target[i].stem) != NULL;
+        const bool is_possible = has_stem && strcmp(d->target[i].database, database) == 0;
         const enum fit fit = is_possible ? fit_of(d, table, column, parent) : NO_FIT;
         if (fit == NO_FIT || fit < best_fit) {
             continue;
@@ -265,7 +289,7 @@ static json_t *guess_parent(const struct drafter *d, const json_t *table, const 
             best_fit = fit;
         }
     }
-    return best == table && dr_guess_is_key(table, name_of(column)) ? NULL : best;
+    return best == table && dr_guess_is_key(table, name) ? NULL : best;
 }
 
 static bool types_agree(const json_t *column, const json_t *key)
@@ -274,20 +298,42 @@ static bool types_agree(const json_t *column, const json_t *key)
            dr_guess_has_class(column, dr_guess_has_class(key, "number") ? "number" : "text id");
 }
 
+static bool can_be_named(const struct drafter *d, const json_t *column)
+{
+    return !is_sql(d) || strpbrk(name_of(column), ".+") == NULL;
+}
+
+/* Notes a column whose name suggests `parent`, but which cannot be a link to it. */
+static void add_misfit(struct drafter *d, json_t *table, const json_t *column, json_t *parent)
+{
+    const char *reason = "its type differs from the key of";
+    if (!can_be_named(d, column)) {
+        reason = "a link cannot have this name, but it may refer to";
+    }
+    (void)json_array_append_new(d->misfits,
+                                json_pack("{s:O, s:s, s:O, s:s}", "table", table, "column",
+                                          name_of(column), "parent", parent, "reason", reason));
+}
+
 /* Documents often have an "id" of the application beside their key, so both are tried. */
 static void add_guesses(struct drafter *d, json_t *table, const json_t *column)
 {
     json_t *parent = guess_parent(d, table, column);
     const enum fit fit = parent != NULL ? fit_of(d, table, column, parent) : NO_FIT;
+    const size_t before = d->count;
     DR_JSON_EACH (key, columns_of(parent)) {
         const bool is_own_id = !is_sql(d) && strcmp(name_of(key), "id") == 0 && fit != FITS_TYPE;
-        if ((dr_guess_is_key(parent, name_of(key)) || is_own_id) && types_agree(column, key)) {
+        const bool is_key = dr_guess_is_key(parent, name_of(key)) || is_own_id;
+        if (is_key && types_agree(column, key) && can_be_named(d, column)) {
             (void)add_candidate(d, (struct candidate){.table = table,
                                                       .column = name_of(column),
                                                       .parent = parent,
                                                       .key = name_of(key),
                                                       .fit = fit});
         }
+    }
+    if (d->count == before && fit > FITS_TYPE) {
+        add_misfit(d, table, column, parent);
     }
 }
 
@@ -397,12 +443,13 @@ static const char *find_foreign_identity(const struct drafter *d, const json_t *
 static void add_column(struct drafter *d, json_t *table, const json_t *column)
 {
     const size_t before = d->count;
-    const bool can_be_named = !is_sql(d) || strpbrk(name_of(column), ".+") == NULL;
     struct candidate c = {.table = table, .column = name_of(column)};
-    if (!can_be_named || dr_guess_link(table, column) != NULL) {
+    if (dr_guess_link(table, column) != NULL) {
         return;
     }
-    if (holds_addresses(table, column)) {
+    if (!can_be_named(d, column)) {
+        add_guesses(d, table, column);
+    } else if (holds_addresses(table, column)) {
         c.identity = "email";
     } else if (dr_guess_is_list(column)) {
         return;
@@ -425,6 +472,7 @@ enum dr_code draft_find_candidates(struct drafter *d, struct dr_err *err)
         (void)json_object_set_new(table, "model", json_string(reduce_name(d, name_of(table))));
     }
     d->people = draft_choose_people(d);
+    list_targets(d);
     DR_JSON_EACH (table, d->tables) {
         if (!is_usable(table)) {
             continue;

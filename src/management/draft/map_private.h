@@ -61,6 +61,13 @@ struct candidate {
     const char *confirmed_by; /* of a further address, or NULL */
 };
 
+/* A table that a column without a foreign key may refer to. */
+struct target {
+    json_t *table;
+    const char *database;
+    const char *stem; /* which the name of such a column contains; "" for people */
+};
+
 /* Beside the marks of draft_read, a table has its "rank" as the table of people, and while it has
  * rows of the person, "is_placed", its "order" and its "depth". A table whose rows stand for people
  * has "is_people", and one of further people, such as the staff, also "is_late". One that is
@@ -73,6 +80,9 @@ struct drafter {
     json_t *people;       /* the main table, or NULL */
     json_t *people_roots; /* each table whose people are found by an identity */
     json_t *owned;        /* keeps what candidates borrow */
+    json_t *misfits;      /* [{"table", "column", "parent", "reason"}] that cannot be links */
+    struct target *target;
+    size_t target_count;
     struct candidate *candidate;
     size_t count, room;
     size_t asked;  /* questions so far */

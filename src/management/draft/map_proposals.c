@@ -51,6 +51,11 @@ static bool is_firm(const struct candidate *c)
     return dr_json_get_integer(c->evidence, "filled") == dr_json_get_integer(c->evidence, "rows");
 }
 
+static bool has_found_values(const struct candidate *c)
+{
+    return dr_json_get_integer(c->evidence, "found") > 0;
+}
+
 static bool is_one_to_one(const struct candidate *c)
 {
     return dr_json_get_flag(draft_column(c->table, c->column), "is_unique") ||
@@ -130,13 +135,21 @@ static bool has_stronger_link(const struct drafter *d, const struct candidate *c
     return false;
 }
 
+static bool has_polymorphic_link(const json_t *table)
+{
+    DR_JSON_EACH (column, columns_of(table)) {
+        if (draft_is_polymorphic(table, column)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether something else says whose the rows are, or what they are part of. */
 static bool has_other_tie(const struct drafter *d, const struct candidate *c)
 {
-    DR_JSON_EACH (column, columns_of(c->table)) {
-        if (draft_is_polymorphic(c->table, column)) {
-            return true;
-        }
+    if (has_polymorphic_link(c->table)) {
+        return true;
     }
     EACH_SIBLING(other, d, c)
     {
@@ -170,11 +183,12 @@ static bool may_be_own_work(const struct candidate *c)
  * something, as a version is of a page, may only name the last one who has touched it. */
 static bool is_safely_owned(const struct drafter *d, const struct candidate *c)
 {
-    const bool is_plain = dr_guess_is_plain_reference(c->table, draft_column(c->table, c->column),
-                                                      name_of(c->parent)) ||
-                          strcasecmp(c->column, "uid") == 0;
+    const bool is_plain = c->fit == FITS_NAME || strcasecmp(c->column, "uid") == 0;
     if (c->foreign_key != NULL && is_firm(c)) {
         return cascades(c) || is_named_owner(c);
+    }
+    if (c->foreign_key == NULL && c->fit < FITS_NAME && !has_found_values(c)) {
+        return false;
     }
     if (is_firm(c) && is_plain && !dr_guess_is_maker(c->column)) {
         return true;
@@ -238,7 +252,10 @@ static struct proposal propose_for_people(const struct drafter *d, const struct 
     if (c->foreign_key == NULL) {
         return propose(DR_SUBJECT_OWNER, ASK_LOOSE_OWNER);
     }
-    return propose(DR_SUBJECT_OWNER, is_firm(c) && is_named_owner(c) ? NO_QUESTION : ASK_OWNER);
+    /* Such as a log of what the person did to other people's rows. */
+    const bool may_be_about_others = !cascades(c) && has_polymorphic_link(c->table);
+    const bool is_clear = is_firm(c) && is_named_owner(c) && !may_be_about_others;
+    return propose(DR_SUBJECT_OWNER, is_clear ? NO_QUESTION : ASK_OWNER);
 }
 
 /* A link to rows that the person owns. */
@@ -278,7 +295,16 @@ static struct proposal propose_down(const struct drafter *d, const struct candid
         return is_people(c->table) ? propose_mention(c)
                                    : propose(DR_SUBJECT_OWNER, ASK_POLYMORPHIC);
     }
-    return is_people(c->parent) ? propose_for_people(d, c) : propose_for_owned(d, c);
+    const struct proposal proposal =
+        is_people(c->parent) ? propose_for_people(d, c) : propose_for_owned(d, c);
+    if (is_sql(d) || proposal.question != ASK_PROBABLY_OWNER) {
+        return proposal;
+    }
+    /* A place of documents cannot be undecided. It has a lookup, or it is left out. */
+    if (has_found_values(c)) {
+        return propose(DR_SUBJECT_OWNER, ASK_OWNER);
+    }
+    return propose(DR_SUBJECT_NO_MEANING, ASK_UNSURE_TARGET);
 }
 
 /* ---- up ---- */
@@ -503,15 +529,26 @@ static bool only_joins(const json_t *table)
     return json_array_size(links_of(table)) > 1 && dr_json_get_length(table, "children") == 0;
 }
 
-/* A link can lead to somebody else's row if another owner of that row is at least as near. Such a
- * row may go only with a person's consent, so the proposal keeps it. */
+/* A link can lead to somebody else's row if another owner of that row is at least as near. An
+ * address, such as a friend's with whom a list is shared, is nearer than the list. */
+static bool is_rival(const struct candidate *other, const struct candidate *c)
+{
+    if (!may_own(other) || other->when != NULL) {
+        return false;
+    }
+    if (other->parent == NULL) {
+        return other->proposal.meaning == DR_SUBJECT_OWNER && !is_people(c->parent);
+    }
+    return depth_of(other->parent) <= depth_of(c->parent);
+}
+
+/* Somebody else's row may go only with a person's consent, so the proposal keeps it. */
 static void ask_about_sharing(const struct drafter *d, struct candidate *c)
 {
     bool has_rival = false;
     EACH_SIBLING(other, d, c)
     {
-        has_rival |= may_own(other) && other->parent != NULL && other->when == NULL &&
-                     depth_of(other->parent) <= depth_of(c->parent);
+        has_rival |= is_rival(other, c);
     }
     if (has_rival && !only_joins(c->table)) {
         c->proposal.sharing = DR_SUBJECT_SHARED_KEEP;

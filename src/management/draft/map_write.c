@@ -177,6 +177,22 @@ static void add_gaps(const struct drafter *d, struct dr_str *out)
     }
 }
 
+/* Comments on the columns that may refer to the person's rows, but cannot be links. */
+static void add_misfits(const struct drafter *d, struct dr_str *out)
+{
+    DR_JSON_EACH (misfit, d->misfits) {
+        const json_t *table = json_object_get(misfit, "table");
+        const json_t *parent = json_object_get(misfit, "parent");
+        if (is_placed(parent)) {
+            dr_str_add(out, "# Not linked: ");
+            draft_add_column(out, d->outline, table, dr_json_get_text(misfit, "column"));
+            dr_str_addf(out, ": %s ", dr_json_get_text(misfit, "reason"));
+            draft_add_table(out, d->outline, parent);
+            dr_str_addc(out, '\n');
+        }
+    }
+}
+
 static json_t *list_identities(const struct drafter *d)
 {
     DR_AUTO(set) struct dr_set names = {0};
@@ -206,6 +222,7 @@ void draft_write_map(struct drafter *d, struct dr_str *out)
     }
     dr_str_add(out, json_object_size(places) > 0 ? "places:\n" : "places: {}\n");
     add_gaps(d, out);
+    add_misfits(d, out);
     draft_add_places(out, places, 2);
     if (is_sql(d)) {
         add_links(d, out);
