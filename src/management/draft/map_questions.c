@@ -212,8 +212,10 @@ static enum dr_code ask(struct drafter *d, const struct dr_draft_asker *asker, c
     DR_JSON_EACH (index, answer_out->is_for_each ? NULL : group) {
         struct candidate *c = candidate_at(d, index);
         c->is_postponed = answer_out->meaning == DR_SUBJECT_NO_MEANING;
-        c->is_answered = !c->is_postponed;
-        c->answer = (struct proposal){answer_out->meaning, NO_QUESTION, answer_out->sharing};
+        if (!c->is_postponed) { /* otherwise the answer to an earlier question stays */
+            c->is_answered = true;
+            c->answer = (struct proposal){answer_out->meaning, NO_QUESTION, answer_out->sharing};
+        }
     }
     return DR_OK;
 }
