@@ -81,6 +81,12 @@ static const char *mark_named(const json_t *outline, const struct dr_subject_lin
         return may_be_elsewhere(outline, entry->to_table) ? NULL
                                                           : "refers to a table that is missing";
     }
+    DR_AUTO(json) json_t *keys = dr_subject_link_columns(entry->to_column);
+    DR_JSON_EACH (name, keys) {
+        if (draft_column(parent, json_string_value(name)) == NULL) {
+            return "refers to a column that is missing";
+        }
+    }
     DR_AUTO(json)
     json_t *link = json_pack("{s:O, s:s, s:s}", "columns", columns, "database", database_of(parent),
                              "table", name_of(parent));
