@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/shell.h"
 #include "base/text.h"
 #include "base/words.h"
 #include "engine/privacy/subject/review.h"
@@ -85,7 +86,8 @@ enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
                    c->word[0]);
 }
 
-/* A map has a person's decisions, so none is replaced. This is asked before the questions. */
+/* A map has a person's decisions, so none is replaced. This is checked before the questions, and
+ * again after them. */
 static enum dr_code check_output(const struct dr_cli *c, struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "output", NULL);
@@ -102,13 +104,32 @@ static enum dr_code check_output(const struct dr_cli *c, struct dr_err *err)
     return DR_OK;
 }
 
+/* After subject convert, a whole command would get the old map's --map as well (hints.c). */
+static void say_written(const struct dr_cli *c, const char *path)
+{
+    if (dr_command_is(c->command, "subject convert")) {
+        dr_cli_say(c, "wrote %s; read it, and then give it to subject review with --map", path);
+        return;
+    }
+    DR_AUTO(str) struct dr_str word = {0};
+    dr_shell_add_word(&word, path);
+    dr_cli_say(c, "wrote %s; read it, and then run drover subject review --map %s", path,
+               word.data);
+}
+
 /* With --json, the draft is there both as text and as the values that it holds. */
 static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "output", NULL);
+    if (check_output(c, err) != DR_OK) {
+        if (!c->is_json) {
+            dr_cli_put_text(text); /* so that the answers are not lost */
+        }
+        return err->code;
+    }
     if (path != NULL) {
         DR_TRY(dr_file_replace(path, text->data, text->len, err));
-        dr_cli_say(c, "wrote %s; read it, and then run drover subject review --map %s", path, path);
+        say_written(c, path);
     }
     if (!c->is_json) {
         if (path == NULL) {

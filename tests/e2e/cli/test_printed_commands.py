@@ -240,6 +240,15 @@ def advice_about_an_erasure_keeps_its_map(s):
 
 
 @case
+def a_written_map_names_the_command_that_reviews_it(s):
+    drafted = s.there("subject", "map", "--url", "sqlite:app.db", "--output", "Ann's draft.yaml")
+    assert "Ann's draft.yaml" in s.paste(drafted, "subject review", code=UNHEALTHY)  # it has a question
+    old = s.write_map()
+    converted = s.there("subject", "convert", "--map", old, "--output", "new.yaml")
+    assert "new.yaml" in converted and old not in converted
+
+
+@case
 def the_name_of_a_policy_is_quoted(s):
     name, command = "Ann's old mail", rf"policy resume {WORD}"
     policy = {"store": f"sqlite:{s.folder}/app.db", "table": "events", "where": "id <= 5", "schedule": "@yearly"}
