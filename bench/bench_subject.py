@@ -13,8 +13,10 @@ import tempfile
 import time
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/support"))
+TESTS = pathlib.Path(__file__).resolve().parent.parent / "tests"
+sys.path[:0] = str(TESTS / "support"), str(TESTS / "e2e/policies")
 import wide_site  # type: ignore[import]  # noqa: E402
+from draft_site import without_reviews  # type: ignore[import]  # noqa: E402
 from shop import Shop, email  # type: ignore[import]  # noqa: E402
 from sql_database import Database, why_missing  # type: ignore[import]  # noqa: E402
 
@@ -59,7 +61,8 @@ def one_user(drover: str, db: Database) -> None:
 
     db.sql(wide_site.script(db.dialect))
     path = pathlib.Path(f"{db.folder}-map.yaml")
-    maps = {"plain": wide_site.PLAIN_MAP.format(url=db.url), "drafted": run("subject", "map", "--url", db.url),
+    drafted = without_reviews(run("subject", "map", "--url", db.url))
+    maps = {"plain": wide_site.PLAIN_MAP.format(url=db.url), "drafted": drafted,
             "seven-place": wide_site.PLACES_MAP.format(url=db.url)}
     for user, (title, text) in enumerate(maps.items(), 1):
         path.write_text(text.replace(db.url.replace(f":{db.password_url}@", "@"), db.url))

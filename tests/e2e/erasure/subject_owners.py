@@ -5,6 +5,7 @@ import os
 import random
 
 import paths  # noqa: F401
+from draft_site import without_reviews
 from harness import ALL, INPUT, IS_LONG, KILLED, REFUSED, case
 
 
@@ -34,6 +35,13 @@ def a_nullable_key_that_the_map_does_not_name_takes_no_rows(s):
     assert ":5:" in s.subject("erase", "email=a@p", "--yes", code=INPUT)
 
 
+def accept_draft(s, database):
+    """Saves the draft with each of its proposals accepted, and returns the draft's values."""
+    draft = json.loads(s.drover("subject", "map", "--url", s.url, "--database", database, "--json"))
+    s.map.write_text(without_reviews(draft["text"]).replace(draft["file"]["stores"]["db"], s.url))
+    return draft["file"]
+
+
 @case("postgres")
 def keys_on_some_partitions_count_for_all(s):
     s.sql("""CREATE SCHEMA videos; SET search_path = videos;
@@ -48,8 +56,7 @@ def keys_on_some_partitions_count_for_all(s):
         INSERT INTO customer VALUES (1, 'a@v'), (2, 'b@v'); INSERT INTO staff VALUES (1, 's@v');
         INSERT INTO payment VALUES (1, 1, 1, NULL), (2, 2, 1, 1), (11, 1, 1, NULL), (12, 2, 1, 1);
         RESET search_path;""")
-    draft = s.drover("subject", "map", "--url", s.url, "--database", "videos", "--quiet")
-    s.write_map(draft.split("\nplaces:")[1], "[email, customer_id]")
+    accept_draft(s, "videos")
     facts = s.erase_and_undo(["email=a@v"], {"videos.payment": "12 2"})
     assert facts["references_cleared"] == 2
     assert {row["place"]: row["deleted"] for row in facts["places"] if row["deleted"]} == {"customer": 1, "payment": 2}
@@ -108,8 +115,7 @@ def a_draft_finds_history_rows_by_id_and_takes_no_setting_for_an_address(s):
         INSERT INTO past.users VALUES (1, 'ann@h', 'ann'), (2, 'bob@h', 'bob');
         INSERT INTO past.versions VALUES (1, 1, 'old@h', 'ann'), (2, 2, 'ann@h', 'bob');
         INSERT INTO past.inboxes VALUES (1, 'ann@h');""")
-    draft = s.drover("subject", "map", "--url", s.url, "--database", "past", "--quiet")
-    s.write_map(draft.split("\nplaces:")[1], "[email, user_id]")
+    accept_draft(s, "past")
     assert not s.erase_and_undo(["email=ann@h"], {"past.versions": "2", "past.inboxes": "1"})["verified"]
 
 
@@ -534,9 +540,8 @@ def a_draft_asks_about_shared_lists_and_logs_and_then_erases(s):
                           content_type_id int);
         INSERT INTO users VALUES (1, 'a@g'), (2, 'b@g'); INSERT INTO lists VALUES (1, 1), (2, 2);
         INSERT INTO shares VALUES (1, 1, 'b@g'), (2, 2, 'c@g'); RESET search_path;""")
-    draft = json.loads(s.drover("subject", "map", "--url", s.url, "--database", "gifts", "--json"))["file"]
-    children = draft["places"]["users"]["children"]
-    for place in children["log"], children["shares"], draft["places"]["shares_2"]:
-        del place["review"]
-    s.map.write_text(json.dumps(draft | {"stores": {"db": s.url}}))
+    asked = str([entry for entry in accept_draft(s, "gifts")["links"]["db"] if "review" in entry])
+    assert all(f"gifts.{link}" in asked for link in ("log.user_id", "shares.list_id", "shares.email")), asked
+    assert not s.erase_and_undo(["email=a@g"], {"gifts.shares": "1 2"})["verified"]
+    s.map.write_text(s.map.read_text().replace("shared: keep", "shared: erase"))
     s.erase_and_undo(["email=a@g"], {"gifts.shares": "2"})

@@ -2,10 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # labels: long
 """Whatever `policy suggest` writes, `policy check` and `policy plan` accept unedited. A table without a policy has a
-true reason. The schema has the shapes of large applications, and with --long over a thousand tables."""
+true reason. The schema has the shapes of large applications, and with --long over a thousand tables.
+
+`subject map` drafts a thousand tables in seconds, and asks few questions about them."""
 import json
 import pathlib
 import re
+import resource
 import sys
 
 import paths  # noqa: F401
@@ -36,6 +39,8 @@ SHAPES = (
      ROWS + "CREATE TABLE k{n} (id int, FOREIGN KEY (id) REFERENCES {t} (id));"),
     ("watched", KEY, "{trigger}" + ROWS),
     ("watched_indexed", KEY, "{trigger}" + INDEX + ROWS))
+MAPPED_TABLES, QUESTIONS_MAX = 1000, 25
+MAP_SECONDS_MAX = 20  # of processor time; several times what a build without optimisation needs
 PARTITIONED = "id int, part int, created_at date, PRIMARY KEY (id, part)"
 OWN_SHAPES = {
     "postgres": (f"CREATE TABLE bare_{{n}} ({PARTITIONED}) PARTITION BY LIST (part);"
@@ -88,6 +93,38 @@ def a_draft_is_accepted_unedited_and_its_reasons_are_true(site):
     sections = {re.match(r"  # ([^:]+)", part)[1]: part for part in draft["text"].split("\n\n")[1:]}
     assert all("allow_triggers" in sections[table] for table in watched)
     assert "draft.yaml" not in draft["text"]  # as in a complaint about the draft itself
+
+
+def create_linked_tables(site):
+    """Returns the links to the users. Each of their forty names is frequent enough for a question of its own."""
+    def word(n):
+        return "thing" + "".join("bcdfghjklm"[int(digit)] for digit in f"{n:03}")
+
+    text, links = "CREATE TABLE users (id int PRIMARY KEY, email text); INSERT INTO users VALUES (1, 'a');", set()
+    for n in range(MAPPED_TABLES):
+        table, role = f"app_{word(n)}s", f"{word(n % 40)}ed_by_id"
+        key = f", FOREIGN KEY ({role}) REFERENCES users (id)" * (n % 3 > 0)
+        owner = "user_id" if n < 100 else f"{word(n - 100)}_id"
+        text += (f"CREATE TABLE {table} (id int PRIMARY KEY, {owner} int NOT NULL, {role} int, state_id int, note text,"
+                 f" amount int, created_at date{key}); INSERT INTO {table} (id, {owner}, {role}) VALUES (1, 1, 1);")
+        links |= {f"{table}.{role}", f"{table}.{owner}"}
+    site.sql(text)
+    return links
+
+
+@case("sqlite", long=("postgres", "mariadb"))
+def a_map_of_a_thousand_tables_is_drafted_quickly_and_has_few_questions(site):
+    def processor_seconds():
+        return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+    links = create_linked_tables(site)
+    begun = processor_seconds()
+    draft = json.loads(run_drover(site.data, "subject", "map", "--url", site.url, "--json", timeout=1000).stdout)
+    seconds = processor_seconds() - begun
+    print(f"{site.kind}: a map of {MAPPED_TABLES} tables took {seconds:.1f} s of processor time", flush=True)
+    assert 0 < sum("review" in entry for entry in draft["file"]["links"]["db"]) <= QUESTIONS_MAX
+    assert links <= set(re.findall(r"\w+\.\w+", draft["text"]))
+    assert seconds < MAP_SECONDS_MAX
 
 
 sys.exit(run_cases(open_site))
