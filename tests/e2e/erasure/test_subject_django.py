@@ -8,25 +8,26 @@ import json
 import os
 import pathlib
 import random
-import re
 import shutil
 import sys
 import urllib.parse
 
 import paths  # noqa: F401
+from draft_site import without_reviews
 from sql_site import Site
 import django
 from django.apps import AppConfig
 from django.apps.registry import Apps
 from django.conf import settings
 from django.db import connections, models, transaction
-from harness import IS_LONG, REFUSED, case, run_cases, run_drover
+from harness import IS_LONG, REFUSED, UNHEALTHY, case, run_cases, run_drover
 
 USERS, ROWS, ANN = 4, 7, "user1@example.org"
 # What happens when the parent is deleted, whether the key may be NULL, and how often it is chosen.
 KEYS = [(models.CASCADE, False)] * 9 + [(models.CASCADE, True)] * 3 + [(models.SET_NULL, True)] * 7 + [
     (models.RESTRICT, False)]
 TO_USER = ("user", "author", "recipient", "owner", "edited_by", "assignee")
+OF_THE_COMPANY = ("edited_by", "assignee")  # whatever their on_delete, these do not say whose a row is
 TABLES = ("Post", "Comment", "Order", "Line", "Message", "Photo", "Ticket", "Note", "Team")
 
 
@@ -92,6 +93,10 @@ def keys_of(model):
     return [field for field in model._meta.fields if field.is_relation]
 
 
+def cascades(key):
+    return key.remote_field.on_delete is models.CASCADE
+
+
 def make_rows(rng, model, user):
     """Keys are chosen freely, so rows lead to several users, and self references may form cycles."""
     rows = {}
@@ -115,7 +120,7 @@ def drop_contested(rows, user):
         for key in keys_of(model):
             if not key.null:
                 found |= claims(key.related_model, by_id[key.related_model][row[key.attname]])
-                found |= {"the company"} if key.name in ("edited_by", "assignee") or model.__name__ == "Team" else set()
+                found |= {"the company"} if key.name in OF_THE_COMPANY or model.__name__ == "Team" else set()
         return found | {row.get("guest_email")} - {None}
 
     for model in rows:
@@ -126,6 +131,10 @@ def drop_contested(rows, user):
             left = {row["id"] for row in rows[key.related_model]}
             rows[model] = [row if row[key.attname] in left else row | {key.attname: None}
                            for row in rows[model] if key.null or row[key.attname] in left]
+
+
+def rows_in(dump):
+    return {(table, row_id) for table, rows in dump.items() for row_id in rows}
 
 
 class App:
@@ -171,33 +180,79 @@ class App:
             f"{key.column} -> {key.related_model._meta.db_table} {key.remote_field.on_delete.__name__}"
             f"{' null' * key.null}" for key in keys_of(model)) for model in self.models)
 
-    def finished_map(self):
+    def owned_models(self):
+        owned = {self.user}
+        for _ in self.models:
+            owned |= {model for model in self.models for key in keys_of(model)
+                      if cascades(key) and key.related_model in owned}
+        return owned
+
+    def old_map(self):
         def roles(model):
             found = {"owners": [], "mentions": []}
             for key in keys_of(model):
                 if key.related_model in owned:
-                    found["owners" if key.remote_field.on_delete is models.CASCADE else "mentions"].append(key.column)
+                    found["owners" if cascades(key) else "mentions"].append(key.column)
             return {role: columns for role, columns in found.items() if columns}
-        owned = {self.user}
-        for _ in self.models:
-            owned |= {model for model in self.models if "owners" in roles(model)}
+        owned = self.owned_models()
         children = {model._meta.db_table: roles(model) for model in self.models[1:] if roles(model)}
         return json.dumps({"identities": ["email"], "places": {"shop_user": {
             "store": self.site.url, "find": {"email": "email"}, "shared": "erase", **roles(self.user),
             "children": children}}})
 
-    def drafted_map(self):
-        draft = json.loads(self.site.drover("subject", "map", "--url", self.site.url, "--json"))
+    def map_with_links(self):
+        owned = self.owned_models()
+        links = {"owner": [], "mention": [], "unrelated": []}
+        for model in self.models:
+            for key in keys_of(model):
+                meaning = "owner" if cascades(key) else "mention"
+                links[meaning if key.related_model in owned else "unrelated"].append(
+                    f"{model._meta.db_table}.{key.column}")
+        return json.dumps({
+            "version": 3, "identities": ["email"], "stores": {"db": self.site.url},
+            "places": {"shop_user": {"store": "db", "find": {"email": "email"}}},
+            "links": {"db": [{"owner": links.pop("owner"), "shared": "erase"},
+                             *({meaning: names} for meaning, names in links.items())]}})
+
+    def converted_map(self):
+        self.map.write_text(self.old_map(), encoding="utf-8")
+        converted = json.loads(run_drover(self.site.data, "subject", "convert", "--map", self.map, "--json").stdout)
+        assert converted["file"]["version"] == 3
+        return converted["text"]
+
+    def drafted_map(self, *words, answers=None):
+        run = run_drover(self.site.data, "subject", "map", "--url", self.site.url, *words, "--json", input=answers)
+        draft = json.loads(run.stdout)
         return draft["text"].replace(draft["file"]["stores"]["db"], self.site.url)
 
-    def erase(self, text):
+    def erase(self, text, is_reviewed=False):
         """Returns whether it has erased, and its warnings. A refusal must change nothing."""
         self.map.write_text(text, encoding="utf-8")
+        for record in self.map.parent.glob(f"{self.map.name}?*"):
+            record.unlink()
+        if is_reviewed:  # no erasure is verified without that
+            run_drover(self.site.data, "subject", "review", "--map", self.map, code=(0, UNHEALTHY))
         run = run_drover(self.site.data, "subject", "erase", "--map", self.map, f"email={ANN}", "--yes",
                          code=(0, REFUSED))
         if run.returncode == REFUSED:
             self.assert_is(self.before, run.stderr)
         return run.returncode == 0, run.stderr
+
+    def certificate(self):
+        return json.loads(pathlib.Path(self.site.data, "certificates/op-1.json").read_text())
+
+    def lost(self):
+        return rows_in(self.before) - rows_in(self.dump())
+
+    def users_of(self, table, row_id):
+        """The users whose row this is by its own keys. A row of a join table has nothing of its own."""
+        model = next(model for model in self.models if model._meta.db_table == table)
+        if model is self.user:
+            return {row_id}
+        row = self.before[table][row_id]
+        keys = [] if model._meta.auto_created else keys_of(model)
+        return {row[key.attname] for key in keys
+                if key.related_model is self.user and cascades(key) and key.name not in OF_THE_COMPANY} - {None}
 
     def assert_is(self, expected, note):
         found = self.dump()
@@ -206,7 +261,8 @@ class App:
         assert found == expected, "\n".join([*wrong, note])
 
     def roll_back(self):
-        self.site.drover("rollback", "1", "--yes")
+        if self.dump() != self.before:
+            self.site.drover("rollback", "1", "--yes")
         self.assert_is(self.before, "undone")
 
 
@@ -221,14 +277,17 @@ def for_each_seed(site, check):
             erased += check(app)
         except AssertionError as error:
             failures.append(f"SEED={seed}\n{app.describe()}\n{error}")
-    print(f"{site.kind} {check.__name__}: seeds {seeds[0]} to {seeds[-1]}, {erased} erased", flush=True)
+    print(f"{site.kind}: seeds {seeds[0]} to {seeds[-1]}, {erased} erased", flush=True)
     assert not failures, "\n\n".join(failures)
 
 
-@case("sqlite", "postgres")
-def a_finished_map_erases_what_django_deletes(site):
+def compare_with_django(site, make_map, must_refuse=False):
     def finished(app):
-        has_erased, said = app.erase(app.finished_map())
+        has_erased, said = app.erase(make_map(app))
+        if app.protected and has_erased and not must_refuse:  # links let the rest go, and Ann's own row stay
+            assert not app.certificate()["verified"] and ("shop_user", 1) not in app.lost(), said
+            app.roll_back()
+            return False
         assert has_erased == (not app.protected), f"Django protects {app.protected}\n{said}"
         if has_erased:
             app.assert_is(app.expected, said)
@@ -238,26 +297,68 @@ def a_finished_map_erases_what_django_deletes(site):
 
 
 @case("sqlite", "postgres")
-def a_draft_deletes_what_django_keeps_only_after_a_review(site):
-    def lost_by(app, text, may_refuse=True):
-        """The tables that lose rows which Django keeps, or None after a refusal."""
-        shutil.rmtree(site.data, ignore_errors=True)
-        has_erased, said = app.erase(text)
-        assert has_erased or may_refuse, said
-        if not has_erased:
-            return None
-        found = app.dump()
-        assert 1 not in found["shop_user"] and len(found["shop_user"]) == USERS - 1, said
-        app.roll_back()
-        return {table for table, rows in app.expected.items() if rows.keys() - found[table].keys()}
+def an_old_map_erases_what_django_deletes(site):
+    compare_with_django(site, App.old_map, must_refuse=True)
 
+
+@case("sqlite", "postgres")
+def a_map_with_links_erases_what_django_deletes(site):
+    compare_with_django(site, App.map_with_links)
+
+
+@case("sqlite", long=("postgres",))
+def a_converted_map_erases_what_django_deletes(site):
+    compare_with_django(site, App.converted_map)
+
+
+@case("sqlite", "postgres")
+def a_draft_deletes_what_django_keeps_only_after_a_review(site):
     def drafted(app):
-        lost = lost_by(app, app.drafted_map())
-        assert not lost or app.protected, lost  # RESTRICT does not show in the schema
-        app = App(site, app.seed, is_contested=False)
-        lost_by(app, re.sub(r"(?m)^( +)review: >-\n(\1 .*\n)+", "", app.drafted_map()), may_refuse=False)
-        return lost is not None
+        has_erased, said = app.erase(app.drafted_map())
+        lost = app.lost() & rows_in(app.expected)
+        assert not lost or app.protected, (lost, said)  # RESTRICT does not show in the schema
+        app.roll_back()
+        return has_erased
     for_each_seed(site, drafted)
+
+
+@case("sqlite", "postgres")
+def a_draft_that_is_accepted_unread_takes_no_row_of_another_user(site):
+    def accept(app):
+        """Returns whether Ann's own row has gone."""
+        text = without_reviews(app.drafted_map())
+        has_erased, said = app.erase(text, is_reviewed=True)
+        if not has_erased:
+            return False
+        lost = app.lost()
+        of_others = {row for row in lost & rows_in(app.expected) if app.users_of(*row) - {1}}
+        assert not of_others or app.protected, f"{of_others}\n{text}\n{said}"
+        assert not {("shop_user", n) for n in range(2, USERS + 1)} & lost, said
+        left = {row for row in rows_in(app.before) - lost if app.users_of(*row) == {1}}
+        assert not (left and app.certificate()["verified"]), f"{left}\n{text}\n{said}"
+        app.roll_back()
+        return ("shop_user", 1) in lost
+
+    def unread(app):
+        accept(app)
+        return accept(App(site, app.seed, is_contested=False))
+    for_each_seed(site, unread)
+
+
+@case("sqlite", "postgres")
+def a_draft_whose_questions_are_answered_erases_a_user_who_shares_no_row(site):
+    def answered(app):
+        app = App(site, app.seed, is_contested=False)
+        text = app.drafted_map("--ask", answers="\n" * 100).replace("shared: keep", "shared: erase")
+        has_erased, said = app.erase(text)
+        assert has_erased, text + said
+        # A team outlasts what it refers to, so only a required key of a team may keep Ann's row.
+        open_tables = {row["link"].split(".")[0] for row in app.certificate().get("open_links", ())}
+        users = {row_id for table, row_id in app.lost() if table == "shop_user"}
+        assert users == {1} or (not users and open_tables == {"shop_team"}), text + said
+        app.roll_back()
+        return bool(users)
+    for_each_seed(site, answered)
 
 
 if __name__ == "__main__":
