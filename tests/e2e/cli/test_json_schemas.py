@@ -26,6 +26,9 @@ OLD_SPELLINGS = {"tend", "clusters", "clusters_every", "groups", "field", "field
 JOB = {"kind": "sql.purge", "store": "sqlite:a.db", "table": "t", "where": "a = 1"}
 POLICY = {"store": "sqlite:a.db", "table": "t", "where": "a = 1", "schedule": "@daily"}
 PLACE = {"store": "sqlite:a.db", "find": {"id": {"from": "id"}}, "options": {}, "children": {"b": {}}}
+LINKED = {"version": 3, "identities": ["id"], "stores": {"s": "sqlite:a.db"},
+          "places": {"a": {"store": "s", "find": {"id": "id"}}},
+          "links": {"s": [{"owner": [{"link": "b.a_id", "to": "a.id"}, "c.a_id"]}]}}
 folder = tempfile.TemporaryDirectory()
 HOME = pathlib.Path(folder.name)
 
@@ -110,7 +113,11 @@ def typical_mistakes_fail_both_and_drover_names_line_and_key():
 
     def places(**keys):
         return {"identities": ["id"], "places": {"a": PLACE | keys}}
+
+    def links(**keys):
+        return LINKED | {"links": {"s": [{"owner": "b.a_id"} | keys]}}
     assert not mistakes("job", JOB) + mistakes("policies", policies()) + mistakes("map", places())
+    assert not mistakes("map", LINKED) + mistakes("map", links())
     for schema, values, key in (
             ("job", JOB | {"wehre": "a"}, "wehre"), ("job", JOB | {"kind": "sql.prune"}, "kind"),
             ("job", JOB | {"allow_scan": "maybe"}, "allow_scan"), ("job", JOB | {"mode": "all"}, "mode"),
@@ -123,7 +130,9 @@ def typical_mistakes_fail_both_and_drover_names_line_and_key():
             ("config", {"defaults": {"rate": 1, "quiet": "never"}}, "quiet"),
             ("policies", policies(max_itmes=1), "max_itmes"), ("policies", policies(enabled=3), "enabled"),
             ("policies", policies(older_than={"column": "a", "age": "old"}), "age"),
-            ("map", places(action="shred"), "action"), ("map", places(tabel="t"), "tabel")):
+            ("map", places(action="shred"), "action"), ("map", places(tabel="t"), "tabel"),
+            ("map", links(shared="maybe"), "shared"), ("map", links(mentoin="b.c"), "mentoin"),
+            ("map", links(owner={"link": "b.a_id", "ot": "a.id"}), "ot"), ("map", LINKED | {"version": 4}, "version")):
         assert mistakes(schema, values), values
         for name, text in (("f.yaml", yaml.safe_dump(json.loads(json.dumps(values)), sort_keys=False)),
                            ("f.json", json.dumps(values, indent=1))):
@@ -169,6 +178,9 @@ def the_schemas_and_the_other_readers_know_the_same_keys():
     assert_same("options", place["options"]["properties"], known_keys("map", values, "places", "a", "options"))
     assert_same("find", place["find"]["additionalProperties"]["properties"],
                 known_keys("map", values, "places", "a", "find", "id"))
+    entry = schema["properties"]["links"]["additionalProperties"]["items"]["properties"]
+    assert_same("entry", entry, known_keys("map", LINKED, "links", "s", 0))
+    assert_same("link", entry["owner"]["items"]["properties"], known_keys("map", LINKED, "links", "s", 0, "owner", 0))
 
     schema, values = SCHEMAS["policies"], {"policies": {"a": POLICY}}
     policy = schema["definitions"]["policy"]["properties"]

@@ -23,8 +23,8 @@ from harness import EARLY, PATIENCE_S, REFUSED, STORE, USAGE, ask, listening, st
 
 check = Checks()
 ROLES = ("read", "operate", "admin", "read+rows")
-LOCAL = {"schema", "policy suggest", "subject map", "subject check", "subject review", "subject backup",
-         "subject import",
+LOCAL = {"schema", "policy suggest", "subject map", "subject convert", "subject check", "subject review",
+         "subject backup", "subject import",
          "serve", "work", "state migrate", "tokenserver purge", "key create", "key show", "key rotate", "key reseal",
          "help", "manual", "completion", "version", "policy check"}
 # What differs between two runs of one command.
