@@ -120,9 +120,11 @@ static const struct candidate *next_sibling(const struct drafter *d, const struc
     return next < d->candidate + d->count && next->table == c->table ? next : NULL;
 }
 
+// NOLINTBEGIN(bugprone-macro-parentheses): `other` is declared here
 #define EACH_SIBLING(other, d, c)                                                                  \
     for (const struct candidate *other = next_sibling(d, c, NULL); (other) != NULL;                \
          (other) = next_sibling(d, c, other))
+// NOLINTEND(bugprone-macro-parentheses)
 
 static bool has_stronger_link(const struct drafter *d, const struct candidate *c)
 {

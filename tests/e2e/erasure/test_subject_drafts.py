@@ -465,7 +465,8 @@ def a_table_that_joins_is_not_taken_for_the_people(site):
 def the_draft_has_a_link_to_a_row_that_the_person_refers_to(site):
     db, values = draft_of(site, "social", """CREATE TABLE accounts (id int PRIMARY KEY, display_name text);
         CREATE TABLE wp_users (id int PRIMARY KEY, email text, account_id int REFERENCES accounts ON DELETE CASCADE);
-        INSERT INTO accounts VALUES (7, 'Ann'), (8, 'Bob'); INSERT INTO wp_users VALUES (1, 'a@x', 7), (2, 'b@x', 8);""")
+        INSERT INTO accounts VALUES (7, 'Ann'), (8, 'Bob');
+        INSERT INTO wp_users VALUES (1, 'a@x', 7), (2, 'b@x', 8);""")
     assert proposals(values) == {"wp_users.account_id": "same_person?"}
     verdict(site, confirm(site.home), "email=a@x")
     assert db.execute("SELECT id FROM accounts").fetchall() == [(8,)]
