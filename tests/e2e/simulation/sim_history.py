@@ -122,6 +122,8 @@ class History:
                 self.reports.check_expiry(operation, may_expire)
         if not shown:
             return
+        if operation.subjects:
+            operation.is_verified = shown["verdict"]["verified"] if operation.status == "done" else None
         if has_worked and operation.is_unfinished() and not operation.is_rolling_back:
             operation.doubt(self.model.rows)
         if has_worked and operation.status == "done":

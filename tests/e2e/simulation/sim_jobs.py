@@ -94,6 +94,7 @@ def unlink(row):
 class Job:
     is_exactly_once = False  # typing it again while it is unfinished is refused
     can_be_restored = True
+    requires_verified = False
 
     def prepare(self, terminal, dialect):
         """Writes the files that the command needs."""
@@ -315,7 +316,9 @@ class Erasure(Job):
     """Erases one person, who is named by an address, and perhaps by an id too."""
     person: int
     has_id: bool
+    requires_verified: bool = False
     selection = None
+    is_request = True  # as opposed to a replay
     is_exactly_once = True
     can_be_restored = False
 
@@ -324,7 +327,7 @@ class Erasure(Job):
 
     def words(self):
         identities = [f"email={self.email()}", *[f"person_id={self.person}"] * self.has_id]
-        return "subject", "erase", *identities, *SMALL_BATCHES, "--yes"
+        return "subject", "erase", *identities, *["--require-verified"] * self.requires_verified, *SMALL_BATCHES, "--yes"
 
     def is_twin_of(self, other):
         return isinstance(other, Erasure) and self.person in [each.person for each in other.subjects({})]
@@ -358,6 +361,7 @@ class Erasure(Job):
 
 class Replay(Erasure):
     """Erases people again, or what legal holds have kept of them."""
+    is_request = False
 
     def __init__(self, subjects, *options):
         super().__init__(subjects[0].person, True)
@@ -440,7 +444,8 @@ FILES = [File("reprice.sql", (RAISE_PRICES, Purge(even("orders")))),
          File("checked.sql", (dataclasses.replace(RAISE_PRICES, assignments=(f"price = price + {VARIABLE}",)), CANCEL),
               check="SELECT status, sum(price) FROM orders GROUP BY status;\n"),
          File("rank.sql", (Ranking(OPEN), Purge(even("orders"))))]
-ERASURES = [Erasure(1, True), Erasure(1, False), Erasure(2, False), Erasure(3, True)]
+ERASURES = [Erasure(1, True), Erasure(1, False), Erasure(2, False), Erasure(3, True),
+            Erasure(1, True, requires_verified=True)]
 HOLDS = [hold_rows("orders", "person_id = 1", lambda row, rows: row["person_id"] == 1),
          hold_rows("orders", "person_id IN (SELECT id FROM people WHERE team = 1)",
                    lambda row, rows: is_in_team(row["person_id"], rows)),

@@ -4,13 +4,9 @@
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
 from sim_jobs import ERASURES, HOLDS, PURGES
-from sim_steps import add_hold, clean_up, days_pass, erase, finalize, migrate, purge, roll_back
+from sim_steps import add_hold, clean_up, days_pass, erase, finalize, purge, roll_back
 
 KNOWN_FAULTS = {
-    "health is silent about an erasure that is not verified": ("sqlite", [
-        (migrate, {"what": "table outside the map", "is_reviewed": False}),
-        (erase, {"job": ERASURES[0], "way": None})]),
-
     # The account has stayed without its addresses, so it looks like a newcomer's with the same id.
     "the repeat of an erasure that has met a hold ends with exit code 3": ("sqlite", [
         (add_hold, {"hold": HOLDS[0]}),

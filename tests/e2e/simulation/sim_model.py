@@ -35,6 +35,11 @@ class Model:
         return [erasure for erasure in self.erasures()
                 if erasure.status == "done" and not returning & {subject.person for subject in erasure.subjects}]
 
+    def verified_repeats(self, erasure):
+        """The later erasures and replays that have all of its people."""
+        return [later for later in self.erasures()
+                if later.order > erasure.order and later.is_verified and later.people() >= erasure.people()]
+
     def unfinished(self):
         """The operations that a daemon would continue."""
         return [operation for operation in self.operations if operation.is_wanted and operation.is_unfinished()]

@@ -46,6 +46,8 @@ class Operation:
         self.stopped_at = now  # when it last worked
         self.is_expired = False
         self.took_most = False  # of its table
+        self.is_verified = None  # of an erasure that is done. It outlasts the operation's records.
+        self.is_settled = False
 
     def __repr__(self):
         return f"operation {self.number} ({self.job or 'restore'})"
@@ -62,6 +64,9 @@ class Operation:
 
     def is_unfinished(self):
         return self.status in ("queued", "running", "stopping", "pausing", "rolling back")
+
+    def people(self):
+        return {subject.person for subject in self.subjects}
 
     def certain_changes(self):
         return [change for change in self.changes if not change.is_doubtful]

@@ -14,6 +14,7 @@ ARCHIVE_DAYS, ERASURE_DAYS_MAX = 30, 31
 INTERRUPTED = {"owner_missing", "stuck_operations", "dead_workers"}
 BLOCKED = {"failed_operations", "quarantine"}
 ROLLBACK_BLOCKED = {"incomplete_rollbacks", "rollback_failures"}
+UNVERIFIED = "unverified_erasures"
 
 
 def table_of(name):
@@ -238,13 +239,27 @@ class Reports:
             yield {"unfinalized_erasures"}, None
         if is_late and is_open and erasure.status != "rolled back":
             yield {"overdue_erasures"}, erasure.is_unfinished() and not erasure.is_rolling_back and "a late erasure"
-        if erasure.status == "done" and not erasure.shown["verdict"]["verified"] and not erasure.is_expired:
-            yield {"unverified_erasures", "unfinalized_erasures"}, "an erasure that is not verified"
+
+    def check_unverified(self, problems):
+        """A replay knows people only by hashes, which may be too few to settle an erasure."""
+        named = {detail["operation"] for problem in problems if problem["type"] == UNVERIFIED
+                 for detail in problem["details"]}
+        for erasure in self.model.erasures():
+            repeats = self.model.verified_repeats(erasure)
+            is_in_doubt = erasure.is_verified is False and not erasure.is_settled
+            is_covered = any(repeat.job.is_request and erasure.job.is_request for repeat in repeats)
+            if is_in_doubt and not repeats and erasure.number not in named:
+                self.fail(["health"], 6, "health is silent about an erasure that is not verified", erasure)
+            if erasure.number in named and not is_in_doubt:
+                self.fail(["health"], 6, f"health shows {UNVERIFIED} without cause", erasure)
+            if erasure.number in named and is_covered:
+                self.fail(["health"], 6, "a verified erasure does not settle an earlier one", f"{erasure}: {repeats}")
 
     def check_health(self):
         health = self.ask("health", codes=(DONE, UNHEALTHY, *[NOT_FOUND] * (not self.model.operations)))
         problems = health.get("issues", []) + health.get("warnings", [])
-        shown, allowed = {problem["type"] for problem in problems}, set()
+        self.check_unverified(problems)
+        shown, allowed = {problem["type"] for problem in problems}, {UNVERIFIED}
         for types, reason in self.needs():
             allowed |= types
             if reason and not types & shown:

@@ -10,7 +10,7 @@ import json
 import shlex
 import signal
 
-from harness import BLOCKED, DONE, EARLY, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK
+from harness import BLOCKED, DONE, EARLY, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY
 from sim_application import NAMES, POLICY, WRITES
 from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, MASKS, PURGES, UPDATES, File, PolicyRun, Purge,
                       PurgeElsewhere, Replay, equal, hold_elsewhere)
@@ -119,6 +119,11 @@ def name_of_job(history, job):
     return "the repeat of an erasure that has met a hold" if is_repeat else "a job"
 
 
+def code_when_done(operation):
+    is_required = operation.job and operation.job.requires_verified
+    return UNHEALTHY if is_required and operation.is_verified is False else DONE
+
+
 def run_job(history, job, way):
     model = history.model
     operation = Operation(job, model.rows, model.now())
@@ -135,10 +140,11 @@ def run_job(history, job, way):
         stop_after_ctrl_c(history, operation)
     else:
         history.conclude(answer, twins if isinstance(job, PolicyRun) else [], operation)
-    expect(history, answer, [DONE, KILLED, INTERRUPTED, -signal.SIGINT, *[REFUSED] * bool(may_be_refused),
+    done = code_when_done(operation)
+    expect(history, answer, [done, KILLED, INTERRUPTED, -signal.SIGINT, *[REFUSED] * bool(may_be_refused),
                              *[ROLLED_BACK] * ends_a_rollback,
                              *[REFUSED, BLOCKED] * meets_children(history, operation)], name_of_job(history, job))
-    if answer.code == DONE:
+    if answer.code == done:
         judge_finished_job(history, operation, twins, earlier_rows)
     elif answer.code == KILLED and isinstance(job, PolicyRun) and operation.number is None:
         run_job(history, job, None)  # or a daemon would take up the run at a moment that the model cannot know
@@ -243,7 +249,7 @@ def resume(history, back, way):
     answer = history.terminal.run("run", operation.number, "--yes", fault=fault_of(history, way))
     operation.is_wanted |= answer.code != REFUSED
     history.conclude(answer, [operation])
-    codes = [DONE, KILLED, *[REFUSED, EARLY] * may_be_refused]
+    codes = [code_when_done(operation), KILLED, *[REFUSED, EARLY] * may_be_refused]
     if operation.is_rolling_back or operation.source or operation.has_met_changes or meets_children(history, operation):
         codes += [ROLLED_BACK, BLOCKED]
     if operation.job and operation.job.may_skip_rows():
@@ -434,6 +440,19 @@ def replay(history, job, way):
     expect(history, answer, [DONE, KILLED, REFUSED], "drover subject replay")
     if answer.code == DONE and operation.number is None:
         history.reports.check_done(operation)
+
+
+@step(3, back=BACK, way=[None, None, "erasure.settling=kill"])
+def settle(history, back, way):
+    """Somebody accepts an erasure that is not verified. Any other erasure has nothing to settle."""
+    erasures = history.model.erasures()
+    erasure = choose([each for each in erasures if each.is_verified is False] or erasures, back)
+    if erasure:
+        answer = history.terminal.run("subject", "settle", erasure.number, "--note", "checked by hand", fault=way)
+        codes = [DONE, KILLED] if erasure.is_verified is False else [REFUSED, NOT_FOUND]
+        expect(history, answer, codes, "drover subject settle")
+        erasure.is_settled |= answer.code == DONE
+        history.conclude(answer)
 
 
 # Daemons
