@@ -3,9 +3,13 @@
 import datetime
 import itertools
 
-from sim_rows import keys_of, with_descendants
+from sim_database import TEXT
+from sim_rows import keys_of, mention_in, mentioning, with_descendants
 
 NAMES = {1: "ann", 2: "bob", 3: "cyd", 4: "dan"}  # of the first people
+# Cyd shares a profile with Dan, and Cyd's former address is now Dan's.
+PROFILES = {1: 901, 2: 902, 3: 903, 4: 903}
+FORMER_ADDRESSES = {1: "ann@old.example", 2: "bob@old.example", 3: "dan@work.example"}
 POLICY, POLICY_AGE_DAYS = "old-log", 30
 
 # The daemon's timers are off, because what they do at a random moment could not be told from a fault. The steps
@@ -37,6 +41,25 @@ places:
   addresses: {store: app, find: [{email: email}, {person_id: people.id}]}
   log: {store: app, find: [{email: email}, {email: addresses.email}]}
 """
+MAP_WITH_LINKS = """\
+version: 3
+identities: [email, person_id]
+links:
+  app:
+    - owner: [orders.person_id, posts.person_id, comments.person_id, uploads.uploader_id]
+    - {owner: comments.post_id, shared: keep}
+    - owner: {link: badges.profile_id, to: profiles.id}
+    - owner: [{link: log.email, to: email}, {link: invitations.email, to: email}, {link: mailings.email, to: email}]
+    - mention: [posts.edited_by, invitations.account_id]
+    - same_person: [{link: addresses.person_id, to: people.id}, {link: addresses.email, to: email}]
+    - same_person: [{link: people.profile_id, to: profiles.id}, {link: people.former_email, to: email}]
+    - undecided: shares.upload_id
+places:
+  people: {store: app, people: true, find: [{id: person_id}, {email: email}]}
+  posts: {store: app, mask: {person_id: null, title: {text: erased}}, reason: others have replied}
+"""
+MAP_FILE = "data/subject-map.yaml"
+LATE_LINKS = {"shares": "shares.upload_id", "reviews": "reviews.order_id"}  # that a map with links may leave open
 
 
 def name_of(person):
@@ -62,6 +85,8 @@ class Application:
         self.database, self.terminal, self.places = database, terminal, places
         self.ids = itertools.count(len(NAMES) + 1)
         self.pending = {}
+        self.has_links = False  # its map is of version 3
+        self.decided = set()  # the tables of LATE_LINKS that the map gives an owner
 
     def days_ago(self, days):
         """Half a day more, so that no row is near a cutoff."""
@@ -112,6 +137,30 @@ class Application:
         for person in *NAMES, 1:
             self.add_elsewhere(person)
 
+    def add_linked_tables(self):
+        """The shapes that only a map with links can describe."""
+        tables = "profiles", "badges", "uploads", "shares", "invitations", "mailings"
+        self.database.execute(*map(self.database.create_statement, tables))
+        self.database.add_column("people", "profile_id", "integer REFERENCES profiles (id)")
+        self.database.add_column("people", "former_email", TEXT)
+        self.database.add_column("people", "email", TEXT)  # only Ann's account has its address itself
+        for profile in sorted(set(PROFILES.values())):
+            self.add("profiles", profile, motto="hello")
+            self.add("badges", profile_id=profile)
+            self.add("badges", profile_id=profile)
+        for person in NAMES:
+            uploads = [self.add("uploads", uploader_id=person, path=f"{name_of(person)}-{n}.png") for n in (1, 2)]
+            if person in (1, 4):
+                self.add("shares", upload_id=uploads[0])
+            self.add("invitations", email=addresses_of(person)[0], account_id=person % len(NAMES) + 1)
+        for email in FORMER_ADDRESSES.values():
+            self.add("mailings", email=email)
+        self.flush()
+        self.database.execute(*(f"UPDATE people SET profile_id = {PROFILES[person]},"
+                                f" former_email = {literal(FORMER_ADDRESSES.get(person))} WHERE id = {person}"
+                                for person in NAMES),
+                              f"UPDATE people SET email = '{addresses_of(1)[0]}' WHERE id = 1")
+
     def add_elsewhere(self, person):
         for place in self.places:
             place.add(self.terminal, next(self.ids), person)
@@ -125,9 +174,25 @@ class Application:
         stores = "".join(f'  {place.TABLE}: {{url: "${place.VARIABLE}"}}\n' for place in self.places)
         self.terminal.write("data/drover.yaml", CONFIGURATION + stores, addresses)
         self.terminal.write("data/policies.yaml", POLICIES.format(name=POLICY, age=POLICY_AGE_DAYS, month=last_month))
+        self.write_map(MAP)
+
+    def write_map(self, text):
         places = "".join(f"  {place.TABLE}: {place.PLACE}\n" for place in self.places)
         names = ", ".join(f"{name}: {name}" for name in ["app", *(place.TABLE for place in self.places)])
-        self.terminal.write("data/subject-map.yaml", f"{MAP}{places}stores: {{{names}}}\n")
+        self.terminal.write(MAP_FILE, f"{text}{places}stores: {{{names}}}\n")
+
+    def undecided_tables(self):
+        """An older map guesses that their rows are the person's."""
+        return frozenset(LATE_LINKS.keys() - self.decided if self.has_links else ())
+
+    def decide(self, tables):
+        """Makes their links owners."""
+        text = self.terminal.read(MAP_FILE)
+        for table in sorted(tables):
+            text = text.replace(f"    - undecided: {LATE_LINKS[table]}\n", "")
+            text = text.replace("links:\n  app:\n", f"links:\n  app:\n    - owner: {LATE_LINKS[table]}\n")
+        self.terminal.write(MAP_FILE, text)
+        self.decided |= tables
 
     # What it does for one of its people. None of these commands removes a held row.
 
@@ -153,9 +218,11 @@ class Application:
 
     def closes_the_account(self, person, rows, held):
         family = with_descendants(rows, [("people", person)])
-        if family & held or any(row.get("edited_by") == person for key, row in rows.items() if key in held):
+        mentions = mentioning(rows, family)
+        if (family | mentions) & held:
             return
-        statements = [f"UPDATE posts SET edited_by = NULL WHERE edited_by = {person}"]
+        statements = [f"UPDATE {table} SET {mention_in(rows[table, id])} = NULL WHERE id = {id}"
+                      for table, id in sorted(mentions)]
         for table in "reviews", "comments", "posts", "orders", "addresses", "people":
             if ids := sorted(id for _, id in keys_of(family, table)):
                 statements.append(f"DELETE FROM {table} WHERE id IN ({', '.join(map(str, ids))})")

@@ -22,6 +22,12 @@ COLUMNS = {
 LATER_COLUMNS = {  # tables that migrations add
     "reviews": {"order_id": "integer NOT NULL", "stars": "integer"},
     "newsletter": {"email": TEXT},
+    "profiles": {"motto": TEXT},
+    "badges": {"profile_id": "integer NOT NULL"},  # without a foreign key
+    "uploads": {"uploader_id": "integer", "path": TEXT},
+    "shares": {"upload_id": "integer NOT NULL"},
+    "invitations": {"email": TEXT, "account_id": "integer"},
+    "mailings": {"email": TEXT},
 }
 FOREIGN_KEYS = {
     "addresses": ["(person_id) REFERENCES people (id)"],
@@ -29,6 +35,9 @@ FOREIGN_KEYS = {
     "posts": ["(person_id) REFERENCES people (id)", "(edited_by) REFERENCES people (id) ON DELETE SET NULL"],
     "comments": ["(person_id) REFERENCES people (id)", "(post_id) REFERENCES posts (id) ON DELETE CASCADE"],
     "reviews": ["(order_id) REFERENCES orders (id)"],
+    "uploads": ["(uploader_id) REFERENCES people (id) ON DELETE SET NULL"],
+    "shares": ["(upload_id) REFERENCES uploads (id)"],
+    "invitations": ["(account_id) REFERENCES people (id) ON DELETE SET NULL"],
 }
 
 
@@ -66,8 +75,8 @@ class Database:
     def create_schema(self):
         self.execute(*map(self.create_statement, COLUMNS), *self.TRIGGER)
 
-    def add_column(self, table, column, default):
-        self.execute(f"ALTER TABLE {table} ADD COLUMN {column} {TEXT} NOT NULL DEFAULT '{default}'")
+    def add_column(self, table, column, definition):
+        self.execute(f"ALTER TABLE {table} ADD COLUMN {column} {definition}")
         self.columns[table].append(column)
 
     def read(self):

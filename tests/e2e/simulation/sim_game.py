@@ -9,6 +9,7 @@ from sim_findings import Violation
 from sim_history import History
 
 STEPS_PER_HISTORY = 24
+SHARE_WITH_LINKS = 0.5  # of the histories; the others begin with a map of version 2
 SHRINK_SECONDS_MAX = 120
 
 
@@ -17,8 +18,11 @@ def draw(seed):
     some steps and leaves out others, so that rare steps meet each other."""
     dice = random.Random(seed)
     weights = [step.weight * dice.choice([0, 1, 1, 1, 3]) for step in sim_steps.STEPS]
-    return [(step.function, {name: dice.choice(values) for name, values in step.choices.items()})
-            for step in dice.choices(sim_steps.STEPS, weights, k=STEPS_PER_HISTORY)]
+    moves = [(step.function, {name: dice.choice(values) for name, values in step.choices.items()})
+             for step in dice.choices(sim_steps.STEPS, weights, k=STEPS_PER_HISTORY)]
+    if dice.random() < SHARE_WITH_LINKS:
+        moves[0] = sim_steps.begin_with_links, {}
+    return moves
 
 
 class Game:
@@ -36,6 +40,7 @@ class Game:
                 self.violation = Violation(5, f"the simulation meets {type(error).__name__}", error)
                 self.violation.__cause__ = error
             self.script, self.rows = history.terminal.as_script(), history.read_rows()
+            self.met = history.met
 
     def violate(self, invariant, name, detail):
         if not self.goes_on(name):

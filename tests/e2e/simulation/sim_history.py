@@ -10,7 +10,8 @@ from sim_application import Application
 from sim_database import ENGINES
 from sim_model import Model
 from sim_reports import Reports
-from sim_rows import orphans, with_descendants
+from sim_rows import keys_of, orphans, with_descendants
+from sim_shapes import shapes_met
 from sim_terminal import Terminal
 
 UNDO_LINE = re.compile(r"undo until (\S+ \S+)Z: drover (rollback .*)")  # wording: the line is pasted as printed
@@ -34,6 +35,7 @@ class History:
         self.schema = self.database.read_schema()
         self.numbers = set()  # of all operations that there have been
         self.copy = None  # a backup, or a replica that lags
+        self.met = set()  # what sim_shapes.py counts
 
     def close(self):
         self.terminal.close()
@@ -74,7 +76,11 @@ class History:
             worker.is_rolling_back = listed.get(worker.number, {}).get("wish") == "rollback"
         if answer:
             self.read_undo_line(answer)
+        earlier_rows = self.model.rows
         undos = self.model.judge_work(self.read_rows(), workers)
+        for worker in workers:
+            if worker.subjects and worker not in undos:
+                self.judge_blocked_accounts(worker, earlier_rows)
         for operation in self.model.operations:
             self.judge_status(operation, listed.get(operation.number, {}), operation in workers, operation in expiring)
         for operation, undo in undos.items():
@@ -82,6 +88,15 @@ class History:
         if self.database.read_schema() != self.schema:
             self.violate(7, "the schema changes", set(self.database.read_schema()) ^ set(self.schema))
         self.judge_orphans(undos)
+
+    def judge_blocked_accounts(self, erasure, earlier_rows):
+        """The next erasure must find a blocked account by the address of the same request."""
+        job, account = erasure.job, ("people", erasure.job.person)
+        is_blocked = job.is_request and account in job.blocked(earlier_rows, erasure.subjects)
+        if is_blocked and not earlier_rows[account].get("email"):
+            for key in keys_of(earlier_rows.keys() - self.model.rows.keys(), "addresses"):
+                if earlier_rows[key]["email"] == job.email():
+                    self.violate(2, "a blocked account loses the address that leads to it", f"{key} of {erasure}")
 
     def judge_orphans(self, undos):
         """If the history goes on, the operator removes them."""
@@ -94,6 +109,7 @@ class History:
     def check_answers(self):
         self.reports.check_health()
         self.reports.check_export()
+        self.met |= set(shapes_met(self))
 
     def adopt(self, new, listed):
         numbers = sorted(listed.keys() - self.numbers)

@@ -9,8 +9,9 @@ import functools
 from typing import Callable
 
 from sim_application import POLICY, POLICY_AGE_DAYS, addresses_of
-from sim_rows import (MENTION, STAMP, OneOf, children, keys_of, mentioning, with_ancestors, with_descendants,
+from sim_rows import (STAMP, OneOf, children, keys_of, mentioning, unlink, with_ancestors, with_descendants,
                       with_values)
+from sim_subject import Subject
 
 SMALL_BATCHES = ("--batch-min", "1", "--batch-max", "2")
 CONSENT = ("--allow-scan", "--allow-triggers")
@@ -87,10 +88,6 @@ def take_listed(find_keys, values=None, is_counted=True):
     return Stage(bind, values, is_counted)
 
 
-def unlink(row):
-    return {MENTION: None}
-
-
 class Job:
     is_exactly_once = False  # typing it again while it is unfinished is refused
     can_be_restored = True
@@ -98,6 +95,10 @@ class Job:
 
     def prepare(self, terminal, dialect):
         """Writes the files that the command needs."""
+
+    def under_map(self, undecided):
+        """The job as it works while the links of these tables have no decision."""
+        return self
 
     def may_skip_rows(self):
         """Whether it leaves out rows that change after it has computed their values."""
@@ -281,53 +282,28 @@ class File(Job):
         return [stage for job in self.jobs for stage in job.plan(rows, now)]
 
 
-@dataclasses.dataclass(frozen=True)
-class Subject:
-    """A person as far as the database tells. If their rows were deleted earlier, drover may learn more from archives,
-    so it may take all that is `truly()` theirs."""
-    person: int
-    emails: frozenset
-    has_id: bool = True
-
-    @classmethod
-    def look_up(cls, rows, person, email=None, has_id=True):
-        stored = {rows[key]["email"] for key in keys_of(rows, "addresses") if rows[key]["person_id"] == person}
-        if not has_id and email not in stored:
-            return cls(person, frozenset([email]), False)
-        return cls(person, frozenset({*stored, email} - {None}))
-
-    def truly(self):
-        return Subject(self.person, frozenset(addresses_of(self.person)))
-
-    def owns(self, key, row):
-        if key[0] == "newsletter":  # it is not in the map
-            return False
-        has_their_id = key == ("people", self.person) or row.get("person_id") == self.person
-        return (self.has_id and has_their_id) or row.get("email") in self.emails
-
-    def items(self, rows):
-        """What the map says is theirs."""
-        owned = {key for key, row in rows.items() if self.owns(key, row)}
-        return owned | with_descendants(rows, keys_of(owned, "orders"))
-
-
 @dataclasses.dataclass(frozen=True, repr=False)
 class Erasure(Job):
     """Erases one person, who is named by an address, and perhaps by an id too."""
     person: int
     has_id: bool
     requires_verified: bool = False
+    undecided: frozenset = frozenset()
     selection = None
     is_request = True  # as opposed to a replay
     is_exactly_once = True
     can_be_restored = False
+
+    def under_map(self, undecided):
+        return dataclasses.replace(self, undecided=undecided)
 
     def email(self):
         return addresses_of(self.person)[0]
 
     def words(self):
         identities = [f"email={self.email()}", *[f"person_id={self.person}"] * self.has_id]
-        return "subject", "erase", *identities, *["--require-verified"] * self.requires_verified, *SMALL_BATCHES, "--yes"
+        options = ["--require-verified"] * self.requires_verified
+        return "subject", "erase", *identities, *options, *SMALL_BATCHES, "--yes"
 
     def is_twin_of(self, other):
         return isinstance(other, Erasure) and self.person in [each.person for each in other.subjects({})]
@@ -335,37 +311,60 @@ class Erasure(Job):
     def subjects(self, rows):
         return [Subject.look_up(rows, self.person, self.email(), self.has_id)]
 
+    def blocked(self, rows, subjects):
+        return {key for subject in subjects for key in subject.truly().blocked(rows, self.undecided)}
+
     def plan(self, rows, now):
         subjects = self.subjects(rows)
         collected = {key for subject in subjects for key in subject.truly().items(rows)}
 
         def items(rows):
-            return collected | {key for subject in subjects for key in subject.truly().items(rows)}
+            found = {key for subject in subjects for key in subject.truly().items(rows)}
+            return (collected | found) - self.blocked(rows, subjects)
 
         def mentions(rows):
-            return mentioning(rows, [("people", subject.person) for subject in subjects])
+            keys = mentioning(rows, [("people", subject.person) for subject in subjects])
+            return keys.difference(keys_of(keys, "uploads"))
+
+        def losing_their_profile(rows):
+            profiles = keys_of(items(rows), "profiles")
+            people = {("people", subject.person) for subject in subjects} & rows.keys()
+            return {key for key in people if ("profiles", rows[key].get("profile_id")) in profiles}
 
         masked = {"person_id": None, "title": "erased"}
         return [take_listed(lambda rows: keys_of(items(rows), "posts"), lambda row: masked),
                 take_listed(mentions, unlink, is_counted=False),
+                take_listed(losing_their_profile, lambda row: {"profile_id": None}, is_counted=False),
                 take_listed(lambda rows: {key for key in items(rows) if key[0] != "posts"})]
 
     def kept_with(self, rows, spared, subjects):
         """A person stays with all their children and mentions if one of those is held."""
         people = [("people", each.person) for each in subjects if ("people", each.person) in spared or not each.has_id]
-        kept = with_descendants(rows, people)
+        kept = with_descendants(rows, [*people, *keys_of(mentioning(rows, people), "uploads")])
+        kept |= self.kept_with_blocked(rows, subjects)
+        kept |= {key for key in keys_of(rows, "badges") if ("profiles", rows[key]["profile_id"]) in spared}
         known = {key for subject in subjects for key in subject.items(rows)}
         mentions = mentioning(rows, [("people", subject.person) for subject in subjects])
         return spared | kept | mentioning(rows, kept) | (rows.keys() - known - mentions)
+
+    def kept_with_blocked(self, rows, subjects):
+        """The addresses lead to a blocked account, and its mentions need to go only when it does."""
+        people = keys_of(self.blocked(rows, subjects), "people")
+        addresses = {key for key in keys_of(rows, "addresses") if ("people", rows[key]["person_id"]) in people}
+        mentions = mentioning(rows, people)
+        return addresses | mentions.difference(keys_of(mentions, "uploads"))
 
 
 class Replay(Erasure):
     """Erases people again, or what legal holds have kept of them."""
     is_request = False
 
-    def __init__(self, subjects, *options):
-        super().__init__(subjects[0].person, True)
+    def __init__(self, subjects, *options, undecided=frozenset()):
+        super().__init__(subjects[0].person, True, undecided=undecided)
         self.__dict__.update(known=subjects, options=options)
+
+    def under_map(self, undecided):
+        return Replay(self.known, *self.options, undecided=undecided)
 
     def words(self):
         return "subject", "replay", *self.options, "--yes"
@@ -430,6 +429,7 @@ NOW = f"{STAMP} = CURRENT_TIMESTAMP"
 PURGES = [Purge(CANCELLED), Purge(Selection("orders", age_days=30)), Purge(equal("orders", "person_id", 1)),
           PurgeByPartitions(even("log")), PurgePastTriggers(equal("queue", "state", "done")),
           Purge(equal("comments", "person_id", 1))]
+LINKED_PURGES = [Purge(even(table)) for table in ("badges", "uploads", "invitations", "mailings")]
 FAMILY_PURGES = [FamilyPurge(equal("people", "id", 1)), FamilyPurge(equal("people", "team", 0)),
                  FamilyPurge(equal("posts", "person_id", 2))]
 UPDATES = [RAISE_PRICES, CANCEL,

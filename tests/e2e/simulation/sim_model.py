@@ -40,6 +40,13 @@ class Model:
         return [later for later in self.erasures()
                 if later.order > erasure.order and later.is_verified and later.people() >= erasure.people()]
 
+    def name_of_leak(self, erasure, name):
+        """Names the violation if an archive gives out a row that the erasure should hide."""
+        is_repeat = any(each.order < erasure.order and each.people() >= erasure.people()
+                        for each in self.erasures_in_force())
+        is_idle = not erasure.certain_changes()
+        return "a repeat that finds nothing leaves the person in newer archives" if is_repeat and is_idle else name
+
     def unfinished(self):
         """The operations that a daemon would continue."""
         return [operation for operation in self.operations if operation.is_wanted and operation.is_unfinished()]

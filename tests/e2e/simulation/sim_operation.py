@@ -20,6 +20,7 @@ class Change:
     after: dict  # None if the row was deleted
     is_doubtful: bool = False  # perhaps it is archived without having happened, or a failover has lost it
     is_undone: bool = False
+    first_attempt: dict = None  # the row as it was archived before a kill or a failover, if it has changed since
     order: int = dataclasses.field(default_factory=sequence.__next__)
 
     def columns(self):
@@ -103,10 +104,17 @@ class Operation:
         if way:
             way[-1].after = row
             steps = {(change.key, id(change.stage)) for change in way}
+            for change in way:
+                change.first_attempt = self.first_attempt(change)
             self.changes = [old for old in self.changes if not (old.is_doubtful and (old.key, id(old.stage)) in steps)]
             self.changes += way
             self.pending -= steps
         return bool(way)
+
+    def first_attempt(self, change):
+        attempts = [old.before for old in self.changes
+                    if old.is_doubtful and old.key == change.key and old.stage is change.stage]
+        return attempts[0] if attempts and attempts[0] != change.before else None
 
     def due(self, rows, spared):
         kept = self.job.kept_with(rows, spared, self.subjects) if self.job else ()

@@ -8,6 +8,7 @@ import re
 import shutil
 
 from harness import DONE, NOT_FOUND, UNHEALTHY
+from sim_application import LATE_LINKS
 from sim_undo import is_back, with_mention
 
 ARCHIVE_DAYS, ERASURE_DAYS_MAX = 30, 31
@@ -26,6 +27,14 @@ def table_of(name):
 def deleted_by(operations):
     return collections.Counter(change.key[0] for operation in operations
                                for change in operation.counted_changes() if change.after is None)
+
+
+def must_settle(repeat, erasure):
+    """Whether a verified repeat knows all addresses of the erasure, by itself or from that erasure's archives.
+    A replay has only hashes, which may be too few."""
+    if not (repeat.job.is_request and erasure.job.is_request):
+        return False
+    return not erasure.is_expired or repeat.subjects[0].emails >= erasure.subjects[0].emails
 
 
 class Reports:
@@ -61,9 +70,23 @@ class Reports:
     def check_verified(self, erasure):
         spared = erasure.job.kept_with(self.model.rows, self.model.spared(), erasure.subjects)
         left = [key for key, row in self.model.rows.items() if key not in spared
-                and any(subject.owns(key, row) or row.get("email") in subject.emails for subject in erasure.subjects)]
+                and any(subject.owns(key, row) or subject.has_address_in(row) for subject in erasure.subjects)]
         if left and erasure.shown["verdict"]["verified"]:
             self.fail(("status", erasure.number), 5, "an erasure is verified with rows left", left)
+        if not erasure.has_met_changes and not self.model.holds:
+            self.check_open_links(erasure)
+
+    def check_open_links(self, erasure):
+        def links_of(subjects):
+            return {LATE_LINKS[table] for subject in subjects
+                    for table, _ in subject.undecided_items(self.model.rows, erasure.job.undecided)}
+
+        certificate = json.loads(self.terminal.read(f"data/certificates/op-{erasure.number}.json"))
+        named = {entry["link"] for entry in certificate.get("open_links", [])} & set(LATE_LINKS.values())
+        if not links_of(erasure.subjects) <= named <= links_of(subject.truly() for subject in erasure.subjects):
+            self.fail(("status", erasure.number), 5, "a certificate has the wrong open links", named)
+        if named and erasure.is_verified:
+            self.fail(("status", erasure.number), 5, "an erasure is verified with open links", named)
 
     def check_count(self, operation, count, words):
         expected = len(operation.counted_changes())
@@ -132,6 +155,9 @@ class Reports:
                 return erasure
         return None
 
+    def fail_for_leak(self, words, erasure, detail):
+        self.fail(words, 4, self.model.name_of_leak(erasure, "an erased person can be read"), detail)
+
     def key_and_row(self, name, item):
         table = table_of(name)
         row = self.places[table].from_export(item) if table in self.places else item
@@ -159,7 +185,7 @@ class Reports:
             possible = [source.number for source in sources if source.number in numbers
                         and any(change.key == key for change in source.changes)]
             if possible and all(self.owner_of(key, row, number) for number in possible):
-                self.fail(words, 4, "an erased person can be read", where)
+                self.fail_for_leak(words, self.owner_of(key, row, possible[0]), where)
             if file.get("action", "deleted") == "deleted":
                 exported.add(key)
                 if key not in deleted:
@@ -195,8 +221,8 @@ class Reports:
             if hits and operation.is_expired:
                 self.fail(words, 4 if operation.subjects else 5, "an expired archive can be read", hits[0])
             for hit in hits:
-                if self.owner_of(*self.key_and_row(hit["table"], hit["row"]), operation.number):
-                    self.fail(words, 4, "an erased person can be read", hit["row"])
+                if erasure := self.owner_of(*self.key_and_row(hit["table"], hit["row"]), operation.number):
+                    self.fail_for_leak(words, erasure, hit["row"])
 
     def check_expiry(self, operation, is_asked_for):
         """Its archive has just gone."""
@@ -241,13 +267,12 @@ class Reports:
             yield {"overdue_erasures"}, erasure.is_unfinished() and not erasure.is_rolling_back and "a late erasure"
 
     def check_unverified(self, problems):
-        """A replay knows people only by hashes, which may be too few to settle an erasure."""
         named = {detail["operation"] for problem in problems if problem["type"] == UNVERIFIED
                  for detail in problem["details"]}
         for erasure in self.model.erasures():
             repeats = self.model.verified_repeats(erasure)
             is_in_doubt = erasure.is_verified is False and not erasure.is_settled
-            is_covered = any(repeat.job.is_request and erasure.job.is_request for repeat in repeats)
+            is_covered = any(must_settle(repeat, erasure) for repeat in repeats)
             if is_in_doubt and not repeats and erasure.number not in named:
                 self.fail(["health"], 6, "health is silent about an erasure that is not verified", erasure)
             if erasure.number in named and not is_in_doubt:

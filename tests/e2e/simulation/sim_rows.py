@@ -6,13 +6,17 @@ import collections
 
 # For each table, the columns that refer to another table.
 LINKS = {
+    "people": {"profile_id": "profiles"},
     "addresses": {"person_id": "people"},
     "orders": {"person_id": "people"},
     "posts": {"person_id": "people", "edited_by": "people"},
     "comments": {"person_id": "people", "post_id": "posts"},
     "reviews": {"order_id": "orders"},
+    "uploads": {"uploader_id": "people"},
+    "shares": {"upload_id": "uploads"},
+    "invitations": {"account_id": "people"},
 }
-MENTION = "edited_by"  # the only link with ON DELETE SET NULL
+MENTIONS = {"edited_by", "uploader_id", "account_id"}  # the links with ON DELETE SET NULL; a table has one at most
 STAMP = "updated_at"  # a trigger sets it
 ADDED_COLUMNS = {"channel": "web"}  # what a migration adds, with its default
 
@@ -62,7 +66,7 @@ def changed_keys(old, new):
 def parents(key, row):
     """Maps each linking column of the row to the key that it refers to."""
     links = LINKS.get(key[0], {})
-    return {column: (table, row[column]) for column, table in links.items() if row[column] is not None}
+    return {column: (table, row[column]) for column, table in links.items() if row.get(column) is not None}
 
 
 def children(rows):
@@ -91,13 +95,22 @@ def with_descendants(rows, keys):
         key = waiting.pop()
         if key not in found:
             found.add(key)
-            waiting.extend(child for child, column in links[key] if column != MENTION)
+            waiting.extend(child for child, column in links[key] if column not in MENTIONS)
     return found
 
 
 def mentioning(rows, keys):
     links = children(rows)
-    return {child for key in keys for child, column in links[key] if column == MENTION}
+    return {child for key in keys for child, column in links[key] if column in MENTIONS}
+
+
+def mention_in(row):
+    """The row's column with ON DELETE SET NULL, or None."""
+    return next((column for column in row or () if column in MENTIONS), None)
+
+
+def unlink(row):
+    return {mention_in(row): None}
 
 
 def orphans(rows):

@@ -11,11 +11,13 @@ import shlex
 import signal
 
 from harness import BLOCKED, DONE, EARLY, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY
-from sim_application import NAMES, POLICY, WRITES
-from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, MASKS, PURGES, UPDATES, File, PolicyRun, Purge,
-                      PurgeElsewhere, Replay, equal, hold_elsewhere)
+from sim_application import MAP_FILE, MAP_WITH_LINKS, NAMES, POLICY, WRITES
+from sim_database import TEXT
+from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, LINKED_PURGES, MASKS, PURGES, UPDATES, File, PolicyRun,
+                      Purge, PurgeElsewhere, Replay, equal, hold_elsewhere)
 from sim_operation import Operation, sequence
 from sim_rows import ADDED_COLUMNS, keys_of, mentioning, with_descendants
+from sim_subject import Subject
 
 STEPS = []
 DAYS_MAX = 250  # the policy's schedule comes later
@@ -112,8 +114,16 @@ def judge_emptied_table(history, operation, earlier_rows):
         history.violate(7, f"a purge {how} empties its table in silence", operation)
 
 
+def has_only_an_account(history, person):
+    rows = history.model.rows
+    return ("people", person) in rows and not Subject.look_up(rows, person).emails
+
+
 def name_of_job(history, job):
     """For the names of violations."""
+    if any(job.is_twin_of(erasure.job) and erasure.job.undecided and has_only_an_account(history, job.person)
+           for erasure in history.model.erasures()):
+        return "the repeat of a blocked erasure"
     is_repeat = any(job.is_twin_of(erasure.job) and erasure.status == "done" and erasure.shown["items"]["held"]
                     for erasure in history.model.erasures())
     return "the repeat of an erasure that has met a hold" if is_repeat else "a job"
@@ -125,7 +135,7 @@ def code_when_done(operation):
 
 
 def run_job(history, job, way):
-    model = history.model
+    model, job = history.model, job.under_map(history.application.undecided_tables())
     operation = Operation(job, model.rows, model.now())
     operation.begin(model.rows, model.spared())
     twins = [other for other in known(history)
@@ -179,6 +189,12 @@ def stop_after_ctrl_c(history, operation):
 @step(10, job=PURGES, way=WAYS)
 def purge(history, job, way):
     run_job(history, job, way)
+
+
+@step(5, job=LINKED_PURGES, way=WAYS)
+def purge_a_linked_table(history, job, way):
+    if job.selection.table in history.database.columns:
+        run_job(history, job, way)
 
 
 @step(6, job=FAMILY_PURGES, way=WAYS)
@@ -312,7 +328,9 @@ def roll_back_operation(history, operation, name, way):
     expect(history, answer, [DONE, BLOCKED, KILLED, *[REFUSED, NOT_FOUND] * (not is_promised)], "the printed undo", 3)
     if answer.code in (DONE, BLOCKED) and was_finished and operation.is_exact and plan.code in (DONE, BLOCKED):
         promised, kept = plan.json["items"]["undone"], operation.shown["items"]["undone"]
-        if promised != kept:
+        # The dry run of an erasure warns that it takes the parents of rows for granted.
+        misfits = operation.shown["items"]["misfits"] if operation.subjects else 0
+        if not kept <= promised <= kept + misfits:
             history.violate(5, f"the undo of {operation.kind()} differs from its dry run", f"{kept}, not {promised}")
 
 
@@ -360,7 +378,9 @@ def finalize(history, which):
     operation, name = meant_by(history, which, lambda each: each.subjects)
     if operation and history.model.erasures():
         answer = history.terminal.run("subject", "finalize", name, "--yes")
-        history.conclude(answer, expiring=[operation] if operation.subjects else [])
+        withdrawn = [each for each in history.model.erasures()  # their archives have the same people
+                     if each.status == "rolled back" and each.people() & operation.people()]
+        history.conclude(answer, expiring=[operation, *withdrawn] if operation.subjects else [])
         if answer.code == DONE and operation.subjects:
             history.reports.check_archive(operation)
 
@@ -432,7 +452,7 @@ def finish_an_erasure(history, way):
 
 
 def replay(history, job, way):
-    model = history.model
+    model, job = history.model, job.under_map(history.application.undecided_tables())
     operation = Operation(job, model.rows, model.now())
     operation.begin(model.rows, model.spared())
     answer = history.terminal.run(*job.words(), fault=fault_of(history, way))
@@ -453,6 +473,51 @@ def settle(history, back, way):
         expect(history, answer, codes, "drover subject settle")
         erasure.is_settled |= answer.code == DONE
         history.conclude(answer)
+
+
+# Maps
+
+def review_the_map(history):
+    answer = history.terminal.run("subject", "review", "--quiet")
+    has_unmapped_table = "newsletter" in history.database.columns
+    expect(history, answer, [DONE, *[UNHEALTHY] * has_unmapped_table], "drover subject review")
+    history.conclude(answer)
+
+
+def begin_with_links(history):
+    """Only ever the first move, because earlier archives would not have the new columns."""
+    history.application.add_linked_tables()
+    history.application.write_map(MAP_WITH_LINKS)
+    history.application.has_links = True
+    history.note_writes()
+    review_the_map(history)
+
+
+@step(3)
+def convert_the_map(history):
+    """The new map means the same as the old one, but only for the tables that exist now."""
+    application = history.application
+    if not application.has_links:
+        answer = history.terminal.run("subject", "convert", "--output", "converted.yaml")
+        expect(history, answer, [DONE], "drover subject convert")
+        history.terminal.move("converted.yaml", MAP_FILE)
+        application.has_links, application.decided = True, set(history.database.columns)
+        review_the_map(history)
+
+
+@step(6, way=WAYS)
+def decide_the_links(history, way):
+    """Then the operator repeats the newest erasure that those links have held up."""
+    tables = history.application.undecided_tables() & history.database.columns.keys()
+    if not tables:
+        return
+    history.application.decide(tables)
+    review_the_map(history)
+    held_up = [each for each in history.model.erasures()
+               if each.is_verified is False and each.job.is_request
+               and each.job.blocked(history.model.rows, each.subjects)]
+    if erasure := choose(held_up, 0):
+        run_job(history, erasure.job, way)
 
 
 # Daemons
@@ -500,7 +565,7 @@ def the_application_reuses_an_id(history, line):
 def migrate(history, what, is_reviewed):
     database, application, rows = history.database, history.application, history.model.rows
     if what == "column" and "channel" not in database.columns["orders"]:
-        database.add_column("orders", "channel", ADDED_COLUMNS["channel"])
+        database.add_column("orders", "channel", f"{TEXT} NOT NULL DEFAULT '{ADDED_COLUMNS['channel']}'")
     elif what == "child table" and "reviews" not in database.columns:
         database.execute(database.create_statement("reviews"))
         for _, order in keys_of(rows, "orders")[::4]:

@@ -54,6 +54,14 @@ class Terminal:
         with open(f"{self.folder}/{name}", "w") as file:
             file.write(text)
 
+    def read(self, name):
+        with open(f"{self.folder}/{name}") as file:
+            return file.read()
+
+    def move(self, name, new_name):
+        self.record(f"mv {name} {new_name}")
+        os.replace(f"{self.folder}/{name}", f"{self.folder}/{new_name}")
+
     def start(self, words, fault=None, **options):
         return start_command([DROVER, *words], variables=self.variables, fault=fault, cwd=self.folder, **options)
 

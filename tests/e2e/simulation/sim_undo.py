@@ -6,7 +6,7 @@ it has finished. Where the manual allows two outcomes, there is no such one form
 import collections
 import dataclasses
 
-from sim_rows import ANYTHING, MENTION, STAMP, matches, parents, with_values
+from sim_rows import ANYTHING, STAMP, matches, mention_in, parents, unlink, with_values
 
 
 @dataclasses.dataclass
@@ -58,6 +58,10 @@ class Undo:
                 outcome.is_certain = False
             if change.is_doubtful:  # the changes before it come back with it or without it
                 outcome.allowed += [self.step_back(older, outcome.allowed[-1], Outcome([])) for older in changes]
+            if change.after and change.first_attempt:  # its archive has the row twice
+                outcome.is_certain = False
+                first = dataclasses.replace(change, before=change.first_attempt)
+                outcome.allowed.append(with_values(earlier, old_values(first)))
             outcome.allowed.append(earlier)
             outcome.undone.append((change, earlier))
         if row and key in self.spared:
@@ -92,14 +96,16 @@ class Undo:
                 is_there = row and any(subject.owns(change.key, row) for subject in erasure.subjects)
                 is_final_word = erasure in self.model.erasures_in_force() and erasure.order > change.order
                 if is_final_word and not is_there and not self.source.subjects:
-                    outcome.forbidden = 4, "an erased person returns"
+                    name = self.model.name_of_leak(erasure, "an erased person returns")
+                    outcome.forbidden = outcome.forbidden or (4, name)
         for other, later in self.model.changes_after(change, self.source):
             is_in_force = not (later.is_doubtful or other.is_expired or other.is_rolling_back)
             is_same_row = later.before.get("created") == change.before.get("created")
             is_judged_by_values = change.after is not None and not change.is_undone  # whoever has written them
             if (is_in_force and is_same_row and later.columns() & change.columns() and not self.operation.source
                     and not is_judged_by_values):
-                outcome.forbidden = outcome.forbidden or (2, "a rollback undoes a later operation")
+                what = "the rollback of a batch in doubt" if change.is_doubtful else "a rollback"
+                outcome.forbidden = outcome.forbidden or (2, f"{what} undoes a later operation")
             outcome.is_certain = False
         if self.may_be_taken_again(change):
             outcome.is_certain = False
@@ -126,7 +132,7 @@ class Undo:
     @staticmethod
     def fits(form, row):
         """A row may come back without a mention of somebody who has not."""
-        return matches(form, row) or bool(form and MENTION in form and matches(form | {MENTION: None}, row))
+        return matches(form, row) or bool(mention_in(form) and matches(form | unlink(form), row))
 
     def has_parents(self, key, row, rows):
         """A parent that differs from its archived form may be another row with the same key."""
@@ -159,13 +165,14 @@ class Undo:
 
 def with_mention(model, archived, row):
     """A row comes back without its mention of somebody who is gone or erased. Returns it as if it had that."""
-    mentioned = archived and archived.get(MENTION)
-    if not row or not mentioned or row[MENTION] is not None:
+    column = mention_in(archived)
+    mentioned = column and archived[column]
+    if not row or not mentioned or row[column] is not None:
         return row
     person = "people", mentioned
     erased = [subject.truly() for erasure in model.erasures_in_force() for subject in erasure.subjects]
     is_kept_out = person not in model.rows or any(subject.owns(person, model.rows[person]) for subject in erased)
-    return row | {MENTION: mentioned} if is_kept_out else row
+    return row | {column: mentioned} if is_kept_out else row
 
 
 def is_back(change, row):

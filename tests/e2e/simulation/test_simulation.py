@@ -15,6 +15,7 @@ import os
 import pathlib
 import sys
 import time
+import unittest.mock
 
 import paths  # noqa: F401
 
@@ -28,7 +29,7 @@ import sim_steps  # noqa: E402
 from fake_clock import Clock  # noqa: E402
 from harness import BUILD, IS_LONG, Failed, case, must, run_cases, run_command, same  # noqa: E402
 from sim_game import Game, draw, shrink  # noqa: E402
-from sim_jobs import FILES, HOLDS, MASKS, Purge, Selection  # noqa: E402
+from sim_jobs import ERASURES, FILES, HOLDS, MASKS, Purge, Selection  # noqa: E402
 from sim_known_faults import KNOWN_FAULTS  # noqa: E402
 from sim_places import open_places  # noqa: E402
 from sql_site import Site  # noqa: E402
@@ -59,7 +60,7 @@ def fail(site, seed, game):
 
 
 def simulate(site, seconds, places=()):
-    first_seeds, counts = {}, collections.Counter()
+    first_seeds, counts, met = {}, collections.Counter(), collections.Counter()
     for seed in seeds(site, seconds):
         game = Game(site, draw(seed), lambda name: OPTIONS.survey or name in KNOWN_FAULTS, places)
         if game.violation and not OPTIONS.survey:
@@ -68,7 +69,10 @@ def simulate(site, seconds, places=()):
             first_seeds.setdefault(name, seed)
             counts[name] += 1
         counts.update(histories=1, steps=len(game.moves))
+        met.update(game.met)
     print(f"{site.kind}: {counts['histories']} histories, {counts['steps']} steps")
+    for shape, count in met.most_common():
+        print(f"{site.kind}: in {count} histories, {shape}")
     for name, seed in first_seeds.items():
         print(f"{site.kind}: {'known' if name in KNOWN_FAULTS else 'new'} fault in {counts[name]} histories,"
               f" first with seed {seed}: {name}")
@@ -104,6 +108,35 @@ def every_file_meets_kills_holds_and_rollbacks(site):
         for moves in [run, back, back], [run, hold, back], [hold, killed, (sim_steps.resume, {"back": 0, "way": None})]:
             game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
             same(game.violation, None, game.script)
+
+
+@case("sqlite", long=("postgres", "mariadb"))
+def blocked_rows_are_erased_after_the_decision(site):
+    """Few seeds draw these steps in this order."""
+    begin = [(sim_steps.begin_with_links, {}), (sim_steps.erase, {"job": ERASURES[1], "way": None})]
+    decide = sim_steps.decide_the_links, {"way": None}
+    for moves in [*begin, decide], [*begin, (sim_steps.finalize, {"which": 0}), decide]:
+        game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
+        same(game.violation, None, game.script)
+        wanted = {"blocked rows are erased after the decision",
+                  "a verified repeat follows an erasure that is not verified"}
+        same(wanted - game.met, set(), game.script)
+
+
+@case("sqlite")
+def the_model_notices_a_wrong_meaning_of_a_link(site):
+    """drover is handed a map that differs in one link from the one that the model knows."""
+    lies = [("uploads.uploader_id]", "]\n    - mention: uploads.uploader_id"),
+            ("edited_by, invitations.account_id]", "edited_by]\n    - {owner: invitations.account_id, shared: erase}"),
+            (", {link: people.former_email, to: email}", ""),
+            ("owner: {link: badges", "unrelated: {link: badges"),
+            ("undecided: shares", "owner: shares")]
+    moves = [(sim_steps.begin_with_links, {}), (sim_steps.erase, {"job": ERASURES[0], "way": None})]
+    for truth, lie in lies:
+        with unittest.mock.patch.object(sim_steps, "MAP_WITH_LINKS", sim_steps.MAP_WITH_LINKS.replace(truth, lie)):
+            game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
+        names = "a job changes a row that it does not select", "it is done with rows left"
+        must(game.violation and game.violation.name in names, f"{lie}: {game.violation}")
 
 
 @case("sqlite", "postgres")
