@@ -173,7 +173,8 @@ static struct leftovers leftovers_of(const json_t *facts)
     const bool is_all_listed =
         dr_json_get_length(facts, "still_found") > 0 &&
         dr_json_get_length(facts, "not_searched") + dr_json_get_length(facts, "unreviewed") +
-                dr_json_get_length(facts, "partly_searched") ==
+                dr_json_get_length(facts, "partly_searched") +
+                dr_json_get_length(facts, "open_links") ==
             0 &&
         dr_json_get_count(facts, "places_not_searched") + dr_json_get_count(facts, "shared") == 0;
     struct leftovers left = {is_all_listed, is_all_listed};

@@ -21,7 +21,8 @@
 /* The finished erasures of one person. */
 struct history {
     bool is_undoable, is_final; /* any of them */
-    bool is_narrower;           /* the last one lacks a place of this map */
+    bool
+        is_narrower; /* the last one lacks a place of this map, or an archive of its blocked rows */
     int64_t last_id;
     int64_t last_op; /* 0 if it was imported */
 };
@@ -550,6 +551,25 @@ static void note_again(struct subject_search *s, size_t person, struct erasure_s
     }
 }
 
+/* Rows that an erasure left blocked may have been purged since, into an archive that is too new for
+ * its record. */
+static bool has_lost_blocked_rows(const struct preparer *p, int64_t op_id)
+{
+    DR_AUTO(json) json_t *certificate = NULL;
+    json_int_t before = 0, now = 0;
+    if (op_id == 0 ||
+        dr_certificate_read(p->context->queue, op_id, &certificate, &(struct dr_err){0}) != DR_OK) {
+        return false;
+    }
+    DR_JSON_EACH (place, json_object_get(certificate, "places")) {
+        before += dr_json_get_integer(place, "blocked");
+    }
+    for (size_t i = 0; i < p->search->site_count; i++) {
+        now += (json_int_t)p->search->site[i]->blocked;
+    }
+    return now < before;
+}
+
 static void compare_places(struct preparer *p)
 {
     struct subject_search *s = p->search;
@@ -565,6 +585,7 @@ static void compare_places(struct preparer *p)
             compared = h->last_id;
             s->rc =
                 dr_erasure_has_places(p->context->queue, compared, s->recorded, &has_all, &s->err);
+            has_all &= !has_lost_blocked_rows(p, h->last_op);
         }
         h->is_narrower = !has_all;
     }

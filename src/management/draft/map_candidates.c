@@ -400,7 +400,17 @@ static json_t *read_content_types(const struct drafter *d, const json_t *table)
     return models;
 }
 
-/* A type is written into the map only if it is the name of a table, or the number of one. */
+static bool is_class_name(const char *text)
+{
+    size_t bytes = 0;
+    while (isalpha((unsigned char)text[bytes]) || text[bytes] == ':' || text[bytes] == '\\') {
+        bytes++;
+    }
+    return isupper((unsigned char)text[0]) && text[bytes] == '\0';
+}
+
+/* A type is written into the map only if it names a table or a class, or is the number of a table.
+ * A class without a table of its own, such as "Principal", may be the people's. */
 static void add_polymorphic(struct drafter *d, json_t *table, const json_t *column)
 {
     const char *generic = dr_guess_content_type_column(table, column);
@@ -412,15 +422,19 @@ static void add_polymorphic(struct drafter *d, json_t *table, const json_t *colu
         const char *model =
             generic != NULL && value != NULL ? dr_json_get_text(models, value) : value;
         json_t *parent = model != NULL ? find_model(d, table, model) : NULL;
+        const bool may_be_people = parent == NULL && model != NULL && is_class_name(model) &&
+                                   d->people != NULL && draft_key_of(d->people) != NULL;
+        parent = may_be_people ? d->people : parent;
         if (parent != NULL) {
             json_t *when = json_pack("{s:s}", type, value);
             (void)json_array_append_new(d->owned, when);
-            (void)add_candidate(d, (struct candidate){.table = table,
-                                                      .column = name_of(column),
-                                                      .parent = parent,
-                                                      .key = draft_key_of(parent),
-                                                      .when = when,
-                                                      .fit = FITS_NAME});
+            (void)add_candidate(d,
+                                (struct candidate){.table = table,
+                                                   .column = name_of(column),
+                                                   .parent = parent,
+                                                   .key = draft_key_of(parent),
+                                                   .when = when,
+                                                   .fit = may_be_people ? FITS_TYPE : FITS_NAME});
         }
     }
 }

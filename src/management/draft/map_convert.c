@@ -94,11 +94,12 @@ static void add_link(const struct converter *c, const json_t *link, json_t *stor
 {
     const char *store = name_store(c, dr_json_get_text(link, "store"));
     const char *to = dr_json_get_text(link, "to"), *shared = dr_json_get_text(link, "shared");
+    DR_AUTO(free) char *sharing = shared != NULL ? dr_asprintf("shared: %s\n      ", shared) : NULL;
     DR_AUTO(free)
     char *entry = dr_asprintf(
         "%s    - %s%s:\n",
         dr_json_get_flag(link, "is_guessed") ? "    # The old map left these to a guess.\n" : "",
-        shared != NULL ? "shared: erase\n      " : "", dr_json_get_text(link, "meaning"));
+        dr_or_empty(sharing), dr_json_get_text(link, "meaning"));
     json_t *name = json_object_get(link, "link");
     if (json_object_get(stores, store) == NULL) {
         (void)json_object_set_new(stores, store, json_object());
@@ -146,8 +147,8 @@ enum dr_code dr_draft_convert_map(const struct dr_subject_map *map, struct dr_st
             dr_str_addc(out, '\n');
         }
     }
+    add_links(&c, out);
     dr_str_add(out, "places:\n");
     draft_add_places(out, places, 2);
-    add_links(&c, out);
     return DR_OK;
 }

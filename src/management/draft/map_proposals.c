@@ -293,6 +293,9 @@ static struct proposal propose_down(const struct drafter *d, const struct candid
     if (!draft_is_likely(c)) {
         return propose(DR_SUBJECT_UNRELATED, ASK_UNRELATED);
     }
+    if (c->when != NULL && c->fit == FITS_TYPE) {
+        return propose(DR_SUBJECT_NO_MEANING, ASK_POLYMORPHIC);
+    }
     if (c->when != NULL) {
         return is_people(c->table) ? propose_mention(c)
                                    : propose(DR_SUBJECT_OWNER, ASK_POLYMORPHIC);

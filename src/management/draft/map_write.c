@@ -220,11 +220,11 @@ void draft_write_map(struct drafter *d, struct dr_str *out)
         dr_str_add(out, "stores:\n");
         draft_add_store(out, "  ", d->store, d->source->url);
     }
+    if (is_sql(d)) {
+        add_links(d, out);
+    }
     dr_str_add(out, json_object_size(places) > 0 ? "places:\n" : "places: {}\n");
     add_gaps(d, out);
     add_misfits(d, out);
     draft_add_places(out, places, 2);
-    if (is_sql(d)) {
-        add_links(d, out);
-    }
 }

@@ -316,7 +316,7 @@ def a_polymorphic_link_has_a_decision_for_each_type(s):
     s.decide({"owner": ["posts.user_id", tags("User", "users"), tags("Post", "posts")]})
     assert s.erase_to(users="2", posts="1", tags="2")["verified"]
     s.decide({"owner": ["posts.user_id", tags("User", "users")]}, {"undecided": tags("Post", "posts")})
-    assert counted(s.erase_to(users="2", posts="1", tags="2 3")["open_links"]) == {"tags.owner_id": 1}
+    assert counted(s.erase_to(users="1 2", posts="1 2", tags="2 3")["open_links"]) == {"tags.owner_id": 1}
 
 
 @case("sqlite", "postgres")
@@ -366,7 +366,9 @@ def mistakes_in_links_are_refused_with_their_line(s):
                   [{"same_person": "posts.user_id"}], [{"owner": "posts.user_id", "to": "nothing"}],
                   [{"owner": "posts.nope", "to": "users.id"}], [{"owner": "posts.user_id", "when": {"a": 1}}],
                   [{"same_person": "users.id", "to": "users.id"}], ["posts.user_id"],
-                  [{"owner": "posts.user_id", "confirmed_by": "id"}]):
+                  [{"owner": "posts.user_id", "confirmed_by": "id"}],
+                  [{"owner": "posts.user_id", "to": "users.id", "when": {"id": 1}}],
+                  [{"owner": "posts.id", "to": "users.id", "when": {"edited_by": n}} for n in (1, 2, 1)]):
         s.decide(*wrong, review=False)
         assert f"{s.map.name}:1" in s.subject("find", ANN, code=INPUT)
     s.decide(OWNED, review=False, posts={"owners": ["user_id"]})

@@ -11,29 +11,10 @@ KILL_BEFORE_THE_DELETE = next(kill for kill in KILLS if "erase.begun" in kill)
 BLOCKING_MAP = [(convert_the_map, {}), (migrate, {"what": "child table", "is_reviewed": True})]
 
 KNOWN_FAULTS = {
-    # block_sources() in walk/blockers.c follows a place's lookups, but not its leads.
-    "a blocked account loses the address that leads to it": ("sqlite", [
-        *BLOCKING_MAP,
-        (erase, {"job": ERASURES[1], "way": None})]),
-
-    # This follows from the fault above.
-    "the repeat of a blocked erasure ends with exit code 3": ("sqlite", [
-        *BLOCKING_MAP,
-        (erase, {"job": ERASURES[0], "way": None}),
-        (erase, {"job": ERASURES[0], "way": None})]),
-
     # The account has stayed without its addresses, so it looks like a newcomer's with the same id.
     "the repeat of an erasure that has met a hold ends with exit code 3": ("sqlite", [
         (add_hold, {"hold": HOLDS[0]}),
         (erase, {"job": ERASURES[0], "way": None}),
-        (erase, {"job": ERASURES[0], "way": None})]),
-
-    # Such a repeat gets a record without identifiers (subject_erase/steps.c), and the first erasure is older than
-    # the archive.
-    "a repeat that finds nothing leaves the person in newer archives": ("sqlite", [
-        (begin_with_links, {}),
-        (erase, {"job": ERASURES[0], "way": None}),
-        (purge_with_children, {"job": FAMILY_PURGES[0], "way": None}),
         (erase, {"job": ERASURES[0], "way": None})]),
 
     # Later operations are consulted only for a rollback that has already put rows back (queue/db/later.c).

@@ -73,6 +73,7 @@ struct dr_subject_lookup {
     const struct dr_subject_place *source; /* NULL: the values are identities */
     uint32_t term_count;
     struct dr_subject_term *term;
+    const struct dr_subject_link *link; /* that implies it; NULL if it is written */
 };
 
 struct dr_subject_place {
@@ -111,10 +112,10 @@ struct dr_subject_place {
 
     /* Only in a map with links: */
     const struct dr_subject_link *link; /* that implies this place; NULL if it is written */
-    bool is_table_rule;       /* it has no lookup, and speaks for the person's rows of its table */
-    bool only_gives_values;   /* a rule that does not say what happens to the rows */
-    bool is_same_person;      /* its rows stand for the people as much as their own rows do */
-    const char *confirmed_by; /* in a table of addresses: without it, a row leads to nobody */
+    bool is_table_rule;     /* it has no lookup, and speaks for the person's rows of its table */
+    bool only_gives_values; /* a rule that does not say what happens to the rows */
+    bool is_same_person;    /* its rows stand for the people as much as their own rows do */
+    bool follows_source;    /* no rule speaks for its table, so it stays if its source does */
 };
 
 /* A decision under "links". */

@@ -69,20 +69,36 @@ static bool only_clears(const struct dr_subject_place *p)
     return p->mask != NULL && p->reason == NULL && p->lookup_count > 0;
 }
 
-/* The written place that says what happens to the person's rows of the table, or NULL. Where places
- * disagree, one that does not delete counts. */
+/* The written place that says what happens to the person's rows of the table, or NULL. */
 static const struct dr_subject_place *find_rule(const struct dr_subject_map *m, const char *url,
                                                 const char *table)
 {
     const struct dr_subject_place *rule = NULL;
     for (uint32_t i = 0; i < m->place_count; i++) {
         const struct dr_subject_place *p = m->place[i];
-        if (p->link == NULL && is_place_of(p, url, table) && !only_clears(p) &&
+        if (p->link == NULL && p->lookup_count == 0 && is_place_of(p, url, table) &&
             (rule == NULL || rule->action == DR_SUBJECT_DELETE)) {
             rule = p;
         }
     }
-    return rule;
+    return rule != NULL ? rule : find_people(m, url, table);
+}
+
+/* A place that masks or keeps only the rows that it finds says nothing about the others. */
+static enum dr_code check_unruled(struct map_reader *r, const struct dr_subject_link *link,
+                                  const char *table)
+{
+    for (uint32_t i = 0; i < r->map->place_count; i++) {
+        const struct dr_subject_place *p = r->map->place[i];
+        if (p->link == NULL && is_place_of(p, link->url, table) && p->action != DR_SUBJECT_DELETE &&
+            !only_clears(p)) {
+            return dr_fail(r->err, DR_INPUT,
+                           "%s: the place %s speaks only for the rows that it finds; add a place "
+                           "for %s without \"find\" that says what happens to this link's rows",
+                           link->where, p->name, table);
+        }
+    }
+    return DR_OK;
 }
 
 /* Adds a place without a lookup. It is named `wanted`, or else `other`, with a number if need be.
@@ -125,9 +141,14 @@ static enum dr_code add_root(struct map_reader *r, const struct dr_subject_link 
 {
     struct dr_arena *a = r->map->arena;
     const struct dr_subject_place *rule = find_rule(r->map, link->url, table);
+    if (rule == NULL) {
+        DR_TRY(check_unruled(r, link, table));
+    }
     DR_TRY(add_place(r, link, table, make_name(a, "", table, ""),
                      make_name(a, "", table, link->column), out));
     struct dr_subject_place *p = *out;
+    p->follows_source =
+        (rule == NULL || rule->only_lists_mentions) && link->meaning == DR_SUBJECT_OWNER;
     if (rule != NULL) {
         p->database = rule->database;
         p->table = rule->table;
@@ -199,16 +220,35 @@ static enum dr_code look_up_column(struct map_reader *r, const struct dr_subject
     return map_add_lookup(r, link, c, p);
 }
 
-/* An earlier link's place that finds rows of the same table with the same decision, or NULL. */
+/* Whether rows may stay that are not the people's own, and so keep what they own. */
+static bool keeps_owned_rows(const struct dr_subject_map *m)
+{
+    for (uint32_t i = 0; i < m->place_count; i++) {
+        const struct dr_subject_place *p = m->place[i];
+        if (p->link == NULL && p->traits->is_sql && p->action != DR_SUBJECT_DELETE &&
+            !only_clears(p) && p != find_people(m, p->url, p->table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An earlier link's place whose rows meet the same fate as those of `link`, or NULL. */
 static struct dr_subject_place *find_owning_place(const struct dr_subject_map *m,
                                                   const struct dr_subject_link *link)
 {
     for (uint32_t i = 0; i < m->place_count; i++) {
-        const struct dr_subject_link *other = m->place[i]->link;
-        if (other != NULL && !m->place[i]->is_table_rule && other->meaning == DR_SUBJECT_OWNER &&
-            other->sharing == link->sharing && strcmp(other->url, link->url) == 0 &&
-            strcmp(other->table, link->table) == 0) {
-            return m->place[i];
+        struct dr_subject_place *p = m->place[i];
+        const struct dr_subject_link *other = p->link;
+        if (other == NULL || p->is_table_rule || other->meaning != DR_SUBJECT_OWNER ||
+            other->sharing != link->sharing || strcmp(other->url, link->url) != 0 ||
+            strcmp(other->table, link->table) != 0) {
+            continue;
+        }
+        const bool has_same_source =
+            strcmp(dr_or_empty(other->to_table), dr_or_empty(link->to_table)) == 0;
+        if (has_same_source || !p->follows_source || !keeps_owned_rows(m)) {
+            return p;
         }
     }
     return NULL;
@@ -300,7 +340,9 @@ static enum dr_code add_lead(struct map_reader *r, const struct dr_subject_link 
         if (p == NULL) {
             DR_TRY(add_root(r, further, further->table, &p));
         }
-        p->confirmed_by = p->confirmed_by != NULL ? p->confirmed_by : further->confirmed_by;
+        if (p->sharing == DR_SUBJECT_UNDECIDED) { /* another person's entry is theirs */
+            p->sharing = DR_SUBJECT_SHARED_KEEP;
+        }
         DR_TRY(look_up_column(r, further, p));
     }
     if (p == NULL) {

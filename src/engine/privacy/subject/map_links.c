@@ -17,8 +17,7 @@ static const struct dr_subject_link *find_named(const struct dr_subject_map *m, 
                                                 const char *name)
 {
     DR_AUTO(free) char *key = dr_asprintf("%s\n%s", url, name);
-    const size_t index = dr_set_find(&m->link_names, key, strlen(key));
-    if (index == DR_SET_NONE) {
+    if (!dr_set_has_text(&m->link_names, key)) {
         return NULL;
     }
     return &m->link[dr_set_get(&m->link_names, key, strlen(key))];
@@ -56,6 +55,21 @@ static bool split_name(struct dr_arena *a, const char *name, const char **table_
     return true;
 }
 
+/* An earlier entry for the same link, or NULL. A polymorphic column is a link for each "when". */
+static const struct dr_subject_link *find_twin(const struct dr_subject_map *m,
+                                               const struct dr_subject_link *link)
+{
+    const bool is_named = find_named(m, link->url, link->name) != NULL;
+    for (uint32_t i = 0; is_named && i < m->link_count; i++) {
+        const struct dr_subject_link *other = &m->link[i];
+        if (strcmp(other->name, link->name) == 0 && strcmp(other->url, link->url) == 0 &&
+            (other->when == NULL || link->when == NULL || json_equal(other->when, link->when))) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
 static enum dr_code add_link(struct map_reader *r, struct dr_subject_link link)
 {
     struct dr_subject_map *m = r->map;
@@ -66,11 +80,8 @@ static enum dr_code add_link(struct map_reader *r, struct dr_subject_link link)
         return dr_fail(r->err, DR_INPUT, "%s: a map has at most %d links", link.where,
                        DR_SUBJECT_LINKS_MAX);
     }
-    const struct dr_subject_link *first = find_named(m, link.url, link.name);
-    /* A polymorphic column is a link of its own for each "when". */
-    const bool is_polymorphic = first != NULL && first->when != NULL && link.when != NULL &&
-                                !json_equal(first->when, link.when);
-    if (first != NULL && !is_polymorphic) {
+    const struct dr_subject_link *first = find_twin(m, &link);
+    if (first != NULL) {
         return dr_fail(r->err, DR_INPUT,
                        "%s: %s is also at %s; a link has one meaning, so remove one of the two",
                        link.where, link.name, first->where);

@@ -336,6 +336,7 @@ enum dr_code map_add_lookup(struct map_reader *r, const struct dr_subject_link *
         struct dr_subject_term *t = NULL;
         begin_lookup(&l, DR_SUBJECT_BY_FIELDS, i);
         l.lookup->source = c.source;
+        l.lookup->link = link;
         DR_TRY(add_term(&l, link->entry, c.field, &t));
         t->where = link->where;
         t->ignores_case = c.ignores_case;

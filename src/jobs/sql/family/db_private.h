@@ -14,6 +14,7 @@ struct family_db {
     bool has_returning, has_skip_locked, needs_tuning;
     const char *unchecked_delete; /* the verb DELETE with foreign keys off, or NULL */
     bool knows_privilege, may_skip_checks;
+    bool is_preview;           /* it is only a part of its parent's plan */
     bool is_dry_run;           /* so it makes do with the right to read */
     bool commits_nothing;      /* so its model needs no stamps */
     const json_t *changing;    /* if not NULL, only these tables get stamps: [[schema, name]] */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Follows foreign keys and the job's relations from the chosen tables, and decides what each link
  * means: delete the children, change them, or keep the parent. */
+#include "base/words.h"
 #include "jobs/sql/family/model_private.h"
 
 #include <inttypes.h>
@@ -169,6 +170,7 @@ static void add_link(struct family_db *db, struct family_link link)
             strcmp(l->to.text, link.to.text) == 0 && strcmp(l->when, link.when) == 0) {
             l->action = link.action;
             l->is_optional = link.is_optional;
+            l->is_gone = link.is_gone;
             return;
         }
     }
@@ -290,8 +292,13 @@ static void add_relation(struct family_model *m, struct family_table *parent,
     if (l.child == NULL) {
         return;
     }
+    l.is_gone = dr_is_same_text(rule, "gone");
+    if (l.is_gone && !db->is_preview) {
+        dr_sql_fail(&db->x, DR_INPUT, "on_delete: expected delete, set null or keep");
+        return;
+    }
     if (rule != NULL && strcmp(rule, "delete") != 0) {
-        l.action = strcmp(rule, "keep") == 0 ? FAMILY_KEEP : FAMILY_SET_NULL;
+        l.action = strcmp(rule, "set null") == 0 ? FAMILY_SET_NULL : FAMILY_KEEP;
     }
     l.reset = l.from = columns_of(db, l.child, json_object_get(relation, "column"));
     l.to = references == NULL ? parent->key : columns_of(db, parent, references);

@@ -51,6 +51,7 @@ struct family_link {
     const char *of_tenant;     /* the condition for the tenant's children, or NULL */
     const char *index;         /* plan: finds the children, or NULL */
     bool is_declared;
+    bool is_gone;      /* in a preview: an earlier step of the parent takes these children away */
     bool is_optional;  /* a nullable foreign key that does not cascade, and no relation names it */
     bool is_inherited; /* from a link to a table that the child inherits from */
     bool is_boundary;  /* keeps the rows of other tenants */
@@ -203,7 +204,7 @@ void family_probe(struct family_db *db, const struct family_rows *parents);
 
 static inline bool family_link_is_empty(const struct family_link *l)
 {
-    return l->is_probed && l->children == 0;
+    return l->is_gone || (l->is_probed && l->children == 0);
 }
 
 /* ---- model.c, order.c, guard.c ---- */

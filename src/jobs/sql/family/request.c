@@ -68,7 +68,7 @@ static enum dr_code check_relation(json_t *relation, const char *path, struct dr
     (void)dr_jr_string(&jr, "on_delete", false, &rule);
     (void)dr_jr_object(&jr, "when", false, &value);
     DR_TRY(dr_jr_finish(&jr));
-    if (strcmp(rule, "delete") != 0 && strcmp(rule, "set null") != 0 && strcmp(rule, "keep") != 0) {
+    if (strcmp(rule, "set null") != 0 && !dr_is_listed(rule, "delete keep gone")) {
         return dr_fail(err, DR_INPUT, "%s.on_delete: expected delete, set null or keep", path);
     }
     json_t *when = json_object_get(relation, "when");

@@ -415,6 +415,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
     db->commits_nothing = true;
     db->holds = dr_store_legal_holds(store);
     db->is_dry_run = request->is_dry_run;
+    db->is_preview = request->is_preview;
     if (db->x.is_pg && !request->irreversible) { /* a rollback needs it; NULL locks nothing */
         dr_sql_count(&db->x, "SELECT pg_advisory_xact_lock((SELECT NULL::bigint))");
     }

@@ -42,6 +42,7 @@ struct certifier {
     const json_t *sites;
     json_t *places;                      /* a row for each site */
     json_t *found, *unsearched, *partly; /* by the independent search */
+    json_t *links;                       /* whose rows stay by a decision */
     json_t *unreviewed;                  /* borrowed from the command; or NULL */
     size_t left_parents;                 /* so many rows of `found` come from the plan instead */
     bool has_copies;                     /* further ones are in the other copy of a reshard */
@@ -156,6 +157,7 @@ static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_e
             (void)json_array_append(c->unreviewed, row);
         }
     }
+    (void)json_array_extend(c->links, json_object_get(left, "links"));
     if (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
         json_array_extend(c->partly, json_object_get(left, "partly_searched")) != 0 ||
         json_array_extend(c->unsearched, json_object_get(left, "not_searched")) != 0) {
@@ -435,6 +437,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
     (void)json_object_update(facts, json_object_get(command, "finish"));
     (void)json_object_update(facts, json_object_get(command, "link_facts"));
+    (void)json_array_extend(json_object_get(facts, "links"), c->links);
     mark_unverified(c->places, json_object_get(facts, "not_found_again"));
     if (dr_json_get_integer(facts, "held") > 0) {
         const json_int_t first = dr_json_get_integer(facts, "finishes");
@@ -542,11 +545,13 @@ enum dr_code subject_certify(struct dr_queue *q, const struct dr_lease *lease,
                           .found = json_array(),
                           .unsearched = json_array(),
                           .partly = json_array(),
+                          .links = json_array(),
                           .err = err};
     const enum dr_code rc = certify(&c, command);
     json_decref(c.places);
     json_decref(c.found);
     json_decref(c.partly);
+    json_decref(c.links);
     json_decref(c.unsearched);
     return rc;
 }

@@ -5,10 +5,11 @@
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND}, "not_personal": as in the map,
  *           "databases": {NAME: {TABLE: MAPPED}}, "review": from dr_review_scope, for runner.c,
- *           "unrelated": {LINK: true}, "changed": dr_review.unrelated, from runner.c}
+ *           "unrelated": {LINK: true}, "changed": dr_review.unrelated, from runner.c,
+ *           "of_others": {LINK: ITS MEANING} where somebody else's row may keep an identity}
  * MAPPED: {"key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
- *          "kept_ids": {ID IN HEX: true}, or null if unknown, "id_columns": [COLUMN],
- *          "conditions": {COLUMN OF A "when": null},
+ *          "kept_ids": {ID IN HEX: whether it is the person's alone}, or null if unknown,
+ *          "id_columns": [COLUMN], "conditions": {COLUMN OF A "when": null},
  *          "columns": {COLUMN: {NAME OF A KIND: [{FIELD: FOLDED TEXT OF "when"}] or true}}}
  * KIND: {"values": [TEXT], "is_id", "of": THE TABLE FROM WHICH ROWS WITH THESE IDS WERE DELETED,
  *        "is_unique": see subject_review_unique_text} */
@@ -57,8 +58,13 @@ static void count_item(struct verifier *v, struct probe *probe, const json_t *it
     }
     dr_str_clear(&v->text);
     dr_json_write_hex(&v->text, id, id_bytes);
-    const bool is_kept = dr_json_get_flag(kept, dr_str_text(&v->text));
-    if (is_met && !(is_kept && probe->kind->is_id)) {
+    const json_t *is_own = json_object_get(kept, dr_str_text(&v->text));
+    const bool is_kept = is_own != NULL;
+    const bool is_of_others = probe->link != NULL && !json_is_true(is_own) &&
+                              (v->current->mapped.kept == 0 || json_is_object(kept));
+    if (is_met && is_of_others) {
+        probe->others++;
+    } else if (is_met && !(is_kept && probe->kind->is_id)) {
         probe->items++;
         probe->strays += json_is_object(kept) && !is_kept;
     }
@@ -411,6 +417,14 @@ static enum dr_code search_target(struct verifier *v, struct target *t, struct d
     for (size_t i = 0; i < t->probe_count; i++) {
         const struct probe *probe = &t->probe[i];
         const json_int_t items = probe->items;
+        if (probe->others > 0) {
+            subject_push(&v->memory, subject_member(v->result, "links", json_array),
+                         json_pack("{s:s, s:s, s:O, s:I, s:s}", "store", v->command.name, "link",
+                                   probe->link, "meaning",
+                                   json_object_get(v->command.of_others, probe->link), "rows",
+                                   (json_int_t)probe->others, "outcome",
+                                   "keep the person's identity, because they are somebody else's"));
+        }
         if (items > 0) {
             report(v, "still_found", t->table,
                    json_pack("{s:s, s:s, s:I, s:b}", "column", probe->column, "holds",
@@ -533,6 +547,7 @@ static void parse_command(struct verifier *v, const json_t *json)
                                   .is_sql = dr_json_get_flag(json, "is_sql"),
                                   .not_personal = json_object_get(json, "not_personal"),
                                   .unrelated = json_object_get(json, "unrelated"),
+                                  .of_others = json_object_get(json, "of_others"),
                                   .changed = json_object_get(json, "changed"),
                                   .databases = json_object_get(json, "databases")};
     v->command.kind = dr_calloc(json_object_size(kinds) + 1, sizeof *v->command.kind);

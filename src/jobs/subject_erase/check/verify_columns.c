@@ -104,6 +104,20 @@ static size_t rare_bytes(const struct target *t, const json_t *column,
     return !fits ? 0 : is_binary ? strlen(id) / 2 - 1 : strlen(id);
 }
 
+/* The column's key in command.of_others, with or without its schema; or NULL. */
+static const char *find_link_of_others(const struct verifier *v, const struct target *t,
+                                       const char *column)
+{
+    const char *schema = dr_json_get_string(t->table, "database");
+    DR_AUTO(free)
+    char *name = dr_asprintf("%s.%s.%s", schema, dr_json_get_string(t->table, "name"), column);
+    void *entry = json_object_iter_at(v->command.of_others, name);
+    if (entry == NULL) {
+        entry = json_object_iter_at(v->command.of_others, name + strlen(schema) + 1);
+    }
+    return json_object_iter_key(entry);
+}
+
 static void add_probe(struct verifier *v, struct target *t, const json_t *column,
                       const struct value_kind *kind)
 {
@@ -134,6 +148,7 @@ static void add_probe(struct verifier *v, struct target *t, const json_t *column
             (struct probe){.column = own,
                            .kind = kind,
                            .when = when,
+                           .link = kind->is_id ? NULL : find_link_of_others(v, t, own),
                            .is_free = is_free,
                            .is_number = dr_guess_has_class(column, "number"),
                            .is_list = dr_guess_is_list(column),

@@ -197,9 +197,9 @@ static void add_term(struct planner *p, const struct subject_site *site,
     }
 }
 
-/* Notes that `count` of the `items` stay in the table. */
+/* Notes that `count` of the `items` stay in the table. `are_own`: nobody else has a share. */
 static void add_kept(struct planner *p, const struct dr_sql_table *t, const struct dr_set *items,
-                     uint64_t count, json_t *table)
+                     uint64_t count, bool are_own, json_t *table)
 {
     struct subject_search *s = p->search;
     if (count == 0) {
@@ -217,7 +217,7 @@ static void add_kept(struct planner *p, const struct dr_sql_table *t, const stru
         const char *id = dr_set_key(items, n, &bytes);
         dr_str_clear(&p->text);
         dr_json_write_hex(&p->text, id, bytes);
-        subject_put(s, ids, dr_str_text(&p->text), json_true());
+        subject_put(s, ids, dr_str_text(&p->text), json_boolean(are_own));
         p->kept_id_count++;
     }
     subject_put(s, table, "kept_ids", is_known ? json_incref(ids) : json_null());
@@ -237,9 +237,9 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
              site->action == DR_SUBJECT_DELETE || site->is_mention || site->is_remainder
                  ? site->held
                  : site->count,
-             table);
+             true, table);
     add_kept(p, t, &site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
-             table);
+             false, table);
     if (has_ids_of_people(s, site) && subject_key_of(site) != NULL) {
         subject_put(s, table, "key", json_string(subject_key_of(site)));
         subject_put(s, table, "ids", json_string(name_of(s, site->name, subject_key_of(site))));
@@ -291,6 +291,41 @@ static json_t *list_unrelated(const struct dr_subject_map *m, const char *url)
     return names;
 }
 
+static bool has_all_accounts(const struct subject_search *s)
+{
+    for (size_t n = 0; n < json_array_size(s->people); n++) {
+        bool has_account = false;
+        for (size_t i = 0; i < s->site_count; i++) {
+            has_account |= s->site[i]->is_person && s->site[i]->own[n] != 0;
+        }
+        if (!has_account) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* {LINK: MEANING} for the columns in which somebody else's row keeps an identity of the person, as
+ * when they have mistyped their address. Somebody without an account may have given a former or
+ * unconfirmed address, and then the row that has it is their own. */
+static json_t *list_of_others(const struct subject_search *s, const char *url)
+{
+    const struct dr_subject_map *m = s->map;
+    const bool has_accounts = has_all_accounts(s);
+    json_t *names = json_object();
+    for (uint32_t i = 0; i < m->link_count; i++) {
+        const struct dr_subject_link *link = &m->link[i];
+        const bool keeps =
+            link->meaning == DR_SUBJECT_UNRELATED ||
+            (link->meaning == DR_SUBJECT_SAME_PERSON && has_accounts) ||
+            (link->meaning == DR_SUBJECT_OWNER && link->sharing == DR_SUBJECT_SHARED_KEEP);
+        if (keeps && link->identity != NULL && link->when == NULL && strcmp(link->url, url) == 0) {
+            dr_json_put(&names, link->name, json_string(dr_subject_meaning_name(link->meaning)));
+        }
+    }
+    return names;
+}
+
 json_t *subject_verify_commands(struct subject_search *s)
 {
     struct planner p = {.search = s, .kinds = json_object(), .kind_of = json_object()};
@@ -309,6 +344,7 @@ json_t *subject_verify_commands(struct subject_search *s)
                                      json_object_get(s->map->not_personal, place->store));
             if (json_object_get(store, "unrelated") == NULL) {
                 subject_put(s, store, "unrelated", list_unrelated(s->map, place->url));
+                subject_put(s, store, "of_others", list_of_others(s, place->url));
             }
             if (s->map->reviewed != NULL && s->site[i]->is_listed) {
                 (void)json_object_set_new(store, "review", dr_review_scope(s->map, place));

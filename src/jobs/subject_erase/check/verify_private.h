@@ -11,7 +11,7 @@ enum { RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
 struct command {
     const char *store, *name;
     bool is_sql;
-    json_t *not_personal, *unrelated, *databases, *changed;
+    json_t *not_personal, *unrelated, *of_others, *databases, *changed;
     size_t kind_count;
     struct value_kind {
         const char *name, *of; /* `of` may be NULL */
@@ -37,6 +37,8 @@ struct probe {
     bool is_free; /* neither the map nor its name suggests the column */
     bool is_number, is_list, is_binary;
     int id_bytes;          /* a value of this length may be anybody's id */
+    const char *link;      /* its key in command.of_others, or NULL */
+    int64_t others;        /* rows that keep a value by that link's decision */
     int64_t items, strays; /* those found, and those of them that the map does not keep */
 };
 

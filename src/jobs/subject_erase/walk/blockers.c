@@ -2,9 +2,9 @@
 /* A row cannot be deleted while a row that stays refers to it. The row in the way may be somebody
  * else's, or its link may have no decision.
  *
- * An older map is then refused. With "links", the row is *blocked* instead: it stays, and so does
- * each row on the way to it, so that the next erasure finds it again. All else is erased. Since the
- * other children of a blocked row cannot go with it, they get jobs of their own.
+ * An older map is then refused. With "links", the row is *blocked* instead: it stays as it is, and
+ * so do the rows that way_back.c adds. All else is erased. Since the other children of a blocked
+ * row cannot go with it, they get jobs of their own.
  *
  * The search's thread. */
 #include <inttypes.h>
@@ -47,7 +47,7 @@ struct dr_set subject_links_dependents(struct subject_search *s, const struct dr
         if (l->table != t || l->child == NULL || l->child->is_mention) {
             continue;
         }
-        if (l->decision != NULL && l->decision->sharing == DR_SUBJECT_SHARED_ERASE) {
+        if (l->sharing == DR_SUBJECT_SHARED_ERASE) {
             subject_each_referrer(s, l, subject_note_id, &found.ids);
         } else if (is_plain && needs_parent(l)) {
             subject_each_referrer(s, l, take_dependent, &found);
@@ -67,12 +67,13 @@ bool subject_is_blocked(const struct subject_search *s, const struct subject_sit
 {
     size_t bytes = 0;
     const char *id = dr_set_key(&site->seen.ids, n, &bytes);
-    return site->action == DR_SUBJECT_DELETE && dr_set_has(blocked_of(s, site->table), id, bytes);
+    return site->action != DR_SUBJECT_KEEP && !site->is_mention &&
+           dr_set_has(blocked_of(s, site->table), id, bytes);
 }
 
 struct check {
     struct subject_search *search;
-    const struct subject_link *link;
+    struct subject_link *link;
     const struct dr_set *blocked; /* of the link's table */
     uint64_t rows;
     json_t *values; /* by which those rows refer; or NULL */
@@ -83,14 +84,19 @@ struct check {
 static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
 {
     struct check *c = arg;
-    const struct subject_link *l = c->link;
+    struct subject_link *l = c->link;
     for (size_t i = 0; i < c->search->site_count; i++) {
         struct subject_site *site = c->search->site[i];
         if (site->table != l->table || !dr_set_has(&site->seen.ids, id, bytes)) {
             continue;
         }
-        const bool goes = site->action == DR_SUBJECT_DELETE && !dr_set_has(c->blocked, id, bytes);
-        if (goes || subject_mask_releases(site, l->key)) {
+        if (dr_set_has(c->blocked, id, bytes) && !site->is_mention) {
+            continue;
+        }
+        const bool goes = site->action == DR_SUBJECT_DELETE;
+        if (goes || subject_mask_releases(c->search, site, l->key)) {
+            const bool goes_with_parent = site == l->parent || site == l->parent->root;
+            l->is_in_cycle |= goes && goes_with_parent && dr_subject_map_has_links(c->search->map);
             site->has_own_job |= l->rule == SUBJECT_GONE_BEFORE;
             return;
         }
@@ -114,8 +120,7 @@ bool subject_link_may_block(const struct subject_search *s, const struct subject
 
 /* Returns how many rows stay and refer to the link's parent. Adds their references to `values`,
  * which may be NULL. */
-static uint64_t find_in_the_way(struct subject_search *s, const struct subject_link *l,
-                                json_t *values)
+static uint64_t find_in_the_way(struct subject_search *s, struct subject_link *l, json_t *values)
 {
     struct check c = {s, l, blocked_of(s, l->table), .values = values};
     if (subject_link_may_block(s, l)) {
@@ -168,8 +173,8 @@ void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
     DR_AUTO(json) json_t *wanted = json_copy(values);
     for (size_t i = 0; json_object_size(wanted) > 0 && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        const bool is_deleted = site->table == t && site->action == DR_SUBJECT_DELETE;
-        for (size_t n = 0, bytes = 0; is_deleted && n < site->seen.ids.count; n++) {
+        const bool is_own = site->table == t && !site->is_mention;
+        for (size_t n = 0, bytes = 0; is_own && n < site->seen.ids.count; n++) {
             const char *id = dr_set_key(&site->seen.ids, n, &bytes);
             const char *value = subject_join(s, json_array_get(site->seen.rows, n), column, count);
             if (json_object_get(wanted, value) != NULL) {
@@ -181,7 +186,7 @@ void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
 }
 
 /* A server may take two spellings for one key. If the parent of a row cannot be told, all stay. */
-static void block_parents(struct subject_search *s, const struct subject_link *l)
+static void block_parents(struct subject_search *s, struct subject_link *l)
 {
     const struct subject_site *parent = l->parent;
     DR_AUTO(json) json_t *values = json_object();
@@ -195,27 +200,8 @@ static void block_parents(struct subject_search *s, const struct subject_link *l
     }
 }
 
-/* Blocks the rows from which the root's blocked rows were found. */
-static void block_sources(struct subject_search *s, const struct subject_site *root)
-{
-    for (uint32_t i = 0; i < root->place->lookup_count; i++) {
-        const struct dr_subject_lookup *l = &root->place->lookup[i];
-        const struct subject_site *source = l->source != NULL ? s->site[l->source->index] : NULL;
-        if (source == NULL || source->table == NULL || l->term[0].piece_count > 1) {
-            continue;
-        }
-        DR_AUTO(json) json_t *values = json_object();
-        for (size_t n = 0; n < root->seen.ids.count; n++) {
-            if (subject_is_blocked(s, root, n)) {
-                subject_combine(s, json_array_get(root->seen.rows, n), &l->term[0].field, 1,
-                                values);
-            }
-        }
-        subject_block_rows(s, source->table, &l->term[0].piece[0].text, 1, values);
-    }
-}
-
-size_t subject_count_blocked(const struct subject_search *s)
+/* Counts the ids of kept rows too, which are only on the way. */
+static size_t count_ids(const struct subject_search *s)
 {
     size_t count = 0;
     for (size_t i = 0; i < s->table_count; i++) {
@@ -224,22 +210,36 @@ size_t subject_count_blocked(const struct subject_search *s)
     return count;
 }
 
-/* Children come after their parents in the list of links, so going backwards takes few rounds. */
+size_t subject_count_blocked(const struct subject_search *s)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < s->table_count; i++) {
+        DR_AUTO(set) struct dr_set ids = {0};
+        for (size_t k = 0; s->table[i].blocked.count > 0 && k < s->site_count; k++) {
+            const struct subject_site *site = s->site[k];
+            for (size_t n = 0, bytes = 0;
+                 site->table == s->table[i].table && n < site->seen.ids.count; n++) {
+                const char *id = dr_set_key(&site->seen.ids, n, &bytes);
+                count += subject_is_blocked(s, site, n) && dr_set_add(&ids, id, bytes);
+            }
+        }
+    }
+    return count;
+}
+
+/* The way back compares texts. So the server is asked again, for keys with a second spelling. */
 static void block_upwards(struct subject_search *s)
 {
     size_t before = SIZE_MAX;
-    for (bool is_first = true; subject_ok(s) && subject_count_blocked(s) != before;
-         is_first = false) {
-        before = subject_count_blocked(s);
+    for (bool is_first = true; subject_ok(s) && count_ids(s) != before; is_first = false) {
+        before = count_ids(s);
         for (size_t i = s->link_count; i-- > 0;) {
             if (is_first || blocked_of(s, s->link[i]->table)->count > 0) {
                 block_parents(s, s->link[i]);
             }
         }
-        for (size_t i = 0; i < s->map->place_count; i++) {
-            if (s->site[i]->table != NULL && s->site[i]->root == s->site[i]) {
-                block_sources(s, s->site[i]);
-            }
+        if (count_ids(s) > 0) {
+            subject_block_way_back(s);
         }
     }
 }
@@ -265,6 +265,9 @@ void subject_blockers_forget(struct subject_search *s)
 {
     for (size_t i = 0; i < s->table_count; i++) {
         dr_set_fini(&s->table[i].blocked);
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        s->link[i]->is_in_cycle = false;
     }
     for (size_t i = 0; i < s->site_count; i++) {
         s->site[i]->has_own_job &= !s->site[i]->is_under_blocked;

@@ -10,6 +10,12 @@
 
 enum { LINKS_SHOWN = 5 };
 
+static const char shared_and_undecided[] =
+    "they also belong to somebody else; give the link \"shared: keep\" or \"shared: erase\"";
+static const char shared_and_blocking[] = "they also belong to somebody else; give the link "
+                                          "\"shared: erase\", or mask the rows that they refer to";
+static const char shared_and_kept[] = "stay, because they also belong to others";
+
 /* ---- the lists ---- */
 
 /* Adds `rows` to the entry of `list` that is otherwise equal to `entry`, which it takes. */
@@ -65,36 +71,47 @@ static const char *advise_decision(const struct dr_subject_link *entry)
 
 /* ---- rows that refer to the person's ---- */
 
+/* Those that are not the person's. */
 struct referrers {
     struct subject_search *search;
-    const struct subject_link *link;
+    const struct dr_sql_table *table;
+    const char *const *column;
+    uint32_t column_count;
     size_t rows;
+    json_t *values; /* by which they refer */
 };
 
-static void count_foreign(void *arg, json_t *row, const char *id, size_t bytes)
+static void take_foreign(void *arg, json_t *row, const char *id, size_t bytes)
 {
     struct referrers *r = arg;
-    r->rows += !subject_is_own(r->search, r->link->table, id, bytes);
+    if (!subject_is_own(r->search, r->table, id, bytes)) {
+        r->rows++;
+        subject_combine(r->search, row, r->column, r->column_count, r->values);
+    }
 }
 
-/* Several sites may have the same parent, so `asked` has the keys that are counted already. */
+/* Adds their references to `values`. Several sites may have the same parent, so `asked` has the
+ * keys that are counted already. With `skips_blocked`, only parents count that are erased. */
 static size_t count_referrers(struct subject_search *s, const struct subject_link *l,
-                              const char *name, json_t *asked)
+                              bool skips_blocked, json_t *asked, json_t *values)
 {
     const struct dr_sql_foreign_key *k = l->key;
     DR_AUTO(json) json_t *parents = json_array();
-    json_t *keys = subject_member(asked, name, json_object);
-    DR_JSON_EACH (row, l->parent->rows) {
+    json_t *keys = subject_member(asked, subject_link_name(s, l->table, k), json_object);
+    for (size_t n = 0; n < l->parent->seen.ids.count; n++) {
+        json_t *row = json_array_get(l->parent->seen.rows, n);
         const size_t before = json_object_size(keys);
-        subject_combine(s, row, k->parent_column, k->columns.count, keys);
+        if (!skips_blocked || !subject_is_blocked(s, l->parent, n)) {
+            subject_combine(s, row, k->parent_column, k->columns.count, keys);
+        }
         if (json_object_size(keys) > before) {
             subject_push(s, parents, json_incref(row));
         }
     }
     DR_AUTO(json)
     json_t *tuples = subject_tuples_of(s, parents, 0, k->parent_column, k->columns.count);
-    struct referrers r = {s, l, 0};
-    subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, count_foreign, &r);
+    struct referrers r = {s, l->table, k->child_column, k->columns.count, .values = values};
+    subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, take_foreign, &r);
     return r.rows;
 }
 
@@ -107,8 +124,7 @@ static const char *advise_on_blocking(const struct subject_link *l)
                "mention";
     }
     if (l->child != NULL) {
-        return "they also belong to somebody else; give the link \"shared: erase\", or mask the "
-               "rows that they refer to";
+        return shared_and_blocking;
     }
     if (is_nullable) {
         return "they refer to rows that are to be deleted; make the link a mention or an owner";
@@ -117,29 +133,157 @@ static const char *advise_on_blocking(const struct subject_link *l)
            "the rows that they refer to";
 }
 
-static void report_referrers(struct subject_search *s, const struct subject_link *l, json_t *asked)
+/* Why other rows make the link open, or NULL if they stay by its decision. */
+static const char *advise_on_link(const struct subject_search *s, const struct subject_link *l)
 {
-    const char *store = l->parent->place->store;
-    const char *name =
-        l->decision != NULL ? l->decision->name : subject_link_name(s, l->table, l->key);
-    const size_t rows = count_referrers(s, l, name, asked);
-    const bool is_cleared = l->parent->action == DR_SUBJECT_DELETE;
-    if (rows == 0) {
-        return;
+    if (l->lacks_rule) {
+        return "the place of their table speaks only for the rows that it finds; add one without "
+               "\"find\" that says what happens to these";
     }
     if (l->meaning == DR_SUBJECT_NO_MEANING) {
-        note_open(s, store, name, l->meaning, advise_decision(l->decision), rows);
-    } else if (subject_link_may_block(s, l)) {
-        note_open(s, store, name, l->meaning, advise_on_blocking(l), rows);
-    } else if (l->child == NULL) {
-        subject_note_decided(s, l->decision, is_cleared ? "lose the reference" : "stay", rows);
-    } else if (l->child->sharing == DR_SUBJECT_UNDECIDED) {
-        note_open(s, store, name, l->meaning,
-                  "they also belong to somebody else; give the link \"shared: keep\" or "
-                  "\"shared: erase\"",
-                  rows);
+        return advise_decision(l->decision);
+    }
+    if (s->wants_items && l->sharing == DR_SUBJECT_SHARED_ERASE) {
+        return NULL; /* an erasure would take them */
+    }
+    if (subject_link_may_block(s, l)) {
+        return advise_on_blocking(l);
+    }
+    return l->child != NULL && l->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided : NULL;
+}
+
+static void report_referrers(struct subject_search *s, const struct subject_link *l, json_t *asked)
+{
+    const char *advice = advise_on_link(s, l);
+    if (advice == NULL && l->child == NULL) {
+        return; /* see subject_decisions_report_mentions */
+    }
+    DR_AUTO(json) json_t *values = json_object();
+    const size_t rows = count_referrers(s, l, false, asked, values);
+    if (advice == NULL) {
+        subject_note_decided(s, l->decision, shared_and_kept, rows);
+        return;
+    }
+    const char *name =
+        l->decision != NULL ? l->decision->name : subject_link_name(s, l->table, l->key);
+    note_open(s, l->parent->place->store, name, l->meaning, advice, rows);
+    subject_block_rows(s, l->parent->table, l->key->parent_column, l->key->columns.count, values);
+}
+
+void subject_decisions_report_mentions(struct subject_search *s)
+{
+    DR_AUTO(json) json_t *asked = json_object();
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->decision == NULL || l->is_repeated || l->child != NULL ||
+            advise_on_link(s, l) != NULL) {
+            continue;
+        }
+        DR_AUTO(json) json_t *values = json_object();
+        const bool is_cleared = l->parent->action == DR_SUBJECT_DELETE;
+        subject_note_decided(s, l->decision, is_cleared ? "lose the reference" : "stay",
+                             count_referrers(s, l, is_cleared, asked, values));
+    }
+}
+
+/* ---- rows that a link's lookup finds ---- */
+
+struct finds {
+    struct referrers foreign;
+    const struct subject_site *site;
+    uint32_t lookup;
+    json_t *people; /* positions of those whose identity such a row has */
+};
+
+static void take_found(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    struct finds *f = arg;
+    const size_t before = f->foreign.rows;
+    take_foreign(&f->foreign, row, id, bytes);
+    if (f->foreign.rows > before && f->site->place->lookup[f->lookup].source == NULL) {
+        (void)subject_values_match(f->foreign.search, f->site, f->lookup, row, f->people);
+    }
+}
+
+/* The site of an undecided link has its rows. Another has left them out, so they are read again. */
+static void each_found(struct subject_search *s, struct finds *f)
+{
+    const struct subject_site *site = f->site;
+    if (site->is_mention) {
+        for (size_t n = 0, bytes = 0; n < site->seen.ids.count; n++) {
+            const char *id = dr_set_key(&site->seen.ids, n, &bytes);
+            take_found(f, json_array_get(site->seen.rows, n), id, bytes);
+        }
+        return;
+    }
+    struct dr_subject_place alone = *site->place;
+    alone.lookup += f->lookup;
+    alone.lookup_count = 1;
+    const struct dr_subject_place *source = alone.lookup->source;
+    const json_t *given = source != NULL ? subject_source_items(s->site[source->index]) : s->people;
+    subject_site_stand_in(s, site, &alone, given, take_found, f);
+}
+
+static bool deletes_rows_of(const struct subject_search *s, const struct dr_sql_table *t)
+{
+    for (size_t i = 0; t != NULL && i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->table == t && site->action == DR_SUBJECT_DELETE && site->count > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* As advise_on_link. `source` is NULL for an identity. */
+static const char *advise_on_lookup(const struct subject_search *s, const struct subject_site *site,
+                                    const struct dr_subject_link *link,
+                                    const struct dr_sql_table *source)
+{
+    if (link->meaning == DR_SUBJECT_NO_MEANING) {
+        return advise_decision(link);
+    }
+    if (site->action == DR_SUBJECT_KEEP || site->sharing == DR_SUBJECT_SHARED_ERASE) {
+        return NULL;
+    }
+    if (deletes_rows_of(s, source)) {
+        return shared_and_blocking;
+    }
+    return site->place->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided : NULL;
+}
+
+static void report_lookup(struct subject_search *s, const struct subject_site *site, uint32_t i)
+{
+    const struct dr_subject_lookup *l = &site->place->lookup[i];
+    const struct dr_sql_table *source = l->source != NULL ? s->site[l->source->index]->table : NULL;
+    DR_AUTO(json) json_t *values = json_object(), *people = json_array();
+    struct finds f = {{s, site->table, &l->term[0].field, 1, .values = values}, site, i, people};
+    each_found(s, &f);
+    const char *advice = advise_on_lookup(s, site, l->link, source);
+    if (advice == NULL) {
+        subject_note_decided(s, l->link, shared_and_kept, f.foreign.rows);
+        return;
+    }
+    note_open(s, l->link->store, l->link->name, l->link->meaning, advice, f.foreign.rows);
+    if (source != NULL) {
+        subject_block_rows(s, source, &l->term[0].piece[0].text, 1, values);
     } else {
-        subject_note_decided(s, l->decision, "stay, because they also belong to others", rows);
+        subject_block_people(s, people);
+    }
+}
+
+/* `site` is of a place that a link implies. */
+static void report_place(struct subject_search *s, const struct subject_site *site)
+{
+    const struct dr_subject_link *link = site->place->link;
+    if (link->meaning == DR_SUBJECT_MENTION) {
+        subject_note_decided(s, link, "lose the reference", site->count);
+    } else if (link->meaning == DR_SUBJECT_NO_MEANING) {
+        report_lookup(s, site, 0); /* its lookups differ only in their "when" */
+    } else if (link->meaning == DR_SUBJECT_OWNER && site->shared > 0) {
+        for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+            report_lookup(s, site, i);
+        }
     }
 }
 
@@ -255,18 +399,6 @@ void subject_decisions_prepare(struct subject_search *s)
     }
 }
 
-/* A place that a link implies has found these rows itself. */
-static void report_place(struct subject_search *s, const struct subject_site *site)
-{
-    const struct dr_subject_link *entry = site->place->link;
-    if (entry->meaning == DR_SUBJECT_NO_MEANING) {
-        note_open(s, entry->store, entry->name, entry->meaning, advise_decision(entry),
-                  site->count);
-    } else {
-        subject_note_decided(s, entry, "lose the reference", site->count);
-    }
-}
-
 /* One warning for all links with the same advice. */
 static void warn_of_open(struct subject_search *s, const char *advice)
 {
@@ -322,7 +454,7 @@ void subject_decisions_report(struct subject_search *s)
         }
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->is_mention && s->site[i]->place->link != NULL) {
+        if (s->site[i]->place->link != NULL && s->site[i]->root == s->site[i]) {
             report_place(s, s->site[i]);
         }
     }

@@ -136,7 +136,7 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
     const struct dr_sql_table named = {.listed_name = p->table};
-    for (uint32_t i = 0; !site->is_mention && p->elements == NULL && i < p->lookup_count; i++) {
+    for (uint32_t i = 0; may_own(site) && p->elements == NULL && i < p->lookup_count; i++) {
         struct edge e;
         if (subject_edge_of_lookup(j->search, &p->lookup[i], &e) && e.parent != site->table &&
             (p->lookup[i].source == NULL || subject_is_unique(e.parent, e.to, e.count))) {
@@ -144,6 +144,9 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
             e.tuples = site->values[i].tuples;
             e.is_decided = p->link != NULL;
             e.rank = subject_is_key(e.parent, e.to, e.count) ? 0 : SUBJECT_RANK_VALUE;
+            if (is_undecided(site) && e.rank < SUBJECT_RANK_MENTION) {
+                e.rank = SUBJECT_RANK_MENTION;
+            }
             add_edge(j, e, site->table != NULL ? site->table : &named);
         } else if (e.parent == NULL && takes_ids(j->search, site, i)) {
             add_ids(j, site, i);

@@ -2,8 +2,8 @@
 /* Learns second and former addresses, and other further identities, from the columns that the map
  * gives the meaning "same person". A value counts only in a row that is tied directly to a row of
  * the person, and only if it is confirmed and nobody else has it. The search's thread. */
+#include <ctype.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/unicode.h"
 #include "base/words.h"
@@ -19,8 +19,15 @@ bool subject_is_confirmed(const json_t *row, const char *column)
     const char *value = dr_json_get_string(row, column);
     DR_AUTO(str) struct dr_str folded = {0};
     dr_unicode_fold(value, strlen(value), &folded);
-    const bool is_zero = value[strspn(value, "0-:. ")] == '\0'; /* also as a date */
-    return !is_zero && !dr_is_listed(dr_str_text(&folded), "f false n no \\x00");
+    if (isdigit((unsigned char)value[0])) { /* a number or a time */
+        return value[strspn(value, "0-:. ")] != '\0';
+    }
+    return dr_is_listed(dr_str_text(&folded), "t true y yes confirmed verified \\x01");
+}
+
+bool subject_lookup_is_confirmed(const struct dr_subject_lookup *l, const json_t *row)
+{
+    return l->link == NULL || subject_is_confirmed(row, l->link->confirmed_by);
 }
 
 /* ---- whose a row is ---- */

@@ -70,21 +70,26 @@ static bool goes_before(const struct writer *w, const struct subject_link *l)
 }
 
 /* A dry plan comes before the masks, so it acts as if they had set the reference to NULL. The same
- * for rows that an earlier job deletes. */
+ * for rows that an earlier job deletes, and for those that would keep each other. */
 static const char *rule_name(const struct writer *w, const struct subject_link *l)
 {
-    bool is_reset = l->rule == SUBJECT_SET_NULL;
-    if (l->rule == SUBJECT_GONE_BEFORE && w->use == SUBJECT_PREVIEW) {
-        is_reset = l->table->key.count > 0;
-        for (uint32_t i = 0; i < l->key->columns.count; i++) {
-            is_reset =
-                is_reset && dr_sql_table_column(l->table, l->key->child_column[i])->is_nullable;
-        }
+    if (l->rule != SUBJECT_GONE_BEFORE) {
+        return l->rule == SUBJECT_SET_NULL ? "set null" : "delete";
     }
-    const bool is_deleted =
-        l->rule == SUBJECT_DELETE ||
-        (l->rule == SUBJECT_GONE_BEFORE && w->use == SUBJECT_PREVIEW && goes_before(w, l));
-    return is_reset ? "set null" : is_deleted ? "delete" : "keep";
+    if (w->use != SUBJECT_PREVIEW && !l->is_in_cycle) {
+        return "keep";
+    }
+    bool can_be_reset = l->table->key.count > 0;
+    for (uint32_t i = 0; i < l->key->columns.count; i++) {
+        can_be_reset &= dr_sql_table_column(l->table, l->key->child_column[i])->is_nullable;
+    }
+    if (can_be_reset) {
+        return "set null";
+    }
+    if (l->is_in_cycle || goes_before(w, l)) {
+        return "delete";
+    }
+    return dr_subject_map_has_links(w->search->map) ? "gone" : "keep";
 }
 
 /* A job looks for a name with a dot in two ways, so the schema is only named if necessary. */

@@ -51,10 +51,20 @@ static bool is_null_mask(const json_t *mask)
            (json_is_string(mask) && strcmp(json_string_value(mask), "null") == 0);
 }
 
-bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k)
+/* Such as the id of a "deleted user". */
+static bool is_constant_mask(const json_t *mask)
+{
+    const char *text = dr_json_get_text(mask, "text");
+    return text != NULL && strchr(text, '{') == NULL;
+}
+
+bool subject_mask_releases(const struct subject_search *s, const struct subject_site *site,
+                           const struct dr_sql_foreign_key *k)
 {
     DR_JSON_MEMBERS (name, mask, (site->is_listed ? site->place->mask : NULL)) {
-        if (is_null_mask(mask) && subject_key_has_column(site->table, k, name)) {
+        const bool lets_go =
+            is_null_mask(mask) || (dr_subject_map_has_links(s->map) && is_constant_mask(mask));
+        if (lets_go && subject_key_has_column(site->table, k, name)) {
             return true;
         }
     }
@@ -78,13 +88,19 @@ bool subject_only_joins(const struct dr_sql_table *t)
 }
 
 /* Where an item can have an account or an author, an address says who has made it. Elsewhere it may
- * be anybody's, such as that of a parcel's recipient. */
+ * be anybody's, such as that of a parcel's recipient. A link says which of the two it is. */
 bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
                           const struct dr_subject_lookup *l)
 {
     const struct dr_subject_term *t = &l->term[0];
-    if (t->field == NULL || site->is_mention || site->is_person || dr_guess_is_mention(t->field) ||
+    if (t->field == NULL || site->is_person ||
         !dr_outline_has_word(t->piece[0].text, "email mail")) {
+        return false;
+    }
+    if (l->link != NULL) {
+        return l->link->meaning == DR_SUBJECT_OWNER || l->link->meaning == DR_SUBJECT_NO_MEANING;
+    }
+    if (site->is_mention || dr_guess_is_mention(t->field)) {
         return false;
     }
     bool does = dr_guess_is_maker(t->field);

@@ -42,27 +42,6 @@ static struct subject_site *find_listed(const struct subject_search *s,
     return NULL;
 }
 
-/* The place under another root that says what happens to the table's rows, if they must not simply
- * share the fate of their parent; or NULL. Where places disagree, one that does not delete counts.
- */
-static const struct subject_site *find_elsewhere(const struct subject_search *s,
-                                                 const struct subject_link *l)
-{
-    const struct subject_site *deleting = NULL;
-    for (size_t i = 0; i < s->map->place_count; i++) {
-        const struct subject_site *site = s->site[i];
-        if (!subject_speaks_for(site, l) || site->is_mention ||
-            (l->decision != NULL && site->place->elements != NULL)) {
-            continue;
-        }
-        if (site->action != DR_SUBJECT_DELETE) {
-            return site;
-        }
-        deleting = site;
-    }
-    return l->parent->action != DR_SUBJECT_DELETE ? deleting : NULL;
-}
-
 bool subject_is_looked_up(const struct subject_search *s, const struct subject_link *l)
 {
     for (size_t i = 0; l->key->columns.count == 1 && i < s->map->place_count; i++) {
@@ -79,10 +58,61 @@ bool subject_is_looked_up(const struct subject_search *s, const struct subject_l
     return false;
 }
 
+/* With "links", a place with "find" speaks only for the rows that it finds. */
+static bool finds_other_rows(const struct subject_search *s, const struct subject_site *site,
+                             const struct subject_link *l)
+{
+    return l->decision != NULL && site->root == site && !subject_is_anchor(s, l->table) &&
+           !subject_is_looked_up(s, l);
+}
+
+/* The place under another root that says what happens to the table's rows, if they must not simply
+ * share the fate of their parent; or NULL. Where places disagree, one that does not delete counts.
+ */
+static const struct subject_site *find_elsewhere(const struct subject_search *s,
+                                                 const struct subject_link *l)
+{
+    const struct subject_site *deleting = NULL;
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (!subject_speaks_for(site, l) || site->is_mention || finds_other_rows(s, site, l) ||
+            (l->decision != NULL && site->place->elements != NULL)) {
+            continue;
+        }
+        if (site->action != DR_SUBJECT_DELETE) {
+            return site;
+        }
+        deleting = site;
+    }
+    return l->parent->action != DR_SUBJECT_DELETE ? deleting : NULL;
+}
+
+/* Whether a place masks or keeps some rows of the link's table, and none says what happens to the
+ * link's. To delete those would be a guess, and so would be to mask them. */
+static bool lacks_rule(const struct subject_search *s, const struct subject_link *l)
+{
+    bool has_doubt = false;
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        if (site->table != l->table || site->place->link != NULL || site->is_mention ||
+            site->place->elements != NULL) {
+            continue;
+        }
+        if (site == l->parent->root || !finds_other_rows(s, site, l)) {
+            return false;
+        }
+        has_doubt |= site->action != DR_SUBJECT_DELETE;
+    }
+    return has_doubt;
+}
+
 /* A decision for a table also counts where another place reaches it. */
 static enum dr_subject_sharing sharing_of(const struct subject_search *s,
                                           const struct subject_link *l)
 {
+    if (l->decision != NULL && !s->takes_shared) {
+        return DR_SUBJECT_UNDECIDED; /* see apply_sharing */
+    }
     for (size_t i = 0; i < s->map->place_count; i++) {
         if (s->site[i]->table == l->table && s->site[i]->sharing != DR_SUBJECT_UNDECIDED) {
             return s->site[i]->sharing;
@@ -169,6 +199,16 @@ static struct subject_site *find_unlisted(struct subject_search *s, const struct
 
 /* ---- the meanings ---- */
 
+static const char *advise_release(const struct subject_search *s, const struct subject_link *l)
+{
+    if (subject_key_is_nullable(l->table, l->key)) {
+        return "mask that column with null, or ";
+    }
+    return dr_subject_map_has_links(s->map)
+               ? "mask that column with the id of a placeholder, as in {text: \"0\"}, or "
+               : "";
+}
+
 /* Rows that stay can only lose their parent if a mask takes the reference away first. A place that
  * finds its rows in another way may have none of this link's; blockers.c asks the rows. */
 static void release(struct subject_search *s, struct subject_link *l)
@@ -179,7 +219,7 @@ static void release(struct subject_search *s, struct subject_link *l)
     for (size_t i = 0; i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
         if (site->table == l->table && (l->child == NULL || l->child == site)) {
-            const bool is_releasing = subject_mask_releases(site, l->key);
+            const bool is_releasing = subject_mask_releases(s, site, l->key);
             site->is_releasing = site->is_releasing || is_releasing;
             is_possible = is_possible || is_releasing || site->action == DR_SUBJECT_DELETE;
         }
@@ -189,9 +229,7 @@ static void release(struct subject_search *s, struct subject_link *l)
                      "%s: its rows stay, but their column %s refers to rows of %s, which are "
                      "deleted; %smask %s instead of deleting it",
                      staying->place->where, l->key->child_column[0], l->parent->name,
-                     subject_key_is_nullable(l->table, l->key) ? "mask that column with null, or "
-                                                               : "",
-                     l->parent->name);
+                     advise_release(s, l), l->parent->name);
     }
 }
 
@@ -218,15 +256,31 @@ static void follow_owner(struct subject_search *s, struct subject_link *l,
     }
 }
 
-/* "shared: erase" goes by the link, so blockers.c applies it. An export only asks whether the map
- * has decided. */
-static void apply_sharing(const struct subject_search *s, const struct subject_link *l)
+static enum dr_subject_sharing sharing_of_link(const struct subject_search *s,
+                                               const struct subject_link *l)
 {
-    const enum dr_subject_sharing sharing = l->decision->sharing;
-    const bool keeps =
-        sharing == DR_SUBJECT_SHARED_KEEP || (sharing == DR_SUBJECT_SHARED_ERASE && s->wants_items);
-    if (keeps && l->child->sharing == DR_SUBJECT_UNDECIDED) {
-        l->child->sharing = DR_SUBJECT_SHARED_KEEP;
+    if (l->decision->sharing != DR_SUBJECT_UNDECIDED) {
+        return l->decision->sharing;
+    }
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *site = s->site[i];
+        const bool is_rule = site->root != site || (site == l->child && site->place->link == NULL);
+        if (site->table == l->table && is_rule && site->place->sharing != DR_SUBJECT_UNDECIDED) {
+            return site->place->sharing;
+        }
+    }
+    return l->child->action == DR_SUBJECT_KEEP ? DR_SUBJECT_SHARED_KEEP : DR_SUBJECT_UNDECIDED;
+}
+
+/* Several links lead to one site, and each has its own decision. So the site keeps shared rows;
+ * blockers.c takes those of a link with "erase", and decisions.c reports a link without either. */
+static void apply_sharing(const struct subject_search *s, struct subject_link *l)
+{
+    struct subject_site *site = l->child;
+    l->sharing = sharing_of_link(s, l);
+    const bool is_left_to_links = site->root != site || site->sharing == DR_SUBJECT_UNDECIDED;
+    if (l->sharing != DR_SUBJECT_UNDECIDED && is_left_to_links && !s->takes_shared) {
+        site->sharing = DR_SUBJECT_SHARED_KEEP;
     }
 }
 
@@ -290,16 +344,18 @@ static enum dr_subject_meaning find_meaning(struct subject_search *s, struct sub
     if (l->decision == NULL) {
         return DR_SUBJECT_NO_MEANING;
     }
-    const bool waits_for_place =
-        l->decision->meaning == DR_SUBJECT_OWNER && subject_pending_place(s, l) != NULL;
-    return waits_for_place ? DR_SUBJECT_NO_MEANING : l->decision->meaning;
+    if (l->decision->meaning != DR_SUBJECT_OWNER) {
+        return l->decision->meaning;
+    }
+    l->lacks_rule = !s->takes_shared && !s->wants_items && lacks_rule(s, l);
+    return l->lacks_rule || subject_pending_place(s, l) != NULL ? DR_SUBJECT_NO_MEANING
+                                                                : DR_SUBJECT_OWNER;
 }
 
 /* A same_person link that the walk has come up by is not followed down again. */
-static bool goes_down(const struct subject_link *l)
+static bool goes_down(enum dr_subject_meaning meaning, const struct dr_subject_link *decision)
 {
-    return l->meaning == DR_SUBJECT_OWNER ||
-           (l->meaning == DR_SUBJECT_SAME_PERSON && !l->decision->goes_up);
+    return meaning == DR_SUBJECT_OWNER || (meaning == DR_SUBJECT_SAME_PERSON && !decision->goes_up);
 }
 
 static void decide(struct subject_search *s, struct subject_link *l)
@@ -315,7 +371,7 @@ static void decide(struct subject_search *s, struct subject_link *l)
     } else if (l->meaning == DR_SUBJECT_UNRELATED) {
         const bool blocks = is_deleted && !subject_key_resets(l->key);
         l->rule = blocks ? SUBJECT_GONE_BEFORE : SUBJECT_AS_DECLARED;
-    } else if (!goes_down(l)) {
+    } else if (!goes_down(l->meaning, l->decision)) {
         clear_mention(s, l);
     } else if (l->parent->is_remainder) {
         l->is_deferred = true;
@@ -335,8 +391,7 @@ bool subject_reference_owns(const struct subject_search *s, const struct subject
     if (!dr_subject_map_has_links(s->map)) {
         return subject_role_owns(s, r);
     }
-    return r->decision != NULL && goes_down(&(struct subject_link){
-                                      .decision = r->decision, .meaning = r->decision->meaning});
+    return r->decision != NULL && goes_down(r->decision->meaning, r->decision);
 }
 
 /* ---- following ---- */
@@ -378,10 +433,41 @@ void subject_add_links(struct subject_search *s, struct subject_site *site)
     }
 }
 
+/* The files of an invoice that stays, stay with it, also if a lookup finds them. */
+static void follow_source(struct subject_search *s, struct subject_site *root)
+{
+    const struct dr_subject_place *source = root->place->lookup[0].source;
+    const struct dr_sql_table *t = source != NULL ? s->site[source->index]->table : NULL;
+    const struct subject_site *staying = NULL;
+    if (t == NULL || subject_is_anchor(s, t)) {
+        return;
+    }
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        const bool only_gives_values = site->is_listed && site->place->only_gives_values;
+        if (site->table != t || site == root || site->is_mention || only_gives_values) {
+            continue;
+        }
+        if (site->action == DR_SUBJECT_DELETE) {
+            return;
+        }
+        staying = site;
+    }
+    if (staying != NULL) {
+        root->action = DR_SUBJECT_KEEP;
+        root->reason = reason_to_stay(s, staying);
+        root->has_own_job = false;
+        root->sharing = s->takes_shared ? DR_SUBJECT_SHARED_ERASE : DR_SUBJECT_SHARED_KEEP;
+    }
+}
+
 /* The links are also the list of sites that are yet to be followed. */
 static void follow_root(struct subject_search *s, struct subject_site *root)
 {
     const size_t first = s->link_count;
+    if (root->place->follows_source) {
+        follow_source(s, root);
+    }
     subject_add_links(s, root);
     for (size_t i = first; subject_ok(s) && i < s->link_count; i++) {
         if (s->link[i]->child != NULL && !s->link[i]->child->has_links) {

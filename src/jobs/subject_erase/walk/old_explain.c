@@ -11,6 +11,17 @@ static const char *name_target(struct subject_search *s, const struct subject_li
 }
 
 /* Adds the link to `links`, by its store and name. Where roots disagree, it has no meaning. */
+/* An older map passes "shared" on to the children, while a link needs its own. */
+static const char *name_sharing(const struct subject_link *l)
+{
+    const struct subject_site *site = l->child;
+    if (site == NULL || site->is_mention || site->action == DR_SUBJECT_KEEP ||
+        site->sharing == DR_SUBJECT_UNDECIDED) {
+        return NULL;
+    }
+    return site->sharing == DR_SUBJECT_SHARED_ERASE ? "erase" : "keep";
+}
+
 static void explain_link(struct subject_search *s, const struct subject_link *l, json_t *links)
 {
     const struct subject_reference r = {l->parent->table, l->table, .key = l->key};
@@ -27,7 +38,7 @@ static void explain_link(struct subject_search *s, const struct subject_link *l,
         subject_put(s, links, key,
                     json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:b}", "store", store, "link", name,
                               "meaning", meaning, "to", is_relation ? name_target(s, l) : NULL,
-                              "shared", takes_shared ? "erase" : NULL, "is_guessed",
+                              "shared", takes_shared ? "erase" : name_sharing(l), "is_guessed",
                               subject_role_given(s, &r) == SUBJECT_NO_ROLE));
     } else if (!dr_json_has_text(known, "meaning", meaning) && !subject_leads_back(s, l, false)) {
         subject_put(s, known, "meaning",

@@ -259,7 +259,7 @@ static bool is_owner(const struct subject_search *s, const struct subject_link *
 {
     const struct subject_reference r = reference_of(l);
     if (listed != NULL && listed->is_mention) { /* its mask is applied as a child's would be */
-        return listed->root != listed && subject_mask_releases(listed, l->key);
+        return listed->root != listed && subject_mask_releases(s, listed, l->key);
     }
     /* A key that cannot be cleared takes its rows along, unless it is named like a mention. */
     const bool takes_rows =

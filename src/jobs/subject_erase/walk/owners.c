@@ -270,13 +270,13 @@ static void touch(struct subject_search *s, const json_t *who)
 
 /* An export gives what is the person's as much as the other's, once the map has decided. */
 static bool must_withhold(const struct subject_search *s, const struct subject_site *site,
-                          bool is_also_own)
+                          enum dr_subject_sharing sharing, bool is_also_own)
 {
     const bool is_join = subject_only_joins(site->table);
     if (s->wants_items) {
-        return !is_also_own || (site->sharing == DR_SUBJECT_UNDECIDED && !is_join);
+        return !is_also_own || (sharing == DR_SUBJECT_UNDECIDED && !is_join);
     }
-    return site->sharing != DR_SUBJECT_SHARED_ERASE && !is_join &&
+    return sharing != DR_SUBJECT_SHARED_ERASE && !is_join &&
            (site->action != DR_SUBJECT_KEEP || !is_also_own);
 }
 
@@ -300,8 +300,8 @@ static json_t *find_guest(struct judge *j, const struct subject_site *site, cons
     bool is_own = false;
     for (size_t i = 0; !is_own && i < s->map->place_count; i++) {
         const struct subject_site *root = s->site[i];
-        for (uint32_t k = 0; holder_of(root) == holder_of(site) && !root->is_mention &&
-                             k < root->place->lookup_count;
+        for (uint32_t k = 0;
+             holder_of(root) == holder_of(site) && may_own(root) && k < root->place->lookup_count;
              k++) {
             const struct dr_subject_lookup *l = &root->place->lookup[k];
             const bool is_address = root->values[k].weight.names_guests;
@@ -383,28 +383,44 @@ static void judge_lookup(struct judge *j, const struct subject_site *site, const
             continue;
         }
         if (is_by_key || (own[n] >= w.distance + json_is_false(is_only_theirs) &&
-                          must_withhold(s, site, own[n] == w.distance))) {
+                          must_withhold(s, site, site->sharing, own[n] == w.distance))) {
             withhold(j, site, id, bytes);
         }
     }
 }
 
-/* Whether a link has led to a row in a table of people that no lookup has found. */
+/* An owner link finds what the people have, never the people themselves. */
+static bool finds_people(const struct subject_site *site)
+{
+    const struct dr_subject_link *link = site->place->link;
+    return site->root == site && (link == NULL || link->meaning == DR_SUBJECT_SAME_PERSON);
+}
+
+/* Whether only an owner link has led to a row in a table of people. */
 static bool is_second_person(const struct subject_search *s, const struct subject_site *site,
                              const char *id, size_t bytes)
 {
-    if (!dr_subject_map_has_links(s->map) || site->table == NULL || site->root == site ||
+    if (!dr_subject_map_has_links(s->map) || site->table == NULL ||
         !subject_is_anchor(s, site->table)) {
         return false;
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *root = s->site[i];
-        if (root->table == site->table &&
-            dr_set_find(&root->seen.ids, id, bytes) < root->looked_up) {
+        if (root->table == site->table && finds_people(root) &&
+            subject_site_has_looked_up(root, id, bytes)) {
             return false;
         }
     }
     return true;
+}
+
+/* With links, a place's "shared: erase" is only for the rows that it finds itself. */
+static enum dr_subject_sharing sharing_of_row(const struct subject_search *s,
+                                              const struct subject_site *site, bool is_looked_up)
+{
+    const bool is_for_link = dr_subject_map_has_links(s->map) && !is_looked_up && !s->takes_shared;
+    return is_for_link && site->sharing == DR_SUBJECT_SHARED_ERASE ? DR_SUBJECT_SHARED_KEEP
+                                                                   : site->sharing;
 }
 
 /* A row that a link has added to the people's own site is another person. */
@@ -428,22 +444,26 @@ static void judge_site(struct judge *j, struct subject_site *site)
     for (size_t n = 0, bytes = 0; n < site->seen.ids.count; n++) {
         const char *id = dr_set_key(&site->seen.ids, n, &bytes);
         const json_t *row = json_array_get(site->seen.rows, n);
-        const bool is_looked_up = n < site->looked_up;
+        const bool is_looked_up = subject_site_has_looked_up(site, id, bytes);
         const struct verdict *own = &v[n];
         const int distance = is_looked_up && by_lookups < own->own ? by_lookups : own->own;
-        const bool is_another = is_people ? !is_looked_up : is_second_person(s, site, id, bytes);
+        const bool is_another =
+            (is_people && !is_looked_up) || is_second_person(s, site, id, bytes);
         const bool is_shared = own->who != NULL && own->other <= distance;
-        DR_AUTO(json)
-        json_t *other = is_another                                ? json_stringn_nocheck(id, bytes)
-                        : !is_people && own->own >= SUBJECT_RANKS ? find_guest(j, site, row)
-                                                                  : NULL;
+        DR_AUTO(json) json_t *other = NULL;
+        if (is_another) {
+            other = json_stringn_nocheck(id, bytes);
+        } else if (!is_people && own->own >= SUBJECT_RANKS) {
+            other = find_guest(j, site, row);
+        }
         if (!is_another && !is_shared && other == NULL) {
             continue;
         }
         if (site->action != DR_SUBJECT_KEEP) {
             touch(s, is_shared && !is_another ? own->who : other);
         }
-        if (must_withhold(s, site, other == NULL && own->other == distance) &&
+        const bool is_also_own = other == NULL && own->other == distance;
+        if (must_withhold(s, site, sharing_of_row(s, site, is_looked_up), is_also_own) &&
             !is_dependent(j, site, id, bytes)) {
             withhold(j, site, id, bytes);
         }

@@ -38,6 +38,17 @@ static inline const void *holder_of(const struct subject_site *site)
     return site->table != NULL ? (const void *)site->table : site;
 }
 
+/* The rows of an undecided link are not taken, but the link may show that a row is another's. */
+static inline bool is_undecided(const struct subject_site *site)
+{
+    return site->place->link != NULL && site->place->link->meaning == DR_SUBJECT_NO_MEANING;
+}
+
+static inline bool may_own(const struct subject_site *site)
+{
+    return !site->is_mention || is_undecided(site);
+}
+
 static inline int depth_of(const struct judge *j, const struct dr_sql_table *t)
 {
     return t == NULL ? 0 : j->depth[subject_table_index(j->search, t)];

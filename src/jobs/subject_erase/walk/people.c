@@ -173,7 +173,8 @@ static void visit_row(struct resolver *r, const struct subject_site *site, struc
                                     : NULL;
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         t.lookup = &site->place->lookup[i];
-        if (subject_identity_term(t.lookup) == NULL) {
+        if (subject_identity_term(t.lookup) == NULL ||
+            !subject_lookup_is_confirmed(t.lookup, t.row)) {
             continue;
         }
         DR_AUTO(json) json_t *all = json_is_array(holders) ? json_copy(holders) : json_array();
@@ -195,9 +196,6 @@ static void each_tie(struct resolver *r, const struct subject_site *people,
     subject_site_read(s, site);
     for (size_t n = 0; n < site->seen.ids.count; n++) {
         const json_t *row = json_array_get(site->seen.rows, n);
-        if (!subject_is_confirmed(row, site->place->confirmed_by)) {
-            continue;
-        }
         DR_AUTO(json) json_t *keys = json_array();
         subject_extract(s, row, field, keys);
         json_t *key = json_array_get(keys, 0);

@@ -509,9 +509,22 @@ static void add_spellings(struct recorder *r, const struct subject_site *site,
     add_values(r, rows, t->field, t->type);
 }
 
+static bool needs_confirmation(const struct dr_subject_place *p)
+{
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        if (p->lookup[i].link != NULL && p->lookup[i].link->confirmed_by != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void add_lookup(struct recorder *r, const struct subject_site *site,
                        const struct dr_subject_lookup *l)
 {
+    if (l->link != NULL && l->link->confirmed_by != NULL) {
+        return; /* a record cannot tell a stranger's claim; the person's rows have their key too */
+    }
     const struct subject_site *source =
         l->source != NULL ? r->search->site[l->source->index] : NULL;
     struct erasure_fields *match = erasure_fields_create(r->arena);
@@ -553,7 +566,7 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
     }
     add_gatherers(r, site, *place);
     if (source != NULL && source->is_person && subject_is_lead(r->search, site) &&
-        site->place->confirmed_by == NULL) {
+        !needs_confirmation(site->place)) {
         add_giver(r, *place, list_identities(r, site)); /* the person's further addresses */
     }
     if (site->place->lead_count > 0 && l == subject_key_lookup(site)) {
@@ -591,7 +604,8 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         place->needs_parent = l->is_declared && !l->is_mention && is_deleted;
     }
     if (l->decision != NULL && l->child != NULL) {
-        place->erases_shared |= l->decision->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
+        place->erases_shared = l->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
+        place->keeps_shared &= l->sharing == DR_SUBJECT_SHARED_KEEP;
         add_gatherers(r, l->child, *place);
     }
 }

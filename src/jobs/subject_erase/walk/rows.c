@@ -669,9 +669,10 @@ static void read_masked_parents(struct subject_search *s, const struct subject_s
         if (parent->root == root && parent->action != DR_SUBJECT_DELETE && k->columns.count == 1) {
             const char *name =
                 dr_arena_printf(s->arena, "%s.%s", parent->name, k->parent_column[0]);
+            parent->is_looking_up = true;
             run_by_columns((struct query){.search = s, .site = parent, .table = parent->table},
                            k->parent_column, 1, json_object_get(s->known, name));
-            parent->looked_up = parent->seen.ids.count;
+            parent->is_looking_up = false;
         }
     }
 }

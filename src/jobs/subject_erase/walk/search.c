@@ -195,9 +195,13 @@ bool subject_site_see(struct subject_search *s, struct subject_site *site, const
     const bool is_withheld = dr_set_has(site->withheld, id, bytes);
     if (site->take != NULL) {
         site->take(site->take_arg, row, id, bytes);
+        return false;
     }
-    if (site->take != NULL || dr_set_has(&site->seen.ids, id, bytes) ||
-        (site->is_remainder && is_counted(s, site->table, id, bytes))) {
+    if (dr_set_has(&site->seen.ids, id, bytes)) {
+        *dr_set_put(&site->seen.ids, id, bytes) |= site->is_looking_up;
+        return false;
+    }
+    if (site->is_remainder && is_counted(s, site->table, id, bytes)) {
         return false;
     }
     if (is_withheld) {
@@ -206,7 +210,13 @@ bool subject_site_see(struct subject_search *s, struct subject_site *site, const
     }
     site->count++;
     subject_rowset_add(&site->seen, row, id, bytes);
+    *dr_set_put(&site->seen.ids, id, bytes) = site->is_looking_up;
     return subject_ok(s);
+}
+
+bool subject_site_has_looked_up(const struct subject_site *site, const char *id, size_t bytes)
+{
+    return dr_set_get(&site->seen.ids, id, bytes) != 0;
 }
 
 void subject_site_stand_in(struct subject_search *s, const struct subject_site *site,
@@ -239,8 +249,9 @@ void subject_site_read(struct subject_search *s, struct subject_site *site)
     if (subject_values_make(s, site)) {
         subject_site_stand_in(s, site, site->place, NULL, subject_note_id, &site->avoided);
     }
+    site->is_looking_up = true;
     (site->table != NULL ? subject_rows_read : subject_items_read)(s, site);
-    site->looked_up = site->seen.ids.count;
+    site->is_looking_up = false;
 }
 
 bool subject_site_starts_at_identity(const struct subject_site *site)
@@ -302,6 +313,17 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
     }
 }
 
+static const char *advise_on_shared(const struct subject_search *s, const struct subject_site *site)
+{
+    if (site->table == NULL) {
+        return site->action == DR_SUBJECT_MASK ? ", or \"elements\" to mask a part of an array"
+                                               : "";
+    }
+    return dr_subject_map_has_links(s->map)
+               ? ", or make the link to the other person a mention"
+               : ", or list a column that only names the other person under \"mentions\"";
+}
+
 /* Warns of gaps in the search. Unsearchable paths also enter the certificate's "not_searched". */
 static void warn_about(struct subject_search *s, const struct subject_site *site)
 {
@@ -337,25 +359,23 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                 site->is_searched ? " in full" : "");
     }
     /* With "links", decisions.c names the link that leads to a child's shared rows. */
-    const bool is_named_by_link = dr_subject_map_has_links(s->map) && site->root != site;
-    if (site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED && site->place->link != NULL &&
-        !is_named_by_link) {
+    const struct dr_subject_link *link = site->place->link;
+    const bool is_named_by_link = (dr_subject_map_has_links(s->map) && site->root != site) ||
+                                  (link != NULL && link->meaning == DR_SUBJECT_OWNER);
+    const bool is_undecided =
+        site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED && !is_named_by_link;
+    if (is_undecided && link != NULL) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: rows that are left out, because they also belong to somebody else: %" PRIu64
                 "; give the link %s \"shared: keep\" or \"shared: erase\"",
-                site->name, site->shared, site->place->link->name);
-    } else if (site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED && !is_named_by_link) {
+                site->name, site->shared, link->name);
+    } else if (is_undecided) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: items that are left out, because they also belong to "
                 "somebody else: %" PRIu64 "; give %s \"shared: keep\" or "
                 "\"shared: erase\"%s%s",
                 site->name, site->shared, site->is_listed ? site->place->name : site->name,
-                site->is_listed ? "" : " under \"children\"",
-                site->table == NULL && site->action == DR_SUBJECT_MASK
-                    ? ", or \"elements\" to mask a part of an array"
-                : site->table != NULL
-                    ? ", or list a column that only names the other person under \"mentions\""
-                    : "");
+                site->is_listed ? "" : " under \"children\"", advise_on_shared(s, site));
     }
     if (site->is_listed && site->place->review != NULL) {
         dr_warn(s->warnings, DR_WARN_AMBIGUOUS_INPUT, "%s needs a review: %s", site->name,
@@ -525,6 +545,7 @@ static void run_passes(struct subject_search *s)
     if (s->is_erasing || shows_blocked) {
         subject_links_check(s);
     }
+    subject_decisions_report_mentions(s);
     if (s->is_erasing) {
         subject_traces_follow(s);
     }

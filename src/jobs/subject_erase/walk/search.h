@@ -69,7 +69,7 @@ struct subject_site {
     struct dr_set wanted;       /* the paths that other places take values from */
     const char **wanted_by;     /* for each of those, its line in the map */
     struct dr_set traced;       /* the columns that traces.c needs, each with a SUBJECT_TRACE_* */
-    struct subject_rowset seen; /* the items that were read */
+    struct subject_rowset seen; /* the items that were read; see subject_site_has_looked_up */
     struct dr_set claimed;      /* ids that count as the people's before they are read */
     struct dr_set *withheld;    /* ids that all passes leave out; stand-ins add to it too */
     struct dr_set avoided;      /* ids that this pass has left out */
@@ -81,10 +81,10 @@ struct subject_site {
     json_t *spellings;          /* see dr_subject_selection */
     struct dr_set *blind_paths; /* spellings that may be in use but cannot be searched */
     uint64_t count, held;
-    size_t looked_up;      /* the first so many rows were found by lookups, the others by links */
     uint64_t going;        /* a child: what the plans of its parents delete */
     uint64_t near_misses;  /* the store takes them for equal, but their text differs */
     uint64_t misfits;      /* values that cannot have the type of their field */
+    bool is_looking_up;    /* the rows that it sees now come from lookups, not from links */
     bool is_searched;      /* the people have an identity that leads here */
     bool is_read;          /* otherwise `count` comes from the plans of its jobs */
     bool has_own_job;      /* otherwise it is kept, or goes with its parent */
@@ -132,7 +132,10 @@ struct subject_link {
     bool is_declared;
     const struct dr_subject_link *decision; /* as in its reference */
     enum dr_subject_meaning meaning;        /* by the decision, or else by old_roles.c */
+    enum dr_subject_sharing sharing;        /* by the decision, or else by its table's place */
     enum subject_rule rule;
+    bool lacks_rule;        /* an owner, but the only place of its table is about other rows */
+    bool is_in_cycle;       /* its rows must go before their parents, but one job takes both */
     bool is_mention;        /* it only names the parent in somebody else's row; `child` is NULL */
     bool is_unclear;        /* a guessed mention; once it has rows, a map with owners must decide */
     bool is_deferred;       /* an owner, but its table is listed outside the parent's root */
@@ -247,6 +250,8 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
 /* False if the site has the item already, or must leave it out. `row` may be NULL. */
 bool subject_site_see(struct subject_search *s, struct subject_site *site, const void *id,
                       size_t bytes, json_t *row);
+/* Whether a lookup has found the item, and not only a link. */
+bool subject_site_has_looked_up(const struct subject_site *site, const char *id, size_t bytes);
 /* Reads like `site`, but by the lookups of `p`, and shows the items to `take`. */
 void subject_site_stand_in(struct subject_search *s, const struct subject_site *site,
                            const struct dr_subject_place *p, const json_t *given, subject_take take,
@@ -341,6 +346,8 @@ bool subject_add_identity(struct subject_search *s, json_t *person, const char *
 
 /* Whether the row's `column` is true or has a time. Also if `column` is NULL. */
 bool subject_is_confirmed(const json_t *row, const char *column);
+/* The same for the column that the lookup's link names, if any. */
+bool subject_lookup_is_confirmed(const struct dr_subject_lookup *l, const json_t *row);
 /* After a pass: gives the people the further identities in their rows, and lists those that must
  * not be used in s->unused_identities. Returns whether any is new. */
 bool subject_identities_learn(struct subject_search *s);
@@ -453,7 +460,7 @@ bool subject_is_looked_up(const struct subject_search *s, const struct subject_l
 
 /* The ids of the table's rows that go even if they are shared. Release it. */
 struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t);
-/* Blocks the rows to be deleted whose columns have one of `values`, as subject_combine makes them.
+/* Blocks the people's rows whose columns have one of `values`, as subject_combine makes them.
  * Removes from `values` what it has found. */
 void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
                         const char *const *column, uint32_t count, json_t *values);
@@ -467,11 +474,19 @@ void subject_blockers_forget(struct subject_search *s); /* before a search is re
 /* Whether row number `n` of the site is blocked. */
 bool subject_is_blocked(const struct subject_search *s, const struct subject_site *site, size_t n);
 
+/* ---- way_back.c: rows that lead to blocked rows ---- */
+
+void subject_block_way_back(struct subject_search *s);
+/* Blocks the own rows of the people at these positions of the request. */
+void subject_block_people(struct subject_search *s, const json_t *positions);
+
 /* ---- decisions.c: the rows that stay, by the link that leads to them ---- */
 
 void subject_decisions_prepare(struct subject_search *s); /* before the rows are read */
 /* After the last pass: fills s->decided_links and s->open_links, warns, and blocks rows. */
 void subject_decisions_report(struct subject_search *s);
+/* After rows are blocked: adds the links that only mention the person's rows. */
+void subject_decisions_report_mentions(struct subject_search *s);
 /* Adds to the count of a link in s->decided_links. */
 void subject_note_decided(struct subject_search *s, const struct dr_subject_link *decision,
                           const char *outcome, size_t rows);
@@ -536,7 +551,8 @@ bool subject_site_only_mentions(const struct subject_search *s, const struct sub
 bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
 bool subject_is_within(const char *field, const char *name); /* it is that path, or lies below */
 bool subject_key_resets(const struct dr_sql_foreign_key *k);
-bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k);
+bool subject_mask_releases(const struct subject_search *s, const struct subject_site *site,
+                           const struct dr_sql_foreign_key *k);
 
 /* ---- rows.c ---- */
 

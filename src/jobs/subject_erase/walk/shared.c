@@ -82,6 +82,19 @@ struct probe {
     json_t *taken;
 };
 
+/* An address that somebody has only claimed is not theirs. */
+static bool is_unconfirmed(const struct probe *p, const json_t *row)
+{
+    const struct dr_subject_place *place = p->source->place;
+    for (const struct dr_subject_lookup *l = place->lookup; l < place->lookup + place->lookup_count;
+         l++) {
+        if (dr_is_same_text(l->term[0].field, p->path[0]) && !subject_lookup_is_confirmed(l, row)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
 {
     const struct probe *p = arg;
@@ -92,7 +105,7 @@ static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
     if (elements != NULL && !subject_is_within(p->path[0], elements)) {
         is_own = dr_set_has(&p->source->seen.ids, id, bytes);
     }
-    if (is_own || !subject_is_confirmed(row, p->source->place->confirmed_by)) {
+    if (is_own || is_unconfirmed(p, row)) {
         return;
     }
     subject_combine(p->search, row, p->path, p->count, p->taken);

@@ -222,15 +222,21 @@ static void add_key_columns(const struct dr_sql_foreign_key *k, struct dr_str *o
     }
 }
 
+static const struct dr_subject_link *find_entry(const struct subject_search *s,
+                                                const struct dr_sql_table *t,
+                                                const struct dr_sql_foreign_key *k)
+{
+    DR_AUTO(str) struct dr_str columns = {0};
+    add_key_columns(k, &columns);
+    return dr_subject_find_link(s->map, s->table[subject_table_index(s, t)].url, t->schema,
+                                t->listed_name, dr_str_text(&columns));
+}
+
 const struct dr_subject_link *subject_find_decision(const struct subject_search *s,
                                                     const struct dr_sql_table *t,
                                                     const struct dr_sql_foreign_key *k)
 {
-    DR_AUTO(str) struct dr_str columns = {0};
-    add_key_columns(k, &columns);
-    const struct dr_subject_link *link =
-        dr_subject_find_link(s->map, s->table[subject_table_index(s, t)].url, t->schema,
-                             t->listed_name, dr_str_text(&columns));
+    const struct dr_subject_link *link = find_entry(s, t, k);
     const bool is_conditional = link != NULL && link->when != NULL;
     return is_conditional ? NULL : link;
 }
@@ -409,7 +415,13 @@ static void add_foreign_keys(struct subject_search *s, const struct subject_site
                                  describe(s, site, is_partition ? k->root_schema : k->child_schema,
                                           is_partition ? k->root_table : k->child_table,
                                           &r.table))) {
-            r.decision = subject_find_decision(s, r.table, k);
+            r.decision = find_entry(s, r.table, k);
+            if (r.decision != NULL && r.decision->when != NULL) {
+                subject_fail(s, DR_INPUT,
+                             "%s: %s has a foreign key, so it needs one meaning for all its rows; "
+                             "remove \"when\"",
+                             r.decision->where, r.decision->name);
+            }
             add_reference(s, r);
         }
     }
