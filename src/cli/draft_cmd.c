@@ -104,13 +104,8 @@ static enum dr_code check_output(const struct dr_cli *c, struct dr_err *err)
     return DR_OK;
 }
 
-/* After subject convert, a whole command would get the old map's --map as well (hints.c). */
 static void say_written(const struct dr_cli *c, const char *path)
 {
-    if (dr_command_is(c->command, "subject convert")) {
-        dr_cli_say(c, "wrote %s; read it, and then give it to subject review with --map", path);
-        return;
-    }
     DR_AUTO(str) struct dr_str word = {0};
     dr_shell_add_word(&word, path);
     dr_cli_say(c, "wrote %s; read it, and then run drover subject review --map %s", path,

@@ -63,7 +63,8 @@ void dr_cli_aim_hints(const struct dr_cli *c)
     for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
         carry_global(c, o);
     }
-    for (uint32_t i = 0; dr_args_nth(c->args, "map", i) != NULL; i++) {
+    const bool replaces_map = dr_command_is(c->command, "subject convert");
+    for (uint32_t i = 0; !replaces_map && dr_args_nth(c->args, "map", i) != NULL; i++) {
         carry("map", dr_args_nth(c->args, "map", i), &carried.maps);
     }
 }

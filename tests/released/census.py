@@ -36,7 +36,8 @@ OTHER_WRITERS = {
                                            "net/s3/s3_loader.c",
     "locks, probes and a database's empty file": "engine/queue/db/neighbours.c:2 archive/remote/root.c sql/dest/dest.c",
     "logs, reports and files that users keep": "adapters/redis/prepare.c base/fault.c cli/context.c cli/subject_cmd.c "
-                                               "cli/policy_report_cmd.c management/report.c management/draft/review.c",
+                                               "cli/draft_cmd.c:2 cli/policy_report_cmd.c management/report.c "
+                                               "management/draft/review.c",
     # Add nothing here. No case reads these yet.
     "untried": "collections/peer/bootstrap.c collections/peer/promotions.c collections/storage/shard_sql_pool.c "
                "engine/undo/undo.c jobs/qdrant/promote/live.c jobs/sql/family/twins.c management/access/urls.c "

@@ -3,12 +3,10 @@
 
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
-from sim_jobs import ERASURES, FAMILY_PURGES, HOLDS, PURGES
-from sim_steps import (KILLS, add_hold, begin_with_links, clean_up, convert_the_map, days_pass, erase, finalize,
-                       migrate, purge, purge_with_children, roll_back)
+from sim_jobs import ERASURES, HOLDS, PURGES
+from sim_steps import KILLS, add_hold, clean_up, days_pass, erase, finalize, purge, roll_back
 
 KILL_BEFORE_THE_DELETE = next(kill for kill in KILLS if "erase.begun" in kill)
-BLOCKING_MAP = [(convert_the_map, {}), (migrate, {"what": "child table", "is_reviewed": True})]
 
 KNOWN_FAULTS = {
     # The account has stayed without its addresses, so it looks like a newcomer's with the same id.

@@ -12,8 +12,6 @@ enum { LINKS_SHOWN = 5 };
 
 static const char shared_and_undecided[] =
     "they also belong to somebody else; give the link \"shared: keep\" or \"shared: erase\"";
-static const char shared_and_blocking[] = "they also belong to somebody else; give the link "
-                                          "\"shared: erase\", or mask the rows that they refer to";
 static const char shared_and_kept[] = "stay, because they also belong to others";
 
 /* ---- the lists ---- */
@@ -124,7 +122,8 @@ static const char *advise_on_blocking(const struct subject_link *l)
                "mention";
     }
     if (l->child != NULL) {
-        return shared_and_blocking;
+        return "they also belong to somebody else; give the link \"shared: erase\", or mask the "
+               "rows that they refer to";
     }
     if (is_nullable) {
         return "they refer to rows that are to be deleted; make the link a mention or an owner";
@@ -247,7 +246,8 @@ static const char *advise_on_lookup(const struct subject_search *s, const struct
         return NULL;
     }
     if (deletes_rows_of(s, source)) {
-        return shared_and_blocking;
+        return "they also belong to somebody else; give the link \"shared: erase\", or make it "
+               "unrelated";
     }
     return site->place->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided : NULL;
 }
