@@ -648,7 +648,9 @@ static const struct dr_command other_commands[] = {
      "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out or "
      "missing, or if a column that touches a person is new since the review. Doubtful columns are "
      "warnings, unless --fail-on or the map's "
-     "fail_on names their type. It changes nothing (docs/guides/erasure.md).",
+     "fail_on names their type: unsearched (addresses or ids without a link or place), undecided, "
+     "polymorphic, key_value, json, or changed (since the review, but not personal by its name). "
+     "It changes nothing (docs/guides/erasure.md).",
      dr_cli_subject_check_options, .action = dr_cli_subject_check, .prints_advice = true,
      .reach.why_local = drafts},
     {"subject review", "", 0, 0, "record the schema that a map was written for",

@@ -434,7 +434,7 @@ static void add_polymorphic(struct drafter *d, json_t *table, const json_t *colu
                                                    .parent = parent,
                                                    .key = draft_key_of(parent),
                                                    .when = when,
-                                                   .fit = may_be_people ? FITS_TYPE : FITS_NAME});
+                                                   .fit = may_be_people ? FITS_ROLE : FITS_NAME});
         }
     }
 }

@@ -293,7 +293,7 @@ static struct proposal propose_down(const struct drafter *d, const struct candid
     if (!draft_is_likely(c)) {
         return propose(DR_SUBJECT_UNRELATED, ASK_UNRELATED);
     }
-    if (c->when != NULL && c->fit == FITS_TYPE) {
+    if (c->when != NULL && c->fit != FITS_NAME) {
         return propose(DR_SUBJECT_NO_MEANING, ASK_POLYMORPHIC);
     }
     if (c->when != NULL) {

@@ -178,6 +178,16 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
     assert left_by_draft(site, "--fail-on", "all") == UNMAPPED | doubts
 
 
+@case("sqlite")
+def a_polymorphic_type_without_a_table_is_asked_about(site):
+    site.sql("""CREATE TABLE custom_values (id int PRIMARY KEY, customized_type text, customized_id int);
+        INSERT INTO custom_values VALUES (1, 'Principal', 1), (2, 'ann@example.com', 1);""")
+    values = draft_map(site, "shop")
+    link = links(values)["custom_values.customized_id"]
+    assert (link["meaning"], link["to"], link["when"]) == ("undecided", "users.id", {"customized_type": "Principal"})
+    assert "ann@" not in str(values)
+
+
 @case("postgres")
 def doubts_are_warnings_unless_the_map_or_an_option_asks_for_them(site):
     def check(*words, place=None, code=0, **more):
