@@ -26,7 +26,7 @@ static void identify_stores(struct subject_search *s, json_t *known, struct eras
             subject_put(s, known, url, json_string_nocheck(is_known ? identity.database : ""));
             dr_store_close(store);
         }
-        place->database_id = dr_json_get_text(known, url);
+        place->database_id = dr_arena_strdup(s->arena, dr_json_get_string(known, url));
     }
 }
 
