@@ -111,7 +111,8 @@ def an_undecided_author_protects_a_comment(s):
              comments=(f"post_id int, kind varchar(9), author_id int, email varchar(40), {refers('post_id', 'posts')}",
                        "(1, 1, 'User', 2, NULL), (2, 1, NULL, NULL, 'guest@x.example'), (3, 1, 'User', 1, NULL)"))
     s.decide({"owner": ["posts.user_id", "comments.post_id"]},
-             {"undecided": [typed("comments.author_id", "users.id", "User"), {"link": "comments.email", "to": "email"}]})
+             {"undecided": [typed("comments.author_id", "users.id", "User"),
+                            {"link": "comments.email", "to": "email"}]})
     assert counted(s.erase_to(users="1 2", posts="1 2", comments="1 2")["open_links"]) == {"comments.post_id": 2}
 
 
@@ -162,8 +163,9 @@ def rows_can_pass_to_a_placeholder(s):
     s.create(users=users(), posts=ONE_EACH)
     s.sql("INSERT INTO users VALUES (9, 'ghost')")
     s.decide({"owner": "posts.user_id"}, posts={"mask": {"user_id": {"text": "9"}}})
-    assert "chosen rows stay" not in s.subject("erase", ANN, "--dry-run")
-    assert s.erase()["verified"] and s.ids() == {"users": "2 9", "posts": "1 2"} and s.count("posts", "user_id = 9") == 1
+    assert json.JSONDecoder().raw_decode(s.subject("erase", ANN, "--dry-run", "--json"))[0]["estimated"] == 2
+    assert s.erase()["verified"] and s.ids() == {"users": "2 9", "posts": "1 2"}
+    assert s.count("posts", "user_id = 9") == 1
     s.drover("rollback", s.operation, "--yes")
     assert s.count("posts", "user_id = 1") == 1
 
@@ -191,13 +193,14 @@ def an_open_link_keeps_the_addresses_that_lead_to_it(s):
 
 @case("sqlite")
 def a_mention_of_a_blocked_row_is_not_reported_as_cleared(s):
-    s.create(users=users(), posts=(f"edited_by int, {BY_USER}, {refers('edited_by', 'users')}", "(1, NULL, 1), (2, 1, 2)"))
+    s.create(users=users(), posts=(f"edited_by int, {BY_USER}, {refers('edited_by', 'users')}",
+                                   "(1, NULL, 1), (2, 1, 2)"))
     s.decide({"undecided": "posts.user_id"}, {"mention": "posts.edited_by"})
     assert s.erase_to(users="1 2", posts="1 2")["links"] == []
 
 
 @case("sqlite")
-def blocking_a_chain_takes_as_many_statements_as_reading_it(s):
+def another_persons_row_blocks_a_long_chain(s):
     rows = ", ".join(f"({n}, {n - 1 or 'NULL'}, {1 + (n == 3000)})" for n in range(1, 3001))
     s.create(users=users(), versions=(f"previous int, {BY_USER}, {refers('previous', 'versions')}", rows))
     s.decide({"owner": ["versions.user_id", "versions.previous"]})
@@ -210,8 +213,8 @@ def rows_of_the_person_that_refer_to_each_other_do_not_keep_each_other(s):
              posts=(f"parent_id int, thread_id int NOT NULL, {BY_USER}, {refers('parent_id', 'posts')}, "
                     f"{refers('thread_id', 'posts')}", "(1, 1, 1, 1), (2, 1, 1, 1), (3, NULL, 3, 2)"))
     s.sql("UPDATE users SET pinned_id = 1 WHERE id = 1")
-    s.decide({"owner": "posts.user_id"}, {"undecided": ["posts.parent_id", {"link": "users.pinned_id", "to": "posts.id"}]},
-             {"unrelated": "posts.thread_id"})
+    s.decide({"owner": "posts.user_id"}, {"unrelated": "posts.thread_id"},
+             {"undecided": ["posts.parent_id", {"link": "users.pinned_id", "to": "posts.id"}]})
     assert s.erase_to(users="2", posts="3")["verified"]
 
 
