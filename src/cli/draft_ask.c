@@ -6,24 +6,10 @@
 #include <strings.h>
 
 #include "cli/draft_cmd.h"
+#include "cli/help.h"
 #include "engine/plan/columns.h"
 
 enum { ANSWER_BYTES = 64, VALUE_WIDTH = 40, LINE_WIDTH = 79 };
-
-static void add_wrapped(const char *text, struct dr_str *out)
-{
-    size_t used = 0;
-    for (size_t bytes = 0; *text != '\0'; text += bytes + (text[bytes] == ' ')) {
-        bytes = strcspn(text, " ");
-        if (used > 0) {
-            used = used + bytes >= LINE_WIDTH ? 0 : used + 1;
-            dr_str_addc(out, used == 0 ? '\n' : ' ');
-        }
-        dr_str_addn(out, text, bytes);
-        used += bytes;
-    }
-    dr_str_addc(out, '\n');
-}
 
 static void add_samples(const json_t *samples, struct dr_str *out)
 {
@@ -48,7 +34,7 @@ static void show(const struct dr_draft_question *q)
 {
     DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "\nQuestions left: %zu\n", q->left);
-    add_wrapped(q->text, &text);
+    dr_help_fill(q->text, "", LINE_WIDTH, &text);
     DR_JSON_EACH (link, q->links) {
         dr_str_add(&text, "  ");
         dr_print_cell(&text, dr_json_get_string(link, "name"), 0, false);

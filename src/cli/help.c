@@ -10,7 +10,7 @@
 #include "cli/examples.h"
 #include "engine/draft.h"
 
-enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8 };
+enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8, TEXT_WIDTH = 76 };
 
 static void add_option(const struct dr_option *o, struct dr_str *out)
 {
@@ -81,19 +81,19 @@ bool dr_help_group(const char *first, struct dr_str *out)
     return is_group;
 }
 
-/* Wraps `text` into lines of at most 78 columns, indented by two. */
-static void add_filled(const char *text, struct dr_str *out)
+void dr_help_fill(const char *text, const char *indent, size_t width, struct dr_str *out)
 {
     size_t column = 0;
     for (const char *at = text; *at != '\0';) {
         size_t length = strcspn(at, " ");
-        if (column > 0 && column + 1 + length > 76) {
+        if (column > 0 && column + 1 + length > width) {
             dr_str_addc(out, '\n');
             column = 0;
         }
-        dr_str_add(out, column == 0 ? "  " : " ");
+        const char *lead = column == 0 ? indent : " ";
+        dr_str_add(out, lead);
         dr_str_addn(out, at, length);
-        column += length + (column == 0 ? 2 : 1);
+        column += strlen(lead) + length;
         at += length + (at[length] == ' ' ? 1 : 0);
     }
     dr_str_addc(out, '\n');
@@ -139,7 +139,7 @@ static void add_global_names(struct dr_str *out)
     }
     dr_str_add(&names, "(see drover help all)");
     dr_str_add(out, "\noptions of all commands:\n");
-    add_filled(dr_str_text(&names), out);
+    dr_help_fill(dr_str_text(&names), "  ", TEXT_WIDTH, out);
 }
 
 void dr_help_command(const struct dr_command *command, struct dr_str *out)
@@ -149,7 +149,7 @@ void dr_help_command(const struct dr_command *command, struct dr_str *out)
     dr_str_add(out, "\nusage: ");
     add_usage(command, out);
     dr_str_add(out, "\n\n");
-    add_filled(command->help, out);
+    dr_help_fill(command->help, "  ", TEXT_WIDTH, out);
     add_options(command->options, out);
     add_global_names(out);
     dr_str_addf(out, "  -y is --yes.%s%s\n",

@@ -11,6 +11,8 @@
 #define DR_HELP_SHORTCUTS                                                                          \
     "-y is --yes, -n --dry-run and -q --quiet. OP is an operation's number or last."
 
+/* Wraps `text` into lines that begin with `indent`, and have at most `width` columns with it. */
+void dr_help_fill(const char *text, const char *indent, size_t width, struct dr_str *out);
 /* One screen: the main commands, by task. */
 void dr_help_overview(struct dr_str *out);
 void dr_help_all(struct dr_str *out);

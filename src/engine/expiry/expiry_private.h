@@ -34,3 +34,5 @@ DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstone
 enum dr_code erasure_guard_parties(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err);
 bool erasure_has_late_party(struct dr_queue *q, const struct dr_erasure *e);
+/* Both lists of dr_erasure_task_list, by their names. Release it. */
+json_t *erasure_task_lists(struct dr_queue *q, const struct dr_erasure *e);

@@ -80,8 +80,9 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     bool is_waiting =
         (e->state != DR_ERASURE_ROLLED_BACK && dr_erasure_check_final(q, e, &why) == DR_REFUSED) ||
         has_work;
-    json_t *tasks = dr_erasure_task_list(q, e, "tasks");
-    json_t *waiting_tasks = dr_erasure_task_list(q, e, "waiting_tasks");
+    DR_AUTO(json) json_t *lists = erasure_task_lists(q, e);
+    json_t *tasks = dr_json_share(lists, "tasks");
+    json_t *waiting_tasks = dr_json_share(lists, "waiting_tasks");
     if (json_array_size(waiting_tasks) > 0) {
         is_waiting = true;
         (void)dr_fail(&why, DR_REFUSED, "outside places are due, but must wait: %s",

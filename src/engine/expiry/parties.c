@@ -163,14 +163,20 @@ enum dr_code dr_erasure_tasks(struct dr_queue *q, int64_t op_id, bool with_ident
     return sort_tasks(q, &e, with_identifiers, out, err);
 }
 
-json_t *dr_erasure_task_list(struct dr_queue *q, const struct dr_erasure *e, const char *name)
+json_t *erasure_task_lists(struct dr_queue *q, const struct dr_erasure *e)
 {
-    DR_AUTO(json) json_t *lists = NULL;
+    json_t *lists = NULL;
     if (e->state != DR_ERASURE_DONE ||
         sort_tasks(q, e, false, &lists, &(struct dr_err){0}) != DR_OK) {
-        return json_array();
+        return json_pack("{s:[], s:[]}", "tasks", "waiting_tasks");
     }
-    return json_incref(json_object_get(lists, name));
+    return lists;
+}
+
+json_t *dr_erasure_task_list(struct dr_queue *q, const struct dr_erasure *e, const char *name)
+{
+    DR_AUTO(json) json_t *lists = erasure_task_lists(q, e);
+    return dr_json_share(lists, name);
 }
 
 bool erasure_has_late_party(struct dr_queue *q, const struct dr_erasure *e)

@@ -271,7 +271,8 @@ static void list_targets(struct drafter *d)
 }
 
 /* The table of the same schema that the column's name fits best, or NULL. */
-static json_t *guess_parent(const struct drafter *d, const json_t *table, const json_t *column)
+static json_t *guess_parent(const struct drafter *d, const json_t *table, const json_t *column,
+                            enum fit *fit_out)
 {
     json_t *best = NULL;
     enum fit best_fit = NO_FIT;
@@ -279,8 +280,10 @@ static json_t *guess_parent(const struct drafter *d, const json_t *table, const 
     for (size_t i = 0; i < d->target_count; i++) {
         json_t *parent = d->target[i].table;
         const bool has_stem = parent == table || strcasestr(name, d->target[i].stem) != NULL;
-        const bool is_possible = has_stem && strcmp(d->target[i].database, database) == 0;
-        const enum fit fit = is_possible ? fit_of(d, table, column, parent) : NO_FIT;
+        if (!has_stem || strcmp(d->target[i].database, database) != 0) {
+            continue;
+        }
+        const enum fit fit = fit_of(d, table, column, parent);
         if (fit == NO_FIT || fit < best_fit) {
             continue;
         }
@@ -289,7 +292,11 @@ static json_t *guess_parent(const struct drafter *d, const json_t *table, const 
             best_fit = fit;
         }
     }
-    return best == table && dr_guess_is_key(table, name) ? NULL : best;
+    if (best == table && dr_guess_is_key(table, name)) {
+        return NULL;
+    }
+    *fit_out = best_fit;
+    return best;
 }
 
 static bool types_agree(const json_t *column, const json_t *key)
@@ -318,8 +325,8 @@ static void add_misfit(struct drafter *d, json_t *table, const json_t *column, j
 /* Documents often have an "id" of the application beside their key, so both are tried. */
 static void add_guesses(struct drafter *d, json_t *table, const json_t *column)
 {
-    json_t *parent = guess_parent(d, table, column);
-    const enum fit fit = parent != NULL ? fit_of(d, table, column, parent) : NO_FIT;
+    enum fit fit = NO_FIT;
+    json_t *parent = guess_parent(d, table, column, &fit);
     const size_t before = d->count;
     DR_JSON_EACH (key, columns_of(parent)) {
         const bool is_own_id = !is_sql(d) && strcmp(name_of(key), "id") == 0 && fit != FITS_TYPE;

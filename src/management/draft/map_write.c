@@ -104,8 +104,7 @@ static void add_entry(const struct drafter *d, const json_t *group, struct dr_st
         add_link(d, &d->candidate[json_integer_value(index)], out);
     }
     if (p.sharing != DR_SUBJECT_UNDECIDED) {
-        dr_str_addf(out, "      shared: %s\n",
-                    p.sharing == DR_SUBJECT_SHARED_KEEP ? "keep" : "erase");
+        dr_str_addf(out, "      shared: %s\n", dr_subject_sharing_name(p.sharing));
     }
     if (p.question != NO_QUESTION) {
         add_review(out, draft_question_text(p.question), 6);

@@ -31,6 +31,12 @@ const char *dr_subject_action_name(enum dr_subject_action action)
     return names[action];
 }
 
+const char *dr_subject_sharing_name(enum dr_subject_sharing sharing)
+{
+    static const char *const names[] = {NULL, "erase", "keep"};
+    return names[sharing];
+}
+
 const char *map_where(struct map_reader *r, const json_t *node, const char *key)
 {
     struct dr_err place = {0};

@@ -21,6 +21,7 @@ const char *dr_subject_action_name(enum dr_subject_action action); /* "delete" *
 
 /* "shared": what happens to an item that also belongs to somebody else. */
 enum dr_subject_sharing { DR_SUBJECT_UNDECIDED, DR_SUBJECT_SHARED_ERASE, DR_SUBJECT_SHARED_KEEP };
+const char *dr_subject_sharing_name(enum dr_subject_sharing sharing); /* NULL if undecided */
 
 /* What a link means, and so what an erasure does with the rows that have it. */
 enum dr_subject_meaning {
@@ -75,6 +76,9 @@ struct dr_subject_lookup {
     struct dr_subject_term *term;
     const struct dr_subject_link *link; /* that implies it; NULL if it is written */
 };
+
+/* Whether it compares one field with one value, apart from its "when". */
+bool dr_subject_lookup_is_single(const struct dr_subject_lookup *l);
 
 struct dr_subject_place {
     const char *name;

@@ -80,7 +80,7 @@ bool dr_subject_place_needs(const struct dr_subject_place *place,
 
 /* ---- places that find each other ---- */
 
-static bool is_single(const struct dr_subject_lookup *l)
+bool dr_subject_lookup_is_single(const struct dr_subject_lookup *l)
 {
     return l->by == DR_SUBJECT_BY_FIELDS && l->term[0].piece_count == 1 &&
            (l->term_count == 1 || l->term[1].is_constant);
@@ -93,7 +93,7 @@ static bool compares(const struct dr_subject_place *p, const char *field,
     bool does = false;
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         const struct dr_subject_lookup *l = &p->lookup[i];
-        does |= is_single(l) && l->source == source &&
+        does |= dr_subject_lookup_is_single(l) && l->source == source &&
                 (field == NULL || strcmp(l->term[0].field, field) == 0);
     }
     return does;
@@ -133,9 +133,9 @@ static void split_leads(struct dr_arena *a, struct dr_subject_place *p, uint32_t
 {
     for (uint32_t i = p->lookup_count; i-- > 0;) {
         const struct dr_subject_lookup l = p->lookup[i];
-        if (l.source != NULL && l.source != p && is_single(&l) && !json_is_true(l.source->people) &&
-            has_sign(p, l.term[0].field, sign) && compares(l.source, NULL, NULL) &&
-            compares(l.source, l.term[0].piece[0].text, p)) {
+        if (l.source != NULL && l.source != p && dr_subject_lookup_is_single(&l) &&
+            !json_is_true(l.source->people) && has_sign(p, l.term[0].field, sign) &&
+            compares(l.source, NULL, NULL) && compares(l.source, l.term[0].piece[0].text, p)) {
             memmove(&p->lookup[i], &p->lookup[i + 1], (--p->lookup_count - i) * sizeof l);
             p->lookup[p->lookup_count] = l;
             p->lead_count++;

@@ -76,20 +76,24 @@ struct referrers {
     const char *const *column;
     uint32_t column_count;
     size_t rows;
-    json_t *values; /* by which they refer */
+    json_t *values; /* by which they refer; or NULL */
 };
 
 static void take_foreign(void *arg, json_t *row, const char *id, size_t bytes)
 {
     struct referrers *r = arg;
-    if (!subject_is_own(r->search, r->table, id, bytes)) {
-        r->rows++;
+    if (subject_is_own(r->search, r->table, id, bytes)) {
+        return;
+    }
+    r->rows++;
+    if (r->values != NULL) {
         subject_combine(r->search, row, r->column, r->column_count, r->values);
     }
 }
 
-/* Adds their references to `values`. Several sites may have the same parent, so `asked` has the
- * keys that are counted already. With `skips_blocked`, only parents count that are erased. */
+/* Adds their references to `values`, which may be NULL. Several sites may have the same parent, so
+ * `asked` has the keys that are counted already. With `skips_blocked`, only parents count that are
+ * erased. */
 static size_t count_referrers(struct subject_search *s, const struct subject_link *l,
                               bool skips_blocked, json_t *asked, json_t *values)
 {
@@ -178,10 +182,9 @@ void subject_decisions_report_mentions(struct subject_search *s)
             advise_on_link(s, l) != NULL) {
             continue;
         }
-        DR_AUTO(json) json_t *values = json_object();
         const bool is_cleared = l->parent->action == DR_SUBJECT_DELETE;
         subject_note_decided(s, l->decision, is_cleared ? "lose the reference" : "stay",
-                             count_referrers(s, l, is_cleared, asked, values));
+                             count_referrers(s, l, is_cleared, asked, NULL));
     }
 }
 

@@ -3,44 +3,49 @@
  * `subject convert` can write them down. It is a search for nobody, so it reads no rows. */
 #include "jobs/subject_erase/walk/search.h"
 
+/* NULL if the schema says what the link refers to. */
 static const char *name_target(struct subject_search *s, const struct subject_link *l)
 {
+    if (l->is_declared || l->key->is_implied) {
+        return NULL;
+    }
     const struct dr_sql_foreign_key target = {.columns.count = l->key->columns.count,
                                               .child_column = l->key->parent_column};
     return subject_link_name(s, l->parent->table, &target);
 }
 
-/* Adds the link to `links`, by its store and name. Where roots disagree, it has no meaning. */
 /* An older map passes "shared" on to the children, while a link needs its own. */
-static const char *name_sharing(const struct subject_link *l)
+static enum dr_subject_sharing sharing_of(const struct subject_search *s,
+                                          const struct subject_link *l,
+                                          enum dr_subject_meaning meaning)
 {
-    const struct subject_site *site = l->child;
-    if (site == NULL || site->is_mention || site->action == DR_SUBJECT_KEEP ||
-        site->sharing == DR_SUBJECT_UNDECIDED) {
-        return NULL;
+    if (meaning == DR_SUBJECT_OWNER && l->parent->action == DR_SUBJECT_DELETE &&
+        subject_is_plainly_deleted(s, l->table)) {
+        return DR_SUBJECT_SHARED_ERASE;
     }
-    return site->sharing == DR_SUBJECT_SHARED_ERASE ? "erase" : "keep";
+    if (l->child == NULL || l->child->is_mention || l->child->action == DR_SUBJECT_KEEP) {
+        return DR_SUBJECT_UNDECIDED;
+    }
+    return l->child->sharing;
 }
 
+/* Adds the link to `links`, by its store and name. Where roots disagree, it has no meaning. */
 static void explain_link(struct subject_search *s, const struct subject_link *l, json_t *links)
 {
     const struct subject_reference r = {l->parent->table, l->table, .key = l->key};
     const char *store = l->parent->place->store, *name = subject_link_name(s, l->table, l->key);
     const char *key = dr_arena_printf(s->arena, "%s\n%s", store, name);
     const bool only_clears = l->child != NULL && l->child->is_mention;
-    const bool is_owner = l->meaning == DR_SUBJECT_OWNER && !only_clears;
-    const bool is_relation = !l->is_declared && !l->key->is_implied;
-    const bool takes_shared = is_owner && l->parent->action == DR_SUBJECT_DELETE &&
-                              subject_is_plainly_deleted(s, l->table);
-    const char *meaning = dr_subject_meaning_name(only_clears ? DR_SUBJECT_MENTION : l->meaning);
+    const enum dr_subject_meaning meaning = only_clears ? DR_SUBJECT_MENTION : l->meaning;
+    const char *word = dr_subject_meaning_name(meaning);
     json_t *known = json_object_get(links, key);
     if (known == NULL) {
+        const char *shared = dr_subject_sharing_name(sharing_of(s, l, meaning));
         subject_put(s, links, key,
                     json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:b}", "store", store, "link", name,
-                              "meaning", meaning, "to", is_relation ? name_target(s, l) : NULL,
-                              "shared", takes_shared ? "erase" : name_sharing(l), "is_guessed",
-                              subject_role_given(s, &r) == SUBJECT_NO_ROLE));
-    } else if (!dr_json_has_text(known, "meaning", meaning) && !subject_leads_back(s, l, false)) {
+                              "meaning", word, "to", name_target(s, l), "shared", shared,
+                              "is_guessed", subject_role_given(s, &r) == SUBJECT_NO_ROLE));
+    } else if (!dr_json_has_text(known, "meaning", word) && !subject_leads_back(s, l, false)) {
         subject_put(s, known, "meaning",
                     json_string(dr_subject_meaning_name(DR_SUBJECT_NO_MEANING)));
     }

@@ -9,10 +9,7 @@
 
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l)
 {
-    return l->by == DR_SUBJECT_BY_FIELDS && l->source == NULL && l->term[0].piece_count == 1 &&
-                   (l->term_count == 1 || l->term[1].is_constant)
-               ? &l->term[0]
-               : NULL;
+    return l->source == NULL && dr_subject_lookup_is_single(l) ? &l->term[0] : NULL;
 }
 
 const char *subject_key_of(const struct subject_site *site)
