@@ -19,11 +19,11 @@ static void add_samples(const json_t *samples, struct dr_str *out)
         for (size_t i = 0; i < json_array_size(row); i++) {
             const char *value = json_string_value(json_array_get(row, i));
             if (value != NULL) {
+                const bool is_long = dr_print_width(value) > VALUE_WIDTH;
                 dr_str_add(out, "  ");
                 dr_print_cell(out, json_string_value(json_array_get(columns, i)), 0, false);
                 dr_str_addc(out, '=');
-                dr_print_cell(out, value, dr_print_width(value) > VALUE_WIDTH ? VALUE_WIDTH : 0,
-                              false);
+                dr_print_cell(out, value, is_long ? VALUE_WIDTH : 0, false);
             }
         }
         dr_str_addc(out, '\n');
@@ -53,8 +53,11 @@ static bool read_answer(char answer[ANSWER_BYTES])
         (void)fputc('\n', stderr);
         return false;
     }
-    for (int c = strchr(answer, '\n') != NULL ? '\n' : 0; c != '\n' && c != EOF;) {
-        c = getchar(); /* the rest of a long line is no further answer */
+    if (strchr(answer, '\n') == NULL) { /* the rest of a long line is no further answer */
+        int c = getchar();
+        while (c != '\n' && c != EOF) {
+            c = getchar();
+        }
     }
     answer[strcspn(answer, "\r\n")] = '\0';
     return true;
@@ -75,9 +78,25 @@ static bool parse_answer(const struct dr_draft_question *q, const char *answer,
             return m != DR_SUBJECT_SAME_PERSON || q->can_be_same_person;
         }
     }
-    out->meaning = answer[0] == '\0' ? q->proposed : DR_SUBJECT_NO_MEANING;
+    const bool takes_proposal = answer[0] == '\0';
+    out->meaning = takes_proposal ? q->proposed : DR_SUBJECT_NO_MEANING;
     out->is_for_each = json_array_size(q->links) > 1 && begins(answer, "each");
-    return answer[0] == '\0' || out->is_for_each || begins(answer, "later");
+    return takes_proposal || out->is_for_each || begins(answer, "later");
+}
+
+static void show_choices(const struct dr_draft_question *q)
+{
+    (void)fputs("[o]wner, [m]ention, ", stderr);
+    if (q->can_be_same_person) {
+        (void)fputs("[s]ame person, ", stderr);
+    }
+    (void)fputs("[u]nrelated, ", stderr);
+    if (json_array_size(q->links) > 1) {
+        (void)fputs("ask for [e]ach, ", stderr);
+    }
+    const bool has_proposal = q->proposed != DR_SUBJECT_NO_MEANING;
+    (void)fprintf(stderr, "[l]ater; Enter is %s: ",
+                  has_proposal ? dr_subject_meaning_name(q->proposed) : "later");
 }
 
 enum dr_code dr_cli_ask_about_links(void *has_ended, const struct dr_draft_question *q,
@@ -85,16 +104,12 @@ enum dr_code dr_cli_ask_about_links(void *has_ended, const struct dr_draft_quest
 {
     char answer[ANSWER_BYTES];
     bool *is_at_end = has_ended;
-    const bool has_proposal = q->proposed != DR_SUBJECT_NO_MEANING;
     bool is_understood = false;
     if (!*is_at_end) {
         show(q);
     }
     while (!*is_at_end && !is_understood) {
-        (void)fprintf(stderr, "[o]wner, [m]ention, %s[u]nrelated, %s[l]ater; Enter is %s: ",
-                      q->can_be_same_person ? "[s]ame person, " : "",
-                      json_array_size(q->links) > 1 ? "ask for [e]ach, " : "",
-                      has_proposal ? dr_subject_meaning_name(q->proposed) : "later");
+        show_choices(q);
         *is_at_end = !read_answer(answer);
         is_understood = !*is_at_end && parse_answer(q, answer, out);
     }

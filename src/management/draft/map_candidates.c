@@ -207,8 +207,8 @@ static enum fit fit_of(const struct drafter *d, const json_t *table, const json_
         return fit_to_people(d, table, column, parent);
     }
     if (parent == table) {
-        return dr_guess_is_key(table, name) || strcasecmp(name, "parent_id") == 0 ? FITS_NAME
-                                                                                  : NO_FIT;
+        const bool fits = dr_guess_is_key(table, name) || strcasecmp(name, "parent_id") == 0;
+        return fits ? FITS_NAME : NO_FIT;
     }
     /* A table with the same column refers to the parent too. A number that is just called "order"
      * is rarely an order's. */
@@ -245,7 +245,10 @@ static bool is_likelier(const json_t *table, const json_t *parent, const json_t 
     const char *own = name_of(parent), *other = name_of(rival);
     const bool begins = count_common(own, name_of(table)) + 1 >= strlen(own);
     const bool other_begins = count_common(other, name_of(table)) + 1 >= strlen(other);
-    return begins != other_begins ? begins : strlen(own) < strlen(other);
+    if (begins != other_begins) {
+        return begins;
+    }
+    return strlen(own) < strlen(other);
 }
 
 /* Lists the tables that a guess can lead to. Each column is compared with each of them, so a
@@ -301,8 +304,13 @@ static json_t *guess_parent(const struct drafter *d, const json_t *table, const 
 
 static bool types_agree(const json_t *column, const json_t *key)
 {
-    return dr_guess_has_class(column, "other") || dr_guess_has_class(key, "other") ||
-           dr_guess_has_class(column, dr_guess_has_class(key, "number") ? "number" : "text id");
+    if (dr_guess_has_class(column, "other") || dr_guess_has_class(key, "other")) {
+        return true;
+    }
+    if (dr_guess_has_class(key, "number")) {
+        return dr_guess_has_class(column, "number");
+    }
+    return dr_guess_has_class(column, "text id");
 }
 
 static bool can_be_named(const struct drafter *d, const json_t *column)
@@ -349,7 +357,7 @@ static void add_guesses(struct drafter *d, json_t *table, const json_t *column)
 /* Without case, underscores and the plural, "Admin::UserNote" and "user_notes" are alike. */
 static const char *reduce_name(const struct drafter *d, const char *name)
 {
-    const char *last = strpbrk(name, ":\\") != NULL ? name + strlen(name) : name;
+    const char *last = name + strlen(name);
     while (last > name && strchr(":\\", last[-1]) == NULL) {
         last--;
     }
@@ -393,11 +401,11 @@ static json_t *read_content_types(const struct drafter *d, const json_t *table)
 {
     const json_t *types = draft_find_table(d->outline, database_of(table), "django_content_type");
     json_t *models = json_object();
-    DR_AUTO(json)
-    json_t *rows = types == NULL
-                       ? NULL
-                       : read_values(d, types, json_pack("[sss]", "id", "app_label", "model"),
-                                     DR_OUTLINE_LINK_ROWS);
+    if (types == NULL) {
+        return models;
+    }
+    json_t *columns = json_pack("[sss]", "id", "app_label", "model");
+    DR_AUTO(json) json_t *rows = read_values(d, types, columns, DR_OUTLINE_LINK_ROWS);
     DR_JSON_EACH (row, rows) {
         const char *id = NULL, *application = NULL, *model = NULL;
         if (json_unpack(row, "[sss]", &id, &application, &model) == 0) {
@@ -416,32 +424,44 @@ static bool is_class_name(const char *text)
     return isupper((unsigned char)text[0]) && text[bytes] == '\0';
 }
 
+/* Sets the parent of `c` for a model's name. False if there is none. A class without a table of its
+ * own, such as "Principal", may be the people's. */
+static bool choose_model(const struct drafter *d, const char *model, struct candidate *c)
+{
+    c->parent = find_model(d, c->table, model);
+    c->fit = FITS_NAME;
+    if (c->parent == NULL && is_class_name(model)) {
+        c->parent = d->people;
+        c->fit = FITS_ROLE;
+    }
+    c->key = draft_key_of(c->parent);
+    return c->key != NULL;
+}
+
 /* A type is written into the map only if it names a table or a class, or is the number of a table.
- * A class without a table of its own, such as "Principal", may be the people's. */
+ */
 static void add_polymorphic(struct drafter *d, json_t *table, const json_t *column)
 {
-    const char *generic = dr_guess_content_type_column(table, column);
-    const char *type = generic != NULL ? generic : dr_guess_type_column(table, column);
-    DR_AUTO(json) json_t *models = generic != NULL ? read_content_types(d, table) : NULL;
+    const char *type = dr_guess_content_type_column(table, column);
+    DR_AUTO(json) json_t *models = NULL; /* by their numbers, if the type is one */
+    if (type != NULL) {
+        models = read_content_types(d, table);
+    } else {
+        type = dr_guess_type_column(table, column);
+    }
     DR_AUTO(json) json_t *rows = read_values(d, table, json_pack("[s]", type), TYPES_MAX);
     DR_JSON_EACH (row, rows) {
         const char *value = json_string_value(json_array_get(row, 0));
-        const char *model =
-            generic != NULL && value != NULL ? dr_json_get_text(models, value) : value;
-        json_t *parent = model != NULL ? find_model(d, table, model) : NULL;
-        const bool may_be_people = parent == NULL && model != NULL && is_class_name(model) &&
-                                   d->people != NULL && draft_key_of(d->people) != NULL;
-        parent = may_be_people ? d->people : parent;
-        if (parent != NULL) {
+        if (value == NULL) {
+            continue;
+        }
+        const char *model = models != NULL ? dr_json_get_text(models, value) : value;
+        struct candidate c = {.table = table, .column = name_of(column)};
+        if (model != NULL && choose_model(d, model, &c)) {
             json_t *when = json_pack("{s:s}", type, value);
             (void)json_array_append_new(d->owned, when);
-            (void)add_candidate(d,
-                                (struct candidate){.table = table,
-                                                   .column = name_of(column),
-                                                   .parent = parent,
-                                                   .key = draft_key_of(parent),
-                                                   .when = when,
-                                                   .fit = may_be_people ? FITS_ROLE : FITS_NAME});
+            c.when = when;
+            (void)add_candidate(d, c);
         }
     }
 }
@@ -478,7 +498,9 @@ static void add_column(struct drafter *d, json_t *table, const json_t *column)
         add_polymorphic(d, table, column);
     } else if (!draft_is_polymorphic(table, column)) {
         add_guesses(d, table, column);
-        c.identity = d->count == before ? find_foreign_identity(d, table, column) : NULL;
+        if (d->count == before) {
+            c.identity = find_foreign_identity(d, table, column);
+        }
     }
     if (c.identity != NULL) {
         (void)add_candidate(d, c);

@@ -69,21 +69,30 @@ void draft_add_evidence(const struct candidate *c, struct dr_str *out)
     if (c->foreign_key != NULL) {
         dr_str_add(out, "to ");
         draft_add_name(out, name_of(c->parent));
-        dr_str_add(out, dr_json_get_flag(c->foreign_key, "is_cascade") ? ", cascades" : "");
-        dr_str_add(out, dr_json_get_flag(c->foreign_key, "is_reset") ? ", is reset" : "");
+        if (dr_json_get_flag(c->foreign_key, "is_cascade")) {
+            dr_str_add(out, ", cascades");
+        }
+        if (dr_json_get_flag(c->foreign_key, "is_reset")) {
+            dr_str_add(out, ", is reset");
+        }
     } else if (sampled > 0) {
         dr_str_addf(out, "%lld of %lld values exist", dr_json_get_integer(c->evidence, "found"),
                     sampled);
     }
-    const char *separator = out->len > start ? "; " : "";
+    const bool is_counted = json_object_get(c->evidence, "rows") != NULL;
+    if (filled == 0 && !is_counted) {
+        return;
+    }
+    if (out->len > start) {
+        dr_str_add(out, "; ");
+    }
     if (filled == 0) {
-        const bool is_known = json_object_get(c->evidence, "rows") != NULL;
-        dr_str_addf(out, "%s%s", is_known ? separator : "", is_known ? "no values yet" : "");
+        dr_str_add(out, "no values yet");
         return;
     }
     const bool is_single = filled == dr_json_get_integer(c->evidence, "different");
     const bool has_text = dr_json_get_integer(c->evidence, "with_text") > 0;
-    dr_str_addf(out, "%s%s, %lld %% NULL, %s", separator, is_single ? "one to one" : "many to one",
+    dr_str_addf(out, "%s, %lld %% NULL, %s", is_single ? "one to one" : "many to one",
                 100 * (rows - filled) / rows, has_text ? "with text" : "no text");
 }
 
@@ -209,7 +218,10 @@ static enum dr_code ask(struct drafter *d, const struct dr_draft_asker *asker, c
         .asks_for_sharing = can_be_shared && (proposal.sharing != DR_SUBJECT_UNDECIDED ||
                                               may_reach_others(proposal.question))};
     DR_TRY(asker->ask(asker->arg, &question, answer_out, err));
-    DR_JSON_EACH (index, answer_out->is_for_each ? NULL : group) {
+    if (answer_out->is_for_each) {
+        return DR_OK;
+    }
+    DR_JSON_EACH (index, group) {
         struct candidate *c = candidate_at(d, index);
         c->is_postponed = answer_out->meaning == DR_SUBJECT_NO_MEANING;
         if (!c->is_postponed) { /* otherwise the answer to an earlier question stays */
@@ -230,7 +242,9 @@ enum dr_code draft_ask_next(struct drafter *d, const struct dr_draft_asker *aske
                 (void)json_array_remove(group, i);
             }
         }
-        DR_TRY(json_array_size(group) > 0 ? dr_json_add(open, json_incref(group), err) : DR_OK);
+        if (json_array_size(group) > 0) {
+            DR_TRY(dr_json_add(open, json_incref(group), err));
+        }
     }
     const json_t *first = json_array_get(open, 0);
     struct dr_draft_answer answer = {0};
@@ -240,7 +254,10 @@ enum dr_code draft_ask_next(struct drafter *d, const struct dr_draft_asker *aske
     }
     d->asked++;
     DR_TRY(ask(d, asker, first, json_array_size(open), &answer, err));
-    DR_JSON_EACH (index, answer.is_for_each ? first : NULL) {
+    if (!answer.is_for_each) {
+        return DR_OK;
+    }
+    DR_JSON_EACH (index, first) {
         DR_AUTO(json) json_t *one = json_pack("[O]", index);
         DR_TRY(ask(d, asker, one, json_array_size(open), &(struct dr_draft_answer){0}, err));
     }

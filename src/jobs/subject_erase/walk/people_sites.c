@@ -15,17 +15,20 @@ const struct dr_subject_term *subject_identity_term(const struct dr_subject_look
 const char *subject_key_of(const struct subject_site *site)
 {
     const struct dr_sql_table *t = site->table;
-    return t == NULL           ? site->place->traits->key_field
-           : t->key.count == 1 ? t->column[t->key.at[0]].name
-                               : NULL;
+    if (t == NULL) {
+        return site->place->traits->key_field;
+    }
+    return t->key.count == 1 ? t->column[t->key.at[0]].name : NULL;
 }
 
 bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l)
 {
     const struct dr_sql_table *t = site->table;
-    return t == NULL ? dr_is_same_text(l->term[0].field, subject_key_of(site))
-                     : t->key.count == 1 &&
-                           dr_sql_table_column(t, l->term[0].field) == &t->column[t->key.at[0]];
+    if (t == NULL) {
+        return dr_is_same_text(l->term[0].field, subject_key_of(site));
+    }
+    return t->key.count == 1 &&
+           dr_sql_table_column(t, l->term[0].field) == &t->column[t->key.at[0]];
 }
 
 const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site)
@@ -50,9 +53,10 @@ const char *subject_account_field(const struct subject_search *s, const struct s
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         const char *value = l->term[0].piece[0].text;
-        if (l->source == people->place ? strcasecmp(value, key) == 0
-                                       : l->source == NULL && by_key != NULL &&
-                                             strcmp(value, by_key->term[0].piece[0].text) == 0) {
+        const bool takes_key = l->source == people->place && strcasecmp(value, key) == 0;
+        const bool takes_key_identity = l->source == NULL && by_key != NULL &&
+                                        strcmp(value, by_key->term[0].piece[0].text) == 0;
+        if (takes_key || takes_key_identity) {
             return l->term[0].field;
         }
     }
