@@ -129,6 +129,7 @@ enum dr_code dr_s3_sign(struct dr_s3 *s3, const char *service, struct dr_arena *
     struct s3_signing s = {
         arena,        &credentials, region,  request->method,
         request->url, hash.data,    service, .lines = dr_arena_memdup(arena, none, sizeof none)};
+    s.lines[s.count++] = dr_arena_printf(arena, "x-amz-content-sha256: %s", hash.data);
     if (credentials.token[0] != '\0') {
         s.lines[s.count++] = dr_arena_printf(arena, "x-amz-security-token: %s", credentials.token);
     }
