@@ -86,6 +86,7 @@ struct dr_request {
     json_t *json;           /* the job as given, for the record; times normalised to seconds */
     dr_wall_ms planned_at;  /* the moment of the plan; set before the survey, 0 until then */
     bool is_dry_run;        /* the plan will not be stored; set before the survey */
+    bool is_only_read;      /* it is planned only to read its items; set before the survey */
     bool is_preview;        /* of a child, for its parent's plan; set before the survey */
     bool is_rehearsed;      /* by such a preview; set before the survey */
     bool assumes_consent;   /* drover has added keys to the job, to see what else it would need */
@@ -127,7 +128,7 @@ DR_MUST enum dr_code dr_request_survey(const struct dr_request *r, struct dr_sto
 /* What the operator types to confirm: the database, or database.collection. Arena-owned. */
 const char *dr_request_target(const struct dr_request *r);
 /* What an adapter surveys by: a shallow copy of the job, with "is_routine" (a policy, or a job
- * that has run before) and "is_dry_run". Release with json_decref. */
+ * that has run before), "is_dry_run" and "is_only_read". Release with json_decref. */
 json_t *dr_request_survey_spec(const struct dr_request *r);
 /* Has the store survey by that. Only reads; blocks. */
 DR_MUST enum dr_code dr_request_survey_by_spec(const struct dr_request *r, struct dr_store *store,

@@ -250,8 +250,12 @@ static enum dr_code sample_job(json_t *job, bool with_values, dr_sample_visit *v
     static const struct dr_job_rules no_rules = {0};
     DR_AUTO(prepared) struct dr_prepared p = {0};
     enum dr_error_source error_source = DR_AT_NOTHING;
-    DR_TRY(job == NULL ? dr_fail_text(err)
-                       : dr_job_prepare(&no_rules, NULL, job, "job", &p, &error_source, err));
+    if (job == NULL) {
+        return dr_fail_text(err);
+    }
+    DR_TRY(dr_job_parse(&no_rules, job, "job", &p, err));
+    p.request->is_only_read = true;
+    DR_TRY(dr_job_plan(&no_rules, NULL, &p, &error_source, err));
     return dr_sample_each(&p, with_values, visit, arg, err);
 }
 
