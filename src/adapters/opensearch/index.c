@@ -13,6 +13,7 @@ enum dr_code search_describe(struct search_store *s, const char *name, struct se
     json_t *answer = NULL;
     *out = (struct search_index){s, .name = "", .fields = search_json(s, "{}"), .shard = -1};
     DR_TRY(search_ask(s, "GET /@?flat_settings=true", name, NULL, &answer));
+    DR_TRY(search_check_shown(s, answer, "index.number_of_shards"));
     DR_JSON_MEMBERS (own, definition, answer) {
         out->name = strcmp(own, out->name) > 0 ? own : out->name;
     }
@@ -36,6 +37,7 @@ enum dr_code search_list(struct search_store *s, const char *expression, json_t 
     const char *route = "GET /@/_settings/index.uuid%2Cindex.blocks.%2A"
                         "?expand_wildcards=open%2Cclosed&flat_settings=true";
     DR_TRY(search_ask(s, route, expression, NULL, out));
+    DR_TRY(search_check_listed(s, expression, *out));
     FAIL_IF(json_object_size(*out) > INDICES_MAX, s, DR_REFUSED,
             "%s has more than %d indices; name a part of them", expression, INDICES_MAX);
     DR_AUTO(free) char *sorted = dr_json_text(*out);

@@ -27,6 +27,9 @@ struct search_store {
     uint64_t expected_scan;       /* a hash of where the last scan has ended */
     char *spec;                   /* the last one, and `job` is its value */
     json_t *job;
+    bool has_accepted;     /* some request has succeeded */
+    bool lacks_api;        /* the last request has failed because the server lacks something */
+    unsigned tested_needs; /* see capability.c */
 
     struct dr_err *err; /* this and the rest belong to the call */
     struct dr_arena *arena;
@@ -56,6 +59,7 @@ struct search_request {
     bool is_write;        /* never sent twice; a lost answer is DR_UNKNOWN */
     uint32_t *status_out; /* if set, any answer of the server is DR_OK */
 };
+/* DR_UNSUPPORTED, with s->lacks_api set, if the server does not have the API. */
 DR_MUST enum dr_code search_send(struct search_store *s, struct search_request r);
 /* `body` and `out` may be NULL. */
 DR_MUST enum dr_code search_ask(struct search_store *s, const char *route, const char *index,
@@ -63,6 +67,8 @@ DR_MUST enum dr_code search_ask(struct search_store *s, const char *route, const
 /* Explains the member "error" of an answer or of one of its items. */
 enum dr_code search_fail(struct search_store *s, uint32_t status, const json_t *error,
                          bool is_write);
+/* For an optional request. Returns `rc` if a later attempt may succeed, or else DR_OK. */
+DR_MUST enum dr_code search_unless_lasting(struct search_store *s, enum dr_code rc);
 
 /* ---- index.c ---- */
 struct search_index {
@@ -97,6 +103,17 @@ DR_MUST enum dr_code search_find(const struct search_index *x, json_t *request,
 DR_MUST enum dr_code search_measure(const struct search_index *x, const json_t *query,
                                     const char *how, const char *field, uint64_t *count_out,
                                     double *out);
+
+/* ---- capability.c ---- */
+/* DR_UNSUPPORTED unless each of {INDEX: {"settings": {...}}} shows the setting. */
+DR_MUST enum dr_code search_check_shown(struct search_store *s, const json_t *indices,
+                                        const char *setting);
+/* DR_UNSUPPORTED if the server hides UUIDs, so that `listed` may lack indices. */
+DR_MUST enum dr_code search_check_listed(struct search_store *s, const char *expression,
+                                         const json_t *listed);
+/* Fails if the index or the server lacks what the work in `c` or its rollback will need. May cancel
+ * the drop of an empty index. */
+DR_MUST enum dr_code search_check_needs(const struct search_index *x, struct dr_collection *c);
 
 /* ---- mapping.c, query.c, person.c, age.c, legal.c ---- */
 #define SEARCH_NUMBERS "long integer short byte unsigned_long double float half_float scaled_float"

@@ -15,20 +15,51 @@ static void close_store(void *impl)
     }
 }
 
+/* Amazon OpenSearch Serverless has its own name in signatures. */
+static const char *name_aws_service(const char *url)
+{
+    static const char serverless_hosts[] =
+        "*.aoss.amazonaws.com*,*.aoss-fips.amazonaws.com*,*.aoss*.on.aws*";
+    const struct dr_url_part hosts = dr_url_split(url, true).hosts;
+    DR_AUTO(free) char *address = dr_strndup(dr_or_empty(hosts.at), hosts.len);
+    return dr_opensearch_names(serverless_hosts, address) ? "aoss" : "es";
+}
+
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     struct search_store *s = dr_malloc(sizeof *s);
     *s = (struct search_store){.engine = dr_url_engine(url)};
-    const enum dr_code rc = dr_service_open(url, PORT, "es", &s->service, err);
+    const enum dr_code rc = dr_service_open(url, PORT, name_aws_service(url), &s->service, err);
     *impl_out = rc == DR_OK ? s : NULL;
     close_store(rc == DR_OK ? NULL : s);
     return rc;
 }
 
-/* What the login may not read tells nothing, and neither does a missing index. */
-static enum dr_code unless_lasting(struct search_store *s, enum dr_code rc)
+/* In a plan, a missing API is a refusal. If no request has succeeded, the URL may be wrong. */
+static enum dr_code refuse_missing_api(const struct search_store *s, enum dr_code rc,
+                                       struct dr_err *err)
 {
-    return search_allow(s, dr_code_retry(rc) == DR_RETRY_NEVER ? rc : DR_OK, rc);
+    if (rc != DR_UNSUPPORTED || !s->lacks_api || !s->has_accepted) {
+        return rc;
+    }
+    if (err != NULL) {
+        err->code = DR_REFUSED;
+    }
+    return DR_REFUSED;
+}
+
+static enum dr_code survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                struct dr_err *err)
+{
+    const enum dr_code rc = search_store_survey_spec(impl, spec, survey, err);
+    return refuse_missing_api(impl, rc, err);
+}
+
+/* Leaves *out unchanged if the API, the privilege or the index is missing. */
+static enum dr_code ask_optional(struct search_store *s, const char *route, const char *index,
+                                 json_t **out)
+{
+    return search_unless_lasting(s, search_ask(s, route, index, NULL, out));
 }
 
 static void brake(struct dr_health *out, enum dr_brake cause, const char *name, const char *reason)
@@ -48,11 +79,11 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     const char *index = strchr(node, ':') != NULL ? strchr(node, ':') + 1 : node;
     json_t *listed = NULL, *health = NULL, *pools = NULL;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
-    DR_TRY(unless_lasting(s, search_list(s, index, &listed)));
-    DR_TRY(listed == NULL ? DR_OK
-                          : unless_lasting(s, search_ask(s, "GET /_cluster/health/@?timeout=1s",
-                                                         index, NULL, &health)));
-    DR_TRY(unless_lasting(s, search_ask(s, pools_route, NULL, NULL, &pools)));
+    DR_TRY(search_unless_lasting(s, search_list(s, index, &listed)));
+    if (listed != NULL) {
+        DR_TRY(ask_optional(s, "GET /_cluster/health/@?timeout=1s", index, &health));
+    }
+    DR_TRY(ask_optional(s, pools_route, NULL, &pools));
     DR_JSON_EACH (pool, pools) {
         const long room = strtol(dr_json_text_at(pool, "queue_size"), NULL, 10);
         if (room > 0 && strtol(dr_json_text_at(pool, "queue"), NULL, 10) * 2 > room) {
@@ -77,10 +108,10 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     json_t *answer = NULL;
-    DR_TRY(unless_lasting(s, search_ask(s, "GET /", NULL, NULL, &answer)));
-    DR_TRY(answer != NULL ? DR_OK
-                          : unless_lasting(s, search_ask(s, "GET /_cluster/state/version", NULL,
-                                                         NULL, &answer)));
+    DR_TRY(ask_optional(s, "GET /", NULL, &answer));
+    if (answer == NULL) {
+        DR_TRY(ask_optional(s, "GET /_cluster/state/version", NULL, &answer));
+    }
     const char *uuid = dr_json_get_text_or(answer, "cluster_uuid", "_na_");
     if (strcmp(uuid, "_na_") != 0) {
         (void)snprintf(out->database, sizeof out->database, "search-cluster:%.100s", uuid);
@@ -93,7 +124,7 @@ const struct dr_store_ops *dr_store_opensearch_ops(void)
     static const struct dr_store_ops ops = {.can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,
                                             .open = open_store,
                                             .close = close_store,
-                                            .survey_spec = search_store_survey_spec,
+                                            .survey_spec = survey_spec,
                                             .health = read_health,
                                             .identify = identify,
                                             .count = search_store_count,

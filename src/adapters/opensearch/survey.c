@@ -96,6 +96,7 @@ static enum dr_code count_index(struct survey *v, struct search_selection *sel,
         (c->rows_total > 0 || (dr_json_at(s->job, "filter") == NULL && created < v->age->cutoff))) {
         DR_TRY(search_plan_drop(x, v->out->arena, c));
     }
+    DR_TRY(search_check_needs(x, c));
     DR_TRY(c->rows_matched > 0 ? sample_versions(sel) : DR_OK);
     return count_shards(v, *sel, c);
 }

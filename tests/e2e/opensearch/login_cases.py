@@ -55,10 +55,11 @@ def tls_checks_both_sides(site):
     purge_and_undo(site, f"{site.url}?ca_file={authority}&cert_file={certificate}&key_file={key}")
 
 
-def is_signed(request):
+def is_signed(request, service="es"):
     """Signature Version 4, as Amazon describes it for services other than S3."""
     scope, names, signature = re.fullmatch(
-        r"AWS4-HMAC-SHA256 Credential=key/(\d+/eu-west-1/es/aws4_request), SignedHeaders=(\S+), Signature=(\w+)",
+        rf"AWS4-HMAC-SHA256 Credential=key/(\d+/eu-west-1/{service}/aws4_request), "
+        r"SignedHeaders=(\S+), Signature=(\w+)",
         request.headers["Authorization"]).groups()
     path, _, query = request.path.partition("?")
     query = urllib.parse.urlencode(sorted(urllib.parse.parse_qsl(query)), quote_via=urllib.parse.quote)

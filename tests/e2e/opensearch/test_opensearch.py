@@ -10,6 +10,7 @@ import sys
 
 import paths  # noqa: F401
 import advice_cases  # noqa: F401
+import hosted_cases  # noqa: F401
 import judge_cases  # noqa: F401
 import login_cases  # noqa: F401
 import product_cases  # noqa: F401

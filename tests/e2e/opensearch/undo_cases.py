@@ -224,7 +224,7 @@ def writes_before_a_drop_are_not_lost(site):
     site.add_front()
 
     def is_block(request):
-        return request.path.endswith("/_block/write")
+        return request.path == f"/{old}/_block/write"
     site.once(is_block, lambda _: site.put({"1": {"at": OLD, "tenant": 9}}, old))
     site.purge(*BY_AGE, "--drop-indices", "--allow-all", index=old)
     assert not site.exists(old)
