@@ -8,7 +8,10 @@ OpenSearch comes from conda.sh. Elasticsearch is its makers' smallest distributi
 
     opensearch_server.py install     fetches what only `make soak` needs
 
-That one has logins, but no `_delete_by_query`, data streams, pipelines or joins."""
+That one has logins, but no `_delete_by_query`, data streams, pipelines or joins.
+
+DROVER_TEST_OPENSEARCH_PLUGINS and DROVER_TEST_OPENSEARCH_2_PLUGINS name a folder of installed plugins for that flavour,
+such as `plugins` of the full distribution with only opensearch-job-scheduler and opensearch-index-management."""
 import contextlib
 import http.client
 import json
@@ -114,6 +117,8 @@ class Node(Client):
         for name in ("lib", "modules", "agent"):
             if (source / name).exists():
                 shutil.copytree(source / name, self.folder / name, copy_function=link_or_copy)
+        if plugins := os.environ.get(f"DROVER_TEST_{flavour.upper().replace('-', '_')}_PLUGINS"):
+            shutil.copytree(plugins, self.folder / "plugins", copy_function=link_or_copy, dirs_exist_ok=True)
         shutil.copytree(source / "config", self.folder / "config")
         needed = [line for line in (source / "config/jvm.options").read_text().splitlines()
                   if "javaagent" in line or "--add-" in line or "tmpdir" in line]
