@@ -4,6 +4,7 @@
 #include <float.h>
 #include <math.h>
 
+#include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
 
 /* The server sets the others itself, or they would keep the documents out. */
@@ -218,10 +219,16 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
     if (dr_json_get_flag(p->planned, "is_backing")) {
         return DR_OK; /* its documents return to their data stream */
     }
+    json_t *wanted = dr_json_at(p->definition, "settings");
+    const json_t *entry = search_read_job(s, p->range->spec, search_index_of(p->range));
+    struct search_return lifecycle;
+    DR_TRY(search_lifecycle_prepare_return(s, p->name, wanted, entry, &lifecycle));
+    (void)json_object_update(wanted, lifecycle.settings);
     enum dr_code rc = search_ask(s, "PUT /@", p->name, p->definition, NULL);
     if (rc == DR_INPUT) { /* the server does not accept a setting or an alias any more */
         (void)dr_fail(difference, rc, "it lacks its aliases and lesser settings: %s", err->msg);
-        const json_t *settings = pick_settings(s, dr_json_at(p->definition, "settings"), essential);
+        json_t *settings = pick_settings(s, wanted, essential);
+        (void)json_object_update(settings, lifecycle.settings);
         rc = search_ask(s, "PUT /@", p->name,
                         search_json(s, "{'settings': %j, 'mappings': %j}", settings, mappings),
                         NULL);
@@ -232,6 +239,7 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
                       block != NULL ? "set %s again" : "a template has added to its mapping",
                       block);
     }
+    search_lifecycle_add_note(&lifecycle, difference);
     return DR_OK;
 }
 

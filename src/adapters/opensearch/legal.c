@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Legal holds (store/legal_hold.h) as a part of every query. A hold covers the indices that its
  * expression leads to now, and those that it led to when it was added ("kin"). */
+#include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
 
 /* *out is NULL if the hold does not concern the index. "now" holds what it meant at first, too. */
@@ -40,10 +41,11 @@ enum dr_code search_held(const struct search_index *x, json_t **out)
     return DR_OK;
 }
 
-/* `used` and `known` are NULL, or get the fields of the hold and of the index. */
+/* `used` and `known` are NULL, or get the fields of the hold and of the index. `held` gets the
+ * index if it has held documents, or is closed and may have some. */
 static enum dr_code count_in(struct search_store *s, const struct dr_legal_hold *hold,
                              const char *name, json_t *used, json_t *known,
-                             struct dr_legal_count *out)
+                             struct search_lifecycles *held, struct dr_legal_count *out)
 {
     const size_t kept = json_array_size(s->kept);
     struct search_index x;
@@ -51,13 +53,13 @@ static enum dr_code count_in(struct search_store *s, const struct dr_legal_hold 
     uint64_t count = 0;
     DR_TRY(search_describe(s, name, &x));
     DR_TRY(select_held(hold, &x, used, &query));
-    if (query != NULL && !search_is_on(x.settings, "index.verified_before_close")) {
+    const bool is_closed = search_is_on(x.settings, "index.verified_before_close");
+    if (query != NULL && !is_closed) {
         DR_TRY(search_refresh(&x));
         DR_TRY(search_count(&x, query, &count));
     }
-    if (count > 0 && dr_json_at(x.settings, "index.lifecycle.name") != NULL) {
-        (void)json_array_append_new(out->warnings,
-                                    json_sprintf("a lifecycle policy may delete %s", name));
+    if (count > 0 || (query != NULL && is_closed)) {
+        search_lifecycles_add(held, &x, 0);
     }
     (void)json_object_update(known, x.fields);
     out->items += count;
@@ -70,15 +72,16 @@ static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct d
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     json_t *listed = search_json(s, "{}");
+    struct search_lifecycles held = search_lifecycles_begin(s);
     const enum dr_code rc = search_list(s, hold->table, &listed);
     DR_TRY(rc == DR_NOT_FOUND ? dr_legal_count_missing(hold, err) : rc);
     for (size_t i = 0; i < hold->kin.count; i++) {
         (void)json_object_set(listed, hold->kin.text[i], json_true());
     }
     DR_JSON_MEMBERS (name, ignored, listed) {
-        DR_TRY(search_allow(s, DR_NOT_FOUND, count_in(s, hold, name, NULL, NULL, out)));
+        DR_TRY(search_allow(s, DR_NOT_FOUND, count_in(s, hold, name, NULL, NULL, &held, out)));
     }
-    return DR_OK;
+    return search_lifecycles_warn_held(&held, false, out->warnings);
 }
 
 static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
@@ -86,14 +89,16 @@ static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_le
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     json_t *listed = NULL, *used = search_json(s, "{}"), *known = search_json(s, "{}");
+    struct search_lifecycles held = search_lifecycles_begin(s);
     FAIL_IF(hold->table == NULL, s, DR_INPUT, "name the index, alias or pattern with --table");
     DR_TRY(search_list(s, hold->table, &listed));
     FAIL_IF(json_object_size(listed) == 0, s, DR_NOT_FOUND, "no index matches %s", hold->table);
     hold->kin.arena = hold->archive_names.arena = hold->arena;
     DR_JSON_MEMBERS (name, ignored, listed) {
         dr_legal_list_add(&hold->kin, name);
-        DR_TRY(count_in(s, hold, name, used, known, out));
+        DR_TRY(count_in(s, hold, name, used, known, &held, out));
     }
+    DR_TRY(search_lifecycles_warn_held(&held, true, out->warnings));
     for (size_t i = 0; hold->archived != NULL && i < hold->archived->count; i++) {
         const char *dot = strchr(dr_set_key(hold->archived, i, NULL), '.');
         if (dot != NULL && dr_opensearch_names(hold->table, dot + 1)) {

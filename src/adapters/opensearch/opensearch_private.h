@@ -27,9 +27,10 @@ struct search_store {
     uint64_t expected_scan;       /* a hash of where the last scan has ended */
     char *spec;                   /* the last one, and `job` is its value */
     json_t *job;
-    bool has_accepted;     /* some request has succeeded */
-    bool lacks_api;        /* the last request has failed because the server lacks something */
-    unsigned tested_needs; /* see capability.c */
+    bool has_accepted;         /* some request has succeeded */
+    bool lacks_api;            /* the last request has failed because the server lacks something */
+    unsigned tested_needs;     /* see capability.c */
+    unsigned missing_managers; /* a bit for each search_manager that the server lacks */
 
     struct dr_err *err; /* this and the rest belong to the call */
     struct dr_arena *arena;

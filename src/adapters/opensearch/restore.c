@@ -3,6 +3,7 @@
  *
  * A backing index takes no new documents, so those go to their data stream. The stream checks ids
  * only in its newest index, and is therefore searched first. */
+#include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
 
 enum { SEARCHED_IDS_MAX = 1000 };
@@ -58,6 +59,11 @@ static enum dr_code find_target(struct search_store *s, struct restore *r, const
     DR_TRY(warn(r, table, x->stream != NULL,
                 "the documents go to the newest index of %s, where their retention starts again",
                 x->stream));
+    if (r->how->mode == DR_RESTORE_COMPARE && x->stream == NULL) {
+        const char *due = NULL;
+        DR_TRY(search_lifecycle_check_restore(x, &due));
+        DR_TRY(warn(r, table, due != NULL, "%s", due));
+    }
     r->group.index = x->name = x->stream != NULL ? x->stream : x->name;
     return DR_OK;
 }

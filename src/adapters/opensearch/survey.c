@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Counts what a job selects in each index and shard, and writes the job's "planned" (README.md)
  * into the survey's `extra`. One index is in memory at a time. */
+#include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
 
 enum { SAMPLED = 100 };
@@ -12,6 +13,7 @@ struct survey {
     struct search_reading how;
     json_t *known; /* the fields of all indices */
     json_t *extra; /* {"planned", "names": the set of all that the job reaches, "total", ...} */
+    struct search_lifecycles restorable; /* the indices that a rollback would write to */
 };
 
 /* The earlier of both clocks, so that a wrong one cannot make young documents look old. */
@@ -151,6 +153,10 @@ static enum dr_code add_index(struct search_store *s, struct survey *v, const ch
     (void)json_object_update_missing(v->known, x->fields);
     (void)json_object_set(sel.planned, "drops", json_boolean(c.create_text != NULL));
     dr_json_increase(v->extra, "total", (json_int_t)c.rows_total);
+    const bool has_undo = c.chunk_count > 0 && !dr_json_get_flag(s->job, "irreversible");
+    if (has_undo && x->stream == NULL) {
+        search_lifecycles_add(&v->restorable, x, c.rows_total);
+    }
     /* Only indices with work are listed, or else the first one. */
     struct dr_collection *first = v->out->collection;
     uint32_t *count = &v->out->collection_count;
@@ -188,6 +194,7 @@ enum dr_code search_store_survey_spec(void *impl, const char *spec, struct dr_su
     }
     survey->database = s->engine;
     survey->collection = dr_arena_alloc(survey->arena, (count + 1) * sizeof *survey->collection);
+    v.restorable = search_lifecycles_begin(s);
     const size_t kept = json_array_size(s->kept);
     DR_JSON_MEMBERS (name, ignored, listed) { /* a lifecycle policy may just have deleted one */
         const enum dr_code rc =
@@ -200,6 +207,8 @@ enum dr_code search_store_survey_spec(void *impl, const char *spec, struct dr_su
     }
     const bool has_documents = dr_json_get_count(v.extra, "total") > 0;
     DR_TRY(has_documents ? search_check_used(s, v.how.fields, v.known) : DR_OK);
+    DR_TRY(search_lifecycles_warn_plan(&v.restorable, dr_json_at(v.extra, "planned/indices"),
+                                       v.how.warnings));
     dr_warn(count == 0 ? v.how.warnings : NULL, DR_WARN_NOT_FOUND, "no index matches %s",
             v.expression);
     DR_TRY(dr_json_set(v.extra, "warnings", dr_warnings_to_json(v.how.warnings), err));

@@ -12,6 +12,7 @@ import paths  # noqa: F401
 import advice_cases  # noqa: F401
 import hosted_cases  # noqa: F401
 import judge_cases  # noqa: F401
+import lifecycle_cases  # noqa: F401
 import login_cases  # noqa: F401
 import product_cases  # noqa: F401
 import selection_cases  # noqa: F401
