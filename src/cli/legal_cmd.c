@@ -26,6 +26,9 @@ static struct dr_option add_options[] = {
     {"table", "NAME", "the table or collection; without a condition, all of it is held",
      DR_OPT_TEXT, .key = "table"},
     {"collection", "NAME", "the same as --table", .type = DR_OPT_ALIAS},
+    {"index", "NAME", ": the indices, aliases, data streams or patterns", DR_OPT_TEXT,
+     .key = "index"},
+    {"query", "QUERY", ": the documents that match, as in a purge", DR_OPT_QUERY, .key = "query"},
     {"where", "EXPRESSION", "SQL: the rows for which this is true or NULL", DR_OPT_TEXT,
      .key = "where"},
     {"with-children", NULL, "SQL: also the rows that refer to those, on any level", DR_OPT_FLAG,
@@ -56,7 +59,7 @@ const struct dr_option *dr_cli_legal_add_options(void)
         const char *last = NULL;
         for (const struct dr_store_description *const *s = dr_store_descriptions();
              o->help[0] == ':' && *s != NULL; s++) {
-            if ((*s)->holds != NULL && dr_is_listed(o->key, (*s)->holds->keys)) {
+            if ((*s)->holds != NULL && dr_is_listed(o->key, dr_legal_shown_keys((*s)->holds))) {
                 dr_str_addf(&text, "%s%s", text.len > 0 ? ", " : "", dr_or_empty(last));
                 last = (*s)->title;
             }

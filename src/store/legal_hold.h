@@ -55,8 +55,9 @@ struct dr_legal_count {
 /* The topic `holds` of a store's description. Descriptions that share one are names for the same
  * kind of server. By default, a hold applies to every store of its kind. */
 struct dr_store_holds {
-    const char *keys;      /* of a selection that this store takes, separated by spaces */
-    bool spans_sql_stores; /* its items may be in any SQL database */
+    const char *keys;       /* of a selection that this store takes, separated by spaces */
+    const char *shown_keys; /* what people call them here, if that differs; or NULL */
+    bool spans_sql_stores;  /* its items may be in any SQL database */
     /* Identities without a common word prove that two databases differ. Set it only if a word
      * survives every restart, failover and change of login, or if `may_be_same` knows the rest. */
     bool has_stable_identity;
@@ -64,10 +65,16 @@ struct dr_store_holds {
     bool (*is_same)(const char *identity_a, const char *identity_b);
     bool (*may_be_same)(const char *url_a, const char *identity_a, const char *url_b,
                         const char *identity_b);
-    /* Optional. Converts a filter that was written in the store's own syntax to JSON. */
-    enum dr_code (*read_filter)(const char *where, const json_t *given, dr_wall_ms now,
-                                json_t **out, struct dr_err *err);
+    /* Optional. Converts a filter that was written in the store's own syntax to JSON. `table` is
+     * the hold's, or NULL. */
+    enum dr_code (*read_filter)(const json_t *given, const char *table, json_t **out,
+                                struct dr_err *err);
 };
+
+static inline const char *dr_legal_shown_keys(const struct dr_store_holds *holds)
+{
+    return holds->shown_keys != NULL ? holds->shown_keys : holds->keys;
+}
 
 struct dr_legal_ops {
     /* Checks a new hold's selection against the server, completes its names, and counts. */

@@ -233,6 +233,23 @@ static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct d
     return dr_jr_finish(jr);
 }
 
+/* Renames the request's key `other` to `key`, under which holds are stored. */
+static enum dr_code rename_key(json_t *request, const char *other, const char *key,
+                               struct dr_err *err)
+{
+    json_t *value = json_object_get(request, other);
+    if (value == NULL) {
+        return DR_OK;
+    }
+    if (json_object_get(request, key) != NULL) {
+        return dr_fail(err, DR_INPUT, "\"%s\" and \"%s\" are the same; give one of them", other,
+                       key);
+    }
+    DR_TRY(dr_json_set(request, key, json_incref(value), err));
+    (void)json_object_del(request, other);
+    return DR_OK;
+}
+
 static enum dr_code read_query(json_t *request, struct dr_err *err)
 {
     const json_t *given = json_object_get(request, "filter");
@@ -241,7 +258,7 @@ static enum dr_code read_query(json_t *request, struct dr_err *err)
     if (given == NULL || rules->read_filter == NULL) {
         return DR_OK;
     }
-    DR_TRY(rules->read_filter("filter", given, dr_wall_now(), &query, err));
+    DR_TRY(rules->read_filter(given, dr_json_get_text(request, "table"), &query, err));
     return dr_json_set(request, "filter", query, err);
 }
 
@@ -252,6 +269,8 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     struct dr_jr jr;
     DR_TRY(dr_job_resolve_paths(a->request, err));
     DR_TRY(dr_logins_record_names(a->request, err));
+    DR_TRY(rename_key(a->request, "index", "table", err));
+    DR_TRY(rename_key(a->request, "query", "filter", err));
     DR_TRY(read_query(a->request, err));
     dr_jr_init(&jr, a->request, "legal hold", err);
     if (dr_jr_any(&jr, "person", false, &a->person)) {

@@ -9,7 +9,7 @@ PURGE = "opensearch purge --url $URL --index"
 
 TABLE = [
     Advice("engine/plan/guard.c", "whole_collection", f"{PURGE} $PLAIN --query '{EVERY_DOCUMENT}'"),
-    Advice("adapters/opensearch/description/purge.c", "--query", f"{PURGE} $PLAIN --query {{}}", EVERY_DOCUMENT),
+    Advice("adapters/opensearch/description/pasted_body.c", "--query", f"{PURGE} $PLAIN --query {{}}", EVERY_DOCUMENT),
     Advice("adapters/opensearch/description/purge.c", "irreversible", f"{PURGE} $BARE {TENANT}"),
     Advice("adapters/opensearch/description/purge.c", "allow_misfits", f"{PURGE} $PARTIAL {TENANT}"),
     Advice("adapters/opensearch/description/purge.c", "drop_indices",

@@ -14,6 +14,7 @@ import hosted_cases  # noqa: F401
 import judge_cases  # noqa: F401
 import lifecycle_cases  # noqa: F401
 import login_cases  # noqa: F401
+import pasted_cases  # noqa: F401
 import product_cases  # noqa: F401
 import selection_cases  # noqa: F401
 import trouble_cases  # noqa: F401

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which MongoDB servers a legal hold applies to. Pure. */
+/* Which MongoDB servers a legal hold applies to, and how its filter is read. Any thread. */
 #include "data/mongosh.h"
 #include "store/legal_hold.h"
 
@@ -10,6 +10,12 @@ static bool lacks_lasting_id(const char *url_a, const char *a, const char *url_b
            (strstr(a, "mongodb-cluster:") == NULL || strstr(b, "mongodb-cluster:") == NULL);
 }
 
+static enum dr_code read_filter(const json_t *given, const char *table, json_t **out,
+                                struct dr_err *err)
+{
+    return dr_mongosh_read("filter", given, dr_wall_now(), out, err);
+}
+
 const struct dr_store_holds dr_mongodb_holds = {
     "database table filter", .has_stable_identity = true, .may_be_same = lacks_lasting_id,
-    .read_filter = dr_mongosh_read};
+    .read_filter = read_filter};

@@ -4,6 +4,7 @@
 
 #include <text/adapters/opensearch/description/parameters.txt.h>
 
+#include "adapters/opensearch/description/pasted.h"
 #include "adapters/opensearch/opensearch.h"
 #include "store/legal_hold.h"
 
@@ -19,12 +20,30 @@ static const struct dr_store_exemption exemptions[] = {
     {"memory-errors", "a reply that does not fit into memory counts as a lost reply"},
     {0}};
 
-static const struct dr_store_holds holds = {"table filter", .has_stable_identity = true};
+static enum dr_code read_hold_filter(const json_t *given, const char *table, json_t **out,
+                                     struct dr_err *err)
+{
+    return dr_opensearch_read_query("query", given, table, NULL, out, err);
+}
 
+static const struct dr_store_holds holds = {"table filter", .shown_keys = "index query",
+                                            .has_stable_identity = true,
+                                            .read_filter = read_hold_filter};
+
+/* A policy keeps its query as it was written. */
 static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, dr_wall_ms now)
 {
-    return json_pack("{s:{s:[o*], s:o}}", "bool", "filter", json_deep_copy(a),
-                     is_negated ? "must_not" : "must", json_deep_copy(b));
+    struct dr_err ignored = {0};
+    DR_AUTO(json) json_t *first = NULL;
+    DR_AUTO(json) json_t *second = NULL;
+    if (a != NULL && dr_opensearch_read_query("query", a, NULL, NULL, &first, &ignored) != DR_OK) {
+        return NULL;
+    }
+    if (dr_opensearch_read_query("query", b, NULL, NULL, &second, &ignored) != DR_OK) {
+        return NULL;
+    }
+    return json_pack("{s:{s:[O*], s:O}}", "bool", "filter", first, is_negated ? "must_not" : "must",
+                     second);
 }
 
 #ifdef DROVER_STORE_OPENSEARCH

@@ -3,6 +3,7 @@
  * and one for each index that is dropped. The job stores what the survey found. Only reads. */
 #include <text/adapters/opensearch/description/purge.yaml.h>
 
+#include "adapters/opensearch/description/pasted.h"
 #include "adapters/opensearch/opensearch.h"
 #include "data/consent.h"
 #include "data/warning.h"
@@ -11,6 +12,21 @@
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "engine/store_purge.h"
+
+/* Sets r->json to the job, with its query as one clause under "filter". */
+static enum dr_code store_job(const struct dr_jr *jr, const json_t *given, struct dr_request *r,
+                              struct dr_err *err)
+{
+    json_t *query = NULL;
+    r->json = json_deep_copy(jr->object);
+    (void)json_object_del(r->json, "query");
+    if (given == NULL) {
+        return DR_OK;
+    }
+    const char *where = dr_arena_printf(r->arena, "%s.query", jr->path);
+    DR_TRY(dr_opensearch_read_query(where, given, r->target, r->warnings, &query, err));
+    return dr_json_set(r->json, "filter", query, err);
+}
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
@@ -21,9 +37,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_bool(jr, "drop_indices", false, &drops);
     (void)dr_jr_bool(jr, "allow_misfits", false, &r->allow_misfits);
     jr->rc = jr->rc != DR_OK ? jr->rc : dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
-    const bool has_filter = dr_jr_object(jr, "filter", false, &query);
-    const bool has_both =
-        dr_jr_object(jr, "query", !has_filter && r->age == NULL, &query) && has_filter;
+    (void)dr_jr_any(jr, dr_jr_spelling(jr, "query", "filter"), r->age == NULL, &query);
     DR_TRY(jr->rc);
     r->database = dr_or_empty(dr_url_engine(r->store_url));
     if (strchr("_-,", r->target[0]) != NULL || strpbrk(r->target, " <>:\\/\"?#|") != NULL ||
@@ -33,19 +47,11 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
                        "separated by commas",
                        jr->path);
     }
-    if (has_both || (query != NULL && json_object_size(query) != 1)) {
-        return dr_fail(err, DR_INPUT,
-                       "%s.query: expected one clause, as in {\"term\": {\"tenant\": 42}}, or "
-                       "{\"match_all\": {}} for every document",
-                       jr->path);
-    }
     if (drops && r->age == NULL) {
         return dr_fail(err, DR_INPUT, "%s.drop_indices: needs \"older_than\"", jr->path);
     }
     r->guarded = (struct dr_names){.count = 1, .name = &r->target};
-    r->json = json_deep_copy(jr->object);
-    (void)json_object_del(r->json, "query");
-    return query == NULL ? DR_OK : dr_json_set(r->json, "filter", json_deep_copy(query), err);
+    return store_job(jr, query, r, err);
 }
 
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
@@ -180,8 +186,9 @@ static const struct dr_option options[] = {
      .key = "store", .is_required = true, .is_url = true},
     {"index", "NAME", "indices, aliases, data streams or patterns, separated by commas",
      DR_OPT_TEXT, .key = "index", .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
-    {"filter", "JSON", "the documents to delete, in the query language", DR_OPT_JSON,
-     .key = "filter", .shown = 2, .traits = DR_KEY_SELECTS, .shown_as = "query",
+    {"table", "NAME", "the same as --index", .type = DR_OPT_ALIAS},
+    {"filter", "QUERY", "the documents to delete, as query DSL, a request, Lucene's syntax or KQL",
+     DR_OPT_QUERY, .key = "filter", .shown = 2, .traits = DR_KEY_SELECTS, .shown_as = "query",
      .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
     {"drop-indices", NULL, "archive and drop the indices that the age covers whole", DR_OPT_FLAG,

@@ -4,5 +4,5 @@ opensearch.purge: &search_purge
   required: [index]
   properties:
     <<: *ages
-    query: {<<: *object, description: the same as filter}
+    query: {type: [object, string], description: the same as filter}
 elasticsearch.purge: *search_purge
