@@ -37,7 +37,9 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_bool(jr, "drop_indices", false, &drops);
     (void)dr_jr_bool(jr, "allow_misfits", false, &r->allow_misfits);
     jr->rc = jr->rc != DR_OK ? jr->rc : dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
-    (void)dr_jr_any(jr, dr_jr_spelling(jr, "query", "filter"), r->age == NULL, &query);
+    (void)dr_jr_spelling(jr, "query", "filter"); /* refuses a job with both */
+    const bool has_filter = dr_jr_any(jr, "filter", false, &query);
+    (void)dr_jr_any(jr, "query", !has_filter && r->age == NULL, &query);
     DR_TRY(jr->rc);
     r->database = dr_or_empty(dr_url_engine(r->store_url));
     if (strchr("_-,", r->target[0]) != NULL || strpbrk(r->target, " <>:\\/\"?#|") != NULL ||
