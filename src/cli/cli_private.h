@@ -211,6 +211,8 @@ DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *n
 /* Writes the final status records if a crash prevented that. If another process owns the data
  * folder, that process writes them. */
 void dr_cli_catch_up_records(struct dr_cli *c);
+/* Removes what ended operations have left in their stores, unless another process is at work. */
+void dr_cli_run_cleanups(struct dr_cli *c);
 /* For a run with nothing due: maintains archives and runs cleanups, as its pool would have. */
 void dr_cli_maintain_archives(struct dr_cli *c);
 /* Closes the catalog and the queue, and gives up ownership. */

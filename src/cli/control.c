@@ -51,6 +51,9 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
     if (op.status == DR_O_STOPPED || (op.status == DR_O_STOPPING && !is_owned)) {
         DR_TRY(count_last_batch(c, &op, err));
     }
+    if (op.status == DR_O_STOPPED && !is_owned) {
+        dr_cli_run_cleanups(c);
+    }
     if (c->is_json) {
         return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
     }

@@ -179,13 +179,17 @@ void dr_cli_catch_up_records(struct dr_cli *c)
 }
 
 /* Owning the folder ends an operation that was stopped after its process had died. */
-static void run_cleanups(struct dr_cli *c)
+void dr_cli_run_cleanups(struct dr_cli *c)
 {
     struct dr_cleanup first;
     struct dr_err err = {0};
     uint32_t count = 0;
+    const bool shares_folder = dr_queue_shares_folder(c->queue);
+    if (shares_folder && dr_queue_take_cleanup_tasks(c->queue, &err) != DR_OK) {
+        return;
+    }
     if (dr_queue_cleanups(c->queue, false, &first, 1, &count, &err) != DR_OK || count == 0 ||
-        !own_briefly(c)) {
+        (!shares_folder && !own_briefly(c))) {
         return;
     }
     json_t *done = json_array(), *errors = json_array(); /* `health` reports those */
@@ -205,7 +209,7 @@ void dr_cli_maintain_archives(struct dr_cli *c)
     if (dr_scheduler_expires_archives(c->config.json)) {
         dr_registry_expire_on_time(c->queue, 0, c->log);
     }
-    run_cleanups(c);
+    dr_cli_run_cleanups(c);
     int64_t due = 0;
     if (dr_queue_find_manifest_due(c->queue, 1, INT64_MAX, &due, &ignored) == DR_OK && due != 0 &&
         own_briefly(c)) {

@@ -23,6 +23,8 @@ struct dr_store_purge {
     const char *rehearsal; /* what the plan says of it, unless it is done in a transaction */
     /* Sets the strategy of one collection, and adds refusals, warnings and lines of scope. Pure. */
     enum dr_code (*plan_part)(struct dr_plan *p, struct dr_plan_part *part, struct dr_err *err);
+    /* Optional. Adds the steps that follow those of the collection's chunks. Pure. */
+    void (*finish_part)(struct dr_plan *p, struct dr_plan_part *part);
     /* Optional. Narrows a scan of the chunk's node to chunk k, and may extend the step's title. */
     void (*narrow)(const struct dr_request *r, const struct dr_collection *c, uint64_t k,
                    struct dr_range *range, struct dr_str *title);

@@ -70,6 +70,7 @@ enum dr_code dr_store_count_legal(struct dr_store *s, const struct dr_legal_hold
 {
     const struct dr_legal_ops *ops = s->ops->legal;
     out->items = 0;
+    out->uncounted[0] = '\0';
     return ops != NULL ? ops->count(s->impl, hold, out, err)
                        : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
 }
@@ -200,12 +201,17 @@ enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database
 {
     const char *name = NULL;
     DR_TRY(dr_store_guard_legal(s, err));
+    if (s->holds.first == NULL) {
+        return DR_OK;
+    }
+    const struct dr_legal_ops *ops = s->ops->legal;
+    const bool goes_by_name = table == NULL || !ops->finds_by_items;
     for (const struct dr_legal_hold *hold = s->holds.first; name == NULL && hold != NULL;
          hold = hold->next) {
-        name = dr_legal_names(hold, database, table) ? hold->name : NULL;
+        name = goes_by_name && dr_legal_names(hold, database, table) ? hold->name : NULL;
     }
-    if (name == NULL && s->holds.first != NULL && table != NULL && s->ops->legal->find != NULL) {
-        DR_TRY(s->ops->legal->find(s->impl, database, table, &name, err));
+    if (name == NULL && table != NULL && ops->find != NULL) {
+        DR_TRY(ops->find(s->impl, database, table, &name, err));
     }
     if (name == NULL) {
         return DR_OK;
@@ -271,7 +277,7 @@ enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text,
 {
     struct dr_store_command *c = NULL;
     DR_TRY(dr_store_guard_legal(s, err));
-    if (s->holds.first == NULL) {
+    if (s->holds.first == NULL || s->ops->legal->has_harmless_commands) {
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);

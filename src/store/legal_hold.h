@@ -28,6 +28,7 @@ struct dr_legal_hold {
     bool is_certain;               /* otherwise the store only may be the hold's */
     bool is_exact; /* its first count can be compared with later ones; not so in version 0.3 */
     bool has_exact_types; /* the filter's values are not to be converted */
+    const char *kinds;    /* JSON text: what the filter's fields were when the hold was added */
 
     /* Only SQL stores use the rest, which sql/legal/README.md explains. */
     bool with_children, has_children, is_sharded, is_partitioned, is_tree;
@@ -48,8 +49,9 @@ struct dr_legal_holds {
 
 struct dr_legal_count {
     uint64_t items;
-    uint64_t undecided; /* those of them for which an SQL expression is NULL */
-    json_t *warnings;   /* an array of the caller's, to which the adapter may add texts */
+    uint64_t undecided;  /* those of them for which an SQL expression is NULL */
+    json_t *warnings;    /* an array of the caller's, to which the adapter may add texts */
+    char uncounted[200]; /* why there may be more items, or "" */
 };
 
 /* The topic `holds` of a store's description. Descriptions that share one are names for the same
@@ -89,6 +91,8 @@ struct dr_legal_ops {
     /* Optional. Sets *name_out to a hold that concerns a table without naming it, or to NULL. */
     enum dr_code (*find)(void *impl, const char *database, const char *table, const char **name_out,
                          struct dr_err *err);
+    bool finds_by_items;        /* `find` counts, so naming a table does not hold it by itself */
+    bool has_harmless_commands; /* none of the store's commands can destroy an item */
 };
 
 /* Sets the fields that a stored selection has, in hold->arena. */

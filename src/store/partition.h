@@ -39,6 +39,8 @@ struct dr_partition_ops {
     /* For a store whose server does not show DETACHED, or NULL. The archive shows that an earlier
      * try has got that far. */
     void (*recall_detached)(struct dr_partition *p);
+    /* For the same stores, or NULL. An earlier try has ended at an unknown point. */
+    void (*recall_interrupted)(struct dr_partition *p);
     /* Drops the detached rows. In the other states it removes what an interrupted try has left. */
     enum dr_code (*drop)(struct dr_partition *p, struct dr_err *err);
     /* Turns to the table that a rollback's options name instead, if that exists. Only `find` and
@@ -47,6 +49,8 @@ struct dr_partition_ops {
     /* Makes it again, without its rows. Sets `difference`, and succeeds, if that is not possible or
      * only in part. */
     enum dr_code (*remake)(struct dr_partition *p, struct dr_err *difference, struct dr_err *err);
+    /* May be NULL. A rollback has put back all rows; gives it what would have kept them out. */
+    enum dr_code (*complete)(struct dr_partition *p, struct dr_err *err);
 };
 
 /* DR_UNSUPPORTED if the store has no partitions. */

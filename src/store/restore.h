@@ -82,6 +82,9 @@ struct dr_restore {
      * shard keys, and the {"successor"} into which one is copying it. *out is borrowed. */
     enum dr_code (*find_copies)(void *arg, const char *collection, const json_t **out,
                                 struct dr_err *err);
+    /* Optional. Makes it durable that this command of the store runs when the operation has ended.
+     * For a store that changes something for the time of a batch. Blocks. */
+    enum dr_code (*add_cleanup)(void *arg, const char *command, struct dr_err *err);
     void *arg;
 };
 

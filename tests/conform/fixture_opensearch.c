@@ -147,6 +147,17 @@ static uint64_t count_rows(enum conform_collection of, const char *node)
     return dr_json_get_count(answer, "count");
 }
 
+#define BLOCK(is_on)                                                                               \
+    "{\"index\": \"orders\", \"lock\": {\"blocks\": [\"index.blocks.write\"]}, \"is_on\": " is_on  \
+    "}"
+
+static bool is_blocked(void)
+{
+    DR_AUTO(json) json_t *answer = call("GET", "/_settings?flat_settings=true", NULL);
+    const json_t *settings = json_object_get(json_object_get(answer, "orders"), "settings");
+    return dr_json_has_text(settings, "index.blocks.write", "true");
+}
+
 const struct conform_fixture conform_opensearch = {
     .name = "opensearch",
     .store = "opensearch",
@@ -162,6 +173,9 @@ const struct conform_fixture conform_opensearch = {
     .has = has_row,
     .count = count_rows,
     .id = conform_id_in_text,
+    .command = BLOCK("true"),
+    .undo_command = BLOCK("false"),
+    .is_command_done = is_blocked,
     .spec = spec_of,
     .order_count = 20,
     .has_write_times = true,

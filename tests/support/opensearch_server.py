@@ -37,6 +37,12 @@ SHORT_LIVED = ["-Xms512m", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLeve
 AS_SHIPPED = ["-Xms2g", "-Xmx2g", "-XX:+UseG1GC"]
 
 
+def for_searchable_snapshots(flavour):
+    """The settings of a node that can mount them."""
+    role = {"opensearch": "warm", "opensearch-2": "search"}.get(flavour)
+    return role and {"node.roles": ["cluster_manager", "data", "ingest", role], "node.search.cache.size": "100mb"}
+
+
 def ask_script(*words):
     run = subprocess.run([SUPPORT / words[0], *words[1:]], capture_output=True, text=True)
     return run.returncode == 0, run.stdout.strip()
@@ -124,7 +130,8 @@ class Node(Client):
                   if "javaagent" in line or "--add-" in line or "tmpdir" in line]
         (self.folder / "config/jvm.options").write_text("\n".join(jvm + needed) + "\n")
         settings = {"network.host": "127.0.0.1", "http.port": ports[0], "transport.port": ports[1],
-                    "cluster.routing.allocation.disk.threshold_enabled": False, **settings}
+                    "cluster.routing.allocation.disk.threshold_enabled": False,
+                    "path.repo": str(self.folder / "tmp/snapshots"), **settings}
         (self.folder / f"config/{self.name}.yml").write_text(json.dumps(settings))
         own = "ES" if is_elastic else "OPENSEARCH"
         self.env = {"PATH": os.environ["PATH"], f"{own}_JAVA_HOME": str(prefix / "lib/jvm"),
@@ -201,7 +208,7 @@ def cluster(flavour="opensearch", count=1, settings=None, jvm=SHORT_LIVED):
 
 def serve(flavour="opensearch"):
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-    with cluster(flavour) as (node,):
+    with cluster(flavour, settings=for_searchable_snapshots(flavour)) as (node,):
         print(os.getpid(), node.url, flush=True)
         signal.pause()
 

@@ -55,22 +55,30 @@ static enum dr_code spare_last_day(const struct search_index *x, const char *pat
     return DR_OK;
 }
 
+enum dr_code search_check_age(const struct search_index *x, const struct dr_age *age)
+{
+    const json_t *field = search_field(x, age->column, &(bool){false});
+    const bool may_be_number = age->type == DR_TIME_UNKNOWN || age->type >= DR_TIME_SECONDS;
+    const bool has_times = search_has_type(field, SEARCH_DATES) ||
+                           (search_has_type(field, SEARCH_NUMBERS) && may_be_number);
+    FAIL_IF(field != NULL && !has_times, x->store, DR_INPUT,
+            "%s has the type %s; an age needs a date, or a number and its unit", age->column,
+            dr_json_text_at(field, "type"));
+    return DR_OK;
+}
+
 enum dr_code search_by_age(const struct search_index *x, const struct dr_age *age,
                            enum dr_time_type *type_out, json_t **out)
 {
     const json_t *field = search_field(x, age->column, &(bool){false});
     int64_t cutoff_s = age->cutoff / DR_SECOND_MS, first_s = FIRST_DATE_S;
-    *type_out = search_has_type(field, "date date_nanos") ? DR_TIME_DATE : DR_TIME_UNKNOWN;
+    *type_out = search_has_type(field, SEARCH_DATES) ? DR_TIME_DATE : DR_TIME_UNKNOWN;
     if (*type_out == DR_TIME_DATE) {
         const int64_t local_s = dr_age_local_s(age, cutoff_s, 0);
         cutoff_s = local_s < cutoff_s ? local_s : cutoff_s;
         DR_TRY(spare_last_day(x, age->column, dr_json_get_text(field, "format"), &cutoff_s));
     } else if (field != NULL) {
-        FAIL_IF(!search_has_type(field, SEARCH_NUMBERS) ||
-                    (age->type != DR_TIME_UNKNOWN && age->type < DR_TIME_SECONDS),
-                x->store, DR_INPUT,
-                "%s has the type %s; an age needs a date, or a number and its unit", age->column,
-                dr_json_text_at(field, "type"));
+        DR_TRY(search_check_age(x, age));
         DR_TRY(choose_unit(x, age, search_has_type(field, "integer"), type_out));
         first_s = dr_age_first_s(age, *type_out);
     }
@@ -80,5 +88,21 @@ enum dr_code search_by_age(const struct search_index *x, const struct dr_age *ag
                                                     : "{'bool': {'filter': %j, 'must_not': %j}}",
                        between(x, age->column, *type_out, first_s, cutoff_s),
                        between(x, age->column, *type_out, cutoff_s, NO_END));
+    return DR_OK;
+}
+
+bool search_is_due_when_empty(const struct search_index *x, const struct dr_age *age)
+{
+    const dr_wall_ms created =
+        strtoll(dr_json_text_at(x->settings, "index.creation_date"), NULL, 10);
+    return dr_json_at(x->store->job, "filter") == NULL && created < age->cutoff;
+}
+
+enum dr_code search_planned_age(struct search_store *s, struct dr_age **out)
+{
+    DR_TRY(dr_age_of_job(s->job, s->arena, out, s->err));
+    if (*out != NULL) {
+        dr_age_fix(*out, json_integer_value(dr_json_at(s->job, "planned/now_ms")), 0);
+    }
     return DR_OK;
 }

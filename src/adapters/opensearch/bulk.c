@@ -4,7 +4,6 @@
 #include "base/backoff.h"
 
 #define BULK "POST /@/_bulk?filter_path=items.%2A.status%2Citems.%2A.error%2Citems.%2A.result"
-#define is_creation(action) ((action) == SEARCH_CREATE || (action) == SEARCH_CREATE_VERSION)
 
 enum { TRIES_MAX = 7, BAD_REQUEST = 400, DENIED = 403, REJECTED = 429, UNAVAILABLE = 503 };
 
@@ -47,38 +46,58 @@ static void add_address(const char *before, const struct search_document *d, str
                 dr_or_empty(d->routing.at));
 }
 
+static const struct action {
+    const char *verb;
+    const char *before, *after; /* stand around the source; NULL: the action sends none */
+    bool is_conditional, is_try;
+    bool keeps_bytes; /* the source is stored as it is sent */
+} actions[] = {
+    [SEARCH_DELETE] = {"{\"delete\":", .is_conditional = true},
+    [SEARCH_CREATE] = {"{\"create\":", "", "", .keeps_bytes = true},
+    [SEARCH_CREATE_VERSION] = {"{\"index\":", "", "", .keeps_bytes = true},
+    [SEARCH_UPSERT] = {"{\"update\":", "{\"doc\":{},\"upsert\":", "}"},
+    [SEARCH_REPLACE] = {"{\"index\":", "", "", .is_conditional = true, .keeps_bytes = true},
+    [SEARCH_TRY_DELETE] = {"{\"delete\":", .is_conditional = true, .is_try = true},
+    [SEARCH_TRY_INDEX] = {"{\"index\":", "", "", .is_conditional = true, .is_try = true},
+    [SEARCH_TRY_UPDATE] = {"{\"update\":", .is_conditional = true, .is_try = true},
+};
+
 static void add_lines(const struct search_document *d, enum search_action action,
                       struct dr_str *out)
 {
-    static const char *const verbs[] = {"{\"delete\":", "{\"create\":", "{\"index\":",
-                                        "{\"delete\":", "{\"index\":",  "{\"update\":"};
-    add_address(verbs[action], d, out);
+    const struct action *a = &actions[action];
+    add_address(a->verb, d, out);
     if (action == SEARCH_CREATE_VERSION) {
         dr_str_addf(out, ",\"version\":%" PRId64 ",\"version_type\":\"external\"", d->version);
-    } else if (action != SEARCH_CREATE) {
+    } else if (a->is_conditional) {
         dr_str_addf(out, ",\"if_seq_no\":%" PRId64 ",\"if_primary_term\":%" PRId64, d->seq_no,
-                    action == SEARCH_DELETE ? d->term : INT64_MAX);
+                    a->is_try ? INT64_MAX : d->term);
     }
     dr_str_add(out, action == SEARCH_TRY_UPDATE ? "}}\n{\"doc\":{}}\n" : "}}\n");
-    if (is_creation(action) || action == SEARCH_TRY_INDEX) {
+    if (a->before != NULL) {
+        dr_str_add(out, a->before);
         dr_str_addn(out, d->source.at, d->source.len);
         for (char *at = out->data + out->len - d->source.len; (at = strchr(at, '\n')) != NULL;) {
-            *at = ' '; /* only in a try */
+            *at = ' '; /* only where the bytes are not kept */
         }
-        dr_str_addc(out, '\n');
+        dr_str_addf(out, "%s\n", a->after);
     }
 }
 
 /* Sets *rc to the most lasting failure that is not about the document. */
-static void take_result(struct search_store *s, struct search_document *d, uint32_t status,
-                        struct dr_json_span result, enum dr_code *rc)
+static void take_result(struct search_store *s, struct search_document *d,
+                        enum search_action action, uint32_t status, struct dr_json_span result,
+                        enum dr_code *rc)
 {
     const bool has_failed =
         status / 100 != 2 && status != SEARCH_NOT_FOUND && status != SEARCH_CONFLICT;
     const size_t kept = json_array_size(s->kept);
     const json_t *error = has_failed ? search_parse(s, dr_json_scan_member(result, "error")) : NULL;
     d->status = has_failed && status != BAD_REQUEST ? SEARCH_PENDING : status;
-    if (dr_json_span_is(dr_json_scan_member(result, "result"), "\"noop\"")) {
+    const bool is_noop = dr_json_span_is(dr_json_scan_member(result, "result"), "\"noop\"");
+    if (action == SEARCH_UPSERT && status == SEARCH_DONE) { /* the document was there */
+        d->status = SEARCH_CONFLICT;
+    } else if (is_noop) {
         d->error = "a pipeline has dropped it";
     } else if (status == BAD_REQUEST) { /* a position may come first, and the value after a name */
         const char *reason = dr_json_text_at(error, "reason");
@@ -103,14 +122,19 @@ static enum dr_code write_alone(const struct search_group *g, struct search_docu
     enum dr_code rc = DR_OK;
     dr_str_add(&route, action == SEARCH_CREATE ? "PUT /@/_create/" : "PUT /@/_doc/");
     dr_str_add_percent(&route, dr_or_empty(json_string_value(search_parse(s, d->id))));
-    dr_str_add(&route, d->routing.at != NULL ? "?pipeline=_none&routing=" : "?pipeline=_none");
+    dr_str_addc(&route, '?');
+    if (action == SEARCH_REPLACE) {
+        dr_str_addf(&route, "if_primary_term=%" PRId64 "&if_seq_no=%" PRId64 "&", d->term,
+                    d->seq_no);
+    }
+    dr_str_add(&route, d->routing.at != NULL ? "pipeline=_none&routing=" : "pipeline=_none");
     dr_str_add_percent(&route, dr_or_empty(json_string_value(search_parse(s, d->routing))));
     if (action == SEARCH_CREATE_VERSION) {
         dr_str_addf(&route, "&version=%" PRId64 "&version_type=external", d->version);
     }
     DR_TRY(search_send(
         s, (struct search_request){route.data, g->index, d->source, .status_out = &status}));
-    take_result(s, d, status, s->answer, &rc);
+    take_result(s, d, action, status, s->answer, &rc);
     return rc;
 }
 
@@ -120,7 +144,7 @@ static enum dr_code write_once(const struct search_group *g, enum search_action 
     DR_AUTO(str) struct dr_str lines = {0};
     bool has_gone_alone = false;
     EACH_DOCUMENT (d, g) {
-        if (d->status == SEARCH_PENDING && is_creation(action) &&
+        if (d->status == SEARCH_PENDING && actions[action].keeps_bytes &&
             (memchr(d->source.at, '\n', d->source.len) != NULL ||
              d->source.at[d->source.len - 1] == '\r')) {
             DR_TRY(write_alone(g, d, action));
@@ -132,8 +156,8 @@ static enum dr_code write_once(const struct search_group *g, enum search_action 
     if (lines.len == 0) {
         return has_gone_alone ? search_ask(s, "POST /@/_refresh", g->index, NULL, NULL) : DR_OK;
     }
-    const char *route =
-        is_creation(action) ? BULK "&pipeline=_none&refresh=true" : BULK "&pipeline=_none";
+    const bool restores = actions[action].before != NULL && !actions[action].is_try;
+    const char *route = restores ? BULK "&pipeline=_none&refresh=true" : BULK "&pipeline=_none";
     const struct dr_json_span body = {lines.data, lines.len};
     DR_TRY(search_send(s, (struct search_request){route, g->index, body, .is_write = true}));
     struct dr_json_span items = dr_json_scan_member(s->answer, "items"), item, result = {0};
@@ -143,8 +167,9 @@ static enum dr_code write_once(const struct search_group *g, enum search_action 
             FAIL_IF(!dr_json_scan_next(&items, NULL, &item) ||
                         !dr_json_scan_next(&item, NULL, &result),
                     s, DR_UNKNOWN, "the answer to a bulk request lacks items");
-            take_result(s, d, (uint32_t)dr_json_span_count(dr_json_scan_member(result, "status")),
-                        result, &rc);
+            take_result(s, d, action,
+                        (uint32_t)dr_json_span_count(dr_json_scan_member(result, "status")), result,
+                        &rc);
         }
     }
     return rc;
@@ -169,15 +194,22 @@ static enum dr_code take_document(struct search_store *s, struct search_document
     d->is_found = search_read_hit(found, &today);
     d->has_same_version = d->is_found && today.seq_no == d->seq_no && today.term == d->term;
     d->has_same_source = dr_json_span_equals(today.source, d->source);
+    d->today.source = today.source;
+    d->today.seq_no = today.seq_no;
+    d->today.term = today.term;
     if (d->is_found || dr_json_span_is(dr_json_scan_member(found, "found"), "false")) {
         return DR_OK;
     }
     const json_t *error = search_parse(s, dr_json_scan_member(found, "error"));
     const char *type = dr_json_text_at(error, "type");
-    return dr_is_listed(type, "index_not_found_exception routing_missing_exception")
-               ? DR_OK
-               : search_fail(s, strcmp(type, "security_exception") == 0 ? DENIED : UNAVAILABLE,
-                             error, false);
+    if (dr_is_listed(type, "index_not_found_exception routing_missing_exception")) {
+        return DR_OK;
+    }
+    if (strcmp(type, "index_closed_exception") == 0) {
+        return search_fail(s, BAD_REQUEST, error, false);
+    }
+    return search_fail(s, strcmp(type, "security_exception") == 0 ? DENIED : UNAVAILABLE, error,
+                       false);
 }
 
 enum dr_code search_look_up(const struct search_group *g, uint32_t status, bool with_source)

@@ -12,10 +12,17 @@
 #define IMPOSSIBLE_DELETE                                                                          \
     "{\"delete\":{\"_id\":\"0\",\"if_seq_no\":0,\"if_primary_term\":9223372036854775807}}\n"
 
-enum need { TO_DELETE = 1, TO_RESTORE = 2, TO_DROP = 4, TO_RECREATE = 8 };
+enum need {
+    TO_DELETE = 1,
+    TO_RESTORE = 2,
+    TO_DROP = 4,
+    TO_RECREATE = 8,
+    TO_LIFT = 16,
+    TO_OPEN = 32
+};
 
 struct probe {
-    enum need need;
+    unsigned need;            /* bits of enum need */
     const char *route, *body; /* `body` may be NULL */
 };
 
@@ -27,8 +34,10 @@ static const struct probe probes[] = {
     {TO_RESTORE, "PUT /@/_create/0?pipeline=_none", NULL},
     {TO_RESTORE, "PUT /@/_doc/0?pipeline=_none", NULL},
     {TO_DROP, "PUT /@/_block/write", NULL},
-    {TO_DROP, "PUT /@/_settings", "{\"index.blocks.write\":null}"},
+    {TO_DROP | TO_LIFT, "PUT /@/_settings", "{\"index.blocks.write\":null}"},
     {TO_DROP, "DELETE /@", NULL},
+    {TO_OPEN, "POST /@/_open", NULL},
+    {TO_OPEN, "POST /@/_close", NULL},
     {TO_RECREATE, "PUT /@", "{\"drover\":0}"},
 };
 
@@ -132,10 +141,13 @@ static enum dr_code check_apis(const struct search_index *x, unsigned needs)
     return DR_OK;
 }
 
-static unsigned list_needs(const struct dr_collection *c, bool has_undo)
+static unsigned list_needs(const struct dr_collection *c, const json_t *lock, bool has_undo)
 {
-    unsigned needs = 0;
-    if (c->rows_matched > 0) {
+    unsigned needs = dr_json_get_length(lock, "blocks") > 0 ? TO_LIFT : 0;
+    if (dr_json_get_flag(lock, "is_closed")) {
+        needs |= TO_OPEN;
+    }
+    if (c->rows_matched > 0 || !c->is_counted) {
         needs |= has_undo ? TO_DELETE | TO_RESTORE : TO_DELETE;
     }
     if (c->create_text != NULL) {
@@ -144,16 +156,17 @@ static unsigned list_needs(const struct dr_collection *c, bool has_undo)
     return needs;
 }
 
-enum dr_code search_check_needs(const struct search_index *x, struct dr_collection *c)
+enum dr_code search_check_needs(const struct search_index *x, const json_t *lock,
+                                struct dr_collection *c)
 {
     const json_t *job = x->store->job;
     const bool has_undo = !dr_json_get_flag(job, "irreversible");
     const bool is_walked = c->create_text != NULL ? has_undo : c->rows_matched > 0;
-    if (is_walked) {
+    if (is_walked && c->is_counted) {
         DR_TRY(check_sequence_numbers(x, c));
     }
     if (dr_json_get_flag(job, "is_only_read")) {
         return DR_OK;
     }
-    return check_apis(x, list_needs(c, has_undo));
+    return check_apis(x, list_needs(c, lock, has_undo));
 }

@@ -16,7 +16,9 @@ enum dr_code search_fail(struct search_store *s, uint32_t status, const json_t *
     } causes[] = {
         {429, DR_FULL, "cluster_block_exception",
          "; a disk is nearly full. Free space, as with --drop-indices, and the block lifts itself"},
-        {403, DR_READONLY, "cluster_block_exception", "; lift the block in the index's settings"},
+        {403, DR_READONLY, "cluster_block_exception",
+         "; lift the block in the index's settings, or give the purge --lift-blocks"},
+        {400, DR_INPUT, "index_closed_exception", "; open the index with POST /INDEX/_open"},
         {400, DR_BUSY, .type = "snapshot_in_progress_exception"},
         {400, .code = DR_INPUT},
         {401, DR_DENIED, NULL, "; check the login: USER@HOST?password_env=NAME, or auth=api_key"},

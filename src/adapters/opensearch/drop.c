@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Drops a whole index as the engine drops a partition (store/partition.h). To detach it is to block
- * its writes. The range's `partition` has its "definition", and its "block" at the plan. */
+ * its writes. The range's `partition` has its "definition", the "block" that it has when the step
+ * begins, and the "lock" (lock.c) that it gets again after a rollback. */
 #include <float.h>
 #include <math.h>
 
@@ -8,9 +9,14 @@
 #include "adapters/opensearch/opensearch_private.h"
 
 /* The server sets the others itself, or they would keep the documents out. */
-static const char copied[] = "*,-*.uuid,-*.creation_date*,-*.provided_name,-index.version.*,-index."
-                             "blocks.*,-index.verified_*,-index.resize.*,-index.shrink.*,-index."
-                             "remote_store.*,-index.store.snapshot.*,-*.initial_recovery.*";
+static const char copied[] =
+    "*,-*.uuid,-*.creation_date*,-*.provided_name,-index.version.*,-index.blocks.*,"
+    "-index.verified_*,-index.resize.*,-index.shrink.*,-*.initial_recovery.*,-index.remote_store.*";
+/* These tie a searchable snapshot or a frozen index to its storage. */
+static const char copied_of_snapshot[] =
+    "*,-index.store.*,-index.searchable_snapshot.*,-index.frozen,-index.search.throttled,"
+    "-index.recovery.type,-index.allocation.*,-index.routing.allocation.*,-index.ultrawarm.*,"
+    "-index.snapshot.*,-index.archived.*,-index.cold.*,-index.routing.search_preference";
 /* These decide how documents are indexed and found. */
 static const char essential[] =
     "index.number_of_*,index.routing_*,index.analysis.*,index.mapping.*,index.sort.*,index."
@@ -22,6 +28,7 @@ struct dr_partition {
     const char *name;
     json_t *planned, *definition;
     bool is_detached;                         /* by this step */
+    bool may_have_blocked;                    /* this try or an interrupted one */
     bool is_planned, is_blocked, is_liftable; /* as last found; the first by its UUID */
 };
 
@@ -34,36 +41,88 @@ static json_t *pick_settings(struct search_store *s, const json_t *settings, con
     return picked;
 }
 
+static enum dr_code is_written_by_alias(const struct search_index *x, bool *out)
+{
+    DR_JSON_MEMBERS (name, alias, x->aliases) {
+        const json_t *flag = json_object_get(alias, "is_write_index");
+        json_t *members = NULL;
+        if (flag == NULL) {
+            DR_TRY(search_list(x->store, name, &members));
+        }
+        *out |= json_is_true(flag) || json_object_size(members) == 1;
+    }
+    return DR_OK;
+}
+
+/* Whether an index in which this login sees nothing has documents. */
+static enum dr_code has_hidden_documents(const struct search_index *x, bool *out)
+{
+    json_t *stats = NULL;
+    DR_TRY(search_ask(x->store, "GET /@/_stats/docs", x->name, NULL, &stats));
+    *out = json_integer_value(dr_json_at(stats, "_all/primaries/docs/count")) > 0;
+    return DR_OK;
+}
+
+/* Sets c->drop_refusal if the index must stay. */
+static enum dr_code check_drop(const struct search_index *x, struct dr_arena *arena,
+                               struct dr_collection *c)
+{
+    struct search_store *s = x->store;
+    const bool needs_undo =
+        !dr_json_get_flag(s->job, "irreversible") && !dr_json_get_flag(s->job, "allow_misfits");
+    const bool stays_read_only = search_is_on(x->settings, "index.blocks.read_only") &&
+                                 !search_is_writable(x, search_consent_of(s->job));
+    bool is_written = false, is_hidden = false;
+    const char *misfit = NULL;
+    if (x->stream != NULL) {
+        struct search_index newest;
+        DR_TRY(search_describe_newest(s, x->stream, &newest));
+        is_written = strcmp(newest.name, x->name) == 0;
+        misfit = search_find_misfit(&newest, x->fields);
+    }
+    DR_TRY(is_written_by_alias(x, &is_written));
+    if (c->is_counted && c->rows_total == 0) {
+        DR_TRY(has_hidden_documents(x, &is_hidden));
+    }
+    if (is_written) {
+        c->drop_refusal = "it is a write index";
+    } else if (is_hidden) {
+        c->drop_refusal = "its documents are hidden from this login";
+    } else if (stays_read_only) {
+        c->drop_refusal = "it is read-only";
+    } else if (misfit != NULL && needs_undo) {
+        c->drop_refusal = dr_arena_printf(
+            arena,
+            "its data stream now maps %.150s differently, and could not take its documents back; "
+            "with --allow-misfits it is dropped, and returns outside the data stream",
+            misfit);
+    }
+    return DR_OK;
+}
+
 enum dr_code search_plan_drop(const struct search_index *x, struct dr_arena *arena,
                               struct dr_collection *c)
 {
     struct search_store *s = x->store;
-    json_t *held = NULL, *stream = NULL, *members = NULL, *stats = NULL;
-    DR_TRY(search_held(x, &held));
-    DR_TRY(x->stream != NULL ? search_ask(s, "GET /_data_stream/@", x->stream, NULL, &stream)
-                             : DR_OK);
-    const json_t *backing = dr_json_at(stream, "data_streams/0/indices");
-    bool is_written = dr_json_has_text(json_array_get(backing, json_array_size(backing) - 1),
-                                       "index_name", x->name);
-    DR_JSON_MEMBERS (name, alias, x->aliases) {
-        const json_t *flag = json_object_get(alias, "is_write_index");
-        DR_TRY(flag == NULL ? search_list(s, name, &members) : DR_OK);
-        is_written |= flag != NULL ? json_is_true(flag) : json_object_size(members) == 1;
+    DR_TRY(check_drop(x, arena, c));
+    if (c->drop_refusal != NULL) {
+        return DR_OK;
     }
-    DR_TRY(c->rows_total == 0 ? search_ask(s, "GET /@/_stats/docs", x->name, NULL, &stats) : DR_OK);
-    c->drop_refusal = is_written                  ? "it is a write index"
-                      : json_array_size(held) > 0 ? "a legal hold concerns it"
-                      : json_integer_value(dr_json_at(stats, "_all/primaries/docs/count")) > 0
-                          ? "its documents are hidden from this login"
-                      : search_is_on(x->settings, "index.blocks.read_only") ? "it is read-only"
-                                                                            : NULL;
+    const json_t *settings = pick_settings(s, x->settings, copied);
+    if (search_is_snapshot(x->settings)) {
+        settings = pick_settings(s, settings, copied_of_snapshot);
+    }
     /* As a text, since it may be nested more deeply than a step may. */
-    const char *definition = dr_json_print(
-        s->arena, search_json(s, "{'settings': %j, 'mappings': %j, 'aliases': %j}",
-                              pick_settings(s, x->settings, copied), x->mappings, x->aliases));
-    const json_t *whole = search_json(s, "{'definition': %s, 'block': %s, 'is_backing': %b}",
-                                      definition, search_block(x->settings), x->stream != NULL);
-    c->create_text = c->drop_refusal == NULL ? dr_json_print(arena, whole) : NULL;
+    const char *definition =
+        dr_json_print(s->arena, search_json(s, "{'settings': %j, 'mappings': %j, 'aliases': %j}",
+                                            settings, x->mappings, x->aliases));
+    const char *block = search_consent_of(s->job).lift ? NULL : search_block(x->settings);
+    c->create_text = dr_json_print(
+        arena,
+        search_json(
+            s, "{'definition': %s, 'block': %s, 'lock': %j, 'is_backing': %b, 'is_snapshot': %b}",
+            definition, block, search_lock_of(x, SEARCH_ANY_LOCK), x->stream != NULL,
+            search_is_snapshot(x->settings)));
     return DR_OK;
 }
 
@@ -100,9 +159,10 @@ static enum dr_code find(struct dr_partition *p, enum dr_partition_state *out, s
     const json_t *settings = dr_json_at(json_object_get(listed, p->name), "settings");
     p->is_planned = json_equal(dr_json_at(settings, "index.uuid"),
                                dr_json_at(search_read_job(s, p->range->spec, p->name), "uuid"));
-    p->is_blocked = search_block(settings) != NULL ||
+    p->is_blocked = search_block(settings) != NULL || dr_json_get_flag(p->planned, "is_snapshot") ||
                     search_is_on(settings, "index.blocks.read_only_allow_delete");
     p->is_liftable = dr_is_same_text(search_block(settings), "index.blocks.write") &&
+                     !dr_json_get_flag(p->planned, "is_snapshot") &&
                      dr_json_get_text(p->planned, "block") == NULL;
     *out = listed == NULL                                     ? DR_PARTITION_GONE
            : p->is_detached && p->is_planned && p->is_blocked ? DR_PARTITION_DETACHED
@@ -110,11 +170,24 @@ static enum dr_code find(struct dr_partition *p, enum dr_partition_state *out, s
     return DR_OK;
 }
 
+/* The plan could not make these checks on a closed index. */
+static enum dr_code check_empty(const struct search_index *x)
+{
+    struct dr_age *age = NULL;
+    bool is_hidden = false;
+    DR_TRY(search_planned_age(x->store, &age));
+    DR_TRY(has_hidden_documents(x, &is_hidden));
+    FAIL_IF(is_hidden, x->store, DR_REFUSED, "its documents are hidden from this login");
+    FAIL_IF(age == NULL || !search_is_due_when_empty(x, age), x->store, DR_REFUSED,
+            "it is empty, and not due yet");
+    return DR_OK;
+}
+
 static enum dr_code inspect(struct dr_partition *p, uint64_t *rows_out, struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
     struct search_selection sel;
-    uint64_t others = 0;
+    uint64_t others = 0, rows = 0;
     DR_TRY(search_allow(s, DR_CONFLICT, search_select(s, p->range, &sel)));
     FAIL_IF(sel.query == NULL ||
                 !json_equal(sel.index.mappings, dr_json_at(p->definition, "mappings")) ||
@@ -123,8 +196,15 @@ static enum dr_code inspect(struct dr_partition *p, uint64_t *rows_out, struct d
     DR_TRY(search_refresh(&sel.index));
     DR_TRY(
         search_count(&sel.index, search_json(s, "{'bool': {'must_not': %j}}", sel.query), &others));
-    FAIL_IF(others > 0, s, DR_REFUSED, "it now has documents that are not selected");
-    return rows_out == NULL ? DR_OK : search_count(&sel.index, NULL, rows_out);
+    FAIL_IF(others > 0, s, DR_REFUSED, "it has documents that are not selected");
+    DR_TRY(search_count(&sel.index, NULL, &rows));
+    if (rows == 0 && json_is_true(dr_json_at(sel.planned, "lock/is_closed"))) {
+        DR_TRY(check_empty(&sel.index));
+    }
+    if (rows_out != NULL) {
+        *rows_out = rows;
+    }
+    return DR_OK;
 }
 
 static enum dr_code read_some(struct dr_partition *p, const struct dr_budget *budget,
@@ -172,6 +252,7 @@ static enum dr_code detach(struct dr_partition *p, struct dr_err *err)
         return DR_OK;
     }
     const bool blocks = p->is_planned && !p->is_blocked;
+    p->may_have_blocked |= blocks;
     enum dr_code rc = blocks ? set_block(p, true, err) : DR_OK;
     rc = rc != DR_OK ? rc : inspect(p, NULL, err);
     DR_TRY(rc != DR_OK && blocks ? set_block(p, false, err) : DR_OK);
@@ -181,7 +262,12 @@ static enum dr_code detach(struct dr_partition *p, struct dr_err *err)
 
 static void recall_detached(struct dr_partition *p)
 {
-    p->is_detached = true;
+    p->is_detached = p->may_have_blocked = true;
+}
+
+static void recall_interrupted(struct dr_partition *p)
+{
+    p->may_have_blocked = true;
 }
 
 static enum dr_code drop(struct dr_partition *p, struct dr_err *err)
@@ -192,7 +278,8 @@ static enum dr_code drop(struct dr_partition *p, struct dr_err *err)
     if (state != DR_PARTITION_DETACHED) {
         const bool is_reopened = was_detached && p->is_planned;
         DR_TRY(is_reopened ? dr_fail(err, DR_STALE, "%s takes writes again", p->name) : DR_OK);
-        return p->is_planned && p->is_liftable ? set_block(p, false, err) : DR_OK;
+        const bool is_own_block = p->is_planned && p->is_liftable && p->may_have_blocked;
+        return is_own_block ? set_block(p, false, err) : DR_OK;
     }
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
     return search_ask(s, "DELETE /@", p->name, NULL, NULL);
@@ -206,41 +293,95 @@ static enum dr_code follow(struct dr_partition *p, const json_t *fit, struct dr_
         p->name = renamed;
         (void)json_object_del(p->definition, "aliases");
         (void)json_object_del(p->planned, "is_backing");
+        (void)json_object_del(p->planned, "lock");
+        (void)json_object_del(p->planned, "block");
     }
     return DR_OK;
+}
+
+/* Sets `difference` if it had to leave out a part of the definition. */
+static enum dr_code create(struct search_store *s, const struct dr_partition *p,
+                           const struct search_return *lifecycle, struct dr_err *difference)
+{
+    json_t *wanted = dr_json_at(p->definition, "settings");
+    (void)json_object_update(wanted, lifecycle->settings);
+    const enum dr_code rc = search_ask(s, "PUT /@", p->name, p->definition, NULL);
+    if (rc != DR_INPUT) {
+        return rc;
+    }
+    /* The server does not accept a setting or an alias any more. */
+    (void)dr_fail(difference, rc, "it lacks its aliases and lesser settings: %s", s->err->msg);
+    json_t *settings = pick_settings(s, wanted, essential);
+    (void)json_object_update(settings, lifecycle->settings);
+    return search_ask(s, "PUT /@", p->name,
+                      search_json(s, "{'settings': %j, 'mappings': %j}", settings,
+                                  dr_json_at(p->definition, "mappings")),
+                      NULL);
+}
+
+/* Whether the documents of a backing index can return to the newest index of their data stream. */
+static enum dr_code fits_stream(struct search_store *s, const struct dr_partition *p,
+                                const char *stream, bool *out)
+{
+    struct search_index newest;
+    json_t *fields = search_json(s, "{}");
+    search_add_field(fields, "", dr_json_at(p->definition, "mappings"), NULL, false);
+    const enum dr_code rc = search_describe_newest(s, stream, &newest);
+    *out = rc == DR_OK && search_find_misfit(&newest, fields) == NULL;
+    return search_allow(s, DR_NOT_FOUND, rc);
+}
+
+/* Why the index is not as it was, although the server has accepted its definition; or NULL. */
+static const char *find_difference(const struct dr_partition *p, const struct search_index *x)
+{
+    if (dr_json_get_flag(p->planned, "is_backing")) {
+        return "its data stream cannot take its documents any more, so it is an index of its own";
+    }
+    if (dr_json_get_flag(p->planned, "is_snapshot")) {
+        return "it is an ordinary index now, with its documents on the nodes' disks";
+    }
+    if (!json_equal(x->mappings, dr_json_at(p->definition, "mappings"))) {
+        return "a template has added to its mapping";
+    }
+    return NULL;
 }
 
 static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
-    const char *block = dr_json_get_text(p->planned, "block");
-    const json_t *mappings = dr_json_at(p->definition, "mappings");
-    struct search_index x;
-    if (dr_json_get_flag(p->planned, "is_backing")) {
-        return DR_OK; /* its documents return to their data stream */
-    }
-    json_t *wanted = dr_json_at(p->definition, "settings");
     const json_t *entry = search_read_job(s, p->range->spec, search_index_of(p->range));
     struct search_return lifecycle;
-    DR_TRY(search_lifecycle_prepare_return(s, p->name, wanted, entry, &lifecycle));
-    (void)json_object_update(wanted, lifecycle.settings);
-    enum dr_code rc = search_ask(s, "PUT /@", p->name, p->definition, NULL);
-    if (rc == DR_INPUT) { /* the server does not accept a setting or an alias any more */
-        (void)dr_fail(difference, rc, "it lacks its aliases and lesser settings: %s", err->msg);
-        json_t *settings = pick_settings(s, wanted, essential);
-        (void)json_object_update(settings, lifecycle.settings);
-        rc = search_ask(s, "PUT /@", p->name,
-                        search_json(s, "{'settings': %j, 'mappings': %j}", settings, mappings),
-                        NULL);
+    struct search_index x;
+    bool returns_to_stream = false;
+    if (dr_json_get_flag(p->planned, "is_backing")) {
+        DR_TRY(fits_stream(s, p, dr_json_text_at(entry, "data_stream"), &returns_to_stream));
     }
-    DR_TRY(rc != DR_OK ? rc : search_describe(s, p->name, &x));
-    if (difference->code == DR_OK && (block != NULL || !json_equal(x.mappings, mappings))) {
-        (void)dr_fail(difference, DR_CONFLICT,
-                      block != NULL ? "set %s again" : "a template has added to its mapping",
-                      block);
+    if (returns_to_stream) {
+        return DR_OK;
+    }
+    DR_TRY(search_lifecycle_prepare_return(s, p->name, dr_json_at(p->definition, "settings"), entry,
+                                           &lifecycle));
+    DR_TRY(create(s, p, &lifecycle, difference));
+    DR_TRY(search_describe(s, p->name, &x));
+    if (difference->code == DR_OK && find_difference(p, &x) != NULL) {
+        (void)dr_fail(difference, DR_CONFLICT, "%s", find_difference(p, &x));
     }
     search_lifecycle_add_note(&lifecycle, difference);
     return DR_OK;
+}
+
+/* An index that was never dropped gets its lock from the command before its steps. */
+static enum dr_code complete(struct dr_partition *p, struct dr_err *err)
+{
+    enum dr_partition_state state;
+    DR_TRY(find(p, &state, err));
+    DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
+    const json_t *lock = dr_json_get_present(p->planned, "lock");
+    const char *block = dr_json_get_text(p->planned, "block");
+    if (json_object_get(p->planned, "lock") == NULL && block != NULL) { /* a plan of version 0.5 */
+        lock = search_json(s, "{'blocks': [%s]}", block);
+    }
+    return p->is_planned ? DR_OK : search_set_lock(s, p->name, lock, true);
 }
 
 const struct dr_partition_ops search_drop_ops = {
@@ -253,7 +394,9 @@ const struct dr_partition_ops search_drop_ops = {
     .compare = compare,
     .detach = detach,
     .recall_detached = recall_detached,
+    .recall_interrupted = recall_interrupted,
     .drop = drop,
     .follow = follow,
     .remake = remake,
+    .complete = complete,
 };

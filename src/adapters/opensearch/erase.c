@@ -3,7 +3,7 @@
 #include "adapters/opensearch/opensearch_private.h"
 #include "data/consent.h"
 
-enum { REHEARSED_MAX = 50, DELETED = 200 };
+enum { REHEARSED_MAX = 50 };
 
 /* In a new index of the same name, ids and sequence numbers repeat. */
 static enum dr_code check_group(const struct search_group *g, const struct dr_range *range)
@@ -41,14 +41,14 @@ enum dr_code search_store_erase(void *impl, const struct dr_range *range,
     tally->is_undone = false;
     const enum dr_code rc = write_all(&g, SEARCH_DELETE);
     EACH_DOCUMENT (d, &g) {
-        tally->erased += d->status == DELETED;
+        tally->erased += d->status == SEARCH_DONE;
     }
     DR_TRY(rc != DR_OK ? rc : search_look_up(&g, SEARCH_CONFLICT, false));
     EACH_DOCUMENT (d, &g) {
         tally->changed += d->is_found;
-        tally->absent += d->status != DELETED && !d->is_found;
+        tally->absent += d->status != SEARCH_DONE && !d->is_found;
         batch->item[d - g.first].has_stayed =
-            d->is_found || (d->status != DELETED && tally->erased > 0);
+            d->is_found || (d->status != SEARCH_DONE && tally->erased > 0);
     }
     return DR_OK;
 }
@@ -68,6 +68,12 @@ enum dr_code search_store_probe(void *impl, const struct dr_range *range,
     return DR_OK;
 }
 
+static bool is_unlocked(const struct search_store *s, const char *index)
+{
+    const json_t *planned = json_object_get(dr_json_at(s->job, "planned/indices"), index);
+    return json_object_get(planned, "lock") != NULL;
+}
+
 /* The server checks privileges, blocks and the mapping before it looks at a condition. So writes
  * whose condition cannot hold test all of those, and change nothing. An update is refused to a
  * login that sees only some fields, whose archive would lack the others. */
@@ -75,7 +81,9 @@ static enum dr_code rehearse(struct search_store *s, const char *index,
                              const struct dr_batch *batch, bool is_dropped)
 {
     enum dr_code result = DR_OK;
-    if (is_dropped) { /* an unknown setting tests the privilege, and changes nothing too */
+    if (is_dropped ||
+        is_unlocked(s,
+                    index)) { /* an unknown setting tests the privilege, and changes nothing too */
         result = search_ask(s, "PUT /@/_settings", index, search_json(s, "{'drover': 0}"), NULL);
         DR_TRY(result == DR_DENIED ? result : DR_OK);
     }
@@ -121,8 +129,9 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
     if (rc == DR_DENIED && !json_is_true(dr_json_at(s->job, "planned/is_dry_run"))) {
         return dr_fail(err, rc, "%s: %s", index, why.msg);
     }
+    const bool may_be_blocked = check->is_recreated || is_unlocked(s, index);
     const bool is_expected =
-        rc == DR_OK || (check->is_recreated && (rc == DR_READONLY || rc == DR_FULL));
+        rc == DR_OK || (may_be_blocked && (rc == DR_READONLY || rc == DR_FULL));
     dr_warn(is_expected ? NULL : check->warnings,
             rc == DR_REFUSED  ? DR_WARN_INCOMPLETE_UNDO
             : rc == DR_DENIED ? DR_WARN_MISSING_PRIVILEGE

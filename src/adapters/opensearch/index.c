@@ -34,8 +34,9 @@ enum dr_code search_describe(struct search_store *s, const char *name, struct se
 
 enum dr_code search_list(struct search_store *s, const char *expression, json_t **out)
 {
-    const char *route = "GET /@/_settings/index.uuid%2Cindex.blocks.%2A"
-                        "?expand_wildcards=open%2Cclosed&flat_settings=true";
+    const char *route =
+        "GET /@/_settings/index.uuid%2Cindex.blocks.%2A%2Cindex.verified_before_close"
+        "?expand_wildcards=open%2Cclosed&flat_settings=true";
     DR_TRY(search_ask(s, route, expression, NULL, out));
     DR_TRY(search_check_listed(s, expression, *out));
     FAIL_IF(json_object_size(*out) > INDICES_MAX, s, DR_REFUSED,
@@ -43,13 +44,6 @@ enum dr_code search_list(struct search_store *s, const char *expression, json_t 
     DR_AUTO(free) char *sorted = dr_json_text(*out);
     *out = search_keep(s, json_loads(sorted, 0, NULL));
     return DR_OK;
-}
-
-const char *search_block(const json_t *settings)
-{
-    return search_is_on(settings, "index.blocks.read_only") ? "index.blocks.read_only"
-           : search_is_on(settings, "index.blocks.write")   ? "index.blocks.write"
-                                                            : NULL;
 }
 
 static bool leaves_out_vectors(const struct search_index *x)
@@ -64,12 +58,23 @@ static bool leaves_out_vectors(const struct search_index *x)
     return has_vectors && (given != NULL ? strcmp(given, "true") == 0 : is_usual);
 }
 
+static const char *source_mode(const struct search_index *x)
+{
+    return dr_json_get_text_or(x->settings, "index.mapping.source.mode",
+                               dr_json_text_at(x->mappings, "_source/mode"));
+}
+
+bool search_lacks_source(const struct search_index *x)
+{
+    return json_is_false(dr_json_at(x->mappings, "_source/enabled")) ||
+           strcasecmp(source_mode(x), "disabled") == 0;
+}
+
 const char *search_loss(const struct search_index *x)
 {
     const json_t *source = dr_json_at(x->mappings, "_source");
-    const char *mode = dr_json_get_text_or(x->settings, "index.mapping.source.mode",
-                                           dr_json_text_at(source, "mode"));
-    if (json_is_false(dr_json_at(source, "enabled")) || strcasecmp(mode, "disabled") == 0) {
+    const char *mode = source_mode(x);
+    if (search_lacks_source(x)) {
         return DR_OPENSEARCH_NO_SOURCE;
     }
     if (dr_json_at(source, "includes/0") != NULL || dr_json_at(source, "excludes/0") != NULL) {
@@ -124,7 +129,9 @@ int64_t search_page_size(const struct search_index *x, uint64_t wanted)
 enum dr_code search_refresh(const struct search_index *x)
 {
     json_t *answer = NULL;
-    DR_TRY(search_ask(x->store, "POST /@/_refresh", x->name, NULL, &answer));
+    const char *route =
+        x->skips_closed ? "POST /@/_refresh?ignore_unavailable=true" : "POST /@/_refresh";
+    DR_TRY(search_ask(x->store, route, x->name, NULL, &answer));
     const json_t *failure = dr_json_at(answer, "_shards/failures/0");
     const uint32_t status = dr_json_has_text(failure, "status", "FORBIDDEN") ? 403 : 503;
     return failure == NULL ? DR_OK
@@ -137,6 +144,9 @@ enum dr_code search_find(const struct search_index *x, json_t *request,
     struct search_store *s = x->store;
     DR_AUTO(str) struct dr_str route = {0};
     dr_str_add(&route, "POST /@/_search?allow_partial_search_results=false");
+    if (x->skips_closed) {
+        dr_str_add(&route, "&ignore_unavailable=true");
+    }
     if (x->shard >= 0) {
         dr_str_addf(&route, "&preference=_shards%%3A%" PRId64, x->shard);
     }
@@ -177,5 +187,25 @@ enum dr_code search_measure(const struct search_index *x, const json_t *query, c
             "the server must have version 7.10 or later");
     *count_out = (uint64_t)json_integer_value(total);
     *out = json_number_value(dr_json_at(answer, "aggregations/a/value"));
+    return DR_OK;
+}
+
+enum dr_code search_note_cold(struct search_store *s, const char *expression, json_t *notes)
+{
+    for (struct dr_url_part rest = {expression, strlen(expression)}; rest.len > 0;) {
+        const struct dr_url_part part = dr_url_next(&rest, ',');
+        const char *pattern = dr_arena_printf(s->arena, "%.*s", (int)part.len, part.at);
+        const json_t *request = search_json(s, "{'filters': {'index_pattern': %s}}", pattern);
+        json_t *answer = NULL;
+        DR_TRY(search_unless_lasting(
+            s, search_ask(s, "GET /_cold/indices/_search", NULL, request, &answer)));
+        DR_JSON_EACH (entry, dr_json_at(answer, "indices")) {
+            const char *name = dr_json_text_at(entry, "index");
+            if (dr_opensearch_names(expression, name)) {
+                (void)search_note(notes, name, DR_WARN_NOT_SEARCHED,
+                                  "an index in cold storage cannot be searched");
+            }
+        }
+    }
     return DR_OK;
 }

@@ -4,67 +4,131 @@
 #include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
 
-/* *out is NULL if the hold does not concern the index. "now" holds what it meant at first, too. */
-static enum dr_code select_held(const struct dr_legal_hold *hold, const struct search_index *x,
-                                json_t *used, json_t **out)
+/* What the hold shows of the index, or NULL if it does not concern it. */
+static json_t *view_of(const struct dr_legal_hold *hold, const struct search_index *x)
 {
-    json_t *view = search_view(x, hold->table), *today = NULL, *then = NULL;
+    json_t *view = search_view(x, hold->table);
     for (size_t i = 0; view == NULL && i < hold->kin.count; i++) {
-        view = strcmp(hold->kin.text[i], x->name) == 0 ? search_view(x, x->name) : NULL;
+        if (strcmp(hold->kin.text[i], x->name) == 0) {
+            view = search_view(x, x->name);
+        }
     }
-    *out = NULL;
-    if (view != NULL) {
-        const json_t *filter =
-            search_keep(x->store, json_loads(dr_or_empty(hold->filter), JSON_ALLOW_NUL, NULL));
-        DR_TRY(search_compile(x, filter, (struct search_reading){.fields = used}, &today));
-        DR_TRY(search_compile(x, filter, (struct search_reading){.now = hold->added_at}, &then));
-        today = json_equal(today, then)
-                    ? today
-                    : search_json(x->store, "{'bool': {'should': [%j, %j]}}", today, then);
-        *out = search_json(x->store, "{'bool': {'filter': [%j, %j]}}", view, today);
+    return view;
+}
+
+static json_t *parse_stored(struct search_store *s, const char *text)
+{
+    return search_keep(s, json_loads(dr_or_empty(text), JSON_ALLOW_NUL, NULL));
+}
+
+/* A new hold has no name yet. */
+static const char *describe(struct search_store *s, const struct dr_legal_hold *hold)
+{
+    return hold->name != NULL ? dr_arena_printf(s->arena, "legal hold %s", hold->name) : "the hold";
+}
+
+/* "now" holds what it meant at first, too. */
+static enum dr_code compile_hold(const struct dr_legal_hold *hold, const struct search_index *x,
+                                 json_t *notes, json_t **out)
+{
+    struct search_store *s = x->store;
+    const json_t *filter = parse_stored(s, hold->filter);
+    struct search_reading how = {
+        .hold = describe(s, hold), .kinds = parse_stored(s, hold->kinds), .notes = notes};
+    json_t *today = NULL, *then = NULL;
+    DR_TRY(search_compile(x, filter, how, &today));
+    how.now = hold->added_at;
+    DR_TRY(search_compile(x, filter, how, &then));
+    *out = today;
+    if (!json_equal(today, then)) {
+        *out = search_any_of(s, search_json(s, "[%j, %j]", today, then));
     }
     return DR_OK;
 }
 
-enum dr_code search_held(const struct search_index *x, json_t **out)
+/* NULL if the hold does not concern the index. An index that cannot answer its query is held whole,
+ * and gets a note. */
+static json_t *select_held(const struct dr_legal_hold *hold, const struct search_index *x,
+                           json_t *notes)
+{
+    struct search_store *s = x->store;
+    json_t *view = view_of(hold, x), *query = NULL;
+    struct dr_err *callers = s->err, why = {0};
+    if (view == NULL) {
+        return NULL;
+    }
+    s->err = &why;
+    const enum dr_code rc = compile_hold(hold, x, notes, &query);
+    s->err = callers;
+    if (rc != DR_OK) {
+        (void)search_note(notes, x->name, DR_WARN_ITEMS_STAY,
+                          "%s keeps every document there, because its query does not "
+                          "fit: %.300s",
+                          describe(s, hold), why.msg);
+        return view;
+    }
+    return search_json(s, "{'bool': {'filter': [%j, %j]}}", view, query);
+}
+
+json_t *search_held(const struct search_index *x, json_t *notes)
 {
     const struct dr_legal_hold *first = x->store->holds != NULL ? x->store->holds->first : NULL;
-    *out = search_json(x->store, "[]");
+    json_t *queries = search_json(x->store, "[]");
     for (const struct dr_legal_hold *h = first; h != NULL; h = h->next) {
-        json_t *query = NULL;
-        if (select_held(h, x, NULL, &query) != DR_OK) {
-            dr_wrap(x->store->err, "legal hold %s cannot be kept", h->name);
-            return DR_REFUSED;
-        }
-        (void)json_array_append(*out, query);
+        (void)json_array_append(queries, select_held(h, x, notes));
     }
-    return DR_OK;
+    return search_any_of(x->store, queries);
 }
 
-/* `used` and `known` are NULL, or get the fields of the hold and of the index. `held` gets the
- * index if it has held documents, or is closed and may have some. */
-static enum dr_code count_in(struct search_store *s, const struct dr_legal_hold *hold,
-                             const char *name, json_t *used, json_t *known,
-                             struct search_lifecycles *held, struct dr_legal_count *out)
+/* ---- counting ---- */
+
+struct counting {
+    struct search_store *store;
+    const struct dr_legal_hold *hold;
+    struct dr_legal_count *out;
+    json_t *notes;                 /* NULL unless the hold is new */
+    struct search_lifecycles held; /* the indices that have held documents, or may have */
+};
+
+static enum dr_code count_in(struct counting *c, const char *name)
 {
-    const size_t kept = json_array_size(s->kept);
     struct search_index x;
-    json_t *query = NULL;
     uint64_t count = 0;
-    DR_TRY(search_describe(s, name, &x));
-    DR_TRY(select_held(hold, &x, used, &query));
-    const bool is_closed = search_is_on(x.settings, "index.verified_before_close");
-    if (query != NULL && !is_closed) {
+    DR_TRY(search_describe(c->store, name, &x));
+    const json_t *query = select_held(c->hold, &x, c->notes);
+    if (query == NULL) {
+        return DR_OK;
+    }
+    if (search_is_closed(x.settings)) {
+        (void)search_note(c->notes, name, DR_WARN_NOT_SEARCHED,
+                          "a closed index cannot be counted; the hold protects it all the same");
+        (void)snprintf(c->out->uncounted, sizeof c->out->uncounted, "%.150s is closed", name);
+    } else {
         DR_TRY(search_refresh(&x));
         DR_TRY(search_count(&x, query, &count));
     }
-    if (count > 0 || (query != NULL && is_closed)) {
-        search_lifecycles_add(held, &x, 0);
+    if (count > 0 || search_is_closed(x.settings)) {
+        search_lifecycles_add(&c->held, &x, 0);
     }
-    (void)json_object_update(known, x.fields);
-    out->items += count;
-    search_forget(s, kept);
+    c->out->items += count;
     return DR_OK;
+}
+
+/* `indices` is an object with their names. */
+static enum dr_code count_all(struct counting *c, const json_t *indices)
+{
+    struct search_store *s = c->store;
+    c->held = search_lifecycles_begin(s);
+    const size_t kept = json_array_size(s->kept);
+    DR_JSON_MEMBERS (name, ignored, indices) {
+        DR_TRY(search_allow(s, DR_NOT_FOUND, count_in(c, name)));
+        search_forget(s, kept);
+    }
+    DR_JSON_MEMBERS (sentence, note, c->notes) {
+        (void)json_array_append_new(c->out->warnings,
+                                    json_string(search_print_note(s, sentence, note)));
+    }
+    return search_lifecycles_warn_held(&c->held, c->notes != NULL, c->out->warnings);
 }
 
 static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
@@ -72,52 +136,91 @@ static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct d
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     json_t *listed = search_json(s, "{}");
-    struct search_lifecycles held = search_lifecycles_begin(s);
     const enum dr_code rc = search_list(s, hold->table, &listed);
     DR_TRY(rc == DR_NOT_FOUND ? dr_legal_count_missing(hold, err) : rc);
     for (size_t i = 0; i < hold->kin.count; i++) {
         (void)json_object_set(listed, hold->kin.text[i], json_true());
     }
-    DR_JSON_MEMBERS (name, ignored, listed) {
-        DR_TRY(search_allow(s, DR_NOT_FOUND, count_in(s, hold, name, NULL, NULL, &held, out)));
-    }
-    return search_lifecycles_warn_held(&held, false, out->warnings);
+    return count_all(&(struct counting){s, hold, .out = out}, listed);
 }
 
-static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
-                            struct dr_err *err)
+/* ---- a new hold ---- */
+
+/* Fails for a query that fits none of the indices, and for a field that none of them has. */
+static enum dr_code check_query(struct search_store *s, const struct dr_legal_hold *hold,
+                                const json_t *indices, const json_t *kinds)
 {
-    DR_AUTO(call) struct search_store *s = search_begin(impl, err);
-    json_t *listed = NULL, *used = search_json(s, "{}"), *known = search_json(s, "{}");
-    struct search_lifecycles held = search_lifecycles_begin(s);
-    FAIL_IF(hold->table == NULL, s, DR_INPUT, "name the index, alias or pattern with --table");
-    DR_TRY(search_list(s, hold->table, &listed));
-    FAIL_IF(json_object_size(listed) == 0, s, DR_NOT_FOUND, "no index matches %s", hold->table);
-    hold->kin.arena = hold->archive_names.arena = hold->arena;
-    DR_JSON_MEMBERS (name, ignored, listed) {
-        dr_legal_list_add(&hold->kin, name);
-        DR_TRY(count_in(s, hold, name, used, known, &held, out));
+    json_t *known = search_json(s, "{}");
+    const size_t kept = json_array_size(s->kept);
+    struct dr_err misfit = {0};
+    bool fits_one = false;
+    DR_JSON_MEMBERS (name, ignored, indices) {
+        struct search_index x;
+        DR_TRY(search_describe(s, name, &x));
+        const enum dr_code rc = compile_hold(hold, &x, NULL, &(json_t *){NULL});
+        if (rc == DR_INPUT) {
+            misfit = *s->err;
+        }
+        DR_TRY(search_allow(s, DR_INPUT, rc));
+        fits_one |= rc == DR_OK;
+        (void)json_object_update(known, x.fields);
+        search_forget(s, kept);
     }
-    DR_TRY(search_lifecycles_warn_held(&held, true, out->warnings));
+    FAIL_IF(!fits_one, s, DR_INPUT, "%s", misfit.msg);
+    const bool has_fields = json_object_size(known) > 1; /* the root is always there */
+    return has_fields ? search_check_used(s, kinds, known) : DR_OK;
+}
+
+static void list_archived(struct dr_legal_hold *hold)
+{
+    hold->archive_names.arena = hold->arena;
     for (size_t i = 0; hold->archived != NULL && i < hold->archived->count; i++) {
         const char *dot = strchr(dr_set_key(hold->archived, i, NULL), '.');
         if (dot != NULL && dr_opensearch_names(hold->table, dot + 1)) {
             dr_legal_list_add(&hold->archive_names, dot + 1);
         }
     }
-    return json_object_size(known) > 1 ? search_check_used(s, used, known) : DR_OK;
 }
 
+/* The hold records the kinds of its fields, so that its meaning outlasts a new template. */
+static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
+                            struct dr_err *err)
+{
+    DR_AUTO(call) struct search_store *s = search_begin(impl, err);
+    json_t *listed = NULL, *kinds = search_json(s, "{}");
+    FAIL_IF(hold->table == NULL, s, DR_INPUT, "name the index, alias or pattern with --index");
+    DR_TRY(search_list(s, hold->table, &listed));
+    FAIL_IF(json_object_size(listed) == 0, s, DR_NOT_FOUND, "no index matches %s", hold->table);
+    hold->kin.arena = hold->arena;
+    DR_JSON_MEMBERS (name, ignored, listed) {
+        dr_legal_list_add(&hold->kin, name);
+    }
+    list_archived(hold);
+    if (hold->filter != NULL) {
+        DR_TRY(search_learn_kinds(s, listed, parse_stored(s, hold->filter), kinds));
+        hold->kinds = dr_json_print(hold->arena, kinds);
+        DR_TRY(check_query(s, hold, listed, kinds));
+    }
+    return count_all(&(struct counting){s, hold, out, .notes = search_json(s, "{}")}, listed);
+}
+
+/* A closed index may have held documents. */
 static enum dr_code find(void *impl, const char *database, const char *index, const char **name_out,
                          struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     struct search_index x;
-    json_t *query = NULL;
     const enum dr_code rc = search_describe(s, index, &x);
     for (const struct dr_legal_hold *h = s->holds->first; rc == DR_OK && h != NULL; h = h->next) {
-        *name_out =
-            select_held(h, &x, NULL, &query) != DR_OK || query != NULL ? h->name : *name_out;
+        const json_t *query = select_held(h, &x, NULL);
+        uint64_t held = query != NULL;
+        if (query != NULL && !search_is_closed(x.settings)) {
+            DR_TRY(search_count(&x, query, &held));
+        }
+        if (held > 0) {
+            *name_out = h->name;
+            break;
+        }
     }
     return search_allow(s, DR_NOT_FOUND, rc);
 }
@@ -127,5 +230,9 @@ static void use(void *impl, struct dr_legal_holds *holds)
     ((struct search_store *)impl)->holds = holds;
 }
 
-const struct dr_legal_ops search_legal_ops = {
-    .examine = examine, .count = count, .use = use, .find = find};
+const struct dr_legal_ops search_legal_ops = {.examine = examine,
+                                              .count = count,
+                                              .use = use,
+                                              .find = find,
+                                              .finds_by_items = true,
+                                              .has_harmless_commands = true};

@@ -74,9 +74,9 @@ DR_MUST enum dr_code search_lifecycles_predict(struct search_lifecycles *all,
 /* ---- lifecycle_warnings.c ---- */
 
 /* Adds a text to `warnings` for each policy that deletes one of the indices, which have held
- * documents. With `reports_unknown`, also if the server does not say whether they have a policy. */
-DR_MUST enum dr_code search_lifecycles_warn_held(struct search_lifecycles *all,
-                                                 bool reports_unknown, json_t *warnings);
+ * documents. Unless the hold is new, only for a policy that may do so within the hour. */
+DR_MUST enum dr_code search_lifecycles_warn_held(struct search_lifecycles *all, bool is_new_hold,
+                                                 json_t *warnings);
 /* Warns of each policy that would delete restored documents at once. `planned` has the job's entry
  * for each index; those of indices that are dropped get "lifecycle". */
 DR_MUST enum dr_code search_lifecycles_warn_plan(struct search_lifecycles *all, json_t *planned,

@@ -94,7 +94,17 @@ static json_t *describe_held(struct search_store *s, const struct group *g)
                         describe_remedy(s, g));
 }
 
-enum dr_code search_lifecycles_warn_held(struct search_lifecycles *all, bool reports_unknown,
+/* An operation does not compare the counts of a hold that has warnings, so it gets them only for
+ * what may go while it runs. */
+static bool is_worth_warning(const struct search_verdict *v, bool is_new_hold)
+{
+    if (is_new_hold) {
+        return v->fate != SEARCH_KEPT;
+    }
+    return v->fate == SEARCH_DELETED_NOW || (v->fate == SEARCH_FATE_UNKNOWN && v->policy != NULL);
+}
+
+enum dr_code search_lifecycles_warn_held(struct search_lifecycles *all, bool is_new_hold,
                                          json_t *warnings)
 {
     struct group *groups = NULL;
@@ -103,7 +113,7 @@ enum dr_code search_lifecycles_warn_held(struct search_lifecycles *all, bool rep
     }
     DR_TRY(search_lifecycles_look_up(all));
     for (const struct search_lifecycle *one = all->first; one != NULL; one = one->next) {
-        if (one->verdict.fate != SEARCH_KEPT && (one->verdict.policy != NULL || reports_unknown)) {
+        if (is_worth_warning(&one->verdict, is_new_hold)) {
             add_to_group(all->store, &groups, &one->verdict, one->index);
         }
     }

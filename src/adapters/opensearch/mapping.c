@@ -64,12 +64,30 @@ const json_t *search_field(const struct search_index *x, const char *path, bool 
     return *is_hidden_out ? NULL : field;
 }
 
+unsigned search_kind_of(const json_t *field)
+{
+    if (field == NULL) {
+        return 0;
+    }
+    if (search_has_type(field, SEARCH_KEYWORDS)) {
+        return dr_json_get_text(field, "normalizer") != NULL ? SEARCH_FOLDED : SEARCH_KEYWORD;
+    }
+    if (search_has_type(field, SEARCH_TEXTS)) {
+        return SEARCH_TEXT;
+    }
+    if (search_has_type(field, SEARCH_NUMBERS)) {
+        return SEARCH_NUMBER;
+    }
+    return search_has_type(field, SEARCH_DATES) ? SEARCH_DATE : SEARCH_OTHER;
+}
+
 enum dr_code search_use_field(const struct search_index *x, const char *path, json_t *used,
                               const json_t **out)
 {
     bool is_hidden = false;
     *out = search_field(x, path, &is_hidden);
-    (void)json_object_set(used, path, json_boolean(*out != NULL || dr_json_get_flag(used, path)));
+    (void)json_object_set_new(used, path,
+                              json_integer(dr_json_get_integer(used, path) | search_kind_of(*out)));
     FAIL_IF(is_hidden, x->store, DR_INPUT,
             "the mapping has no field %.200s; documents may have it, but no search finds it", path);
     return DR_OK;
@@ -77,13 +95,80 @@ enum dr_code search_use_field(const struct search_index *x, const char *path, js
 
 enum dr_code search_check_used(struct search_store *s, const json_t *used, const json_t *known)
 {
-    DR_JSON_MEMBERS (path, is_mapped, used) {
+    DR_JSON_MEMBERS (path, kinds, used) {
         struct dr_candidates names = {.wanted = path};
-        DR_JSON_MEMBERS (name, field, json_is_true(is_mapped) ? NULL : known) {
+        if (json_integer_value(kinds) != 0) {
+            continue;
+        }
+        DR_JSON_MEMBERS (name, field, known) {
             dr_candidates_add(&names, name[0] != '\0' ? name : "_id");
         }
-        FAIL_IF(!json_is_true(is_mapped), s, DR_INPUT, "the mapping has no field %.200s%s", path,
-                dr_candidates_text(&names));
+        return dr_fail(s->err, DR_INPUT, "the mapping has no field %.200s%s", path,
+                       dr_candidates_text(&names));
     }
     return DR_OK;
+}
+
+/* Whether one of the patterns names the field, or an object that contains it. */
+static bool is_covered(const json_t *patterns, const char *path)
+{
+    DR_JSON_EACH (pattern, patterns) {
+        const char *text = dr_or_empty(json_string_value(pattern));
+        DR_AUTO(free) char *members = dr_asprintf("%s.*", text);
+        if (fnmatch(text, path, 0) == 0 || fnmatch(members, path, 0) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool search_is_in_source(const struct search_index *x, const char *path)
+{
+    const json_t *includes = dr_json_at(x->mappings, "_source/includes");
+    if (strcmp(path, "_id") == 0) {
+        return true;
+    }
+    if (search_lacks_source(x) || is_covered(dr_json_at(x->mappings, "_source/excludes"), path)) {
+        return false;
+    }
+    return json_array_size(includes) == 0 || is_covered(includes, path);
+}
+
+/* Whether every value that fits the mapping `old` also fits `field`. */
+static bool takes_values(const json_t *field, const json_t *old)
+{
+    if (strcmp(dr_json_text_at(field, "type"), dr_json_text_at(old, "type")) == 0) {
+        return dr_is_same_text(dr_json_get_text(field, "format"), dr_json_get_text(old, "format"));
+    }
+    if (search_has_type(old, SEARCH_OBJECTS)) {
+        return search_has_type(field, SEARCH_OBJECTS);
+    }
+    if (search_has_type(field, SEARCH_TEXTS " keyword wildcard")) {
+        return search_kind_of(old) != SEARCH_OTHER || search_has_type(old, "ip boolean");
+    }
+    return search_has_type(field, "long double") && search_has_type(old, "integer short byte");
+}
+
+/* Whether the nearest object above the path that says so refuses new members. */
+static bool is_strict(const struct search_index *x, const char *path)
+{
+    for (size_t len = strlen(path); len-- > 0;) {
+        const char *dynamic = dr_json_get_text(json_object_getn(x->fields, path, len), "dynamic");
+        if ((len == 0 || path[len] == '.') && dynamic != NULL) {
+            return dr_starts_with(dynamic, "strict");
+        }
+    }
+    return false;
+}
+
+const char *search_find_misfit(const struct search_index *x, const json_t *old_fields)
+{
+    DR_JSON_MEMBERS (path, old, old_fields) {
+        const json_t *field = json_object_get(x->fields, path);
+        const bool fits = field != NULL ? takes_values(field, old) : !is_strict(x, path);
+        if (!fits && !dr_json_get_flag(old, "is_derived")) {
+            return path;
+        }
+    }
+    return NULL;
 }

@@ -11,13 +11,18 @@
 #define DR_OPENSEARCH_ENCODING "opensearch-hit"
 /* Before the index in the node of a step that drops it. No index has a colon in its name. */
 #define DR_OPENSEARCH_WHOLE "whole:"
-/* Clauses of an erasure, which person.c turns into what each index's mapping can answer:
- * {"field", "values": [TEXT], "ignores_case"}, and {"field", "values": {TEXT: PART} or null}. */
+/* A clause of an erasure, which person.c turns into what each index's mapping can answer:
+ * {"field", "values": [TEXT], "ignores_case"}. */
 #define DR_OPENSEARCH_EQUALS "drover_equals"
+/* The whole query of its second search, for candidates.c:
+ * {"groups": [{"fields": [PATH], "values": {TEXT: a part of it, or null for an id} or null}]}. */
 #define DR_OPENSEARCH_CONTAINS "drover_contains"
 
 /* The loss that leaves nothing to archive. */
 #define DR_OPENSEARCH_NO_SOURCE "its _source is disabled"
+
+/* The command of a step or cleanup: {"index", "uuid", "lock": see lock.c, "is_on"}. */
+#define DR_OPENSEARCH_LOCK_FORM "{'index': %s, 'uuid': %s, 'lock': %j, 'is_on': %b}"
 
 const struct dr_store_ops *dr_store_opensearch_ops(void);
 

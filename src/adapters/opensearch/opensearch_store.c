@@ -121,7 +121,8 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
 
 const struct dr_store_ops *dr_store_opensearch_ops(void)
 {
-    static const struct dr_store_ops ops = {.can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,
+    static const struct dr_store_ops ops = {.can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE |
+                                                   DR_CAN_COMMAND,
                                             .open = open_store,
                                             .close = close_store,
                                             .survey_spec = survey_spec,
@@ -133,6 +134,7 @@ const struct dr_store_ops *dr_store_opensearch_ops(void)
                                             .probe = search_store_probe,
                                             .restore = search_store_restore,
                                             .check_undo = search_store_check_undo,
+                                            .command = search_store_command,
                                             .outline = search_store_outline,
                                             .partition = &search_drop_ops,
                                             .legal = &search_legal_ops};

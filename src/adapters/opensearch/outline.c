@@ -10,7 +10,7 @@ enum { COUNTER_DIGITS_MIN = 4 };
 static void add_column(json_t *columns, const char *path, const json_t *field,
                        const char *otherwise)
 {
-    const bool is_date = search_has_type(field, "date date_nanos");
+    const bool is_date = search_has_type(field, SEARCH_DATES);
     const char *class_name = is_date                                                    ? "time"
                              : search_has_type(field, SEARCH_NUMBERS)                   ? "number"
                              : search_has_type(field, SEARCH_TEXTS " " SEARCH_KEYWORDS) ? "text"
@@ -54,8 +54,7 @@ static void add_to_group(const struct search_index *x, json_t *groups, const cha
     DR_JSON_MEMBERS (path, field, x->fields) {
         has_unmapped |=
             dr_json_get_flag(field, "hides") || search_has_type(field, "flattened flat_object");
-        if (!dr_json_get_flag(field, "is_derived") &&
-            !search_has_type(field, "object nested flattened flat_object")) {
+        if (!dr_json_get_flag(field, "is_derived") && !search_has_type(field, SEARCH_OBJECTS)) {
             add_column(columns, path, field, "other");
         }
     }

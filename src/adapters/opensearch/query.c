@@ -3,7 +3,9 @@
  *
  * A server accepts any field: an unknown one matches nothing, and under must_not everything. So
  * only clauses whose fields can be read are allowed. Each must also judge a document by itself. One
- * that looks at others, as has_child and knn do, would change its meaning while documents go. */
+ * that looks at others, as has_child and knn do, would change its meaning while documents go.
+ * A clause on a field that other indices map differently goes to drift.c. */
+#include "adapters/opensearch/description/pasted.h"
 #include "adapters/opensearch/opensearch_private.h"
 
 #define BY_FIELD                                                                                   \
@@ -21,26 +23,65 @@ struct context {
     bool is_negated;
 };
 
+json_t *search_any_of(struct search_store *s, const json_t *clauses)
+{
+    if (json_array_size(clauses) == 0) { /* an empty bool would find everything */
+        return search_json(s, "{'match_none': {}}");
+    }
+    return search_json(s, "{'bool': {'should': %j}}", clauses);
+}
+
+/* Whether a clause here must find too much rather than too little. */
+static bool is_wide(const struct context *c)
+{
+    return (c->how->hold != NULL) != c->is_negated;
+}
+
+static enum dr_code replace(const struct context *c, json_t *clause, json_t *other)
+{
+    (void)search_keep(c->store, json_incref(other)); /* it may be a part of the clause */
+    (void)json_object_clear(clause);
+    return json_object_update(clause, other) == 0 ? DR_OK : dr_fail_text(c->store->err);
+}
+
+static bool compares_whole_values(const char *type)
+{
+    return dr_is_listed(type, "term terms range");
+}
+
+static void warn_of_field(const struct context *c, const char *type, const char *path,
+                          const json_t *field)
+{
+    WARN_IF(search_has_type(field, SEARCH_TEXTS) && strcmp(type, "exists") != 0, c,
+            "%s is a text field, so %s also finds values that only share words", path, type);
+    WARN_IF(c->is_negated && field == NULL, c,
+            "some indices lack the field %s, so must_not spares none of their documents", path);
+    WARN_IF(c->is_negated && dr_json_at(field, "ignore_above") != NULL &&
+                !dr_is_listed(type, "term terms"),
+            c, "%s leaves out long values, so must_not does not spare their documents", path);
+    if (field == NULL && c->how->hold != NULL && !c->is_negated) {
+        (void)search_note(c->how->notes, c->index->name, DR_WARN_REMARK,
+                          "no document has the field %.150s, by which %s selects", path,
+                          c->how->hold);
+    }
+}
+
 static enum dr_code check_field(const struct context *c, const char *type, const char *path,
                                 const json_t **out)
 {
     DR_TRY(search_use_field(c->index, path, c->how->fields, out));
     const char *nested = dr_json_text_at(*out, "nested_in");
     const char *here = dr_json_text_at(json_object_get(c->index->fields, c->nested), "nested_in");
-    const bool is_text = search_has_type(*out, SEARCH_TEXTS);
+    const bool is_always_text = dr_json_get_integer(c->how->kinds, path) == SEARCH_TEXT;
     FAIL_IF(*out != NULL && strchr(path, '*') == NULL && strcmp(nested, here) != 0, c->store,
             DR_INPUT, "%s belongs %s nested query with the path %s", path,
             nested[0] != '\0' ? "inside a" : "outside the", nested[0] != '\0' ? nested : here);
-    FAIL_IF(is_text && dr_is_listed(type, "term terms range"), c->store, DR_INPUT,
+    FAIL_IF(is_always_text && compares_whole_values(type), c->store, DR_INPUT,
             "%s is a text field, so %s would compare single words; use a keyword field", path,
             type);
-    WARN_IF(is_text && strcmp(type, "exists") != 0, c,
-            "%s is a text field, so %s also finds values that only share words", path, type);
-    WARN_IF(c->is_negated && *out == NULL, c,
-            "some indices lack the field %s, so must_not spares none of their documents", path);
-    WARN_IF(c->is_negated && dr_json_at(*out, "ignore_above") != NULL &&
-                !dr_is_listed(type, "term terms"),
-            c, "%s leaves out long values, so must_not does not spare their documents", path);
+    if (!search_has_drifted(c->index, c->how, path)) {
+        warn_of_field(c, type, path, *out);
+    }
     return DR_OK;
 }
 
@@ -63,30 +104,75 @@ static void fix_clock(const struct context *c, const json_t *field, json_t *boun
     (void)json_object_update(bounds, fixed);
 }
 
-/* A clause whose members are fields, apart from its options. */
-static enum dr_code check_leaf(const struct context *c, const char *type, json_t *body)
+static enum dr_code check_lengths(const struct context *c, const char *path, const json_t *field,
+                                  json_t *operand)
 {
-    DR_JSON_MEMBERS (path, value, body) {
-        const json_t *field = NULL;
-        if (json_object_size(body) > 1 && dr_is_listed(path, OPTIONS)) {
-            continue;
+    json_t *values = json_is_array(operand) ? operand : search_json(c->store, "[%j]", operand);
+    DR_JSON_EACH (one, values) {
+        FAIL_IF(!search_is_indexed(field, json_is_object(one) ? dr_json_at(one, "value") : one),
+                c->store, DR_INPUT, "%s cannot find a value that is longer than its ignore_above",
+                path);
+    }
+    return DR_OK;
+}
+
+/* A clause whose one member is a field, apart from its options. */
+static enum dr_code visit_leaf(const struct context *c, const char *type, json_t *clause)
+{
+    json_t *body = json_object_get(clause, type), *operand = NULL;
+    const char *path = NULL;
+    const json_t *field = NULL;
+    DR_JSON_MEMBERS (name, value, body) {
+        if (json_object_size(body) == 1 || !dr_is_listed(name, OPTIONS)) {
+            FAIL_IF(path != NULL, c->store, DR_INPUT,
+                    "%s takes one field, but has %.100s and %.100s", type, path, name);
+            path = name;
+            operand = value;
         }
-        DR_TRY(check_field(c, type, path, &field));
-        FAIL_IF(strcmp(type, "terms") == 0 && !json_is_array(value), c->store, DR_INPUT,
-                "terms needs a list of values for %s", path);
-        DR_JSON_EACH (one, json_is_array(value) ? value
-                                                : search_keep(c->store, json_pack("[O]", value))) {
-            FAIL_IF(!search_is_indexed(field, json_is_object(one) ? dr_json_at(one, "value") : one),
-                    c->store, DR_INPUT,
-                    "%s cannot find a value that is longer than its ignore_above", path);
-        }
-        fix_clock(c, strcmp(type, "range") == 0 ? field : NULL, value);
+    }
+    FAIL_IF(path == NULL, c->store, DR_INPUT, "%s needs a field", type);
+    DR_TRY(check_field(c, type, path, &field));
+    FAIL_IF(strcmp(type, "terms") == 0 && !json_is_array(operand), c->store, DR_INPUT,
+            "terms needs a list of values for %s", path);
+    DR_TRY(check_lengths(c, path, field, operand));
+    fix_clock(c, strcmp(type, "range") == 0 ? field : NULL, operand);
+    /* An old hold does not record what its fields were. */
+    const bool has_become_text =
+        search_has_type(field, SEARCH_TEXTS) && compares_whole_values(type);
+    const bool needs_options =
+        dr_starts_with(type, "geo_") && search_kind_of(field) == SEARCH_OTHER;
+    if (needs_options || !(has_become_text || search_has_drifted(c->index, c->how, path))) {
+        return DR_OK;
+    }
+    const struct search_leaf leaf = {type, path, operand, is_wide(c)};
+    return replace(c, clause, search_adapt(c->index, c->how, leaf));
+}
+
+static enum dr_code visit_exists(const struct context *c, json_t *clause)
+{
+    const char *path = dr_json_text_at(clause, "exists/field");
+    DR_TRY(check_field(c, "exists", path, &(const json_t *){NULL}));
+    if (search_stand_in(c->index, path) == NULL) {
+        return DR_OK;
+    }
+    const struct search_leaf leaf = {"exists", path, NULL, is_wide(c)};
+    return replace(c, clause, search_adapt(c->index, c->how, leaf));
+}
+
+/* For a field of a clause that has a syntax of its own, which is not rewritten. */
+static enum dr_code check_searched_field(const struct context *c, const char *type,
+                                         const char *path, bool *has_drifted_out)
+{
+    DR_TRY(check_field(c, type, path, &(const json_t *){NULL}));
+    if (search_has_drifted(c->index, c->how, path)) {
+        search_note_drift(c->index, c->how, path, false);
+        *has_drifted_out = true;
     }
     return DR_OK;
 }
 
 /* In Lucene's syntax, a field stands before a colon that is not in a phrase, range or pattern. */
-static enum dr_code check_syntax(const struct context *c, const char *text)
+static enum dr_code check_syntax(const struct context *c, const char *text, bool *has_drifted_out)
 {
     DR_AUTO(str) struct dr_str word = {0};
     const char *ends = NULL; /* what ends the phrase, range or pattern */
@@ -101,7 +187,7 @@ static enum dr_code check_syntax(const struct context *c, const char *text)
         } else if (*at != ' ' || at[strspn(at, " ")] != ':') {
             const bool is_exists = strcmp(dr_str_text(&word), "_exists_") == 0;
             if (word.len > 0 && !is_exists && (follows_exists || *at == ':')) {
-                DR_TRY(check_field(c, "query_string", word.data, &(const json_t *){NULL}));
+                DR_TRY(check_searched_field(c, "query_string", word.data, has_drifted_out));
             }
             follows_exists = is_exists || (follows_exists && word.len == 0);
             ends = *at == '"' ? "\"" : *at == '/' ? "/" : *at == '[' || *at == '{' ? "]}" : NULL;
@@ -111,8 +197,10 @@ static enum dr_code check_syntax(const struct context *c, const char *text)
     return DR_OK;
 }
 
-static enum dr_code check_text_search(const struct context *c, const char *type, const json_t *body)
+static enum dr_code visit_text_search(const struct context *c, const char *type, json_t *clause)
 {
+    const json_t *body = json_object_get(clause, type);
+    bool has_drifted = false;
     json_t *given = dr_json_at(body, "fields");
     const char *text = strcmp(type, "query_string") == 0 ? dr_json_text_at(body, "query") : "";
     DR_JSON_EACH (name, json_is_array(given)
@@ -121,36 +209,43 @@ static enum dr_code check_text_search(const struct context *c, const char *type,
                                                               dr_json_at(body, "default_field")))) {
         const char *boosted = dr_or_empty(json_string_value(name));
         DR_AUTO(free) char *path = dr_strndup(boosted, strcspn(boosted, "^"));
-        DR_TRY(check_field(c, type, path, &(const json_t *){NULL}));
+        DR_TRY(check_searched_field(c, type, path, &has_drifted));
     }
-    WARN_IF(true, c, "%s may find any of its words, in several fields; look at a --sample", type);
+    WARN_IF(c->how->warnings != NULL && !dr_opensearch_is_explicit(text), c,
+            "%s may find any of its words, in several fields; look at a --sample", type);
     WARN_IF(strstr(text, "now") != NULL, c, "in a query_string, now moves on while the job runs");
-    return check_syntax(c, text);
+    DR_TRY(check_syntax(c, text, &has_drifted));
+    if (!has_drifted) {
+        return DR_OK;
+    }
+    return replace(c, clause,
+                   search_json(c->store, is_wide(c) ? "{'match_all': {}}" : "{'match_none': {}}"));
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): the parser limits the depth
 static enum dr_code visit(struct context c, json_t *clause)
 {
     const char *type = dr_or_empty(json_object_iter_key(json_object_iter(clause)));
-    json_t *body = json_object_get(clause, type), *other = body;
+    json_t *body = json_object_get(clause, type), *other = NULL;
     const json_t *field = NULL;
     FAIL_IF(json_object_size(clause) != 1 || !json_is_object(body), c.store, DR_INPUT,
             "each clause of a query has one member, as in {\"term\": {\"tenant\": 42}}");
     if (dr_is_listed(type, BY_FIELD)) {
-        return check_leaf(&c, type, body);
+        return visit_leaf(&c, type, clause);
     }
     if (dr_is_listed(type, "multi_match query_string simple_query_string")) {
-        return check_text_search(&c, type, body);
-    }
-    if (dr_is_listed(type, "query " DR_OPENSEARCH_EQUALS " " DR_OPENSEARCH_CONTAINS)) {
-        /* "query" is the whole body of a request. */
-        DR_TRY(type[0] == 'q' ? visit(c, body) : search_expand(c.index, type, body, c.how, &other));
-        (void)search_keep(c.store, json_incref(other));
-        (void)json_object_clear(clause);
-        return json_object_update(clause, other) == 0 ? DR_OK : dr_fail_text(c.store->err);
+        return visit_text_search(&c, type, clause);
     }
     if (strcmp(type, "exists") == 0) {
-        return check_field(&c, type, dr_json_text_at(body, "field"), &field);
+        return visit_exists(&c, clause);
+    }
+    if (strcmp(type, "query") == 0) { /* the whole body of a request */
+        DR_TRY(visit(c, body));
+        return replace(&c, clause, body);
+    }
+    if (strcmp(type, DR_OPENSEARCH_EQUALS) == 0) {
+        DR_TRY(search_expand(c.index, body, c.how->fields, &other));
+        return replace(&c, clause, other);
     }
     FAIL_IF(!dr_is_listed(type,
                           "bool nested constant_score dis_max ids parent_id match_all match_none"),
@@ -185,4 +280,21 @@ enum dr_code search_compile(const struct search_index *x, const json_t *query,
 {
     *out = search_json(x->store, query != NULL ? "%j" : "{'match_all': {}}", query);
     return visit((struct context){x->store, x, &how, "", false}, *out);
+}
+
+enum dr_code search_learn_kinds(struct search_store *s, const json_t *indices, const json_t *query,
+                                json_t *kinds)
+{
+    const size_t kept = json_array_size(s->kept);
+    DR_JSON_MEMBERS (name, ignored, indices) {
+        struct search_index x;
+        const enum dr_code rc = search_describe(s, name, &x);
+        DR_TRY(search_allow(s, DR_NOT_FOUND, rc));
+        if (rc == DR_OK) { /* a mistake is reported when the query is used */
+            const struct search_reading how = {.fields = kinds};
+            DR_TRY(search_allow(s, DR_INPUT, search_compile(&x, query, how, &(json_t *){NULL})));
+        }
+        search_forget(s, kept);
+    }
+    return DR_OK;
 }

@@ -1,110 +1,162 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Writes archived documents where their ids are free.
- *
- * A backing index takes no new documents, so those go to their data stream. The stream checks ids
- * only in its newest index, and is therefore searched first. */
+/* Writes archived documents where their ids are free. Those of a data stream go through stream.c.
+ */
 #include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
-
-enum { SEARCHED_IDS_MAX = 1000 };
+#include "base/fault.h"
 
 struct restore {
     const struct dr_restore *how;
-    const json_t *archived;    /* the table in the frame's schema */
-    struct search_index today; /* with the name of its data stream, if it has one */
+    const struct dr_range *range;
+    const json_t *archived; /* the table in the frame's schema */
+    /* The index that gets the documents. For a data stream whose old index cannot take them, that
+     * is its newest. */
+    struct search_index today;
+    bool is_appended; /* they go to the newest index */
+    json_t *lock;     /* of `today`, to be lifted for this batch; or NULL */
     struct search_group group;
     const char *loss; /* that the purge did not know of */
     bool is_missing;
 };
 
-static enum dr_code warn(const struct restore *r, const char *table, bool is_due, const char *form,
-                         const char *text)
+static enum dr_code warn(const struct restore *r, bool is_due, const char *form, const char *text)
 {
     struct search_store *s = r->group.store;
-    text = is_due ? dr_arena_printf(s->arena, form, text) : NULL;
-    return is_due ? dr_restore_warn(r->how, table, NULL, text, s->err) : DR_OK;
+    if (!is_due) {
+        return DR_OK;
+    }
+    return dr_restore_warn(r->how, r->range->collection, NULL,
+                           dr_arena_printf(s->arena, form, text), s->err);
 }
 
-/* The name must lead to one index, or to a data stream. */
-static enum dr_code find_target(struct search_store *s, struct restore *r, const char *table,
-                                const char *name)
+/* The purge's consent covers its own index. So does a drop, whose rollback sets the lock itself. */
+static struct search_consent consent_for(const struct restore *r, const struct search_index *x)
 {
-    struct search_index *x = &r->today;
-    const char *renamed =
-        dr_fit_table_name(&(struct dr_fit_location){r->how->fit, s->engine, name, NULL});
-    const char *named = dr_json_text_at(r->archived, "named_as"),
-               *loss = dr_json_get_text(r->archived, "loss");
-    const bool is_home = renamed == NULL && dr_json_has_text(r->archived, "table", name);
-    name = is_home           ? dr_json_get_text_or(r->archived, "data_stream", name)
-           : renamed != NULL ? renamed
-                             : name;
-    const enum dr_code rc = search_describe(s, name, x);
+    const json_t *planned = search_read_job(x->store, r->range->spec, x->name);
+    if (dr_json_has_text(planned, "uuid", x->uuid)) {
+        return search_consent_of(x->store->job);
+    }
+    return dr_json_get_flag(planned, "drops") ? SEARCH_ANY_LOCK : (struct search_consent){0};
+}
+
+/* Documents of a data stream return to their own index if they can, and otherwise to the newest. */
+static enum dr_code describe_for_stream(struct search_store *s, struct restore *r,
+                                        const char *index, const char *stream)
+{
+    struct search_index own;
+    const enum dr_code rc = search_describe(s, index, &own);
     DR_TRY(search_allow(s, DR_NOT_FOUND, rc));
-    r->is_missing = rc != DR_OK || (x->stream == NULL && x->has_siblings);
-    const bool is_remade = is_home && dr_json_get_flag(r->archived, "is_remade");
-    const bool is_alias = strpbrk(named, "*,") == NULL && strcmp(named, name) != 0;
-    DR_TRY(warn(r, table,
-                is_home && is_alias && !is_remade &&
-                    (r->is_missing || (x->stream == NULL && search_view(x, named) == NULL)),
-                "the alias does not lead to this index; --rename-table INDEX=%s follows it",
-                named));
-    if (r->is_missing) {
-        const struct dr_difference missing = {DR_TABLE_MISSING, table, .is_settled = false};
-        return is_remade && r->how->mode == DR_RESTORE_COMPARE
-                   ? DR_OK
-                   : dr_restore_differ(r->how, &missing, s->err);
+    r->today = own;
+    if (rc == DR_OK && (own.stream == NULL || search_is_writable(&own, consent_for(r, &own)))) {
+        return DR_OK;
     }
-    r->loss = loss == NULL ? search_loss(x) : NULL;
-    DR_TRY(warn(r, table, loss != NULL, "documents do not come back exactly, because %s", loss));
-    DR_TRY(warn(r, table, x->stream != NULL,
-                "the documents go to the newest index of %s, where their retention starts again",
-                x->stream));
-    if (r->how->mode == DR_RESTORE_COMPARE && x->stream == NULL) {
-        const char *due = NULL;
-        DR_TRY(search_lifecycle_check_restore(x, &due));
-        DR_TRY(warn(r, table, due != NULL, "%s", due));
+    DR_TRY(search_describe_newest(s, stream, &r->today));
+    r->is_appended = rc != DR_OK || search_find_misfit(&r->today, own.fields) == NULL;
+    if (!r->is_appended) { /* the write then fails, and names the lock */
+        r->today = own;
     }
-    r->group.index = x->name = x->stream != NULL ? x->stream : x->name;
     return DR_OK;
 }
 
-static enum dr_code search_stream(const struct search_index *x, const struct search_group *g)
+/* Sets r->today. The name must lead to one index, or to a data stream. */
+static enum dr_code describe_target(struct search_store *s, struct restore *r, const char *name,
+                                    bool is_home)
 {
-    json_t *ids = search_json(g->store, "[]");
-    struct search_document today;
-    struct dr_json_span hits, hit;
-    EACH_DOCUMENT (d, g) {
-        (void)json_array_append(ids, search_parse(g->store, d->id));
+    const char *stream = dr_json_get_text(r->archived, "data_stream");
+    if (is_home && stream != NULL) {
+        return describe_for_stream(s, r, name, stream);
     }
-    const char *form = "{'size': %d, '_source': true, 'query': {'ids': {'values': %j}}}";
-    DR_TRY(search_find(x, search_json(g->store, form, search_page_size(x, INT_MAX), ids), &hits));
-    while (dr_json_scan_next(&hits, NULL, &hit)) {
-        (void)search_read_hit(hit, &today);
-        EACH_DOCUMENT (d, g) {
-            const bool is_it = d->status == SEARCH_PENDING && dr_json_span_equals(today.id, d->id);
-            d->is_found |= is_it;
-            d->has_same_source |= is_it && dr_json_span_equals(today.source, d->source);
-        }
+    DR_TRY(search_describe(s, name, &r->today));
+    r->is_appended = r->today.stream != NULL;
+    if (r->is_appended) {
+        return search_describe_newest(s, r->today.stream, &r->today);
     }
+    FAIL_IF(r->today.has_siblings, s, DR_NOT_FOUND, "%s leads to several indices", name);
     return DR_OK;
+}
+
+/* A late write may have made a dropped index again, with a guessed mapping. */
+static bool has_other_mapping(const struct restore *r)
+{
+    struct search_store *s = r->group.store;
+    const json_t *planned = search_keep(s, json_loads(dr_or_empty(r->range->partition), 0, NULL));
+    const json_t *definition =
+        search_keep(s, json_loads(dr_json_text_at(planned, "definition"), JSON_ALLOW_NUL, NULL));
+    return definition != NULL && !json_equal(dr_json_at(definition, "mappings"), r->today.mappings);
+}
+
+static enum dr_code warn_of_target(const struct restore *r, bool is_remade)
+{
+    const char *loss = dr_json_get_text(r->archived, "loss"), *due = NULL;
+    DR_TRY(warn(r, loss != NULL, "documents do not come back exactly, because %s", loss));
+    DR_TRY(warn(r, r->is_appended,
+                "the documents go to the newest index of %s, where their retention starts again",
+                r->today.stream));
+    if (r->how->mode != DR_RESTORE_COMPARE || r->is_appended) {
+        return DR_OK;
+    }
+    DR_TRY(warn(r, is_remade && has_other_mapping(r),
+                "%s exists again with another mapping, as after a late write; the documents are "
+                "indexed by that, unless --rename-table gives them a new index",
+                r->today.name));
+    DR_TRY(search_lifecycle_check_restore(&r->today, &due));
+    return warn(r, due != NULL, "%s", due);
+}
+
+static enum dr_code find_target(struct search_store *s, struct restore *r)
+{
+    const struct search_index *x = &r->today;
+    const char *own = search_index_of(r->range), *named = dr_json_text_at(r->archived, "named_as");
+    const char *renamed =
+        dr_fit_table_name(&(struct dr_fit_location){r->how->fit, s->engine, own, NULL});
+    const bool is_home = renamed == NULL && dr_json_has_text(r->archived, "table", own);
+    const enum dr_code rc = describe_target(s, r, renamed != NULL ? renamed : own, is_home);
+    DR_TRY(search_allow(s, DR_NOT_FOUND, rc));
+    r->is_missing = rc != DR_OK;
+    const bool is_remade = is_home && dr_json_get_flag(r->archived, "is_remade");
+    const bool is_alias = strpbrk(named, "*,") == NULL && strcmp(named, own) != 0 &&
+                          dr_json_get_text(r->archived, "data_stream") == NULL;
+    DR_TRY(warn(
+        r, is_home && is_alias && !is_remade && (r->is_missing || search_view(x, named) == NULL),
+        "the alias does not lead to this index; --rename-table INDEX=%s follows it", named));
+    if (r->is_missing) {
+        const struct dr_difference missing = {DR_TABLE_MISSING, .table = r->range->collection};
+        const bool will_be_made = is_home && r->range->partition != NULL;
+        if (will_be_made && r->how->mode == DR_RESTORE_COMPARE) {
+            return DR_OK;
+        }
+        return dr_restore_differ(r->how, &missing, s->err);
+    }
+    if (dr_json_get_text(r->archived, "loss") == NULL) {
+        r->loss = search_loss(x);
+    }
+    r->lock = search_lock_of(x, consent_for(r, x));
+    r->group.index = r->is_appended ? x->stream : x->name;
+    return warn_of_target(r, is_remade);
 }
 
 /* Takes the pending documents whose ids are in use out of the write. */
 static enum dr_code find_present(const struct restore *r)
 {
     const struct search_group *g = &r->group;
-    DR_TRY(r->today.stream != NULL ? search_refresh(&r->today)
-                                   : search_look_up(g, SEARCH_PENDING, true));
-    const int64_t most = search_page_size(&r->today, SEARCHED_IDS_MAX);
-    for (struct search_group part = *g; r->today.stream != NULL && part.first < g->end;
-         part.first = part.end) {
-        part.end = g->end - part.first > most ? part.first + most : g->end;
-        DR_TRY(search_stream(&r->today, &part));
+    if (r->today.stream != NULL) {
+        DR_TRY(search_stream_look_up(&r->today, g));
+    } else {
+        DR_TRY(search_look_up(g, SEARCH_PENDING, true));
     }
     EACH_DOCUMENT (d, g) {
         d->status = d->is_found ? SEARCH_SKIPPED : d->status;
     }
     return DR_OK;
+}
+
+static enum dr_code write_absent(const struct restore *r, bool is_external)
+{
+    if (r->today.stream == NULL) {
+        return search_write(&r->group, is_external ? SEARCH_CREATE_VERSION : SEARCH_CREATE);
+    }
+    return r->is_appended ? search_write(&r->group, SEARCH_CREATE)
+                          : search_stream_put_back(&r->today, &r->group);
 }
 
 /* With external versions, `create` would give one above the application's next. */
@@ -119,9 +171,9 @@ static enum dr_code write_documents(const struct restore *r)
         d->status = d->source.at == NULL ? SEARCH_SKIPPED : d->status;
     }
     DR_TRY(!writes || is_external || is_stream ? find_present(r) : DR_OK);
-    DR_TRY(writes
-               ? search_write(g, is_external && !is_stream ? SEARCH_CREATE_VERSION : SEARCH_CREATE)
-               : DR_OK);
+    if (writes) {
+        DR_TRY(write_absent(r, is_external));
+    }
     EACH_DOCUMENT (d, g) {
         has_conflicts |= d->status == SEARCH_CONFLICT;
         d->status = d->status == SEARCH_CONFLICT ? SEARCH_PENDING : d->status;
@@ -135,21 +187,53 @@ static enum dr_code write_documents(const struct restore *r)
     return DR_OK;
 }
 
+/* Lifts the lock for this one batch, unless the undo of a command has done that for all of them. A
+ * cleanup sets it again after a crash. */
+static enum dr_code write_unlocked(const struct restore *r)
+{
+    struct search_store *s = r->group.store;
+    if (r->how->mode != DR_RESTORE_WRITE && dr_json_get_flag(r->lock, "is_closed")) {
+        return warn(r, true, "%s is closed, so conflicts show only when it is opened",
+                    r->today.name);
+    }
+    if (r->how->mode != DR_RESTORE_WRITE || r->lock == NULL) {
+        return write_documents(r);
+    }
+    if (r->how->add_cleanup != NULL) {
+        const json_t *command =
+            search_json(s, DR_OPENSEARCH_LOCK_FORM, r->today.name, r->today.uuid, r->lock, true);
+        DR_TRY(r->how->add_cleanup(r->how->arg, dr_json_print(s->arena, command), s->err));
+    }
+    struct dr_err *callers = s->err, later = {0};
+    enum dr_code rc = search_set_lock(s, r->today.name, r->lock, false);
+    dr_fault_point("search.unlocked");
+    if (rc == DR_OK) {
+        rc = write_documents(r);
+    }
+    s->err = rc == DR_OK ? callers : &later;
+    const enum dr_code locked = search_set_lock(s, r->today.name, r->lock, true);
+    s->err = callers;
+    return rc == DR_OK ? locked : rc;
+}
+
 /* Returns why the document is not back, or NULL. */
 static const char *judge(const struct restore *r, const struct search_document *d,
                          enum dr_reject_cause *out)
 {
-    *out = d->source.at == NULL                             ? DR_REJECT_DAMAGED
-           : r->is_missing || d->status == SEARCH_NOT_FOUND ? DR_REJECT_TABLE_MISSING
-           : d->is_found                                    ? DR_REJECT_KEY_TAKEN
-           : r->loss != NULL                                ? DR_REJECT_ALTERED
-                                                            : DR_REJECT_REFUSED;
-    return *out == DR_REJECT_DAMAGED         ? "the archived item is not a whole document"
-           : *out == DR_REJECT_TABLE_MISSING ? "the index does not exist"
-           : *out == DR_REJECT_KEY_TAKEN
-               ? (d->has_same_source ? NULL : "another document has its id")
-           : *out == DR_REJECT_ALTERED ? r->loss
-                                       : d->error;
+    if (d->source.at == NULL) {
+        *out = DR_REJECT_DAMAGED;
+        return "the archived item is not a whole document";
+    }
+    if (r->is_missing || d->status == SEARCH_NOT_FOUND) {
+        *out = DR_REJECT_TABLE_MISSING;
+        return "the index does not exist";
+    }
+    if (d->is_found) {
+        *out = DR_REJECT_KEY_TAKEN;
+        return d->has_same_source ? NULL : "another document has its id";
+    }
+    *out = r->loss != NULL ? DR_REJECT_ALTERED : DR_REJECT_REFUSED;
+    return r->loss != NULL ? r->loss : d->error;
 }
 
 enum dr_code search_store_restore(void *impl, const struct dr_range *range,
@@ -159,14 +243,15 @@ enum dr_code search_store_restore(void *impl, const struct dr_range *range,
     static const struct dr_restore plain = {.mode = DR_RESTORE_WRITE};
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     struct restore r = {.how = range->restore != NULL ? range->restore : &plain,
+                        .range = range,
                         .group = search_read_batch(s, NULL, batch)};
     r.archived =
         dr_json_at(search_keep(s, json_loads(dr_or_empty(batch->schema), 0, NULL)), "tables/0");
-    DR_TRY(find_target(s, &r, range->collection, search_index_of(range)));
+    DR_TRY(find_target(s, &r));
     if (r.how->mode == DR_RESTORE_COMPARE) {
         return DR_OK;
     }
-    DR_TRY(r.is_missing ? DR_OK : write_documents(&r));
+    DR_TRY(r.is_missing ? DR_OK : write_unlocked(&r));
     EACH_DOCUMENT (d, &r.group) {
         enum dr_reject_cause cause;
         const char *reason = judge(&r, d, &cause);

@@ -11,19 +11,30 @@ struct survey {
     const char *expression;
     struct dr_age *age; /* or NULL */
     struct search_reading how;
+    struct search_consent may;
+    bool is_only_read;
     json_t *known; /* the fields of all indices */
-    json_t *extra; /* {"planned", "names": the set of all that the job reaches, "total", ...} */
+    /* {"planned", "names": the set of all that the job reaches, "total", "staying": the selected
+     * documents that cannot be deleted, ...} */
+    json_t *extra;
+    size_t reachable_count;              /* of the indices that the job could delete from */
+    size_t opened_count;                 /* of those, the closed ones */
+    const char *obstacle;                /* the first reason why selected documents stay, or NULL */
     struct search_lifecycles restorable; /* the indices that a rollback would write to */
 };
 
 /* The earlier of both clocks, so that a wrong one cannot make young documents look old. */
-static dr_wall_ms read_clock(struct search_store *s, const char *index)
+static dr_wall_ms read_clock(struct search_store *s, const json_t *listed)
 {
     const dr_wall_ms here = json_integer_value(dr_json_at(s->job, "planned/now_ms"));
     json_t *answer = NULL;
-    if (index == NULL ||
-        search_ask(s, "GET /_cat/count/@?format=json", index, NULL, &answer) != DR_OK) {
-        dr_err_clear(s->err);
+    DR_JSON_MEMBERS (index, entry, listed) {
+        if (!search_is_closed(dr_json_at(entry, "settings"))) {
+            if (search_ask(s, "GET /_cat/count/@?format=json", index, NULL, &answer) != DR_OK) {
+                dr_err_clear(s->err);
+            }
+            break;
+        }
     }
     const dr_wall_ms there = strtoll(dr_json_text_at(answer, "0/epoch"), NULL, 10) * DR_SECOND_MS;
     return there > 0 && there + DR_SECOND_MS < here ? there + DR_SECOND_MS : here;
@@ -50,60 +61,183 @@ static enum dr_code count_shards(struct survey *v, struct search_selection sel,
                                  struct dr_collection *c)
 {
     const bool is_dropped = c->create_text != NULL;
-    const size_t count = is_dropped || c->rows_matched == 0 ? 1 : (size_t)sel.index.shards;
+    const bool is_whole = is_dropped || c->rows_matched == 0;
+    const size_t count = is_whole ? 1 : (size_t)sel.index.shards;
     struct dr_chunk *chunk = dr_arena_alloc(v->out->arena, count * sizeof *chunk);
     c->chunk = chunk;
     for (sel.index.shard = 0; (size_t)sel.index.shard < count; sel.index.shard++) {
         struct dr_chunk *k = &chunk[c->chunk_count];
         *k = (struct dr_chunk){strchr(c->name, '.') + 1, .rows = is_dropped ? 0 : c->rows_matched,
-                               .is_rows_known = true};
+                               .is_rows_known = c->is_counted};
         k->from = (struct dr_bound){.parts = count > 1, .part = {{DR_V_INT, .i = sel.index.shard}}};
-        DR_TRY(count > 1 ? search_count(&sel.index, sel.query, &k->rows) : DR_OK);
-        c->chunk_count += k->rows > 0 || is_dropped;
+        if (count > 1) {
+            DR_TRY(search_count(&sel.index, sel.query, &k->rows));
+        }
+        c->chunk_count += k->rows > 0 || is_dropped || !c->is_counted;
     }
     return DR_OK;
 }
 
+static void note_oldest(struct survey *v, enum dr_time_type type, double oldest)
+{
+    if (type != DR_TIME_DATE) {
+        oldest *= DR_SECOND_MS / (double)dr_time_per_second(type);
+    }
+    dr_age_note_oldest(v->age, (dr_wall_ms)oldest, v->age->span);
+    (void)json_object_update_new(v->extra, dr_json_form("{'oldest_ms': %d, 'time_type': %d}",
+                                                        v->age->oldest_overdue, (int64_t)type));
+}
+
+/* Checks the job against the mapping, which a closed index shows too. */
+static enum dr_code check_job(struct survey *v, struct search_selection *sel)
+{
+    const struct search_index *x = &sel->index;
+    if (v->age != NULL) {
+        const json_t *exists = search_json(x->store, "{'exists': {'field': %s}}", v->age->column);
+        DR_TRY(search_compile(x, exists, v->how, &(json_t *){NULL}));
+        DR_TRY(search_check_age(x, v->age));
+    }
+    return search_build_query(sel, v->how, false);
+}
+
+/* Adds "age" and "candidates" to the index's entry, and sets sel->query and the counts. */
 static enum dr_code count_index(struct survey *v, struct search_selection *sel,
                                 struct dr_collection *c)
 {
     const struct search_index *x = &sel->index;
     struct search_store *s = x->store;
-    json_t *age = search_json(s, "{'match_all': {}}");
+    json_t *age = search_json(s, "{'match_all': {}}"), *candidates = NULL;
     enum dr_time_type type = DR_TIME_UNKNOWN;
     double oldest = 0;
     if (v->age != NULL) {
-        DR_TRY(search_compile(x, search_json(s, "{'exists': {'field': %s}}", v->age->column),
-                              v->how, &age));
         DR_TRY(search_by_age(x, v->age, &type, &age));
     }
+    if (search_candidate_groups(s) != NULL) {
+        DR_TRY(search_find_candidates(x, search_candidate_groups(s), v->how.notes, &candidates));
+    }
     (void)json_object_set(sel->planned, "age", age);
-    DR_TRY(search_build_query(sel, v->how, true));
-    DR_TRY(dr_legal_has_holds(s->holds) ? search_count(x, sel->query, &c->rows_held) : DR_OK);
+    (void)json_object_set(sel->planned, "candidates", candidates);
+    if (dr_legal_has_holds(s->holds)) {
+        DR_TRY(search_build_query(sel, v->how, true));
+        DR_TRY(search_count(x, sel->query, &c->rows_held));
+    }
     DR_TRY(search_build_query(sel, v->how, false));
     DR_TRY(search_count(x, NULL, &c->rows_total));
-    DR_TRY(search_measure(x, sel->query, "min", type != DR_TIME_UNKNOWN ? v->age->column : NULL,
-                          &c->rows_matched, &oldest));
-    if (type != DR_TIME_UNKNOWN && c->rows_matched > 0) {
-        oldest *= type == DR_TIME_DATE ? 1 : DR_SECOND_MS / (double)dr_time_per_second(type);
-        dr_age_note_oldest(v->age, (dr_wall_ms)oldest, v->age->span);
-        (void)json_object_update(v->extra, search_json(s, "{'oldest_ms': %d, 'time_type': %d}",
-                                                       v->age->oldest_overdue, (int64_t)type));
+    const char *time_field = type != DR_TIME_UNKNOWN ? v->age->column : NULL;
+    DR_TRY(search_measure(x, sel->query, "min", time_field, &c->rows_matched, &oldest));
+    if (time_field != NULL && c->rows_matched > 0) {
+        note_oldest(v, type, oldest);
     }
-    /* An empty index is as old as its creation. */
-    const dr_wall_ms created =
-        strtoll(dr_json_text_at(x->settings, "index.creation_date"), NULL, 10);
-    if (v->age != NULL && dr_json_get_flag(s->job, "drop_indices") &&
-        c->rows_matched == c->rows_total &&
-        (c->rows_total > 0 || (dr_json_at(s->job, "filter") == NULL && created < v->age->cutoff))) {
-        DR_TRY(search_plan_drop(x, v->out->arena, c));
-    }
-    DR_TRY(search_check_needs(x, c));
-    DR_TRY(c->rows_matched > 0 ? sample_versions(sel) : DR_OK);
-    return count_shards(v, *sel, c);
+    return DR_OK;
 }
 
-static enum dr_code check_index(struct survey *v, const struct search_index *x, const json_t *view)
+/* Whether the age covers the whole index. A closed one is looked at when its step runs. */
+static bool is_due_whole(const struct survey *v, const struct search_index *x,
+                         const struct dr_collection *c)
+{
+    if (v->age == NULL || c->rows_matched != c->rows_total) {
+        return false;
+    }
+    return !c->is_counted || c->rows_total > 0 || search_is_due_when_empty(x, v->age);
+}
+
+/* Why the job cannot delete single documents of the index, or NULL. */
+static const char *find_obstacle(const struct survey *v, const struct search_index *x,
+                                 const struct dr_collection *c)
+{
+    struct search_store *s = x->store;
+    if (search_is_snapshot(x->settings)) {
+        return "documents of a searchable snapshot or a frozen index cannot be deleted; restore "
+               "it as an ordinary index, purge that, and take a new snapshot";
+    }
+    if (search_is_closed(x->settings) && !v->may.open) {
+        return "a closed index is not searched, so its documents stay; --open-closed opens it "
+               "for the purge, and closes it again";
+    }
+    if (search_block(x->settings) == NULL || v->may.lift) {
+        return NULL;
+    }
+    const bool could_drop = is_due_whole(v, x, c) && !dr_json_get_flag(s->job, "drop_indices");
+    return dr_arena_printf(s->arena,
+                           "documents stay, because %s is set; --lift-blocks lifts it for the "
+                           "purge, and sets it again%s",
+                           search_block(x->settings),
+                           could_drop ? "; --drop-indices drops an index that is due" : "");
+}
+
+/* Takes the index's documents out of the job. */
+static void leave_alone(struct survey *v, const struct search_index *x, const char *obstacle,
+                        struct dr_collection *c)
+{
+    if (c->rows_matched > 0 || !c->is_counted) {
+        const enum dr_warning_code code = c->is_counted ? DR_WARN_ITEMS_STAY : DR_WARN_NOT_SEARCHED;
+        json_t *note = search_note(v->how.notes, x->name, code, "%s", obstacle);
+        dr_json_increase(note, "documents", (json_int_t)c->rows_matched);
+        dr_json_increase(v->extra, "staying", (json_int_t)c->rows_matched);
+        if (v->obstacle == NULL && (c->is_counted || v->age == NULL)) {
+            v->obstacle = dr_arena_printf(x->store->arena, "%s: %s", x->name, obstacle);
+        }
+    }
+    c->rows_matched = 0;
+    c->is_counted = true;
+}
+
+/* Decides whether the index is dropped, emptied or left alone, and gives `c` its chunks. */
+static enum dr_code choose_work(struct survey *v, struct search_selection *sel,
+                                struct dr_collection *c)
+{
+    const struct search_index *x = &sel->index;
+    struct search_store *s = x->store;
+    const bool can_be_read = c->is_counted || v->may.open;
+    json_t *lock = search_lock_of(x, v->may);
+    if (can_be_read && dr_json_get_flag(s->job, "drop_indices") && is_due_whole(v, x, c)) {
+        DR_TRY(search_plan_drop(x, v->out->arena, c));
+    }
+    const char *obstacle = v->is_only_read ? NULL : find_obstacle(v, x, c);
+    if (obstacle != NULL && c->create_text == NULL) {
+        if (c->drop_refusal != NULL && c->rows_matched > 0) {
+            dr_warn(v->how.warnings, DR_WARN_REMARK, "%s is not dropped, because %s", x->name,
+                    c->drop_refusal);
+        }
+        leave_alone(v, x, obstacle, c);
+        return DR_OK;
+    }
+    v->reachable_count++;
+    v->opened_count += !c->is_counted;
+    if (c->rows_matched == 0 && c->is_counted && c->create_text == NULL) {
+        return DR_OK;
+    }
+    DR_TRY(search_check_needs(x, lock, c));
+    (void)json_object_set(sel->planned, "lock", lock);
+    if (c->rows_matched > 0) {
+        DR_TRY(sample_versions(sel));
+    }
+    return obstacle == NULL ? count_shards(v, *sel, c) : DR_OK;
+}
+
+/* What the user should know about an index with work. */
+static void note_peculiarities(struct survey *v, const struct search_index *x,
+                               const struct dr_collection *c)
+{
+    DR_JSON_MEMBERS (path, field, c->rows_matched > 0 ? x->fields : NULL) {
+        dr_warn(search_has_type(field, "join") ? v->how.warnings : NULL, DR_WARN_ITEMS_STAY,
+                "%s is a join; the children of a deleted parent stay unless they are selected",
+                path);
+    }
+    if (c->create_text != NULL && search_is_snapshot(x->settings)) {
+        (void)search_note(v->how.notes, x->name, DR_WARN_ITEMS_STAY,
+                          "the index is dropped, but its documents cannot be deleted from the "
+                          "snapshot that it was mounted from");
+    }
+    DR_JSON_MEMBERS (path, ignored, v->is_only_read && c->rows_matched > 0 ? v->how.kinds : NULL) {
+        if (json_object_get(x->fields, path) != NULL && !search_is_in_source(x, path)) {
+            search_note_unreadable(x, path, v->how.notes);
+        }
+    }
+}
+
+static enum dr_code check_reach(const struct survey *v, const struct search_index *x,
+                                const json_t *view)
 {
     struct search_store *s = x->store;
     FAIL_IF(view == NULL, s, DR_INPUT,
@@ -114,57 +248,155 @@ static enum dr_code check_index(struct survey *v, const struct search_index *x, 
             s, DR_REFUSED,
             "it seems to be the server's own; write %s,-.* to leave such indices out",
             v->expression);
+    return DR_OK;
+}
+
+static enum dr_code refresh(const struct survey *v, const struct search_index *x)
+{
     DR_TRY(search_count(x, NULL, &(uint64_t){0})); /* a refresh would wait for a missing shard */
     const enum dr_code rc = search_refresh(x);
-    const bool is_excused = rc == DR_DENIED && dr_json_get_flag(s->job, "is_dry_run");
+    const bool is_excused = rc == DR_DENIED && dr_json_get_flag(x->store->job, "is_dry_run");
     dr_warn(is_excused ? v->how.warnings : NULL, DR_WARN_MISSING_PRIVILEGE,
             "this login may not refresh an index, which the real run needs");
     return is_excused ? DR_OK : rc;
+}
+
+static json_t *names_of(const struct search_index *x)
+{
+    json_t *names = search_json(x->store, "{%s: true}", x->name);
+    (void)json_object_set(names, x->stream, json_true());
+    DR_JSON_MEMBERS (alias, ignored, x->aliases) {
+        (void)json_object_set(names, alias, json_true());
+    }
+    return names;
+}
+
+static bool is_worth_listing(const struct dr_collection *c)
+{
+    return c->chunk_count > 0 || c->rows_held > 0 || c->create_text != NULL;
+}
+
+/* Only indices with work are listed, or else the first one. */
+static void list_index(struct survey *v, const struct search_selection *sel,
+                       const struct dr_collection *c)
+{
+    struct dr_collection *first = v->out->collection;
+    uint32_t *count = &v->out->collection_count;
+    if (*count > 0 && !is_worth_listing(c)) {
+        return;
+    }
+    if (*count == 1 && !is_worth_listing(first)) {
+        *count = 0;
+    }
+    first[(*count)++] = *c;
+    (void)json_object_set(dr_json_at(v->extra, "planned/indices"), sel->index.name, sel->planned);
 }
 
 static enum dr_code add_index(struct search_store *s, struct survey *v, const char *name)
 {
     struct search_selection sel = {0};
     const struct search_index *x = &sel.index;
-    struct dr_collection c = {dr_arena_printf(v->out->arena, "%s.%s", s->engine, name),
-                              .is_counted = true};
     DR_TRY(search_describe(s, name, &sel.index));
-    if (v->age != NULL && search_is_on(x->settings, "index.verified_before_close")) {
-        dr_warn(v->how.warnings, DR_WARN_NOT_SEARCHED, "%s is closed, so its documents stay", name);
-        return DR_OK;
-    }
-    json_t *names =
-        search_json(s, "{%s: true, %s: true}", name, x->stream != NULL ? x->stream : name);
-    DR_JSON_MEMBERS (alias, ignored, x->aliases) {
-        (void)json_object_set(names, alias, json_true());
-    }
+    struct dr_collection c = {dr_arena_printf(v->out->arena, "%s.%s", s->engine, name),
+                              .is_counted = !search_is_closed(x->settings)};
     const json_t *view = search_view(x, v->expression);
-    DR_TRY(check_index(v, x, view));
-    sel.planned = search_json(
-        s, "{'uuid': %s, 'view': %j, 'names': %j, 'data_stream': %s, 'loss': %s, 'block': %s}",
-        x->uuid, view, names, x->stream, search_loss(x), search_block(x->settings));
-    DR_TRY(count_index(v, &sel, &c));
-    DR_JSON_MEMBERS (path, field, c.rows_matched > 0 ? x->fields : NULL) {
-        dr_warn(search_has_type(field, "join") ? v->how.warnings : NULL, DR_WARN_ITEMS_STAY,
-                "%s is a join; the children of a deleted parent stay unless they are selected",
-                path);
+    json_t *names = names_of(x);
+    DR_TRY(check_reach(v, x, view));
+    sel.planned =
+        search_json(s, "{'uuid': %s, 'view': %j, 'names': %j, 'data_stream': %s, 'loss': %s}",
+                    x->uuid, view, names, x->stream, search_loss(x));
+    if (c.is_counted || v->may.open) {
+        DR_TRY(check_job(v, &sel));
     }
+    if (c.is_counted) {
+        DR_TRY(refresh(v, x));
+        DR_TRY(count_index(v, &sel, &c));
+    } else if (v->is_only_read) {
+        (void)search_note(v->how.notes, name, DR_WARN_NOT_SEARCHED,
+                          "a closed index cannot be searched; open it, and ask again");
+        c.is_counted = true;
+    }
+    DR_TRY(choose_work(v, &sel, &c));
+    note_peculiarities(v, x, &c);
     (void)json_object_update(dr_json_at(v->extra, "names"), names);
     (void)json_object_update_missing(v->known, x->fields);
     (void)json_object_set(sel.planned, "drops", json_boolean(c.create_text != NULL));
     dr_json_increase(v->extra, "total", (json_int_t)c.rows_total);
-    const bool has_undo = c.chunk_count > 0 && !dr_json_get_flag(s->job, "irreversible");
-    if (has_undo && x->stream == NULL) {
+    const bool has_work = c.chunk_count > 0 || c.create_text != NULL;
+    const bool returns_elsewhere = x->stream != NULL && c.create_text != NULL;
+    if (has_work && !returns_elsewhere && !dr_json_get_flag(s->job, "irreversible")) {
         search_lifecycles_add(&v->restorable, x, c.rows_total);
     }
-    /* Only indices with work are listed, or else the first one. */
-    struct dr_collection *first = v->out->collection;
-    uint32_t *count = &v->out->collection_count;
-    if (c.chunk_count + c.rows_held > 0 || *count == 0) {
-        *count -= *count == 1 && first->chunk_count + first->rows_held == 0;
-        first[(*count)++] = c;
-        (void)json_object_set(dr_json_at(v->extra, "planned/indices"), name, sel.planned);
+    list_index(v, &sel, &c);
+    return DR_OK;
+}
+
+static enum dr_code add_indices(struct search_store *s, struct survey *v, const json_t *listed)
+{
+    /* A lifecycle policy may just have deleted one. */
+    const enum dr_code harmless = json_object_size(listed) > 1 ? DR_NOT_FOUND : DR_OK;
+    const size_t kept = json_array_size(s->kept);
+    DR_JSON_MEMBERS (name, ignored, listed) {
+        const enum dr_code rc = search_allow(s, harmless, add_index(s, v, name));
+        if (rc != DR_OK) {
+            dr_wrap(s->err, "%s", name);
+            return rc;
+        }
+        search_forget(s, kept);
     }
+    return DR_OK;
+}
+
+/* Fixes the time of the plan and the kinds of the query's fields, and begins v->extra. */
+static enum dr_code begin(struct search_store *s, struct survey *v, const json_t *listed)
+{
+    const dr_wall_ms now_ms = read_clock(s, listed);
+    const json_t *filter = dr_json_at(s->job, "filter");
+    char *now = dr_arena_alloc(s->arena, DR_AGE_TEXT_BYTES);
+    json_t *kinds = search_json(s, "{}");
+    if (filter != NULL && search_candidate_groups(s) == NULL) {
+        DR_TRY(search_learn_kinds(s, listed, filter, kinds));
+    }
+    if (v->age != NULL) {
+        dr_age_fix(v->age, now_ms, 0);
+    }
+    v->how = (struct search_reading){.now = dr_wall_text(now_ms, now, DR_AGE_TEXT_BYTES),
+                                     .kinds = kinds,
+                                     .fields = search_keep(s, json_copy(kinds)),
+                                     .notes = search_json(s, "{}"),
+                                     .warnings = dr_warnings_create(s->arena)};
+    v->extra =
+        search_json(s,
+                    "{'names': {}, 'total': 0, 'staying': 0, 'planned': {'now': %s, 'now_ms': %d, "
+                    "'kinds': %j, 'is_dry_run': %b, 'indices': {}}}",
+                    now, now_ms, kinds, dr_json_get_flag(s->job, "is_dry_run"));
+    v->restorable = search_lifecycles_begin(s);
+    v->out->database = s->engine;
+    v->out->collection =
+        dr_arena_alloc(v->out->arena, (json_object_size(listed) + 1) * sizeof *v->out->collection);
+    return DR_OK;
+}
+
+/* A job that can delete from none of its indices is refused by its plan. */
+static enum dr_code finish(struct search_store *s, struct survey *v)
+{
+    if (dr_json_get_count(v->extra, "total") > 0 || v->opened_count > 0) {
+        DR_TRY(search_check_used(s, v->how.fields, v->known));
+    }
+    if (v->is_only_read) {
+        DR_TRY(search_note_cold(s, v->expression, v->how.notes));
+    }
+    DR_TRY(search_lifecycles_warn_plan(&v->restorable, dr_json_at(v->extra, "planned/indices"),
+                                       v->how.warnings));
+    DR_JSON_MEMBERS (sentence, note, v->how.notes) {
+        dr_warn(v->how.warnings, (enum dr_warning_code)dr_json_get_integer(note, "code"), "%s",
+                search_print_note(s, sentence, note));
+    }
+    if (v->reachable_count == 0) {
+        (void)json_object_set_new(v->extra, "obstacle", json_string(v->obstacle));
+    }
+    DR_TRY(dr_json_set(v->extra, "warnings", dr_warnings_to_json(v->how.warnings), s->err));
+    v->out->extra = dr_json_print(v->out->arena, v->extra);
     return DR_OK;
 }
 
@@ -173,45 +405,19 @@ enum dr_code search_store_survey_spec(void *impl, const char *spec, struct dr_su
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     (void)search_read_job(s, spec, "");
-    struct survey v = {survey, dr_json_get_text(s->job, "index"), .known = search_json(s, "{}")};
+    struct survey v = {survey, dr_json_get_text(s->job, "index"), .may = search_consent_of(s->job),
+                       .is_only_read = dr_json_get_flag(s->job, "is_only_read"),
+                       .known = search_json(s, "{}")};
     json_t *listed = NULL;
-    char now[DR_AGE_TEXT_BYTES];
     FAIL_IF(v.expression == NULL, s, DR_UNSUPPORTED, "this kind of job does not work on indices");
     DR_TRY(dr_age_of_job(s->job, s->arena, &v.age, err));
     DR_TRY(search_list(s, v.expression, &listed));
-    const size_t count = json_object_size(listed);
-    FAIL_IF(count == 0 && !dr_json_get_flag(s->job, "is_routine"), s, DR_NOT_FOUND,
+    const bool is_empty = json_object_size(listed) == 0;
+    FAIL_IF(is_empty && !dr_json_get_flag(s->job, "is_routine"), s, DR_NOT_FOUND,
             "no index matches %s", v.expression);
-    const dr_wall_ms now_ms = read_clock(s, json_object_iter_key(json_object_iter(listed)));
-    v.how = (struct search_reading){dr_wall_text(now_ms, now, sizeof now), search_json(s, "{}"),
-                                    .warnings = dr_warnings_create(s->arena)};
-    v.extra = search_json(s,
-                          "{'names': {}, 'total': 0, 'planned': {'now': %s, 'now_ms': %d, "
-                          "'is_dry_run': %b, 'indices': {}}}",
-                          now, now_ms, dr_json_get_flag(s->job, "is_dry_run"));
-    if (v.age != NULL) {
-        dr_age_fix(v.age, now_ms, 0);
-    }
-    survey->database = s->engine;
-    survey->collection = dr_arena_alloc(survey->arena, (count + 1) * sizeof *survey->collection);
-    v.restorable = search_lifecycles_begin(s);
-    const size_t kept = json_array_size(s->kept);
-    DR_JSON_MEMBERS (name, ignored, listed) { /* a lifecycle policy may just have deleted one */
-        const enum dr_code rc =
-            search_allow(s, count > 1 ? DR_NOT_FOUND : DR_OK, add_index(s, &v, name));
-        if (rc != DR_OK) {
-            dr_wrap(err, "%s", name);
-            return rc;
-        }
-        search_forget(s, kept);
-    }
-    const bool has_documents = dr_json_get_count(v.extra, "total") > 0;
-    DR_TRY(has_documents ? search_check_used(s, v.how.fields, v.known) : DR_OK);
-    DR_TRY(search_lifecycles_warn_plan(&v.restorable, dr_json_at(v.extra, "planned/indices"),
-                                       v.how.warnings));
-    dr_warn(count == 0 ? v.how.warnings : NULL, DR_WARN_NOT_FOUND, "no index matches %s",
+    DR_TRY(begin(s, &v, listed));
+    dr_warn(is_empty ? v.how.warnings : NULL, DR_WARN_NOT_FOUND, "no index matches %s",
             v.expression);
-    DR_TRY(dr_json_set(v.extra, "warnings", dr_warnings_to_json(v.how.warnings), err));
-    survey->extra = dr_json_print(survey->arena, v.extra);
-    return DR_OK;
+    DR_TRY(add_indices(s, &v, listed));
+    return finish(s, &v);
 }

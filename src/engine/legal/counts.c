@@ -40,12 +40,21 @@ static const struct dr_legal_hold *find_hold(struct dr_store *store, const json_
     return hold;
 }
 
-/* A count can miss an item that is moving between nodes, so a second one confirms a loss. */
+/* A count can miss an item that is moving between nodes, so a second one confirms a loss. One that
+ * could not look everywhere shows no loss. */
 static enum dr_code count_hold(struct dr_store *store, const struct dr_legal_hold *hold,
                                uint64_t expected, struct dr_legal_count *out, struct dr_err *err)
 {
     DR_TRY(dr_store_count_legal(store, hold, out, err));
-    return out->items < expected ? dr_store_count_legal(store, hold, out, err) : DR_OK;
+    if (out->items < expected) {
+        DR_TRY(dr_store_count_legal(store, hold, out, err));
+    }
+    if (out->items < expected && out->uncounted[0] != '\0') {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "only %" PRIu64 " of its items can be counted, since %s", out->items,
+                       out->uncounted);
+    }
+    return DR_OK;
 }
 
 /* ---- operations ---- */

@@ -13,7 +13,6 @@
 #include "store/command.h"
 
 /* The rollback command of a step that leaves nothing to undo. */
-#define DR_PLAN_UNDO_NOTHING "{\"do\":\"nothing\"}"
 
 /* Empty buffers for the texts of one step. */
 struct dr_step_texts {

@@ -37,6 +37,8 @@ const char *dr_strategy_name(enum dr_strategy s); /* "shard-range" ... */
 const char *
 dr_strategy_efficiency(enum dr_strategy s); /* "high", "medium", "low", "low, expensive" */
 
+#define DR_PLAN_UNDO_NOTHING "{\"do\":\"nothing\"}"
+
 /* One step of a plan. Texts are borrowed until the next dr_plan_next on the same iterator. */
 struct dr_plan_step {
     int64_t number; /* 1, 2, 3 ... within the plan */
@@ -69,7 +71,8 @@ struct dr_plan_part { /* one collection */
     const struct dr_range *first_range; /* of its first erase step, or NULL */
     const char *untested; /* without that range: why its undo cannot be rehearsed, or NULL */
     bool is_dropped;
-    uint64_t rehearsed; /* items whose undo was rehearsed */
+    uint32_t first_stage; /* added to the stages of the steps that dr_walk_add_pairs makes */
+    uint64_t rehearsed;   /* items whose undo was rehearsed */
 };
 
 struct dr_plan;

@@ -228,9 +228,10 @@ void dr_walk_add_steps(struct dr_plan *p, struct dr_walk *walks, uint32_t count)
 
 void dr_walk_add_pairs(struct dr_plan *p, struct dr_step_source source)
 {
-    source.step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE);
+    const uint32_t first_stage = source.part != NULL ? source.part->first_stage : 0;
+    source.step = dr_walk_step(p, DR_STEP_ERASE, first_stage + DR_STAGE_ERASE);
     const int64_t first_erase = dr_plan_add_steps(p, &source);
-    source.step = dr_walk_step(p, DR_STEP_VERIFY, DR_STAGE_VERIFY);
+    source.step = dr_walk_step(p, DR_STEP_VERIFY, first_stage + DR_STAGE_VERIFY);
     source.step.wait_for = first_erase;
     (void)dr_plan_add_steps(p, &source);
 }

@@ -178,6 +178,7 @@ place:
         allow_triggers: &as_in_job {<<: *flag, description: as in a job}
         allow_row_security: *as_in_job
         allow_misfits: *as_in_job
+        lift_blocks: *as_in_job
         undo_without_triggers: *as_in_job
         tuning: *tuning
     children:

@@ -253,6 +253,12 @@ static enum dr_code find(struct dr_step_run *run, struct dr_err *err)
     return run->partition_ops->find(run->partition, &run->partition_state, err);
 }
 
+/* An undo does not know how the step's last try has ended. */
+static bool may_have_been_interrupted(const struct dr_lease *l)
+{
+    return l->is_undo || l->needs_probe || l->tries > 0 || l->crash_count > 0;
+}
+
 static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_checkpoint *m = &run->lease->checkpoint;
@@ -262,6 +268,9 @@ static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
     }
     DR_TRY(dr_store_open_partition(run->env->session.store, &run->spec.range, run->lease->op_uid,
                                    &run->partition_ops, &run->partition, err));
+    if (may_have_been_interrupted(run->lease) && run->partition_ops->recall_interrupted != NULL) {
+        run->partition_ops->recall_interrupted(run->partition);
+    }
     return find(run, err);
 }
 
@@ -394,7 +403,8 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
     if (rc == DR_REFUSED || rc == DR_NOT_FOUND) {
         report->note = dr_arena_printf(run->arena, "partition %s was not dropped: %.300s",
                                        run->partition_ops->name(run->partition), err->msg);
-        report->note_code = DR_NOTE_WARNING;
+        /* A plan that expected no rows there may not have been able to look. */
+        report->note_code = run->lease->estimated > 0 ? DR_NOTE_WARNING : DR_NOTE_PLAIN;
         dr_err_clear(err);
         rc = find(run, err);
         if (run->partition_state == DR_PARTITION_DETACHED && !run->spec.range.keeps_partition) {
@@ -471,4 +481,14 @@ enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *er
     }
     run->awaits_partition = !is_writing && run->partition_state != DR_PARTITION_ATTACHED;
     return DR_OK;
+}
+
+enum dr_code dr_step_complete_partition(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_undo *undo = run->env->undo;
+    const bool is_whole_rollback = undo->restore.mode == DR_RESTORE_WRITE && undo->choice == NULL;
+    if (run->partition == NULL || run->partition_ops->complete == NULL || !is_whole_rollback) {
+        return DR_OK;
+    }
+    return run->partition_ops->complete(run->partition, err);
 }

@@ -30,11 +30,20 @@ static enum dr_code find_copies(void *arg, const char *collection, const json_t 
     return DR_OK;
 }
 
+static enum dr_code add_cleanup(void *arg, const char *command, struct dr_err *err)
+{
+    const struct dr_step_run *run = arg;
+    return dr_queue_add_cleanup(run->env->queue, run->lease, command, err);
+}
+
 static enum dr_code put_back(struct dr_step_run *run, struct dr_tally *tally, struct dr_err *err)
 {
     struct dr_range range = dr_step_frame_range(run);
     struct dr_restore how = *range.restore;
-    how.find_copies = run->env->queue != NULL ? find_copies : NULL;
+    if (run->env->queue != NULL) {
+        how.find_copies = find_copies;
+        how.add_cleanup = add_cleanup;
+    }
     how.arg = run;
     range.restore = &how;
     struct dr_store *store = run->env->session.store;
@@ -562,7 +571,6 @@ static enum dr_code restore_next(struct dr_step_run *run, uint64_t frames,
     DR_TRY(dr_undo_save(undo, err));
     next.done = m->done;
     *m = next;
-    report->is_done = m->undo_position == frames;
     undo->written += c.written;
     return DR_OK;
 }
@@ -573,15 +581,22 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
     struct dr_checkpoint *m = &run->lease->checkpoint;
     struct dr_undo *undo = run->env->undo;
     const uint64_t frames = dr_archive_frame_count(run->reader);
-    if (m->undo_position >= frames || undo->restore.mode == DR_RESTORE_COMPARE) {
+    if (m->undo_position < frames && undo->restore.mode == DR_RESTORE_COMPARE) {
         report->is_done = true;
-        return m->undo_position >= frames ? DR_OK : compare_ends(run, frames, err);
+        return compare_ends(run, frames, err);
     }
-    const enum dr_code rc = restore_next(run, frames, report, err);
-    if (rc != DR_OK) {
-        dr_undo_discard(undo);
+    if (m->undo_position < frames) {
+        const enum dr_code rc = restore_next(run, frames, report, err);
+        if (rc != DR_OK) {
+            dr_undo_discard(undo);
+            return rc;
+        }
     }
-    return rc;
+    if (m->undo_position >= frames) {
+        DR_TRY(dr_step_complete_partition(run, err));
+        report->is_done = true;
+    }
+    return DR_OK;
 }
 
 const struct step_ops dr_step_ops_restore = {

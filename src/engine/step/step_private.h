@@ -199,6 +199,8 @@ bool dr_step_leave_slice(struct dr_step_run *run);
 extern const struct step_ops dr_step_ops_partition; /* for a run whose command is parsed */
 /* Call before the restore opens its reader. */
 DR_MUST enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *err);
+/* Call when the restore has had its last frame. Does nothing for other ranges. */
+DR_MUST enum dr_code dr_step_complete_partition(struct dr_step_run *run, struct dr_err *err);
 
 /* --- parts.c: frames that hold parts of big values --- */
 

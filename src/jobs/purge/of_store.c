@@ -63,7 +63,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
     }
     step->node = range.node;
     if (step->kind == DR_STEP_ERASE) {
-        step->is_estimate_known = true;
+        step->is_estimate_known = s->part.is_estimate_known;
         step->estimated = chunk->rows;
     }
     dr_walk_print_query(step, &range, texts);
@@ -89,6 +89,9 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
         }
     }
     dr_walk_add_pairs(p, source);
+    if (own->finish_part != NULL) {
+        own->finish_part(p, &s->part);
+    }
     return DR_OK;
 }
 

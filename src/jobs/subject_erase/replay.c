@@ -122,8 +122,13 @@ static enum dr_code walk_items(struct walk *w, struct dr_err *err)
     }
     w->table = (struct dr_archived_table){
         .kind = DR_ARCHIVED_KEY, .engine = "", .shape = {.column_count = 1, .column = &name}};
-    const enum dr_code rc = subject_items_scan(p->traits, p->url, &scan, take_batch, w, err);
+    DR_AUTO(json) json_t *gaps = json_array();
+    const struct subject_visitor visitor = {take_batch, w, gaps};
+    const enum dr_code rc = subject_items_scan(p->traits, p->url, &scan, &visitor, err);
     w->table = (struct dr_archived_table){0};
+    if (rc == DR_OK && json_array_size(gaps) > 0) {
+        return dr_fail(err, DR_REFUSED, "%s", json_string_value(json_array_get(gaps, 0)));
+    }
     return rc;
 }
 

@@ -3,6 +3,7 @@
 import contextlib
 import http.server
 import json
+import os
 import pathlib
 import re
 import ssl
@@ -93,7 +94,7 @@ class Site:
     def close(self):
         self.stack.close()
         self.server.send("DELETE", f"/_data_stream/{self.name}*")
-        for index in self.call("GET", f"/{self.name}*/_alias?expand_wildcards=all"):
+        for index in self.call("GET", f"/{self.name}*,.ds-{self.name}*/_alias?expand_wildcards=all"):
             self.server.send("PUT", f"/{index}/_settings", {"index.blocks.read_only": None})
             self.server.send("DELETE", f"/{index}")
 
@@ -155,9 +156,33 @@ class Site:
     def configure(self, settings, index=None):
         self.call("PUT", f"/{index or self.name}/_settings", settings)
 
-    def add_stream(self, generations):
+    def lock_of(self, index):
+        """Its blocks, and "closed"."""
+        settings = self.call("GET", f"/{index}/_settings?flat_settings=true")[index]["settings"]
+        names = {"index.blocks.write": "write", "index.blocks.read_only": "read_only",
+                 "index.verified_before_close": "closed"}
+        return {word for name, word in names.items() if settings.get(name) == "true"}
+
+    def mount(self, index):
+        """Replaces the index by a searchable snapshot of it."""
+        repository = f"/_snapshot/{self.name}"
+        self.call("PUT", repository, {"type": "fs", "settings": {"location": f"{self.name}-{os.getpid()}"}})
+        self.call("PUT", f"{repository}/{index}?wait_for_completion=true", {"indices": index})
+        self.call("DELETE", f"/{index}")
+        self.call("POST", f"{repository}/{index}/_restore?wait_for_completion=true",
+                  {"storage_type": "remote_snapshot"})
+
+    def set_template(self, **template):
+        self.call("PUT", f"/_index_template/{self.name}",
+                  {"index_patterns": [self.name], "data_stream": {}, "template": template})
+
+    def backing(self):
+        stream, = self.call("GET", f"/_data_stream/{self.name}")["data_streams"]
+        return [one["index_name"] for one in stream["indices"]]
+
+    def add_stream(self, generations, **template):
         """One backing index for each dictionary of documents."""
-        self.call("PUT", f"/_index_template/{self.name}", {"index_patterns": [self.name], "data_stream": {}})
+        self.set_template(**template)
         self.call("PUT", f"/_data_stream/{self.name}")
         for n, documents in enumerate(generations):
             if n > 0:

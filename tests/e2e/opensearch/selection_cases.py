@@ -133,7 +133,8 @@ def aliases_and_patterns_show_what_a_search_shows(site):
     site.create(index=shut)
     site.call("POST", f"/{shut}/_close")
     assert "not_searched" in site.warnings(*BY_AGE, index=f"{site.name}-*")
-    assert shut in site.purge(query=TENANT, index=f"{site.name}-*", code=INPUT).stderr
+    assert "not_searched" in site.warnings(query=TENANT, index=f"{site.name}-*")
+    assert shut in site.purge(query=TENANT, index=shut, code=REFUSED).stderr
     (site.folder / "drover.json").write_text(json.dumps({"protect": ["*-audit"]}))
     site.purge("--config", site.folder / "drover.json", query={"ids": {"values": []}}, index=f"{site.name}-a*",
                code=REFUSED)

@@ -10,6 +10,7 @@ import sys
 
 import paths  # noqa: F401
 import advice_cases  # noqa: F401
+import drift_cases  # noqa: F401
 import hosted_cases  # noqa: F401
 import judge_cases  # noqa: F401
 import lifecycle_cases  # noqa: F401
@@ -17,10 +18,13 @@ import login_cases  # noqa: F401
 import pasted_cases  # noqa: F401
 import product_cases  # noqa: F401
 import selection_cases  # noqa: F401
+import stage_cases  # noqa: F401
+import stream_cases  # noqa: F401
 import trouble_cases  # noqa: F401
 import undo_cases  # noqa: F401
+import unverified_cases  # noqa: F401
 from harness import IS_LONG, attempt, choose, finish, run_in, scratch_folder, skip
-from opensearch_server import cluster, why_missing
+from opensearch_server import cluster, for_searchable_snapshots, why_missing
 from search_site import FLAVOURS, Site, cases
 
 for flavour in FLAVOURS if IS_LONG else FLAVOURS[:1]:
@@ -28,7 +32,7 @@ for flavour in FLAVOURS if IS_LONG else FLAVOURS[:1]:
     if chosen and why_missing(flavour):
         skip(f"{len(chosen)} cases on {flavour}", why_missing(flavour), len(chosen))
     elif chosen:
-        with scratch_folder() as folder, cluster(flavour) as (server,):
+        with scratch_folder() as folder, cluster(flavour, settings=for_searchable_snapshots(flavour)) as (server,):
             for name, function in chosen.items():
                 attempt(name, lambda: run_in(contextlib.closing(Site(server, folder, function.__name__)), function))
 sys.exit(finish())

@@ -2,7 +2,7 @@
 """Writers, lost replies, replaced indices and an overloaded server."""
 import json
 
-from harness import BLOCKED, KILLED, STORE, same
+from harness import BLOCKED, KILLED, STORE, same, until
 from search_site import BY_AGE, OLD, Request, case, make_documents
 
 TENANT = {"term": {"tenant": 1}}
@@ -119,10 +119,13 @@ def a_full_disk_is_explained_and_lets_indices_be_dropped(site):
 @case()
 def a_shard_that_does_not_answer_is_an_error(site):
     site.call("PUT", f"/{site.name}?wait_for_active_shards=0", {
-        "settings": {"number_of_shards": 2, "routing.allocation.total_shards_per_node": 1, "number_of_replicas": 0},
+        "settings": {"number_of_shards": 2, "routing.allocation.enable": "none", "number_of_replicas": 0},
         "mappings": {"properties": {"tenant": {"type": "long"}}}})
+    site.call("POST", "/_cluster/reroute", {"commands": [{"allocate_empty_primary": {
+        "index": site.name, "shard": 0, "node": "node-0", "accept_data_loss": True}}]})
+    until(lambda: site.call("GET", f"/_cluster/health/{site.name}")["active_shards"] == 1)
     site.purge(query=TENANT, code=STORE)
-    site.configure({"routing.allocation.total_shards_per_node": None})
+    site.configure({"routing.allocation.enable": None})
     site.put(make_documents())
     front = site.add_front()
 

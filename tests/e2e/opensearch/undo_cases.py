@@ -181,7 +181,7 @@ def definition(site, index):
 def old_indices_are_dropped_and_made_again(site):
     old, blocked, mixed, pattern = make_days(site)
     described = definition(site, old)
-    assert "index.blocks.write" in site.purge(*BY_AGE, index=pattern, code=REFUSED).stderr
+    assert "index.blocks.write" in site.purge(*BY_AGE, index=blocked, code=REFUSED).stderr
     site.create({"young": {"at": NEW}}, f"{site.name}-new")
     before = site.documents(pattern)
     same(site.plan(*BY_AGE, "--drop-indices", index=pattern)["total"], 181)
@@ -191,7 +191,7 @@ def old_indices_are_dropped_and_made_again(site):
     same(site.json("rollback", "1", "--dry-run")["items"]["missing"], 165)
     assert "--rename-table" not in site.roll_back().stderr
     same(site.documents(pattern), before)
-    same(definition(site, old), described)
+    same((definition(site, old), site.lock_of(blocked)), (described, {"write"}))
 
 
 @case()

@@ -16,7 +16,7 @@ static const struct dr_store_exemption exemptions[] = {
     {"filters indexes", "the server evaluates a query in its own language"},
     {"nodes chunks epochs", "the server routes every call, and a UUID pins the index"},
     {"collections", "an index that its lifecycle policy has deleted counts as empty"},
-    {"commands drops", "an index is dropped as a partition is"},
+    {"drops", "an index is dropped as a partition is"},
     {"memory-errors", "a reply that does not fit into memory counts as a lost reply"},
     {0}};
 

@@ -15,3 +15,5 @@
 DR_MUST enum dr_code dr_opensearch_read_query(const char *where, const json_t *given,
                                               const char *index, struct dr_warnings *warnings,
                                               json_t **out, struct dr_err *err);
+/* Whether a text in Lucene's syntax names the field of every value, and every operator. */
+bool dr_opensearch_is_explicit(const char *text);

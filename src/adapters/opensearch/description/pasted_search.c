@@ -155,3 +155,9 @@ enum dr_code pasted_read_search(const char *text, bool is_lucene, json_t **out, 
     }
     return rc;
 }
+
+bool dr_opensearch_is_explicit(const char *text)
+{
+    DR_AUTO(json) json_t *query = NULL;
+    return pasted_read_search(text, true, &query, &(struct dr_err){0}) == DR_OK;
+}

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Purges the documents that a query or an age selects, with a step for each shard that has some,
- * and one for each index that is dropped. The job stores what the survey found. Only reads. */
+/* The job that purges the documents that a query or an age selects. It stores what the survey
+ * found, and plan.c makes its steps. Only reads. */
 #include <text/adapters/opensearch/description/purge.yaml.h>
 
 #include "adapters/opensearch/description/pasted.h"
+#include "adapters/opensearch/description/plan.h"
 #include "adapters/opensearch/opensearch.h"
-#include "data/consent.h"
 #include "data/warning.h"
 #include "engine/option_shared.h"
-#include "engine/plan/walk.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "engine/store_purge.h"
@@ -35,6 +34,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     dr_request_read_name(jr, "index", r->arena, &r->target);
     (void)dr_jr_object(jr, "planned", false, &(const json_t *){NULL}); /* surveys replace it */
     (void)dr_jr_bool(jr, "drop_indices", false, &drops);
+    (void)dr_jr_bool(jr, "lift_blocks", false, &(bool){false});
+    (void)dr_jr_bool(jr, "open_closed", false, &(bool){false});
     (void)dr_jr_bool(jr, "allow_misfits", false, &r->allow_misfits);
     jr->rc = jr->rc != DR_OK ? jr->rc : dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
     (void)dr_jr_spelling(jr, "query", "filter"); /* refuses a job with both */
@@ -74,6 +75,10 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     DR_JSON_MEMBERS (name, ignored, names) {
         r->guarded.name[r->guarded.count++] = dr_arena_strdup(r->arena, name);
     }
+    /* An erasure goes on with its other places, and is then not verified. */
+    if (dr_json_get_text(extra, "obstacle") != NULL && !r->is_erasing) {
+        return dr_fail(err, DR_REFUSED, "%s", dr_json_get_text(extra, "obstacle"));
+    }
     dr_warnings_add_json(r->warnings, json_object_get(extra, "warnings"));
     json_t *planned = json_object_get(extra, "planned");
     if (r->age != NULL) {
@@ -83,104 +88,6 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
         r->age->reading = type > DR_TIME_DATE ? dr_time_type_words(type) : NULL;
     }
     return dr_json_set(r->json, "planned", json_incref(planned), err);
-}
-
-static void narrow(const struct dr_request *r, const struct dr_collection *c, uint64_t k,
-                   struct dr_range *range, struct dr_str *title)
-{
-    range->from = c->chunk[k].from;
-    if (range->from.parts > 0) {
-        dr_str_addf(title, " in shard %lld", (long long)range->from.part[0].i);
-    }
-}
-
-/* An age covers old indices whole, so the guard looks at all of them together. */
-static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
-{
-    struct dr_collection all = {p->target, .rows_total = dr_json_get_count(p->extra, "total"),
-                                .is_counted = true};
-    json_t *query = json_object_get(p->request->json, "filter");
-    for (const struct dr_collection *c = p->survey->collection;
-         c < p->survey->collection + p->survey->collection_count; c++) {
-        all.rows_matched += c->rows_matched;
-        all.rows_held += c->rows_held;
-        p->total -= c->chunk_count > 0 ? c->rows_total : 0; /* its part adds that */
-    }
-    p->total += all.rows_total;
-    if (query != NULL) {
-        dr_plan_add_scope(p, "where", "%s", dr_plan_json_text(p, json_incref(query)));
-    }
-    return dr_plan_guard_filter(p, &all, "document", err);
-}
-
-static enum dr_code tell_undo(struct dr_plan *p, const char *index, const json_t *planned,
-                              struct dr_err *err)
-{
-    const char *loss = dr_json_get_text(planned, "loss"),
-               *stream = dr_json_get_text(planned, "data_stream");
-    if (dr_is_same_text(loss, DR_OPENSEARCH_NO_SOURCE)) {
-        return dr_fail(
-            err, DR_REFUSED,
-            "%s has no _source to archive; set \"irreversible\": true to delete without an undo",
-            index);
-    }
-    if (loss != NULL && !p->request->allow_misfits) {
-        return DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
-                                 "a rollback could not restore %s exactly, because %s; set "
-                                 "\"allow_misfits\": true to accept that",
-                                 index, loss);
-    }
-    dr_warn(loss != NULL ? p->warnings : NULL, DR_WARN_INCOMPLETE_UNDO,
-            "documents of %s will not come back exactly, because %s", p->target, loss);
-    dr_warn(stream != NULL ? p->warnings : NULL, DR_WARN_REMARK,
-            "a rollback writes to the newest index of %s, where retention starts again", stream);
-    dr_warn(dr_json_get_flag(planned, "external_versions") ? p->warnings : NULL, DR_WARN_REMARK,
-            "a rollback keeps the external versions, and may wait for index.gc_deletes");
-    return DR_OK;
-}
-
-static void add_drop(struct dr_plan *p, struct dr_plan_part *part, struct dr_range range)
-{
-    struct dr_plan_step step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_PREPARE);
-    struct dr_step_texts texts = {0};
-    step.title = dr_plan_text(p, "drop index %s", range.node);
-    step.node = range.node = dr_plan_text(p, DR_OPENSEARCH_WHOLE "%s", range.node);
-    step.estimated = part->estimated;
-    range.partition = part->surveyed->create_text;
-    dr_walk_print_query(&step, &range, &texts);
-    p->has_failed |= texts.has_failed;
-    step.query = dr_plan_take_text(p, &texts.query);
-    (void)dr_plan_add_steps(p, &(struct dr_step_source){.count = 1, .step = step, .part = part});
-    dr_plan_add_scope(p, "drops", "%s (%s documents)", dr_plan_short_name(p, part->surveyed),
-                      dr_plan_count_text(p, part->estimated));
-    part->is_dropped = true;
-}
-
-static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, struct dr_err *err)
-{
-    const struct dr_collection *c = part->surveyed;
-    const char *index = dr_plan_short_name(p, c);
-    const json_t *planned = json_object_get(dr_json_at(p->extra, "planned/indices"), index);
-    const char *block = c->create_text == NULL ? dr_json_get_text(planned, "block") : NULL;
-    struct dr_range *range = dr_plan_alloc(p, sizeof *range);
-    *range = (struct dr_range){index, c->name, DR_BY_SCAN, .is_spec_of_request = true};
-    DR_TRY(c == p->survey->collection ? guard_job(p, err) : DR_OK);
-    part->strategy = DR_BY_INDEXED;
-    part->why = "walks each shard by sequence number";
-    if (c->create_text != NULL) {
-        add_drop(p, part, *range);
-    } else if (c->drop_refusal != NULL && c->rows_matched > 0) {
-        dr_warn(p->warnings, DR_WARN_REMARK, "%s is not dropped, because %s", index,
-                c->drop_refusal);
-    }
-    if (c->rows_matched > 0 && block != NULL) {
-        const bool can_drop =
-            p->request->age != NULL && c->rows_matched == c->rows_total && c->drop_refusal == NULL;
-        return dr_fail(err, DR_REFUSED, "%s has %s, so nothing can be deleted; lift that%s", index,
-                       block, can_drop ? ", or set \"drop_indices\": true" : "");
-    }
-    part->first_range = c->rows_matched == 0 || p->request->irreversible ? NULL : range;
-    return part->first_range == NULL ? DR_OK : tell_undo(p, index, planned, err);
 }
 
 static const struct dr_option options[] = {
@@ -195,6 +102,11 @@ static const struct dr_option options[] = {
     DR_OPTIONS_OLDER_THAN,
     {"drop-indices", NULL, "archive and drop the indices that the age covers whole", DR_OPT_FLAG,
      .key = "drop_indices", .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_OFF},
+    {"lift-blocks", NULL, "lift an index's write block for the purge, and set it again",
+     DR_OPT_FLAG, .key = "lift_blocks", .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_OFF},
+    {"open-closed", NULL,
+     "open a closed index for the purge, and close it again unless it is dropped", DR_OPT_FLAG,
+     .key = "open_closed", .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_OFF},
     {"allow-misfits", NULL, "also take rows that a rollback could not put back", DR_OPT_FLAG,
      .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
     {"whole-collection", NULL, "allow a selection of every document", DR_OPT_FLAG,
@@ -229,5 +141,6 @@ const struct dr_store_purge dr_opensearch_purge = {
     .expected_url = "the command's name as the scheme, as in opensearch[+https]://HOST:9200",
     .rehearsal = "the server accepts a sample, and its deletion; nothing was written",
     .guards_whole_collection = true,
-    .plan_part = plan_part,
-    .narrow = narrow};
+    .plan_part = search_plan_part,
+    .finish_part = search_finish_part,
+    .narrow = search_narrow};

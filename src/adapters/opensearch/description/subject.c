@@ -56,23 +56,39 @@ static json_t *select_job(const struct dr_subject_selection *sel)
                      "minimum_should_match", 1, "filter", constant);
 }
 
-/* A bool without clauses selects everything. */
-static json_t *scan_job(const struct dr_subject_scan *scan)
+static json_t *values_of(const struct dr_subject_probe *probe)
 {
     DR_AUTO(str) struct dr_str text = {0};
-    json_t *any = json_array();
-    for (const struct dr_subject_probe *probe = scan->probe;
-         probe != NULL && probe < scan->probe + scan->probe_count; probe++) {
-        json_t *values = probe->values != NULL ? json_object() : json_null();
-        DR_JSON_MEMBERS (folded, given, probe->values) {
-            dr_json_put(&values, dr_or_empty(json_string_value(given)),
-                        probe->is_id ? json_null()
-                                     : json_string(dr_subject_fragment(folded, &text)));
-        }
-        dr_json_push(&any, json_pack("{s:{s:s, s:o}}", DR_OPENSEARCH_CONTAINS, "field", probe->path,
-                                     "values", values));
+    json_t *values = probe->values != NULL ? json_object() : json_null();
+    DR_JSON_MEMBERS (folded, given, probe->values) {
+        dr_json_put(&values, dr_or_empty(json_string_value(given)),
+                    probe->is_id ? json_null() : json_string(dr_subject_fragment(folded, &text)));
     }
-    return json_pack("{s:s, s:{s:{s:o}}}", "index", scan->table, "filter", "bool", "should", any);
+    return values;
+}
+
+/* Thousands of fields may be searched for the same values, which are then written once. */
+static json_t *scan_job(const struct dr_subject_scan *scan)
+{
+    if (scan->probe_count == 0) {
+        return dr_json_form("{'index': %s, 'filter': {'match_all': {}}}", scan->table);
+    }
+    json_t *groups = json_array();
+    for (size_t i = 0; i < scan->probe_count; i++) {
+        DR_AUTO(json) json_t *values = values_of(&scan->probe[i]);
+        size_t n = 0;
+        while (n < json_array_size(groups) &&
+               !json_equal(json_object_get(json_array_get(groups, n), "values"), values)) {
+            n++;
+        }
+        if (n == json_array_size(groups)) {
+            dr_json_push(&groups, json_pack("{s:[], s:O}", "fields", "values", values));
+        }
+        (void)json_array_append_new(json_object_get(json_array_get(groups, n), "fields"),
+                                    json_string(scan->probe[i].path));
+    }
+    return json_pack("{s:s, s:{s:{s:o}}}", "index", scan->table, "filter", DR_OPENSEARCH_CONTAINS,
+                     "groups", groups);
 }
 
 struct aliases {

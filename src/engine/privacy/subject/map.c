@@ -188,6 +188,7 @@ static enum dr_code check_options(struct map_reader *r, const json_t *options)
     (void)dr_jr_bool(&jr, "allow_triggers", false, &flag);
     (void)dr_jr_bool(&jr, "allow_row_security", false, &flag);
     (void)dr_jr_bool(&jr, "allow_misfits", false, &flag);
+    (void)dr_jr_bool(&jr, "lift_blocks", false, &flag);
     (void)dr_jr_bool(&jr, "undo_without_triggers", false, &flag);
     (void)dr_jr_object(&jr, "tuning", false, &tuning);
     if (json_object_get(tuning, "throttle_query") != NULL) { /* a map needs no admin */

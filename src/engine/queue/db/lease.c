@@ -150,11 +150,8 @@ static enum dr_code record_cleanup(struct dr_queue *q, const struct dr_lease *l,
 {
     static const char add[] =
         "INSERT INTO cleanups(op_id, step_id, node, store_url, command) VALUES(?,?,?,?,?)"
-        " ON CONFLICT(step_id) DO UPDATE SET is_done=0, tries=0, last_error='' WHERE "
-        "cleanups.is_done=1";
-    if (l->cleanup == NULL || l->is_undo) {
-        return DR_OK;
-    }
+        " ON CONFLICT(step_id) DO UPDATE SET is_done=0, tries=0, last_error='',"
+        " command=excluded.command WHERE cleanups.is_done=1";
     return dr_q_run(&q->w, err, add, "iisss", l->op_id, l->step_id, l->node, l->store_url,
                     l->cleanup);
 }
@@ -199,7 +196,9 @@ static enum dr_code write_lease(struct dr_queue *q, const struct lease_work *w,
     DR_TRY(dr_q_run(&q->w, err, take, "isiiii", (int64_t)l->token, w->rules->worker, until, until,
                     w->now, step_id));
     DR_TRY(dr_q_count_move(q, op->id, stage, from, l->is_undo, to, l->is_undo, err));
-    DR_TRY(record_cleanup(q, l, err));
+    if (l->cleanup != NULL && !l->is_undo) {
+        DR_TRY(record_cleanup(q, l, err));
+    }
     DR_TRY(dr_q_run(&q->w, err, start, "ii", w->now, op->id));
     if (op->run_id != 0) {
         DR_TRY(dr_q_run(&q->w, err, turn, "ii", w->now, op->run_id));

@@ -221,6 +221,10 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_desired_stat
         {DR_S_FAILED, DR_ON_UNDO, ""},
         {DR_S_PROCESSED, DR_ON_UNDO, ""},
         {DR_S_CANCELLED, DR_ON_UNDO, "AND touched=1"},
+        /* A clean-up has run its command in its place. */
+        {DR_S_CANCELLED, DR_ON_UNDO,
+         "AND rollback_query<>'" DR_PLAN_UNDO_NOTHING "' AND EXISTS(SELECT 1 FROM cleanups c WHERE"
+         " c.op_id=steps.op_id AND c.command=steps.query AND c.is_done=1)"},
     };
     static const char to[] = "SELECT rollback_to FROM operations WHERE id=?";
     int64_t behind = 0;

@@ -296,7 +296,7 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
 }
 
 /* Walks through what a job would select, as items.c does. The job never runs. */
-static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
+static enum dr_code read_documents(struct verifier *v, json_t *gaps, struct dr_err *err)
 {
     const struct target *t = v->current;
     const size_t count = t->probe_count;
@@ -309,7 +309,8 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
     }
     const struct dr_subject_scan scan = {dr_json_get_string(t->table, "database"),
                                          dr_json_get_string(t->table, "name"), NULL, count, hint};
-    return subject_items_scan(v->traits, v->command.store, &scan, take_documents, v, err);
+    const struct subject_visitor visitor = {take_documents, v, gaps};
+    return subject_items_scan(v->traits, v->command.store, &scan, &visitor, err);
 }
 
 /* ---- tables ---- */
@@ -400,6 +401,27 @@ static void drop_free_probes(struct verifier *v, struct target *t)
     }
 }
 
+/* A login need not read tables that nothing connects with people. */
+static bool is_unlikely(const struct target *t)
+{
+    bool are_all_free = !t->mapped.is_in_map;
+    for (size_t i = 0; i < t->probe_count; i++) {
+        are_all_free = are_all_free && t->probe[i].is_free;
+    }
+    return are_all_free;
+}
+
+/* What a store could not look at counts unless the map excuses a table that suggests nobody. */
+static void report_gaps(struct verifier *v, const struct target *t, const json_t *gaps)
+{
+    if (is_unlikely(t) && is_excused(v, t)) {
+        return;
+    }
+    DR_JSON_EACH (gap, gaps) {
+        report(v, "not_searched", t->table, json_pack("{s:O}", "reason", gap));
+    }
+}
+
 static enum dr_code search_target(struct verifier *v, struct target *t, struct dr_err *err)
 {
     bool is_huge = false;
@@ -412,7 +434,9 @@ static enum dr_code search_target(struct verifier *v, struct target *t, struct d
         drop_free_probes(v, t);
     }
     if (rc == DR_OK && t->probe_count > 0 && (t->is_large || t->has_candidates)) {
-        rc = v->db != NULL ? read_rows(v, err) : read_documents(v, err);
+        DR_AUTO(json) json_t *gaps = json_array();
+        rc = v->db != NULL ? read_rows(v, err) : read_documents(v, gaps, err);
+        report_gaps(v, t, gaps);
     }
     for (size_t i = 0; i < t->probe_count; i++) {
         const struct probe *probe = &t->probe[i];
@@ -433,16 +457,6 @@ static enum dr_code search_target(struct verifier *v, struct target *t, struct d
         }
     }
     return rc == DR_OK && t->may_hide_rows ? DR_REFUSED : rc;
-}
-
-/* A login need not read tables that nothing connects with people. */
-static bool is_unlikely(const struct target *t)
-{
-    bool are_all_free = !t->mapped.is_in_map;
-    for (size_t i = 0; i < t->probe_count; i++) {
-        are_all_free = are_all_free && t->probe[i].is_free;
-    }
-    return are_all_free;
 }
 
 static enum dr_code sample_and_search(struct verifier *v, bool is_sampled, size_t i,

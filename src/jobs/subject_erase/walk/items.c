@@ -6,8 +6,11 @@
 #include "archive/rows/cell.h"
 #include "base/url.h"
 #include "data/warning.h"
+#include "engine/plan/warnings.h"
 #include "jobs/subject_erase/walk/search.h"
 #include "store/description.h"
+
+enum { BLOCK_BYTES = 1024 };
 
 struct reading {
     struct subject_search *search;
@@ -243,8 +246,19 @@ static bool has_texts(const struct subject_site *site)
     return false;
 }
 
+static void list_gaps(const struct dr_plan *plan, json_t *gaps)
+{
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
+    for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(plan, arena)); w != NULL;
+         w = w->next) {
+        if (w->code == DR_WARN_NOT_SEARCHED) {
+            (void)json_array_append_new(gaps, json_string(w->text));
+        }
+    }
+}
+
 /* Plans the job, which it takes, and visits all that it selects. NULL stands for invalid text. */
-static enum dr_code sample_job(json_t *job, bool with_values, dr_sample_visit *visit, void *arg,
+static enum dr_code sample_job(json_t *job, bool with_values, const struct subject_visitor *visitor,
                                struct dr_err *err)
 {
     static const struct dr_job_rules no_rules = {0};
@@ -256,12 +270,13 @@ static enum dr_code sample_job(json_t *job, bool with_values, dr_sample_visit *v
     DR_TRY(dr_job_parse(&no_rules, job, "job", &p, err));
     p.request->is_only_read = true;
     DR_TRY(dr_job_plan(&no_rules, NULL, &p, &error_source, err));
-    return dr_sample_each(&p, with_values, visit, arg, err);
+    list_gaps(p.plan, visitor->gaps);
+    return dr_sample_each(&p, with_values, visitor->visit, visitor->arg, err);
 }
 
 enum dr_code subject_items_scan(const struct dr_store_subject *traits, const char *url,
-                                const struct dr_subject_scan *scan, dr_sample_visit *visit,
-                                void *arg, struct dr_err *err)
+                                const struct dr_subject_scan *scan,
+                                const struct subject_visitor *visitor, struct dr_err *err)
 {
     json_t *job = traits->scan_job(scan);
     if (json_object_get(job, "kind") == NULL) {
@@ -271,7 +286,7 @@ enum dr_code subject_items_scan(const struct dr_store_subject *traits, const cha
     dr_json_put(&job, "allow_scan", json_true());
     dr_json_put(&job, "whole_collection", json_true());
     dr_json_put(&job, "irreversible", json_true()); /* so that no undo is checked */
-    return sample_job(job, traits->key_field != NULL, visit, arg, err);
+    return sample_job(job, traits->key_field != NULL, visitor, err);
 }
 
 struct dr_set subject_items_withheld(const struct subject_site *site)
@@ -322,14 +337,19 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     r.with_values |= traits->shard_member != NULL || (traits->only_estimates && !has_names(site));
     spell_paths(site);
     DR_AUTO(json) json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
+    DR_AUTO(json) json_t *gaps = json_array();
+    const struct subject_visitor visitor = {take_batch, &r, gaps};
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         struct dr_err err = {0};
         const enum dr_code rc =
-            sample_job(json_incref(json_array_get(jobs, i)), r.with_values, take_batch, &r, &err);
+            sample_job(json_incref(json_array_get(jobs, i)), r.with_values, &visitor, &err);
         if (rc != DR_OK && subject_ok(s)) {
             s->err = err;
             (void)subject_check(s, site, rc);
         }
+    }
+    DR_JSON_EACH (gap, gaps) {
+        subject_record_unsearched(s, site, subject_record_table(s, site), json_string_value(gap));
     }
 }
 
@@ -340,9 +360,15 @@ void subject_record_unsearched(struct subject_search *s, const struct subject_si
 {
     dr_warn(s->warnings, DR_WARN_NOT_SEARCHED, "%s was not searched in full: %s", collection,
             reason);
-    subject_push(s, s->unsearched,
-                 json_pack("{s:s, s:s, s:s}", "store", site->place->store, "table", collection,
-                           "reason", reason));
+    DR_AUTO(json)
+    json_t *row = json_pack("{s:s, s:s, s:s}", "store", site->place->store, "table", collection,
+                            "reason", reason);
+    DR_JSON_EACH (known, s->unsearched) {
+        if (json_equal(known, row)) {
+            return;
+        }
+    }
+    subject_push(s, s->unsearched, json_incref(row));
 }
 
 /* A copy that cannot be searched does not prevent the erasure. */

@@ -622,10 +622,15 @@ void subject_repeated_report(struct subject_search *s, const struct subject_site
 
 /* ---- items.c: the other stores ---- */
 
+struct subject_visitor {
+    dr_sample_visit *visit;
+    void *arg;
+    json_t *gaps; /* gets a text for each part that the store could not search */
+};
 /* Visits the items of a scan, with their values if they have fields. */
 DR_MUST enum dr_code subject_items_scan(const struct dr_store_subject *traits, const char *url,
-                                        const struct dr_subject_scan *scan, dr_sample_visit *visit,
-                                        void *arg, struct dr_err *err);
+                                        const struct dr_subject_scan *scan,
+                                        const struct subject_visitor *visitor, struct dr_err *err);
 /* The fields of a decoded item and its key, as a map names them. Release it. */
 json_t *subject_item_fields(const struct dr_store_subject *traits, json_t *item);
 void subject_items_read(struct subject_search *s, struct subject_site *site);

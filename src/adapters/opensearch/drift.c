@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes one clause mean the same in an index whose mapping differs from the others'. Sends nothing.
+ *
+ * Templates change over the years. `tenant` is a text with the subfield `keyword` here, a keyword
+ * there, and a number elsewhere, and the server reads the same clause differently in each.
+ *
+ * So a clause has a narrow and a wide reading. The narrow one finds only what the clause certainly
+ * means, which may be nothing. The wide one finds all that it may mean, which may be every document
+ * with the field. A purge takes the narrow one and a hold the wide one, and must_not swaps them.
+ *
+ * The cost is that documents may stay which were meant to go. The notes name those indices. */
+#include <ctype.h>
+
+#include "adapters/opensearch/opensearch_private.h"
+
+enum { VALUES_MAX = 200 }; /* each may take a clause, and servers allow 1,024 */
+
+struct leaf {
+    struct search_store *store;
+    const char *type;
+    const json_t *operand; /* what the clause says about its field */
+    const char *path;      /* under which this index has the values */
+    const json_t *field;
+    const char *keyword_path; /* the field or a subfield, if it has whole values; or NULL */
+    const json_t *keyword;
+    unsigned kind, kinds; /* here, and in all indices */
+};
+
+static const char lenient[] = "{'match': {%s: {'query': %j, 'lenient': true}}}";
+
+static json_t *on_field(const struct leaf *l, const char *path)
+{
+    return search_json(l->store, "{%s: {%s: %j}}", l->type, path, l->operand);
+}
+
+static bool is_by_words(const struct leaf *l)
+{
+    return dr_is_listed(l->type, "match match_phrase");
+}
+
+static bool is_equality(const struct leaf *l)
+{
+    return is_by_words(l) || dr_is_listed(l->type, "term terms");
+}
+
+/* The values of an equality, as a list. */
+static const json_t *values_of(const struct leaf *l)
+{
+    const json_t *value = l->operand;
+    if (json_is_object(value)) {
+        value = json_object_get(value, is_by_words(l) ? "query" : "value");
+    }
+    return json_is_array(value) ? value : search_json(l->store, "[%j]", value);
+}
+
+/* Adds the clause `form` for each value. False if there are too many. */
+static bool add_each(const struct leaf *l, const char *form, json_t *clauses)
+{
+    const json_t *values = values_of(l);
+    if (json_array_size(values) > VALUES_MAX) {
+        return false;
+    }
+    DR_JSON_EACH (value, values) {
+        (void)json_array_append(clauses, search_json(l->store, form, l->path, value));
+    }
+    return true;
+}
+
+/* ---- the narrow reading; NULL if this index cannot tell ---- */
+
+static json_t *equal_whole_value(const struct leaf *l)
+{
+    const json_t *values = values_of(l);
+    json_t *clauses = search_json(l->store, "[]");
+    if ((l->kind & SEARCH_STRINGS) == 0) { /* a value of another type would be an error */
+        return add_each(l, lenient, clauses) ? search_any_of(l->store, clauses)
+                                             : on_field(l, l->path);
+    }
+    if (l->keyword == NULL) {
+        return NULL;
+    }
+    DR_JSON_EACH (value, values) {
+        if (!search_is_indexed(l->keyword, value)) {
+            return NULL;
+        }
+    }
+    if (is_by_words(l)) {
+        return search_json(l->store, "{'terms': {%s: %j}}", l->keyword_path, values);
+    }
+    return on_field(l, l->keyword_path);
+}
+
+/* Bounds are times if any index has times, and else numbers if any has numbers. As texts, "60" is
+ * above "500", and every date is below "now-90d". */
+static bool has_order_of_range(const struct leaf *l)
+{
+    if ((l->kinds & SEARCH_DATE) != 0) {
+        return l->kind == SEARCH_DATE;
+    }
+    return (l->kinds & SEARCH_NUMBER) != 0 ? l->kind == SEARCH_NUMBER : l->kind == SEARCH_OTHER;
+}
+
+static json_t *read_narrowly(const struct leaf *l)
+{
+    const bool is_range = strcmp(l->type, "range") == 0;
+    if (is_equality(l)) {
+        return equal_whole_value(l);
+    }
+    if (is_range && (l->kinds & ~SEARCH_STRINGS) != 0) {
+        return has_order_of_range(l) ? on_field(l, l->path) : NULL;
+    }
+    if (is_range || dr_is_listed(l->type, "prefix wildcard regexp fuzzy")) {
+        return l->keyword != NULL ? on_field(l, l->keyword_path) : NULL;
+    }
+    const unsigned needed = dr_starts_with(l->type, "geo_") ? SEARCH_OTHER : SEARCH_TEXT;
+    return l->kind == needed ? on_field(l, l->path) : NULL;
+}
+
+/* ---- the wide reading; NULL if any value may be meant ---- */
+
+static bool is_in_word(char c)
+{
+    return isalnum((unsigned char)c) || (unsigned char)c >= 0x80;
+}
+
+/* Finds in a keyword what a text field finds by its words. */
+static json_t *contain_words(const struct leaf *l)
+{
+    const char *form = "{'wildcard': {%s: {'value': %s, 'case_insensitive': true}}}";
+    const json_t *value = json_array_get(values_of(l), 0);
+    const char *text =
+        json_is_string(value) ? json_string_value(value) : dr_json_print(l->store->arena, value);
+    json_t *words = search_json(l->store, "[]");
+    for (const char *at = dr_or_empty(text); *at != '\0';) {
+        int bytes = 0;
+        while (is_in_word(at[bytes])) {
+            bytes++;
+        }
+        if (bytes > 0) {
+            const char *pattern = dr_arena_printf(l->store->arena, "*%.*s*", bytes, at);
+            (void)json_array_append(words, search_json(l->store, form, l->path, pattern));
+        }
+        at += MAX(bytes, 1);
+    }
+    if (json_array_size(words) > 0 && strcmp(l->type, "match_phrase") == 0) {
+        return search_json(l->store, "{'bool': {'filter': %j}}", words);
+    }
+    return search_any_of(l->store, words);
+}
+
+static json_t *equal_loosely(const struct leaf *l)
+{
+    json_t *narrow = equal_whole_value(l), *clauses = search_json(l->store, "[]");
+    const bool means_words = is_by_words(l) && (l->kinds & SEARCH_TEXT) != 0;
+    const bool ignores_case = (l->kinds & SEARCH_FOLDED) != 0;
+    const char *each = NULL;
+    (void)json_array_append(clauses, narrow);
+    if (l->kind == SEARCH_TEXT && means_words) {
+        (void)json_array_append(clauses, on_field(l, l->path));
+    }
+    if (l->kind == SEARCH_TEXT && (narrow == NULL || ignores_case)) {
+        each = "{'match_phrase': {%s: {'query': %j, 'zero_terms_query': 'all'}}}";
+    } else if (l->kind == SEARCH_FOLDED) {
+        (void)json_array_append(clauses, on_field(l, l->path));
+    } else if (l->kind == SEARCH_KEYWORD && ignores_case) {
+        each = "{'term': {%s: {'value': %j, 'case_insensitive': true}}}";
+    }
+    if (means_words && (l->kind & (SEARCH_KEYWORD | SEARCH_FOLDED)) != 0) {
+        (void)json_array_append(clauses, contain_words(l));
+    }
+    if ((each != NULL && !add_each(l, each, clauses)) || json_array_size(clauses) == 0) {
+        return NULL;
+    }
+    return search_any_of(l->store, clauses);
+}
+
+static json_t *read_widely(const struct leaf *l)
+{
+    if (is_equality(l)) {
+        return equal_loosely(l);
+    }
+    const bool has_loose_strings = (l->kinds & (SEARCH_TEXT | SEARCH_FOLDED)) != 0;
+    if ((l->kind & SEARCH_STRINGS) != 0 && has_loose_strings) {
+        return NULL;
+    }
+    return read_narrowly(l);
+}
+
+/* ---- one clause ---- */
+
+const char *search_stand_in(const struct search_index *x, const char *path)
+{
+    const char *dot = strrchr(path, '.');
+    if (dot == NULL || json_object_get(x->fields, path) != NULL) {
+        return NULL;
+    }
+    const char *parent = dr_arena_printf(x->store->arena, "%.*s", (int)(dot - path), path);
+    const json_t *field = json_object_get(x->fields, parent);
+    const bool has_values = field != NULL && !search_has_type(field, SEARCH_OBJECTS);
+    return has_values ? parent : NULL;
+}
+
+static unsigned kinds_of(const struct search_reading *how, const char *path)
+{
+    return (unsigned)dr_json_get_integer(how->kinds, path);
+}
+
+bool search_has_drifted(const struct search_index *x, const struct search_reading *how,
+                        const char *path)
+{
+    const unsigned kind = search_kind_of(search_field(x, path, &(bool){false}));
+    if (kind == 0) {
+        return search_stand_in(x, path) != NULL;
+    }
+    return (kinds_of(how, path) & ~kind) != 0;
+}
+
+/* A keyword with a normalizer has whole values, unless other indices tell capitals apart. */
+static bool has_whole_values(const struct leaf *l, const json_t *field)
+{
+    const unsigned kind = search_kind_of(field);
+    return kind == SEARCH_KEYWORD || (kind == SEARCH_FOLDED && (l->kinds & SEARCH_KEYWORD) == 0);
+}
+
+static void find_keyword(struct leaf *l)
+{
+    if (has_whole_values(l, l->field)) {
+        l->keyword = l->field;
+        l->keyword_path = l->path;
+    }
+    DR_JSON_MEMBERS (name, inner, dr_json_at(l->field, "fields")) {
+        if (l->keyword == NULL && has_whole_values(l, inner)) {
+            l->keyword = inner;
+            l->keyword_path = dr_arena_printf(l->store->arena, "%s.%s", l->path, name);
+        }
+    }
+}
+
+void search_note_drift(const struct search_index *x, const struct search_reading *how,
+                       const char *path, bool is_exact)
+{
+    const char *stand_in = search_stand_in(x, path);
+    const char *type = dr_json_text_at(search_field(x, path, &(bool){false}), "type");
+    const char *cause =
+        stand_in != NULL
+            ? dr_arena_printf(x->store->arena, "%.150s is mapped as %.150s there", path, stand_in)
+            : dr_arena_printf(x->store->arena, "%.150s has the type %s there, unlike elsewhere",
+                              path, type);
+    if (how->hold != NULL) {
+        (void)search_note(how->notes, x->name, DR_WARN_KEPT_AS_ASKED,
+                          "%s, so %s keeps whatever its query may mean", cause, how->hold);
+    } else if (is_exact) {
+        (void)search_note(how->notes, x->name, DR_WARN_REMARK,
+                          "%s, so the purge takes only what the query means in every index", cause);
+    } else {
+        (void)search_note(how->notes, x->name, DR_WARN_ITEMS_STAY,
+                          "%s, so documents that the query may mean stay; write a term query on "
+                          "%.150s, or purge these indices by a job of their own",
+                          cause, stand_in != NULL ? stand_in : path);
+    }
+}
+
+json_t *search_adapt(const struct search_index *x, const struct search_reading *how,
+                     struct search_leaf given)
+{
+    struct search_store *s = x->store;
+    const char *stand_in = search_stand_in(x, given.path);
+    struct leaf l = {s, given.type, given.operand,
+                     .path = stand_in != NULL ? stand_in : given.path};
+    l.field = search_field(x, l.path, &(bool){false});
+    l.kind = search_kind_of(l.field);
+    l.kinds = kinds_of(how, given.path) | (stand_in == NULL ? l.kind : 0);
+    find_keyword(&l);
+    json_t *clause = NULL;
+    if (given.operand != NULL && given.is_wide) {
+        clause = read_widely(&l);
+    } else if (given.operand != NULL && stand_in == NULL) { /* a purge keeps to the given name */
+        clause = read_narrowly(&l);
+    }
+    search_note_drift(x, how, given.path, clause != NULL);
+    if (clause != NULL) {
+        return clause;
+    }
+    return search_json(s, given.is_wide ? "{'exists': {'field': %s}}" : "{'match_none': {}}",
+                       l.path);
+}
