@@ -9,6 +9,7 @@ from harness import until
 from sim_application import Application
 from sim_database import ENGINES
 from sim_model import Model
+from sim_places import Visits
 from sim_reports import Reports
 from sim_rows import keys_of, orphans, with_descendants
 from sim_shapes import shapes_met
@@ -88,6 +89,16 @@ class History:
         if self.database.read_schema() != self.schema:
             self.violate(7, "the schema changes", set(self.database.read_schema()) ^ set(self.schema))
         self.judge_orphans(undos)
+        self.judge_blocks()
+
+    def search_places(self):
+        return [place for place in self.places if isinstance(place, Visits)]
+
+    def judge_blocks(self):
+        if not any(operation.is_unfinished() for operation in self.model.operations):
+            for place in self.search_places():
+                if names := place.list_unblocked():
+                    self.violate(7, "an old index is left without its write block", names)
 
     def judge_blocked_accounts(self, erasure, earlier_rows):
         """The next erasure must find a blocked account by the address of the same request."""

@@ -83,24 +83,41 @@ class Carts:
 
 
 class Visits:
-    TABLE, VARIABLE = "visits", "SEARCH"
-    PLACE = f"{{store: visits, find: {FIND}}}"
+    """Each rollover blocks writes to the old index, and gives person_id another mapping."""
+    TABLE, VARIABLE, PATTERN = "visits", "SEARCH", "visits-*"
+    PLACE = f"{{store: visits, index: '{PATTERN}', find: {FIND}, options: {{lift_blocks: true}}}}"
+    MAPPINGS = [{"type": "long"}, {"type": "keyword"}, {"type": "text", "fields": {"keyword": {"type": "keyword"}}}]
 
     def __init__(self, stack, folder):
         [self.node] = stack.enter_context(opensearch_server.cluster())
-        self.url = self.node.url
+        self.url, self.generation = self.node.url, 0
 
-    def empty(self):
-        self.node.send("DELETE", "/visits")
-
-    def add(self, terminal, id, person):
-        path, body = f"/visits/_doc/{id}?refresh", json.dumps({"person_id": person})
-        terminal.record(f"curl -s -X PUT \"http://${{SEARCH#*//}}{path}\" --json '{body}'")
+    def send(self, terminal, path, body):
+        terminal.record(f"curl -s -X PUT \"http://${{SEARCH#*//}}{path}\" --json '{json.dumps(body)}'")
         self.node.call("PUT", path, body)
 
+    def empty(self):
+        self.node.send("DELETE", f"/{self.PATTERN}")
+        self.generation = 0
+
+    def add(self, terminal, id, person):
+        self.send(terminal, f"/visits-{self.generation}/_doc/{id}?refresh", {"person_id": person})
+
+    def roll_over(self, terminal):
+        self.send(terminal, f"/visits-{self.generation}/_settings", {"index.blocks.write": True})
+        self.generation += 1
+        mapping = self.MAPPINGS[self.generation % len(self.MAPPINGS)]
+        self.send(terminal, f"/visits-{self.generation}", {"mappings": {"properties": {"person_id": mapping}}})
+
+    def list_unblocked(self):
+        """The old indices that take writes."""
+        found = self.node.call("GET", f"/{self.PATTERN}/_settings/index.blocks.write")
+        return [name for name in (f"visits-{n}" for n in range(self.generation)) if name not in found]
+
     def read(self):
-        self.node.call("POST", "/visits/_refresh")
-        return [self.from_export(hit) for hit in self.node.call("GET", "/visits/_search?size=1000")["hits"]["hits"]]
+        self.node.call("POST", f"/{self.PATTERN}/_refresh")
+        hits = self.node.call("GET", f"/{self.PATTERN}/_search?size=1000")["hits"]["hits"]
+        return [self.from_export(hit) for hit in hits]
 
     @staticmethod
     def from_export(item):
@@ -111,10 +128,10 @@ class Visits:
         return json.dumps({"term": {"person_id": person}})
 
     def purge_words(self, person):
-        return "opensearch", "purge", "--url", "visits", "--index", "visits", "--query", self.query(person)
+        return "opensearch", "purge", *self.hold_words(person), "--lift-blocks"
 
     def hold_words(self, person):
-        return "--url", "visits", "--table", "visits", "--filter", self.query(person)
+        return "--url", "visits", "--index", self.PATTERN, "--query", self.query(person)
 
 
 @contextlib.contextmanager

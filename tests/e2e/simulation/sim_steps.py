@@ -202,6 +202,14 @@ def purge_with_children(history, job, way):
     run_job(history, job, way)
 
 
+@step(6, person=[1, 2])
+def roll_indices_over(history, person):
+    for place in history.search_places():
+        place.roll_over(history.terminal)
+        history.application.add_elsewhere(person)
+        history.note_writes()
+
+
 @step(8, place=range(3), person=[1, 2], way=WAYS)
 def purge_elsewhere(history, place, person, way):
     if place := choose(history.places, place):
