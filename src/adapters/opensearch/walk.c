@@ -144,7 +144,7 @@ static enum dr_code read_page(struct search_selection sel, struct dr_budget budg
     s->stride = 0;
     if (is_last) {
         *at = (struct position){at->shard + 1, 0, at->sum, search_json(s, "[]")};
-    } else if (!is_empty) {
+    } else if (batch->count > 0) {
         s->stride = MAX(1, 2 * (at->next + 1 - first) / (int64_t)batch->count);
     }
     return DR_OK;

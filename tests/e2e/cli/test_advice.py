@@ -55,6 +55,7 @@ NOT_FOLLOWED = {
     },
     "it takes a cluster, a second database or a server with special settings": {
         "adapters/manticore/command.c": "--remove",
+        "adapters/opensearch/capability.c": "--drop-indices --irreversible",
         "adapters/qdrant/description/purge.c": "irreversible",
         "adapters/s3/rehearse.c": "irreversible",
         "adapters/sharded/change.c": "--url",

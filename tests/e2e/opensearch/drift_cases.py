@@ -88,7 +88,8 @@ def numbers_and_dates_are_not_compared_as_texts(site):
 def make_query(rng):
     value, path = rng.choice(VALUES), rng.choice(["tenant", "tenant", "tenant.keyword"])
     leaf = rng.choice([{"term": {path: value}}, {"terms": {path: rng.sample(VALUES, 2)}}, {"match": {path: value}},
-                       {"match_phrase": {path: value}}, {"prefix": {path: value[:3].lower()}}, {"exists": {"field": path}},
+                       {"match_phrase": {path: value}}, {"prefix": {path: value[:3].lower()}},
+                       {"exists": {"field": path}},
                        {"range": {path: {"gte": value}}}, {"query_string": {"query": f'{path}:"{value}"'}}])
     return {"bool": {"must_not": leaf}} if rng.random() < 0.4 else leaf
 

@@ -114,7 +114,8 @@ def many_indices_share_their_requests(site):
         return ism.answer(request)
     site.add_front()
     same((len(hold_with("managed", ism.answer)), len(asked)), (1, 2))
-    same((hold_with("without-ism", lambda _: (400, {"error": "no handler found"})), len(asked)), ([], 1))
+    unknown_route = 400, {"error": "no handler found"}
+    same((hold_with("without-ism", lambda _: unknown_route), len(asked)), ([], 1))
     warning, = hold_with("one-is-gone", lose_an_index)
     same(printed_request(warning)[1], f"{ISM}/remove/{','.join(indices[1:11])}")
 

@@ -34,7 +34,7 @@ def documents_return_to_their_own_index_byte_for_byte(site):
     site.purge(*BY_AGE)
     site.once(lambda request: b'"upsert"' in request.body, lambda request: (request.forward(), (None, None))[1])
     site.roll_back()
-    same((site.documents(), site.counts()["conflicts"]), (before, 0), "a lost reply")
+    same((site.documents(), site.counts()["conflicts"]), (before, 0))
 
 
 @case(*OPENSEARCH)
