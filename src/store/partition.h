@@ -49,8 +49,10 @@ struct dr_partition_ops {
     /* Makes it again, without its rows. Sets `difference`, and succeeds, if that is not possible or
      * only in part. */
     enum dr_code (*remake)(struct dr_partition *p, struct dr_err *difference, struct dr_err *err);
-    /* May be NULL. A rollback has put back all rows; gives it what would have kept them out. */
-    enum dr_code (*complete)(struct dr_partition *p, struct dr_err *err);
+    /* May be NULL. A rollback has put back its `rows`; gives it what would have kept them out. */
+    enum dr_code (*complete)(struct dr_partition *p, uint64_t rows, struct dr_err *err);
+    /* May be NULL. Whether the plan could not look inside, so that it may well have to stay. */
+    bool (*is_tentative)(const struct dr_partition *p);
 };
 
 /* DR_UNSUPPORTED if the store has no partitions. */

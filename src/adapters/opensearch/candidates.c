@@ -6,6 +6,8 @@
  * counted in groups, and a group with hits is halved until the fields with hits are known.
  *
  * A field outside _source cannot be read. If the index finds a value there, a note says so. */
+#include <ctype.h>
+
 #include "adapters/opensearch/opensearch_private.h"
 
 enum { CLAUSES_MAX = 500 };
@@ -25,32 +27,63 @@ static void add_probe(const struct search_index *x, const char *path, const json
 static json_t *may_contain(struct search_store *s, const char *path, const json_t *field,
                            const json_t *values)
 {
-    static const char wildcard[] = "{'wildcard': {%s: {'value': %s, 'case_insensitive': true}}}";
     json_t *any = search_json(s, "[]");
     DR_JSON_MEMBERS (text, fragment, values) {
         (void)json_array_append(any, search_json(s, SEARCH_LENIENT, path, text));
         if (json_is_string(fragment) && (search_kind_of(field) & SEARCH_STRINGS) != 0) {
             const char *pattern = dr_arena_printf(s->arena, "*%s*", json_string_value(fragment));
-            (void)json_array_append(any, search_json(s, wildcard, path, pattern));
+            (void)json_array_append(any, search_json(s, SEARCH_WILDCARD, path, pattern));
         }
     }
     return any;
 }
 
-/* Clauses that find the values as somebody who looks for the person would. */
-static json_t *finds(struct search_store *s, const char *path, const json_t *field,
+/* A regular expression for a text that has the address as a word, as in "Ann <ann@example.com>". */
+static const char *surround(struct dr_arena *arena, const char *address)
+{
+    DR_AUTO(str) struct dr_str pattern = {0};
+    dr_str_add(&pattern, "(.*[^a-zA-Z0-9._+\\-])?");
+    for (const char *at = address; *at != '\0'; at++) {
+        if (ispunct((unsigned char)*at)) {
+            dr_str_addc(&pattern, '\\');
+        }
+        dr_str_addc(&pattern, *at);
+    }
+    return dr_arena_printf(arena, "%s([^a-zA-Z0-9].*)?", pattern.data);
+}
+
+/* Adds the clauses that find the values as somebody who looks for the person would. */
+static void add_finders(const struct search_index *x, const char *path, const json_t *values,
+                        json_t *any)
+{
+    static const char regexp[] = "{'regexp': {%s: {'value': %s, 'case_insensitive': true}}}";
+    struct search_store *s = x->store;
+    const json_t *field = search_field(x, path, &(bool){false});
+    const bool is_indexed = !json_is_false(dr_json_at(field, "index"));
+    DR_JSON_MEMBERS (text, fragment, values) {
+        json_t *clause = search_json(s, SEARCH_LENIENT, path, text);
+        if (is_indexed && search_has_type(field, SEARCH_TEXTS)) {
+            clause = search_json(s, "{'match_phrase': {%s: %s}}", path, text);
+        } else if (is_indexed && search_has_type(field, "keyword") && strchr(text, '@') != NULL) {
+            clause = search_json(s, regexp, path, surround(s->arena, text));
+        } else if (is_indexed && search_has_type(field, SEARCH_KEYWORDS)) {
+            clause = search_json(s, SEARCH_ANY_CASE, path, text);
+        }
+        (void)json_array_append(any, clause);
+    }
+}
+
+/* The same for a field, its subfields, and the fields that it is copied to. */
+static json_t *finds(const struct search_index *x, const char *path, const json_t *field,
                      const json_t *values)
 {
-    const bool is_indexed = !json_is_false(dr_json_at(field, "index"));
-    json_t *any = search_json(s, "[]");
-    DR_JSON_MEMBERS (text, fragment, values) {
-        const char *form = SEARCH_LENIENT;
-        if (is_indexed && search_has_type(field, SEARCH_TEXTS)) {
-            form = "{'match_phrase': {%s: %s}}";
-        } else if (is_indexed && search_has_type(field, SEARCH_KEYWORDS)) {
-            form = "{'term': {%s: {'value': %s, 'case_insensitive': true}}}";
-        }
-        (void)json_array_append(any, search_json(s, form, path, text));
+    json_t *any = search_json(x->store, "[]");
+    add_finders(x, path, values, any);
+    DR_JSON_MEMBERS (name, ignored, dr_json_at(field, "fields")) {
+        add_finders(x, dr_arena_printf(x->store->arena, "%s.%s", path, name), values, any);
+    }
+    DR_JSON_EACH (target, dr_json_at(field, "copy_to")) {
+        add_finders(x, dr_or_empty(json_string_value(target)), values, any);
     }
     return any;
 }
@@ -80,7 +113,7 @@ static void add_field(const struct search_index *x, const char *path, const json
     } else if (is_readable) {
         clauses = may_contain(s, path, field, values);
     } else {
-        clauses = finds(s, path, field, values);
+        clauses = finds(x, path, field, values);
     }
     add_probe(x, path, clauses, is_readable ? p->readable : p->unreadable);
 }

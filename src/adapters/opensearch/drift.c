@@ -10,6 +10,7 @@
  *
  * The cost is that documents may stay which were meant to go. The notes name those indices. */
 #include <ctype.h>
+#include <math.h>
 
 #include "adapters/opensearch/opensearch_private.h"
 
@@ -53,6 +54,15 @@ static const json_t *values_of(const struct leaf *l)
     return json_is_array(value) ? value : search_json(l->store, "[%j]", value);
 }
 
+static const char *text_of(const struct leaf *l, const json_t *value)
+{
+    if (json_is_string(value)) {
+        return json_string_value(value);
+    }
+    const char *list = dr_json_print(l->store->arena, search_json(l->store, "[%j]", value));
+    return dr_arena_printf(l->store->arena, "%.*s", (int)strlen(list) - 2, list + 1);
+}
+
 /* Adds the clause `form` for each value. False if there are too many. */
 static bool add_each(const struct leaf *l, const char *form, json_t *clauses)
 {
@@ -68,13 +78,29 @@ static bool add_each(const struct leaf *l, const char *form, json_t *clauses)
 
 /* ---- the narrow reading; NULL if this index cannot tell ---- */
 
+/* For a field that is not a string, to which a value of another type would be an error. */
+static json_t *equal_leniently(const struct leaf *l)
+{
+    json_t *clauses = search_json(l->store, "[]");
+    return add_each(l, lenient, clauses) ? search_any_of(l->store, clauses) : on_field(l, l->path);
+}
+
+static bool has_rounded_value(const struct leaf *l)
+{
+    const double exact_upto = search_has_type(l->field, "half_float") ? 0x1p11 : 0x1p24;
+    DR_JSON_EACH (value, l->kind == SEARCH_ROUNDED ? values_of(l) : NULL) {
+        if (fabs(strtod(text_of(l, value), NULL)) >= exact_upto) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static json_t *equal_whole_value(const struct leaf *l)
 {
     const json_t *values = values_of(l);
-    json_t *clauses = search_json(l->store, "[]");
-    if ((l->kind & SEARCH_STRINGS) == 0) { /* a value of another type would be an error */
-        return add_each(l, lenient, clauses) ? search_any_of(l->store, clauses)
-                                             : on_field(l, l->path);
+    if ((l->kind & SEARCH_STRINGS) == 0) {
+        return has_rounded_value(l) ? NULL : equal_leniently(l);
     }
     if (l->keyword == NULL) {
         return NULL;
@@ -97,7 +123,10 @@ static bool has_order_of_range(const struct leaf *l)
     if ((l->kinds & SEARCH_DATE) != 0) {
         return l->kind == SEARCH_DATE;
     }
-    return (l->kinds & SEARCH_NUMBER) != 0 ? l->kind == SEARCH_NUMBER : l->kind == SEARCH_OTHER;
+    if ((l->kinds & SEARCH_ALL_NUMBERS) != 0) {
+        return (l->kind & SEARCH_ALL_NUMBERS) != 0;
+    }
+    return l->kind == SEARCH_OTHER;
 }
 
 static json_t *read_narrowly(const struct leaf *l)
@@ -118,60 +147,102 @@ static json_t *read_narrowly(const struct leaf *l)
 
 /* ---- the wide reading; NULL if any value may be meant ---- */
 
-static bool is_in_word(char c)
+static bool is_ascii(char c)
 {
-    return isalnum((unsigned char)c) || (unsigned char)c >= 0x80;
+    return (unsigned char)c < 0x80;
+}
+
+/* The pattern for the word that begins at *at, which it moves past that. The server ignores only
+ * the case of ASCII, so other letters become a star. */
+static const char *read_word(struct dr_arena *arena, const char **at)
+{
+    DR_AUTO(str) struct dr_str pattern = {0};
+    dr_str_addc(&pattern, '*');
+    for (; isalnum((unsigned char)**at) || !is_ascii(**at); (*at)++) {
+        if (is_ascii(**at)) {
+            dr_str_addc(&pattern, **at);
+        } else if (pattern.data[pattern.len - 1] != '*') {
+            dr_str_addc(&pattern, '*');
+        }
+    }
+    return dr_arena_printf(arena, "%s*", pattern.data);
 }
 
 /* Finds in a keyword what a text field finds by its words. */
-static json_t *contain_words(const struct leaf *l)
+static json_t *contain_words(const struct leaf *l, const json_t *value, bool needs_all)
 {
-    const char *form = "{'wildcard': {%s: {'value': %s, 'case_insensitive': true}}}";
-    const json_t *value = json_array_get(values_of(l), 0);
-    const char *text =
-        json_is_string(value) ? json_string_value(value) : dr_json_print(l->store->arena, value);
     json_t *words = search_json(l->store, "[]");
-    for (const char *at = dr_or_empty(text); *at != '\0';) {
-        int bytes = 0;
-        while (is_in_word(at[bytes])) {
-            bytes++;
+    for (const char *at = text_of(l, value); *at != '\0';) {
+        if (isalnum((unsigned char)*at) || !is_ascii(*at)) {
+            const char *pattern = read_word(l->store->arena, &at);
+            (void)json_array_append(words,
+                                    search_json(l->store, SEARCH_WILDCARD, l->path, pattern));
+        } else {
+            at++;
         }
-        if (bytes > 0) {
-            const char *pattern = dr_arena_printf(l->store->arena, "*%.*s*", bytes, at);
-            (void)json_array_append(words, search_json(l->store, form, l->path, pattern));
-        }
-        at += MAX(bytes, 1);
     }
-    if (json_array_size(words) > 0 && strcmp(l->type, "match_phrase") == 0) {
+    if (json_array_size(words) > 0 && needs_all) {
         return search_json(l->store, "{'bool': {'filter': %j}}", words);
     }
     return search_any_of(l->store, words);
 }
 
-static json_t *equal_loosely(const struct leaf *l)
+static bool has_only_ascii(const struct leaf *l)
 {
-    json_t *narrow = equal_whole_value(l), *clauses = search_json(l->store, "[]");
-    const bool means_words = is_by_words(l) && (l->kinds & SEARCH_TEXT) != 0;
-    const bool ignores_case = (l->kinds & SEARCH_FOLDED) != 0;
-    const char *each = NULL;
-    (void)json_array_append(clauses, narrow);
-    if (l->kind == SEARCH_TEXT && means_words) {
+    DR_JSON_EACH (value, values_of(l)) {
+        for (const char *at = text_of(l, value); *at != '\0'; at++) {
+            if (!is_ascii(*at)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static json_t *equal_loosely_in_text(const struct leaf *l, bool means_words)
+{
+    const char *phrase = "{'match_phrase': {%s: {'query': %j, 'zero_terms_query': 'all'}}}";
+    json_t *whole = equal_whole_value(l), *clauses = search_json(l->store, "[]");
+    (void)json_array_append(clauses, whole);
+    if (means_words) {
         (void)json_array_append(clauses, on_field(l, l->path));
     }
-    if (l->kind == SEARCH_TEXT && (narrow == NULL || ignores_case)) {
-        each = "{'match_phrase': {%s: {'query': %j, 'zero_terms_query': 'all'}}}";
-    } else if (l->kind == SEARCH_FOLDED) {
-        (void)json_array_append(clauses, on_field(l, l->path));
-    } else if (l->kind == SEARCH_KEYWORD && ignores_case) {
-        each = "{'term': {%s: {'value': %j, 'case_insensitive': true}}}";
-    }
-    if (means_words && (l->kind & (SEARCH_KEYWORD | SEARCH_FOLDED)) != 0) {
-        (void)json_array_append(clauses, contain_words(l));
-    }
-    if ((each != NULL && !add_each(l, each, clauses)) || json_array_size(clauses) == 0) {
+    const bool needs_phrase = whole == NULL || (l->kinds & SEARCH_FOLDED) != 0;
+    if (needs_phrase && !add_each(l, phrase, clauses)) {
         return NULL;
     }
     return search_any_of(l->store, clauses);
+}
+
+static json_t *equal_loosely_in_keyword(const struct leaf *l, bool means_words)
+{
+    const char *any_case = "{'term': {%s: {'value': %j, 'case_insensitive': true}}}";
+    json_t *clauses = search_json(l->store, "[%j]", on_field(l, l->path));
+    const bool needs_any_case = l->kind == SEARCH_KEYWORD && (l->kinds & SEARCH_FOLDED) != 0;
+    if (needs_any_case && (!has_only_ascii(l) || !add_each(l, any_case, clauses))) {
+        return NULL;
+    }
+    if (means_words) {
+        const bool is_phrase = strcmp(l->type, "match_phrase") == 0;
+        (void)json_array_append(clauses,
+                                contain_words(l, json_array_get(values_of(l), 0), is_phrase));
+    }
+    return search_any_of(l->store, clauses);
+}
+
+static json_t *equal_loosely(const struct leaf *l)
+{
+    const bool means_words = is_by_words(l) && (l->kinds & SEARCH_TEXT) != 0;
+    if (json_object_get(l->operand, "fuzziness") != NULL) {
+        return NULL;
+    }
+    if (l->kind == SEARCH_TEXT) {
+        return equal_loosely_in_text(l, means_words);
+    }
+    if ((l->kind & SEARCH_STRINGS) != 0) {
+        return equal_loosely_in_keyword(l, means_words);
+    }
+    return equal_leniently(l);
 }
 
 static json_t *read_widely(const struct leaf *l)
@@ -269,7 +340,7 @@ json_t *search_adapt(const struct search_index *x, const struct search_reading *
                      .path = stand_in != NULL ? stand_in : given.path};
     l.field = search_field(x, l.path, &(bool){false});
     l.kind = search_kind_of(l.field);
-    l.kinds = kinds_of(how, given.path) | (stand_in == NULL ? l.kind : 0);
+    l.kinds = kinds_of(how, given.path) | given.implied | (stand_in == NULL ? l.kind : 0);
     find_keyword(&l);
     json_t *clause = NULL;
     if (given.operand != NULL && given.is_wide) {

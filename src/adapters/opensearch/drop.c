@@ -370,18 +370,39 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
     return DR_OK;
 }
 
-/* An index that was never dropped gets its lock from the command before its steps. */
-static enum dr_code complete(struct dr_partition *p, struct dr_err *err)
+static const json_t *planned_lock(struct search_store *s, const struct dr_partition *p)
+{
+    const char *block = dr_json_get_text(p->planned, "block");
+    if (json_object_get(p->planned, "lock") == NULL && block != NULL) { /* a plan of version 0.5 */
+        return search_json(s, "{'blocks': [%s]}", block);
+    }
+    return dr_json_get_present(p->planned, "lock");
+}
+
+/* An index that was never dropped gets its lock from the command before its steps. One with more
+ * documents than came back is in use, and stays unlocked. */
+static enum dr_code complete(struct dr_partition *p, uint64_t rows, struct dr_err *err)
 {
     enum dr_partition_state state;
     DR_TRY(find(p, &state, err));
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
-    const json_t *lock = dr_json_get_present(p->planned, "lock");
-    const char *block = dr_json_get_text(p->planned, "block");
-    if (json_object_get(p->planned, "lock") == NULL && block != NULL) { /* a plan of version 0.5 */
-        lock = search_json(s, "{'blocks': [%s]}", block);
+    const json_t *lock = planned_lock(s, p);
+    struct search_index x;
+    uint64_t count = 0;
+    if (lock == NULL || p->is_planned || state == DR_PARTITION_GONE) {
+        return DR_OK;
     }
-    return p->is_planned ? DR_OK : search_set_lock(s, p->name, lock, true);
+    DR_TRY(search_describe(s, p->name, &x));
+    if (!search_is_closed(x.settings)) {
+        DR_TRY(search_refresh(&x));
+        DR_TRY(search_count(&x, NULL, &count));
+    }
+    return count > rows ? DR_OK : search_set_lock(s, p->name, lock, true);
+}
+
+static bool is_tentative(const struct dr_partition *p)
+{
+    return json_is_true(dr_json_at(p->planned, "lock/is_closed"));
 }
 
 const struct dr_partition_ops search_drop_ops = {
@@ -399,4 +420,5 @@ const struct dr_partition_ops search_drop_ops = {
     .follow = follow,
     .remake = remake,
     .complete = complete,
+    .is_tentative = is_tentative,
 };

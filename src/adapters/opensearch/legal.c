@@ -197,7 +197,7 @@ static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_le
     }
     list_archived(hold);
     if (hold->filter != NULL) {
-        DR_TRY(search_learn_kinds(s, listed, parse_stored(s, hold->filter), kinds));
+        DR_TRY(search_learn_kinds(s, listed, parse_stored(s, hold->filter), true, kinds));
         hold->kinds = dr_json_print(hold->arena, kinds);
         DR_TRY(check_query(s, hold, listed, kinds));
     }

@@ -76,9 +76,15 @@ unsigned search_kind_of(const json_t *field)
         return SEARCH_TEXT;
     }
     if (search_has_type(field, SEARCH_NUMBERS)) {
-        return SEARCH_NUMBER;
+        return search_has_type(field, "float half_float") ? SEARCH_ROUNDED : SEARCH_NUMBER;
     }
     return search_has_type(field, SEARCH_DATES) ? SEARCH_DATE : SEARCH_OTHER;
+}
+
+void search_add_kind(json_t *used, const char *path, const json_t *field)
+{
+    const json_int_t kinds = dr_json_get_integer(used, path) | search_kind_of(field);
+    (void)json_object_set_new(used, path, json_integer(kinds));
 }
 
 enum dr_code search_use_field(const struct search_index *x, const char *path, json_t *used,
@@ -86,8 +92,7 @@ enum dr_code search_use_field(const struct search_index *x, const char *path, js
 {
     bool is_hidden = false;
     *out = search_field(x, path, &is_hidden);
-    (void)json_object_set_new(used, path,
-                              json_integer(dr_json_get_integer(used, path) | search_kind_of(*out)));
+    search_add_kind(used, path, *out);
     FAIL_IF(is_hidden, x->store, DR_INPUT,
             "the mapping has no field %.200s; documents may have it, but no search finds it", path);
     return DR_OK;

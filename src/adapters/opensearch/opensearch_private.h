@@ -159,7 +159,9 @@ enum search_kind {
     SEARCH_NUMBER = 1 << 3,
     SEARCH_DATE = 1 << 4,
     SEARCH_OTHER = 1 << 5,
+    SEARCH_ROUNDED = 1 << 6, /* a float, in which large integers run together */
 };
+#define SEARCH_ALL_NUMBERS ((unsigned)(SEARCH_NUMBER | SEARCH_ROUNDED))
 #define SEARCH_STRINGS ((unsigned)(SEARCH_KEYWORD | SEARCH_FOLDED | SEARCH_TEXT))
 
 void search_add_field(json_t *fields, const char *path, json_t *mapping, const json_t *parent,
@@ -169,8 +171,9 @@ unsigned search_kind_of(const json_t *field);                     /* 0 for NULL 
 bool search_is_indexed(const json_t *field, const json_t *value); /* despite ignore_above */
 /* NULL if it is not mapped; *is_hidden_out then says whether documents may have it anyway. */
 const json_t *search_field(const struct search_index *x, const char *path, bool *is_hidden_out);
-/* The same for a field that selects. DR_INPUT if it is hidden. Adds its kind to `used`, which is
- * {PATH: bits of enum search_kind} or NULL. */
+/* `used` is {PATH: bits of enum search_kind}, or NULL. */
+void search_add_kind(json_t *used, const char *path, const json_t *field);
+/* As search_field for a field that selects. DR_INPUT if it is hidden. Adds its kind to `used`. */
 DR_MUST enum dr_code search_use_field(const struct search_index *x, const char *path, json_t *used,
                                       const json_t **out);
 /* DR_INPUT for a field that was used, and that no index has. `known` has those of all indices. */
@@ -192,9 +195,9 @@ struct search_reading {
 /* Checks a query, or NULL for all documents, and writes what is to be sent. */
 DR_MUST enum dr_code search_compile(const struct search_index *x, const json_t *query,
                                     struct search_reading how, json_t **out);
-/* Adds to `kinds` those that the query's fields have in the indices, which are an object's keys. */
+/* Adds to `kinds` those that the query's fields have in the indices of a search_list. */
 DR_MUST enum dr_code search_learn_kinds(struct search_store *s, const json_t *indices,
-                                        const json_t *query, json_t *kinds);
+                                        const json_t *query, bool with_closed, json_t *kinds);
 json_t *search_any_of(struct search_store *s, const json_t *clauses); /* a list, or NULL */
 
 /* If the path names a subfield that the index lacks, the field that has its values; or NULL. */
@@ -208,6 +211,7 @@ struct search_leaf {
     const char *type, *path;
     const json_t *operand; /* NULL for "exists" */
     bool is_wide;
+    unsigned implied; /* a kind that the clause itself shows its field to have had, or 0 */
 };
 /* The clause for a field that has drifted. Adds a note. */
 json_t *search_adapt(const struct search_index *x, const struct search_reading *how,
@@ -227,6 +231,8 @@ json_t *search_held(const struct search_index *x, json_t *notes);
 /* ---- person.c, candidates.c ---- */
 /* For a field and a text. A value of another type than the field's would otherwise be an error. */
 #define SEARCH_LENIENT "{'match': {%s: {'query': %s, 'operator': 'and', 'lenient': true}}}"
+#define SEARCH_WILDCARD "{'wildcard': {%s: {'value': %s, 'case_insensitive': true}}}"
+#define SEARCH_ANY_CASE "{'term': {%s: {'value': %s, 'case_insensitive': true}}}"
 json_t *search_within_nested(struct search_store *s, const json_t *field, json_t *query);
 /* For the body of a DR_OPENSEARCH_EQUALS. */
 DR_MUST enum dr_code search_expand(const struct search_index *x, const json_t *body, json_t *used,
@@ -315,8 +321,9 @@ DR_MUST enum dr_code search_look_up(const struct search_group *g, uint32_t statu
 /* Reads the index that the data stream writes to. */
 DR_MUST enum dr_code search_describe_newest(struct search_store *s, const char *stream,
                                             struct search_index *out);
-/* As search_look_up for pending documents, in all open indices of the stream that `x` backs. */
-DR_MUST enum dr_code search_stream_look_up(const struct search_index *x,
+/* As search_look_up for pending documents, in all open indices of the stream that `x` backs.
+ * Unless they are appended, other documents with their ids count only in `x`. */
+DR_MUST enum dr_code search_stream_look_up(const struct search_index *x, bool is_appended,
                                            const struct search_group *g);
 /* As search_write for new documents, into the backing index `x`. */
 DR_MUST enum dr_code search_stream_put_back(const struct search_index *x,

@@ -56,6 +56,9 @@ static void add_to_group(const struct search_index *x, json_t *groups, const cha
             dr_json_get_flag(field, "hides") || search_has_type(field, "flattened flat_object");
         if (!dr_json_get_flag(field, "is_derived") && !search_has_type(field, SEARCH_OBJECTS)) {
             add_column(columns, path, field, "other");
+        } else if (search_has_type(field, "flattened flat_object") &&
+                   !search_is_in_source(x, path)) {
+            add_column(columns, path, field, "text"); /* no sample shows its members */
         }
     }
     const int64_t size = has_unmapped ? DR_OUTLINE_SAMPLE_ROWS : 0;

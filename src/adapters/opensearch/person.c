@@ -25,7 +25,7 @@ static json_t *equals(struct search_store *s, const char *path, const json_t *fi
             name = path;
         } else if (dr_json_get_flag(body, "ignores_case") &&
                    search_has_type(keyword, SEARCH_KEYWORDS)) {
-            form = "{'term': {%s: {'value': %s, 'case_insensitive': true}}}";
+            form = SEARCH_ANY_CASE;
         }
         (void)json_array_append(form == NULL ? terms : any,
                                 form == NULL ? value : search_json(s, form, name, text));

@@ -116,6 +116,23 @@ static enum dr_code check_lengths(const struct context *c, const char *path, con
     return DR_OK;
 }
 
+/* A hold records no kind for a field that no index had yet, and those of version 0.5 record none at
+ * all. The bounds of a range may still show that it means numbers or times. */
+static unsigned imply_kind(const struct context *c, const char *type, const char *path,
+                           const json_t *bounds)
+{
+    const bool is_unknown = c->how->hold != NULL && dr_json_get_integer(c->how->kinds, path) == 0;
+    DR_JSON_MEMBERS (name, bound, is_unknown && strcmp(type, "range") == 0 ? bounds : NULL) {
+        if (dr_starts_with(dr_or_empty(json_string_value(bound)), "now")) {
+            return SEARCH_DATE;
+        }
+        if (json_is_number(bound) && strcmp(name, "boost") != 0) {
+            return SEARCH_NUMBER;
+        }
+    }
+    return 0;
+}
+
 /* A clause whose one member is a field, apart from its options. */
 static enum dr_code visit_leaf(const struct context *c, const char *type, json_t *clause)
 {
@@ -136,15 +153,19 @@ static enum dr_code visit_leaf(const struct context *c, const char *type, json_t
             "terms needs a list of values for %s", path);
     DR_TRY(check_lengths(c, path, field, operand));
     fix_clock(c, strcmp(type, "range") == 0 ? field : NULL, operand);
-    /* An old hold does not record what its fields were. */
+    const unsigned implied = imply_kind(c, type, path, operand);
+    const bool is_unlike_clause =
+        field != NULL && implied != 0 && (search_kind_of(field) & SEARCH_STRINGS) != 0;
     const bool has_become_text =
         search_has_type(field, SEARCH_TEXTS) && compares_whole_values(type);
+    const bool has_drifted =
+        is_unlike_clause || has_become_text || search_has_drifted(c->index, c->how, path);
     const bool needs_options =
         dr_starts_with(type, "geo_") && search_kind_of(field) == SEARCH_OTHER;
-    if (needs_options || !(has_become_text || search_has_drifted(c->index, c->how, path))) {
+    if (needs_options || !has_drifted) {
         return DR_OK;
     }
-    const struct search_leaf leaf = {type, path, operand, is_wide(c)};
+    const struct search_leaf leaf = {type, path, operand, is_wide(c), implied};
     return replace(c, clause, search_adapt(c->index, c->how, leaf));
 }
 
@@ -155,24 +176,31 @@ static enum dr_code visit_exists(const struct context *c, json_t *clause)
     if (search_stand_in(c->index, path) == NULL) {
         return DR_OK;
     }
-    const struct search_leaf leaf = {"exists", path, NULL, is_wide(c)};
+    const struct search_leaf leaf = {"exists", path, .is_wide = is_wide(c)};
     return replace(c, clause, search_adapt(c->index, c->how, leaf));
 }
 
-/* For a field of a clause that has a syntax of its own, which is not rewritten. */
+/* For a field of a clause that has a syntax of its own. Adds to `drifted` the paths that have. */
 static enum dr_code check_searched_field(const struct context *c, const char *type,
-                                         const char *path, bool *has_drifted_out)
+                                         const char *path, json_t *drifted)
 {
+    const bool is_pattern = strchr(path, '*') != NULL && strcmp(path, "*") != 0;
     DR_TRY(check_field(c, type, path, &(const json_t *){NULL}));
     if (search_has_drifted(c->index, c->how, path)) {
-        search_note_drift(c->index, c->how, path, false);
-        *has_drifted_out = true;
+        (void)json_object_set(drifted, path, json_true());
+    }
+    DR_JSON_MEMBERS (name, field, is_pattern ? c->index->fields : NULL) {
+        if (fnmatch(path, name, 0) == 0 && !search_has_type(field, SEARCH_OBJECTS)) {
+            search_add_kind(c->how->fields, name, field);
+            (void)json_object_set(drifted, name,
+                                  search_has_drifted(c->index, c->how, name) ? json_true() : NULL);
+        }
     }
     return DR_OK;
 }
 
 /* In Lucene's syntax, a field stands before a colon that is not in a phrase, range or pattern. */
-static enum dr_code check_syntax(const struct context *c, const char *text, bool *has_drifted_out)
+static enum dr_code check_syntax(const struct context *c, const char *text, json_t *drifted)
 {
     DR_AUTO(str) struct dr_str word = {0};
     const char *ends = NULL; /* what ends the phrase, range or pattern */
@@ -187,7 +215,7 @@ static enum dr_code check_syntax(const struct context *c, const char *text, bool
         } else if (*at != ' ' || at[strspn(at, " ")] != ':') {
             const bool is_exists = strcmp(dr_str_text(&word), "_exists_") == 0;
             if (word.len > 0 && !is_exists && (follows_exists || *at == ':')) {
-                DR_TRY(check_searched_field(c, "query_string", word.data, has_drifted_out));
+                DR_TRY(check_searched_field(c, "query_string", word.data, drifted));
             }
             follows_exists = is_exists || (follows_exists && word.len == 0);
             ends = *at == '"' ? "\"" : *at == '/' ? "/" : *at == '[' || *at == '{' ? "]}" : NULL;
@@ -197,10 +225,13 @@ static enum dr_code check_syntax(const struct context *c, const char *text, bool
     return DR_OK;
 }
 
+static enum dr_code visit(struct context c, json_t *clause);
+
+// NOLINTNEXTLINE(misc-no-recursion): a translation has no text search
 static enum dr_code visit_text_search(const struct context *c, const char *type, json_t *clause)
 {
     const json_t *body = json_object_get(clause, type);
-    bool has_drifted = false;
+    json_t *drifted = search_json(c->store, "{}");
     json_t *given = dr_json_at(body, "fields");
     const char *text = strcmp(type, "query_string") == 0 ? dr_json_text_at(body, "query") : "";
     DR_JSON_EACH (name, json_is_array(given)
@@ -209,14 +240,23 @@ static enum dr_code visit_text_search(const struct context *c, const char *type,
                                                               dr_json_at(body, "default_field")))) {
         const char *boosted = dr_or_empty(json_string_value(name));
         DR_AUTO(free) char *path = dr_strndup(boosted, strcspn(boosted, "^"));
-        DR_TRY(check_searched_field(c, type, path, &has_drifted));
+        DR_TRY(check_searched_field(c, type, path, drifted));
     }
     WARN_IF(c->how->warnings != NULL && !dr_opensearch_is_explicit(text), c,
             "%s may find any of its words, in several fields; look at a --sample", type);
     WARN_IF(strstr(text, "now") != NULL, c, "in a query_string, now moves on while the job runs");
-    DR_TRY(check_syntax(c, text, &has_drifted));
-    if (!has_drifted) {
+    DR_TRY(check_syntax(c, text, drifted));
+    if (json_object_size(drifted) == 0) {
         return DR_OK;
+    }
+    const bool has_options = json_object_size(body) > 1;
+    json_t *plain = has_options ? NULL : search_keep(c->store, dr_opensearch_translate(text));
+    if (plain != NULL) {
+        DR_TRY(visit(*c, plain));
+        return replace(c, clause, plain);
+    }
+    DR_JSON_MEMBERS (path, ignored, drifted) {
+        search_note_drift(c->index, c->how, path, false);
     }
     return replace(c, clause,
                    search_json(c->store, is_wide(c) ? "{'match_all': {}}" : "{'match_none': {}}"));
@@ -283,11 +323,14 @@ enum dr_code search_compile(const struct search_index *x, const json_t *query,
 }
 
 enum dr_code search_learn_kinds(struct search_store *s, const json_t *indices, const json_t *query,
-                                json_t *kinds)
+                                bool with_closed, json_t *kinds)
 {
     const size_t kept = json_array_size(s->kept);
-    DR_JSON_MEMBERS (name, ignored, indices) {
+    DR_JSON_MEMBERS (name, entry, indices) {
         struct search_index x;
+        if (!with_closed && search_is_closed(dr_json_at(entry, "settings"))) {
+            continue;
+        }
         const enum dr_code rc = search_describe(s, name, &x);
         DR_TRY(search_allow(s, DR_NOT_FOUND, rc));
         if (rc == DR_OK) { /* a mistake is reported when the query is used */

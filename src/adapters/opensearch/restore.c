@@ -140,7 +140,7 @@ static enum dr_code find_present(const struct restore *r)
 {
     const struct search_group *g = &r->group;
     if (r->today.stream != NULL) {
-        DR_TRY(search_stream_look_up(&r->today, g));
+        DR_TRY(search_stream_look_up(&r->today, r->is_appended, g));
     } else {
         DR_TRY(search_look_up(g, SEARCH_PENDING, true));
     }

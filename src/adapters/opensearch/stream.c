@@ -22,7 +22,9 @@ enum dr_code search_describe_newest(struct search_store *s, const char *stream,
     return search_describe(s, name, out);
 }
 
-static enum dr_code search_part(const struct search_index *all, const struct search_group *g)
+/* A different document with the same id counts only in `own`, unless that is NULL. */
+static enum dr_code search_part(const struct search_index *all, const char *own,
+                                const struct search_group *g)
 {
     json_t *ids = search_json(g->store, "[]");
     struct search_document today;
@@ -35,16 +37,20 @@ static enum dr_code search_part(const struct search_index *all, const struct sea
     DR_TRY(search_find(all, request, &hits));
     while (dr_json_scan_next(&hits, NULL, &hit)) {
         (void)search_read_hit(hit, &today);
+        const json_t *index = search_parse(g->store, dr_json_scan_member(hit, "_index"));
+        const bool is_in_the_way = own == NULL || dr_is_same_text(json_string_value(index), own);
         EACH_DOCUMENT (d, g) {
-            const bool is_it = d->status == SEARCH_PENDING && dr_json_span_equals(today.id, d->id);
-            d->is_found |= is_it;
-            d->has_same_source |= is_it && dr_json_span_equals(today.source, d->source);
+            if (d->status == SEARCH_PENDING && dr_json_span_equals(today.id, d->id)) {
+                d->has_same_source |= dr_json_span_equals(today.source, d->source);
+                d->is_found |= is_in_the_way || d->has_same_source;
+            }
         }
     }
     return DR_OK;
 }
 
-enum dr_code search_stream_look_up(const struct search_index *x, const struct search_group *g)
+enum dr_code search_stream_look_up(const struct search_index *x, bool is_appended,
+                                   const struct search_group *g)
 {
     struct search_index all = *x;
     all.name = x->stream;
@@ -53,7 +59,7 @@ enum dr_code search_stream_look_up(const struct search_index *x, const struct se
     const int64_t most = search_page_size(&all, SEARCHED_IDS_MAX);
     for (struct search_group part = *g; part.first < g->end; part.first = part.end) {
         part.end = g->end - part.first > most ? part.first + most : g->end;
-        DR_TRY(search_part(&all, &part));
+        DR_TRY(search_part(&all, is_appended ? NULL : x->name, &part));
     }
     return DR_OK;
 }

@@ -193,12 +193,12 @@ static enum dr_code choose_work(struct survey *v, struct search_selection *sel,
     if (can_be_read && dr_json_get_flag(s->job, "drop_indices") && is_due_whole(v, x, c)) {
         DR_TRY(search_plan_drop(x, v->out->arena, c));
     }
+    if (c->drop_refusal != NULL && c->rows_matched > 0) {
+        (void)search_note(v->how.notes, x->name, DR_WARN_REMARK, "not dropped, because %s",
+                          c->drop_refusal);
+    }
     const char *obstacle = v->is_only_read ? NULL : find_obstacle(v, x, c);
     if (obstacle != NULL && c->create_text == NULL) {
-        if (c->drop_refusal != NULL && c->rows_matched > 0) {
-            dr_warn(v->how.warnings, DR_WARN_REMARK, "%s is not dropped, because %s", x->name,
-                    c->drop_refusal);
-        }
         leave_alone(v, x, obstacle, c);
         return DR_OK;
     }
@@ -355,7 +355,7 @@ static enum dr_code begin(struct search_store *s, struct survey *v, const json_t
     char *now = dr_arena_alloc(s->arena, DR_AGE_TEXT_BYTES);
     json_t *kinds = search_json(s, "{}");
     if (filter != NULL && search_candidate_groups(s) == NULL) {
-        DR_TRY(search_learn_kinds(s, listed, filter, kinds));
+        DR_TRY(search_learn_kinds(s, listed, filter, v->may.open, kinds));
     }
     if (v->age != NULL) {
         dr_age_fix(v->age, now_ms, 0);

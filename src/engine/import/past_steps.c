@@ -14,7 +14,7 @@
 #include "engine/plan/walk.h"
 
 enum {
-    STAGE_MAX = 1000,
+    STAGE_MAX = 100 * 1000, /* each of thousands of indices may have its own */
     STEP_SPAN_MAX = 100 * 1000 * 1000,
     LOST_FRAMES_MAX = 1000 * 1000, /* of a segment; each costs a reader memory */
     FRAME_BYTES_MIN = 40,

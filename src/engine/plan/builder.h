@@ -12,8 +12,6 @@
 #include "engine/plan/plan.h"
 #include "store/command.h"
 
-/* The rollback command of a step that leaves nothing to undo. */
-
 /* Empty buffers for the texts of one step. */
 struct dr_step_texts {
     struct dr_str query, undo, title;

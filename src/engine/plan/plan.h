@@ -37,6 +37,7 @@ const char *dr_strategy_name(enum dr_strategy s); /* "shard-range" ... */
 const char *
 dr_strategy_efficiency(enum dr_strategy s); /* "high", "medium", "low", "low, expensive" */
 
+/* The rollback command of a step that leaves nothing to undo. */
 #define DR_PLAN_UNDO_NOTHING "{\"do\":\"nothing\"}"
 
 /* One step of a plan. Texts are borrowed until the next dr_plan_next on the same iterator. */

@@ -389,6 +389,12 @@ static enum dr_code advance(struct dr_step_run *run, const struct dr_budget *bud
     return detach(run, err);
 }
 
+static bool is_tentative(const struct dr_step_run *run)
+{
+    const struct dr_partition_ops *ops = run->partition_ops;
+    return ops->is_tentative != NULL && ops->is_tentative(run->partition);
+}
+
 static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_budget *budget,
                                     struct dr_step_report *report, struct dr_err *err)
 {
@@ -403,8 +409,7 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
     if (rc == DR_REFUSED || rc == DR_NOT_FOUND) {
         report->note = dr_arena_printf(run->arena, "partition %s was not dropped: %.300s",
                                        run->partition_ops->name(run->partition), err->msg);
-        /* A plan that expected no rows there may not have been able to look. */
-        report->note_code = run->lease->estimated > 0 ? DR_NOTE_WARNING : DR_NOTE_PLAIN;
+        report->note_code = is_tentative(run) ? DR_NOTE_PLAIN : DR_NOTE_WARNING;
         dr_err_clear(err);
         rc = find(run, err);
         if (run->partition_state == DR_PARTITION_DETACHED && !run->spec.range.keeps_partition) {
@@ -490,5 +495,5 @@ enum dr_code dr_step_complete_partition(struct dr_step_run *run, struct dr_err *
     if (run->partition == NULL || run->partition_ops->complete == NULL || !is_whole_rollback) {
         return DR_OK;
     }
-    return run->partition_ops->complete(run->partition, err);
+    return run->partition_ops->complete(run->partition, run->lease->checkpoint.done, err);
 }

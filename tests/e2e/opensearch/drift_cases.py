@@ -31,6 +31,10 @@ def left(site):
     return found
 
 
+def list_selected(site, *words, **how):
+    return {row["key"] for row in site.plan("--sample", "100", *ALL, *words, **how)["sample"]["rows"]}
+
+
 def hold_warnings(site, query):
     return json.loads(site.drover("legal-hold", "add", "case", "--url", site.url, "--index", f"{site.name}-*",
                                   "--query", json.dumps(query), "--note", "dispute", "--json").stdout)["warnings"]
@@ -61,7 +65,8 @@ def a_hold_keeps_its_meaning_after_a_new_template(site):
 @case()
 def a_purge_takes_whole_values_wherever_it_can(site):
     pattern, everything = create(site, "both", "keyword", "text"), {*VALUES, "none"}
-    for query in ({"term": {"tenant": "acme"}}, {"match": {"tenant": "acme"}}, {"terms": {"tenant": ["acme"]}}):
+    for query in ({"term": {"tenant": "acme"}}, {"match": {"tenant": "acme"}}, {"terms": {"tenant": ["acme"]}},
+                  {"query_string": {"query": "tenant:acme AND NOT tenant:globex"}}):
         assert "items_stay" in site.warnings(query=query, index=pattern)
         site.purge(query=query, index=pattern)
         same(left(site), {"both": everything - {"acme"}, "keyword": everything - {"acme"}, "text": everything})
@@ -85,6 +90,38 @@ def numbers_and_dates_are_not_compared_as_texts(site):
     same(left(site), {"old": {"60"}})
 
 
+@case()
+def a_hold_keeps_what_a_keyword_spells_differently(site):
+    pattern, names = f"{site.name}-*", ["smyth", "MÜLLER GMBH", "other"]
+    for kind in "text", "keyword":
+        site.create({name: {"at": OLD, "name": name} for name in names}, f"{site.name}-{kind}", 1,
+                    mappings={"properties": {"name": {"type": kind}}})
+    for query, kept in (({"match": {"name": "müller"}}, {"MÜLLER GMBH"}),
+                        ({"match": {"name": {"query": "smith", "fuzziness": 1}}}, set(names)),
+                        ({"multi_match": {"query": "gmbh", "fields": ["na*"]}}, set(names))):
+        add_hold(site, "case", pattern, query)
+        same(set(names) - list_selected(site, *BY_AGE, index=f"{site.name}-keyword"), kept, query)
+        site.drover("legal-hold", "release", "case", "--note", "settled")
+
+
+@case()
+def a_hold_on_a_field_that_came_later_compares_numbers(site):
+    site.create({}, f"{site.name}-empty")
+    add_hold(site, "case", f"{site.name}-*", {"range": {"amount": {"gte": 500}}})
+    site.create({"1000": {"at": OLD, "amount": 1000}, "none": {"at": OLD}}, f"{site.name}-keyword",
+                mappings={"properties": {"amount": KEYWORD}})
+    same(list_selected(site, *BY_AGE, index=f"{site.name}-*"), {"none"})
+
+
+@case()
+def a_float_does_not_stand_for_its_neighbours(site):
+    for kind in "long", "float":
+        site.create({f"{kind} {n}": {"account": n} for n in (7, 123456789, 123456790)}, f"{site.name}-{kind}", 1,
+                    mappings={"properties": {"account": {"type": kind}}})
+    same([list_selected(site, query={"term": {"account": n}}, index=f"{site.name}-*") for n in (7, 123456789)],
+         [{"long 7", "float 7"}, {"long 123456789"}])
+
+
 def make_query(rng):
     value, path = rng.choice(VALUES), rng.choice(["tenant", "tenant", "tenant.keyword"])
     leaf = rng.choice([{"term": {path: value}}, {"terms": {path: rng.sample(VALUES, 2)}}, {"match": {path: value}},
@@ -101,10 +138,6 @@ def list_meanings(site, query):
     if any(f'"{word}"' in text for word in ("term", "terms", "range")) and len(names) > 1:
         names = ["keyword", "folded"]
     return [{key[1] for key in site.documents(f"{site.name}-{name}", query)} for name in names]
-
-
-def list_selected(site, *words, **how):
-    return {row["key"] for row in site.plan("--sample", "100", *ALL, *words, **how)["sample"]["rows"]}
 
 
 @case("opensearch")

@@ -193,10 +193,22 @@ def somebody_elses_block_outlasts_a_refused_drop(site):
 
 @case()
 def a_rollback_warns_of_an_index_that_a_late_write_has_made(site):
-    index = create(site, "old", ALL_OLD)
-    site.purge(*DROP, index=index)
+    index = create(site, "old", ALL_OLD, "closed")
+    site.purge(*DROP, "--open-closed", index=index)
     site.put({"late": {"other": 1}}, index)
     assert "--rename-table" in site.roll_back().stderr
+    same((site.lock_of(index), len(site.ids(index))), (set(), 61))
+
+
+@case("opensearch")
+def an_imported_archive_unlocks_its_index_too(site):
+    index = create(site, "old", lock="write")
+    before = site.documents(index)
+    site.purge("--lift-blocks", query=TENANT, index=index)
+    lost, site.data = site.data, site.folder / "new"
+    site.drover("archive", "import", lost / "archive")
+    site.roll_back()
+    same((site.documents(index), site.lock_of(index)), (before, {"write"}))
 
 
 @case(*OPENSEARCH)

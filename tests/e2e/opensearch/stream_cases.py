@@ -38,6 +38,15 @@ def documents_return_to_their_own_index_byte_for_byte(site):
 
 
 @case(*OPENSEARCH)
+def an_id_may_be_in_two_backing_indices(site):
+    site.add_stream([FAILED, {"3": {"@timestamp": NEW}}])
+    before = site.documents()
+    site.purge(*BY_AGE)
+    site.roll_back()
+    same(site.documents(), before)
+
+
+@case(*OPENSEARCH)
 def a_closed_backing_index_does_not_block_the_undo(site):
     site.add_stream([{"first": {"@timestamp": OLD}}, FAILED, {"new": {"@timestamp": NEW}}])
     closed, *others = site.backing()

@@ -34,6 +34,21 @@ def a_field_outside_the_source_is_searched_too(site):
 
 
 @case()
+def every_way_into_a_field_outside_the_source_is_searched(site):
+    unindexed = KEYWORD | {"index": False, "doc_values": False}
+    flat = {"type": "flattened" if site.server.name == "elasticsearch" else "flat_object"}
+    shapes = {"copied": (unindexed | {"copy_to": "all"}, ANN),
+              "subfield": (unindexed | {"fields": {"raw": KEYWORD}}, ANN),
+              "named": (KEYWORD, f"Ann <{ANN.upper()}>"), "flat": (flat, {"to": ANN}), "joann": (KEYWORD, f"jo{ANN}")}
+    site.create(PEOPLE)
+    for name, (mapping, value) in shapes.items():
+        site.create({"1": {"mail": value}}, f"{site.name}-{name}", 1,
+                    mappings={"_source": {"excludes": ["mail"]}, "properties": {"mail": mapping, "all": KEYWORD}})
+    said = erase_by_address(site)[1]
+    same({name for name in shapes if f"{site.name}-{name}" in said}, set(shapes) - {"joann"})
+
+
+@case()
 def thousands_of_fields_are_searched(site):
     fields = {f"group{n // 50}.field{n}": KEYWORD for n in range(3000)}
     wide = f"{site.name}-wide"

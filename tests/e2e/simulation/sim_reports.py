@@ -20,7 +20,7 @@ UNVERIFIED = "unverified_erasures"
 
 def table_of(name):
     """The model's name for a table, a collection, an index, or Redis's keys."""
-    table = name.rpartition(".")[2]
+    table = re.sub(r"-\d+$", "", name.rpartition(".")[2])
     return "sessions" if table == "keys" else table
 
 

@@ -17,3 +17,5 @@ DR_MUST enum dr_code dr_opensearch_read_query(const char *where, const json_t *g
                                               json_t **out, struct dr_err *err);
 /* Whether a text in Lucene's syntax names the field of every value, and every operator. */
 bool dr_opensearch_is_explicit(const char *text);
+/* The same query in the DSL, if KQL would read the text in the same way; or NULL. Release it. */
+json_t *dr_opensearch_translate(const char *text);

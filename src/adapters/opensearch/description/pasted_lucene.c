@@ -78,20 +78,6 @@ static enum occurrence take_modifier(struct scanner *s, bool has_field)
     return sign == '+' ? REQUIRED : PROHIBITED;
 }
 
-/* Returns the position after the first of `ends` that is not escaped, or NULL. */
-static const char *skip_until(const char *at, const char *ends)
-{
-    for (; *at != '\0'; at++) {
-        if (strchr(ends, *at) != NULL) {
-            return at + 1;
-        }
-        if (*at == '\\' && at[1] != '\0') {
-            at++;
-        }
-    }
-    return NULL;
-}
-
 /* Whether KQL would read the term or phrase differently, for a wildcard or an escape. */
 static bool differs_in_kql(const char *value, const char *end)
 {
@@ -124,11 +110,11 @@ static const char *skip_value(struct scanner *s)
     const char *start = s->at;
     if (*start == '[' || *start == '{') {
         s->is_surely_lucene = true;
-        return skip_until(start + 1, "]}");
+        return pasted_skip_until(start + 1, "]}");
     }
     if (*start == '/') {
         note_doubt(s, start);
-        return skip_until(start + 1, "/");
+        return pasted_skip_until(start + 1, "/");
     }
     const char *end = *start == '"' ? pasted_skip_phrase(start) : start + count_term_bytes(start);
     if (end == NULL || end == start || is_operator(start)) {

@@ -58,6 +58,8 @@ DR_MUST enum dr_code pasted_read_curl(struct pasted_reader *r, const char *text,
 /* The text of a search bar, or, if `is_lucene`, of the parameter q. */
 DR_MUST enum dr_code pasted_read_search(const char *text, bool is_lucene, json_t **out,
                                         struct dr_err *err);
+/* The position after the first of `ends` that is not escaped, or NULL. */
+const char *pasted_skip_until(const char *at, const char *ends);
 /* The position after the phrase that opens at `quote`, or NULL if it is not closed. */
 const char *pasted_skip_phrase(const char *quote);
 /* Says what is wrong, and quotes the text from `at` on. */

@@ -18,10 +18,10 @@ struct signs {
     bool has_spaced_colon; /* as the search bar completes KQL */
 };
 
-const char *pasted_skip_phrase(const char *quote)
+const char *pasted_skip_until(const char *at, const char *ends)
 {
-    for (const char *at = quote + 1; *at != '\0'; at++) {
-        if (*at == '"') {
+    for (; *at != '\0'; at++) {
+        if (strchr(ends, *at) != NULL) {
             return at + 1;
         }
         if (*at == '\\' && at[1] != '\0') {
@@ -29,6 +29,11 @@ const char *pasted_skip_phrase(const char *quote)
         }
     }
     return NULL;
+}
+
+const char *pasted_skip_phrase(const char *quote)
+{
+    return pasted_skip_until(quote + 1, "\"");
 }
 
 static bool is_continuation_byte(char c)
@@ -160,4 +165,19 @@ bool dr_opensearch_is_explicit(const char *text)
 {
     DR_AUTO(json) json_t *query = NULL;
     return pasted_read_search(text, true, &query, &(struct dr_err){0}) == DR_OK;
+}
+
+json_t *dr_opensearch_translate(const char *text)
+{
+    static const char *const only_lucene[] = {"_exists_", " -", "(-", ":-"};
+    json_t *query = NULL;
+    bool is_common = text[0] != '-' && strpbrk(text, "[]{}~^/?*!+&|<>=\\\t\n") == NULL;
+    for (size_t i = 0; i < sizeof only_lucene / sizeof only_lucene[0]; i++) {
+        is_common = is_common && strstr(text, only_lucene[i]) == NULL;
+    }
+    if (!is_common || !dr_opensearch_is_explicit(text) ||
+        pasted_read_kql(text, &query, &(struct dr_err){0}) != DR_OK) {
+        return NULL;
+    }
+    return query;
 }

@@ -192,9 +192,6 @@ enum dr_code search_plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
     }
     if (c->create_text != NULL) {
         add_drop(p, part, *range);
-    } else if (c->drop_refusal != NULL && c->rows_matched > 0) {
-        dr_warn(p->warnings, DR_WARN_REMARK, "%s is not dropped, because %s", index,
-                c->drop_refusal);
     }
     if (p->request->irreversible || (c->is_counted && c->rows_matched == 0)) {
         return DR_OK;
