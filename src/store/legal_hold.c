@@ -60,6 +60,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
     struct dr_legal_hold hold = {.arena = arena, .archived = archived, .is_exact = true};
     dr_legal_hold_read(&hold, stored);
     DR_TRY(s->ops->legal->examine(s->impl, &hold, out, err));
+    hold.gap_id = out->gap_id[0] != '\0' ? out->gap_id : NULL;
     hold.is_exact = !hold.is_strict || out->undecided == 0;
     return json_object_update_new(stored, dr_legal_hold_json(&hold)) == 0 ? DR_OK
                                                                           : dr_fail_text(err);
@@ -70,7 +71,7 @@ enum dr_code dr_store_count_legal(struct dr_store *s, const struct dr_legal_hold
 {
     const struct dr_legal_ops *ops = s->ops->legal;
     out->items = 0;
-    out->uncounted[0] = '\0';
+    out->uncounted[0] = out->gap_id[0] = '\0';
     return ops != NULL ? ops->count(s->impl, hold, out, err)
                        : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
 }

@@ -28,6 +28,7 @@ struct dr_legal_hold {
     bool is_certain;               /* otherwise the store only may be the hold's */
     bool is_exact; /* its first count can be compared with later ones; not so in version 0.3 */
     bool has_exact_types; /* the filter's values are not to be converted */
+    const char *gap_id;   /* of its first count; see struct dr_legal_count */
     const char *kinds;    /* JSON text: what the filter's fields were when the hold was added */
 
     /* Only SQL stores use the rest, which sql/legal/README.md explains. */
@@ -52,6 +53,7 @@ struct dr_legal_count {
     uint64_t undecided;  /* those of them for which an SQL expression is NULL */
     json_t *warnings;    /* an array of the caller's, to which the adapter may add texts */
     char uncounted[200]; /* why there may be more items, or "" */
+    char gap_id[20];     /* the same for counts that have left out the same, or "" */
 };
 
 /* The topic `holds` of a store's description. Descriptions that share one are names for the same

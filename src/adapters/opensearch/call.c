@@ -26,6 +26,11 @@ json_t *search_keep(struct search_store *s, json_t *value)
     return json_array_append_new(s->kept, value) == 0 ? value : NULL;
 }
 
+json_t *search_parse_text(struct search_store *s, const char *text)
+{
+    return search_keep(s, json_loads(dr_or_empty(text), JSON_ALLOW_NUL, NULL));
+}
+
 void search_forget(struct search_store *s, size_t count)
 {
     while (json_array_size(s->kept) > count) {

@@ -158,8 +158,8 @@ static enum dr_code sift(const struct search_index *x, const json_t *probes, siz
 void search_note_unreadable(const struct search_index *x, const char *path, json_t *notes)
 {
     (void)search_note(notes, x->name, DR_WARN_NOT_SEARCHED,
-                      "a search in %.150s still finds documents that cannot be checked, because "
-                      "that field is not in _source; delete them with a purge by that field",
+                      "a search in %.150s has found documents that cannot be checked, because that "
+                      "field is not in _source; purge any that are left, and ask again",
                       path);
 }
 

@@ -8,20 +8,6 @@
 #include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
 
-/* The server sets the others itself, or they would keep the documents out. */
-static const char copied[] =
-    "*,-*.uuid,-*.creation_date*,-*.provided_name,-index.version.*,-index.blocks.*,"
-    "-index.verified_*,-index.resize.*,-index.shrink.*,-*.initial_recovery.*,-index.remote_store.*";
-/* These tie a searchable snapshot or a frozen index to its storage. */
-static const char copied_of_snapshot[] =
-    "*,-index.store.*,-index.searchable_snapshot.*,-index.frozen,-index.search.throttled,"
-    "-index.recovery.type,-index.allocation.*,-index.routing.allocation.*,-index.ultrawarm.*,"
-    "-index.snapshot.*,-index.archived.*,-index.cold.*,-index.routing.search_preference";
-/* These decide how documents are indexed and found. */
-static const char essential[] =
-    "index.number_of_*,index.routing_*,index.analysis.*,index.mapping.*,index.sort.*,index."
-    "similarity.*,index.max_*,index.knn,index.mode,index.*_pipeline";
-
 struct dr_partition {
     struct search_store *store;
     const struct dr_range *range;
@@ -31,15 +17,6 @@ struct dr_partition {
     bool may_have_blocked;                    /* this try or an interrupted one */
     bool is_planned, is_blocked, is_liftable; /* as last found; the first by its UUID */
 };
-
-static json_t *pick_settings(struct search_store *s, const json_t *settings, const char *names)
-{
-    json_t *picked = search_json(s, "{}");
-    DR_JSON_MEMBERS (name, value, settings) {
-        (void)json_object_set(picked, name, dr_opensearch_names(names, name) ? value : NULL);
-    }
-    return picked;
-}
 
 static enum dr_code is_written_by_alias(const struct search_index *x, bool *out)
 {
@@ -85,7 +62,7 @@ static enum dr_code check_drop(const struct search_index *x, struct dr_arena *ar
         DR_TRY(has_hidden_documents(x, &is_hidden));
     }
     if (is_written) {
-        c->drop_refusal = "it is a write index";
+        c->drop_refusal = "it is a write index, or the only index of an alias";
     } else if (is_hidden) {
         c->drop_refusal = "its documents are hidden from this login";
     } else if (stays_read_only) {
@@ -108,14 +85,8 @@ enum dr_code search_plan_drop(const struct search_index *x, struct dr_arena *are
     if (c->drop_refusal != NULL) {
         return DR_OK;
     }
-    const json_t *settings = pick_settings(s, x->settings, copied);
-    if (search_is_snapshot(x->settings)) {
-        settings = pick_settings(s, settings, copied_of_snapshot);
-    }
     /* As a text, since it may be nested more deeply than a step may. */
-    const char *definition =
-        dr_json_print(s->arena, search_json(s, "{'settings': %j, 'mappings': %j, 'aliases': %j}",
-                                            settings, x->mappings, x->aliases));
+    const char *definition = dr_json_print(s->arena, search_define(x));
     const char *block = search_consent_of(s->job).lift ? NULL : search_block(x->settings);
     c->create_text = dr_json_print(
         arena,
@@ -299,26 +270,6 @@ static enum dr_code follow(struct dr_partition *p, const json_t *fit, struct dr_
     return DR_OK;
 }
 
-/* Sets `difference` if it had to leave out a part of the definition. */
-static enum dr_code create(struct search_store *s, const struct dr_partition *p,
-                           const struct search_return *lifecycle, struct dr_err *difference)
-{
-    json_t *wanted = dr_json_at(p->definition, "settings");
-    (void)json_object_update(wanted, lifecycle->settings);
-    const enum dr_code rc = search_ask(s, "PUT /@", p->name, p->definition, NULL);
-    if (rc != DR_INPUT) {
-        return rc;
-    }
-    /* The server does not accept a setting or an alias any more. */
-    (void)dr_fail(difference, rc, "it lacks its aliases and lesser settings: %s", s->err->msg);
-    json_t *settings = pick_settings(s, wanted, essential);
-    (void)json_object_update(settings, lifecycle->settings);
-    return search_ask(s, "PUT /@", p->name,
-                      search_json(s, "{'settings': %j, 'mappings': %j}", settings,
-                                  dr_json_at(p->definition, "mappings")),
-                      NULL);
-}
-
 /* Whether the documents of a backing index can return to the newest index of their data stream. */
 static enum dr_code fits_stream(struct search_store *s, const struct dr_partition *p,
                                 const char *stream, bool *out)
@@ -361,7 +312,7 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
     }
     DR_TRY(search_lifecycle_prepare_return(s, p->name, dr_json_at(p->definition, "settings"), entry,
                                            &lifecycle));
-    DR_TRY(create(s, p, &lifecycle, difference));
+    DR_TRY(search_create(s, p->name, p->definition, lifecycle.settings, difference));
     DR_TRY(search_describe(s, p->name, &x));
     if (difference->code == DR_OK && find_difference(p, &x) != NULL) {
         (void)dr_fail(difference, DR_CONFLICT, "%s", find_difference(p, &x));
@@ -389,7 +340,11 @@ static enum dr_code complete(struct dr_partition *p, uint64_t rows, struct dr_er
     const json_t *lock = planned_lock(s, p);
     struct search_index x;
     uint64_t count = 0;
-    if (lock == NULL || p->is_planned || state == DR_PARTITION_GONE) {
+    if (p->is_planned || state == DR_PARTITION_GONE) {
+        return DR_OK;
+    }
+    DR_TRY(search_remove_blank(s, p->name));
+    if (lock == NULL) {
         return DR_OK;
     }
     DR_TRY(search_describe(s, p->name, &x));

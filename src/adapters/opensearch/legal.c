@@ -3,6 +3,7 @@
  * expression leads to now, and those that it led to when it was added ("kin"). */
 #include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
+#include "base/hash.h"
 
 /* What the hold shows of the index, or NULL if it does not concern it. */
 static json_t *view_of(const struct dr_legal_hold *hold, const struct search_index *x)
@@ -16,11 +17,6 @@ static json_t *view_of(const struct dr_legal_hold *hold, const struct search_ind
     return view;
 }
 
-static json_t *parse_stored(struct search_store *s, const char *text)
-{
-    return search_keep(s, json_loads(dr_or_empty(text), JSON_ALLOW_NUL, NULL));
-}
-
 /* A new hold has no name yet. */
 static const char *describe(struct search_store *s, const struct dr_legal_hold *hold)
 {
@@ -32,9 +28,9 @@ static enum dr_code compile_hold(const struct dr_legal_hold *hold, const struct 
                                  json_t *notes, json_t **out)
 {
     struct search_store *s = x->store;
-    const json_t *filter = parse_stored(s, hold->filter);
+    const json_t *filter = search_parse_text(s, hold->filter);
     struct search_reading how = {
-        .hold = describe(s, hold), .kinds = parse_stored(s, hold->kinds), .notes = notes};
+        .hold = describe(s, hold), .kinds = search_parse_text(s, hold->kinds), .notes = notes};
     json_t *today = NULL, *then = NULL;
     DR_TRY(search_compile(x, filter, how, &today));
     how.now = hold->added_at;
@@ -86,8 +82,9 @@ struct counting {
     struct search_store *store;
     const struct dr_legal_hold *hold;
     struct dr_legal_count *out;
-    json_t *notes;                 /* NULL unless the hold is new */
-    struct search_lifecycles held; /* the indices that have held documents, or may have */
+    json_t *notes;                      /* NULL unless the hold is new */
+    struct search_lifecycles held;      /* the indices that have held documents, or may have */
+    uint64_t closed_count, closed_hash; /* of those that it concerns */
 };
 
 static enum dr_code count_in(struct counting *c, const char *name)
@@ -102,7 +99,8 @@ static enum dr_code count_in(struct counting *c, const char *name)
     if (search_is_closed(x.settings)) {
         (void)search_note(c->notes, name, DR_WARN_NOT_SEARCHED,
                           "a closed index cannot be counted; the hold protects it all the same");
-        (void)snprintf(c->out->uncounted, sizeof c->out->uncounted, "%.150s is closed", name);
+        c->closed_count++;
+        c->closed_hash ^= dr_fnv1a(DR_FNV_START, x.uuid, strlen(x.uuid));
     } else {
         DR_TRY(search_refresh(&x));
         DR_TRY(search_count(&x, query, &count));
@@ -123,6 +121,12 @@ static enum dr_code count_all(struct counting *c, const json_t *indices)
     DR_JSON_MEMBERS (name, ignored, indices) {
         DR_TRY(search_allow(s, DR_NOT_FOUND, count_in(c, name)));
         search_forget(s, kept);
+    }
+    if (c->closed_count > 0) {
+        (void)snprintf(c->out->uncounted, sizeof c->out->uncounted,
+                       "%" PRIu64 " of its indices %s closed", c->closed_count,
+                       c->closed_count == 1 ? "is" : "are");
+        (void)snprintf(c->out->gap_id, sizeof c->out->gap_id, "%016" PRIx64, c->closed_hash);
     }
     DR_JSON_MEMBERS (sentence, note, c->notes) {
         (void)json_array_append_new(c->out->warnings,
@@ -197,7 +201,7 @@ static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_le
     }
     list_archived(hold);
     if (hold->filter != NULL) {
-        DR_TRY(search_learn_kinds(s, listed, parse_stored(s, hold->filter), true, kinds));
+        DR_TRY(search_learn_kinds(s, listed, search_parse_text(s, hold->filter), true, kinds));
         hold->kinds = dr_json_print(hold->arena, kinds);
         DR_TRY(check_query(s, hold, listed, kinds));
     }

@@ -116,7 +116,7 @@ enum dr_code search_store_command(void *impl, const char *node, const char *text
                                   struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
-    const json_t *command = search_keep(s, json_loads(text, 0, NULL));
+    const json_t *command = search_parse_text(s, text);
     const char *index = dr_json_get_text(command, "index");
     const char *uuid = dr_json_get_text(command, "uuid");
     FAIL_IF(index == NULL, s, DR_INPUT, "this is not a command for an index");

@@ -48,6 +48,7 @@ json_t *search_keep(struct search_store *s, json_t *value); /* takes its referen
 void search_forget(struct search_store *s, size_t count);
 #define search_json(s, ...) search_keep(s, dr_json_form(__VA_ARGS__))
 #define search_parse(s, text) search_keep(s, dr_json_of_span(text))
+json_t *search_parse_text(struct search_store *s, const char *text); /* NULL for NULL */
 /* Returns `rc`, or DR_OK without an error if it is `expected`. */
 DR_MUST enum dr_code search_allow(struct search_store *s, enum dr_code expected, enum dr_code rc);
 
@@ -316,6 +317,19 @@ DR_MUST enum dr_code search_write(const struct search_group *g, enum search_acti
 /* Finds today's state of the documents that have this status. */
 DR_MUST enum dr_code search_look_up(const struct search_group *g, uint32_t status,
                                     bool with_source);
+
+/* ---- create.c ---- */
+/* {"settings", "mappings", "aliases"} */
+json_t *search_define(const struct search_index *x);
+/* Adds `more_settings`, which may be NULL, to the definition. Sets `difference` if it had to leave
+ * out a part of the definition. */
+DR_MUST enum dr_code search_create(struct search_store *s, const char *name, json_t *definition,
+                                   json_t *more_settings, struct dr_err *difference);
+/* For a copy: only with what decides how documents are indexed and found. */
+DR_MUST enum dr_code search_create_like(struct search_store *s, const char *name,
+                                        const json_t *definition);
+/* Removes what an interrupted search_create of this name has left. */
+DR_MUST enum dr_code search_remove_blank(struct search_store *s, const char *name);
 
 /* ---- stream.c ---- */
 /* Reads the index that the data stream writes to. */

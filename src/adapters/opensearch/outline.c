@@ -111,7 +111,7 @@ static enum dr_code add_index(struct search_store *s, const char *index, const j
 enum dr_code search_store_outline(void *impl, const char *names, json_t *tables, struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
-    json_t *named = search_keep(s, json_loads(dr_or_empty(names), 0, NULL));
+    json_t *named = search_parse_text(s, names);
     json_t *listed = NULL, *more = NULL, *groups = search_json(s, "{}");
     DR_TRY(names == NULL ? DR_OK : search_list(s, "*", &listed)); /* links are not tested */
     DR_JSON_MEMBERS (expression, ignored, named) { /* it may lead to hidden indices */

@@ -17,6 +17,7 @@ struct restore {
     struct search_group group;
     const char *loss; /* that the purge did not know of */
     bool is_missing;
+    bool will_be_made; /* in a dry run: a real one would create the index */
 };
 
 static enum dr_code warn(const struct restore *r, bool is_due, const char *form, const char *text)
@@ -75,14 +76,42 @@ static enum dr_code describe_target(struct search_store *s, struct restore *r, c
     return DR_OK;
 }
 
+/* NULL unless the step has dropped the index. */
+static const json_t *dropped_definition(const struct restore *r)
+{
+    struct search_store *s = r->group.store;
+    const json_t *planned = search_parse_text(s, r->range->partition);
+    return search_parse_text(s, dr_json_get_text(planned, "definition"));
+}
+
 /* A late write may have made a dropped index again, with a guessed mapping. */
 static bool has_other_mapping(const struct restore *r)
 {
-    struct search_store *s = r->group.store;
-    const json_t *planned = search_keep(s, json_loads(dr_or_empty(r->range->partition), 0, NULL));
-    const json_t *definition =
-        search_keep(s, json_loads(dr_json_text_at(planned, "definition"), JSON_ALLOW_NUL, NULL));
+    const json_t *definition = dropped_definition(r);
     return definition != NULL && !json_equal(dr_json_at(definition, "mappings"), r->today.mappings);
+}
+
+/* Creates the target of "into" like the index that the documents come from. DR_NOT_FOUND if that is
+ * gone, and was not dropped by their step. Without writing, it only sets r->will_be_made. */
+static enum dr_code create_copy(struct search_store *s, struct restore *r, const char *name)
+{
+    const json_t *definition = dropped_definition(r);
+    if (definition == NULL) {
+        struct search_index origin;
+        DR_TRY(search_describe(s, dr_json_text_at(r->archived, "table"), &origin));
+        definition = search_define(&origin);
+    }
+    r->will_be_made = r->how->mode != DR_RESTORE_WRITE;
+    if (r->will_be_made) {
+        return DR_OK;
+    }
+    const enum dr_code rc = search_create_like(s, name, definition);
+    const struct dr_err failure = *s->err;
+    if (search_describe(s, name, &r->today) == DR_OK) { /* another step may have been quicker */
+        return search_allow(s, rc, rc);
+    }
+    *s->err = rc != DR_OK ? failure : *s->err;
+    return s->err->code;
 }
 
 static enum dr_code warn_of_target(const struct restore *r, bool is_remade)
@@ -110,8 +139,15 @@ static enum dr_code find_target(struct search_store *s, struct restore *r)
     const char *renamed =
         dr_fit_table_name(&(struct dr_fit_location){r->how->fit, s->engine, own, NULL});
     const bool is_home = renamed == NULL && dr_json_has_text(r->archived, "table", own);
-    const enum dr_code rc = describe_target(s, r, renamed != NULL ? renamed : own, is_home);
+    enum dr_code rc = describe_target(s, r, renamed != NULL ? renamed : own, is_home);
+    const bool is_copy = renamed == NULL && !is_home && r->archived != NULL;
+    if (rc == DR_NOT_FOUND && is_copy && !x->has_siblings) {
+        rc = create_copy(s, r, own);
+    }
     DR_TRY(search_allow(s, DR_NOT_FOUND, rc));
+    if (r->will_be_made) {
+        return DR_OK;
+    }
     r->is_missing = rc != DR_OK;
     const bool is_remade = is_home && dr_json_get_flag(r->archived, "is_remade");
     const bool is_alias = strpbrk(named, "*,") == NULL && strcmp(named, own) != 0 &&
@@ -121,8 +157,8 @@ static enum dr_code find_target(struct search_store *s, struct restore *r)
         "the alias does not lead to this index; --rename-table INDEX=%s follows it", named));
     if (r->is_missing) {
         const struct dr_difference missing = {DR_TABLE_MISSING, .table = r->range->collection};
-        const bool will_be_made = is_home && r->range->partition != NULL;
-        if (will_be_made && r->how->mode == DR_RESTORE_COMPARE) {
+        const bool was_dropped = is_home && r->range->partition != NULL;
+        if (was_dropped && r->how->mode == DR_RESTORE_COMPARE) {
             return DR_OK;
         }
         return dr_restore_differ(r->how, &missing, s->err);
@@ -245,13 +281,14 @@ enum dr_code search_store_restore(void *impl, const struct dr_range *range,
     struct restore r = {.how = range->restore != NULL ? range->restore : &plain,
                         .range = range,
                         .group = search_read_batch(s, NULL, batch)};
-    r.archived =
-        dr_json_at(search_keep(s, json_loads(dr_or_empty(batch->schema), 0, NULL)), "tables/0");
+    r.archived = dr_json_at(search_parse_text(s, batch->schema), "tables/0");
     DR_TRY(find_target(s, &r));
     if (r.how->mode == DR_RESTORE_COMPARE) {
         return DR_OK;
     }
-    DR_TRY(r.is_missing ? DR_OK : write_unlocked(&r));
+    if (!r.is_missing && !r.will_be_made) {
+        DR_TRY(write_unlocked(&r));
+    }
     EACH_DOCUMENT (d, &r.group) {
         enum dr_reject_cause cause;
         const char *reason = judge(&r, d, &cause);

@@ -150,12 +150,20 @@ static const char *find_obstacle(const struct survey *v, const struct search_ind
         return "documents of a searchable snapshot or a frozen index cannot be deleted; restore "
                "it as an ordinary index, purge that, and take a new snapshot";
     }
+    const bool is_erasing = dr_json_get_flag(s->job, "is_erasing");
+    if (search_is_closed(x->settings) && is_erasing) {
+        return "a closed index cannot be searched; open it, and ask again";
+    }
     if (search_is_closed(x->settings) && !v->may.open) {
         return "a closed index is not searched, so its documents stay; --open-closed opens it "
                "for the purge, and closes it again";
     }
     if (search_block(x->settings) == NULL || v->may.lift) {
         return NULL;
+    }
+    if (is_erasing) {
+        return "documents stay, because of a write block; to lift it for the erasure, add "
+               "options: {lift_blocks: true} to the place";
     }
     const bool could_drop = is_due_whole(v, x, c) && !dr_json_get_flag(s->job, "drop_indices");
     return dr_arena_printf(s->arena,
@@ -193,11 +201,12 @@ static enum dr_code choose_work(struct survey *v, struct search_selection *sel,
     if (can_be_read && dr_json_get_flag(s->job, "drop_indices") && is_due_whole(v, x, c)) {
         DR_TRY(search_plan_drop(x, v->out->arena, c));
     }
-    if (c->drop_refusal != NULL && c->rows_matched > 0) {
-        (void)search_note(v->how.notes, x->name, DR_WARN_REMARK, "not dropped, because %s",
-                          c->drop_refusal);
-    }
     const char *obstacle = v->is_only_read ? NULL : find_obstacle(v, x, c);
+    if (c->drop_refusal != NULL && c->rows_matched > 0) {
+        (void)search_note(v->how.notes, x->name,
+                          obstacle != NULL ? DR_WARN_ITEMS_STAY : DR_WARN_REMARK,
+                          "not dropped, because %s", c->drop_refusal);
+    }
     if (obstacle != NULL && c->create_text == NULL) {
         leave_alone(v, x, obstacle, c);
         return DR_OK;
@@ -229,7 +238,7 @@ static void note_peculiarities(struct survey *v, const struct search_index *x,
                           "the index is dropped, but its documents cannot be deleted from the "
                           "snapshot that it was mounted from");
     }
-    DR_JSON_MEMBERS (path, ignored, v->is_only_read && c->rows_matched > 0 ? v->how.kinds : NULL) {
+    DR_JSON_MEMBERS (path, ignored, v->is_only_read && c->rows_matched > 0 ? v->how.fields : NULL) {
         if (json_object_get(x->fields, path) != NULL && !search_is_in_source(x, path)) {
             search_note_unreadable(x, path, v->how.notes);
         }
@@ -354,7 +363,8 @@ static enum dr_code begin(struct search_store *s, struct survey *v, const json_t
     const json_t *filter = dr_json_at(s->job, "filter");
     char *now = dr_arena_alloc(s->arena, DR_AGE_TEXT_BYTES);
     json_t *kinds = search_json(s, "{}");
-    if (filter != NULL && search_candidate_groups(s) == NULL) {
+    /* The lookups of an erasure adapt to each mapping by themselves. */
+    if (filter != NULL && !v->is_only_read && !dr_json_get_flag(s->job, "is_erasing")) {
         DR_TRY(search_learn_kinds(s, listed, filter, v->may.open, kinds));
     }
     if (v->age != NULL) {

@@ -6,10 +6,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "base/named.h"
+#include "base/words.h"
 #include "engine/legal/legal_private.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/legal_counts.h"
@@ -40,21 +42,12 @@ static const struct dr_legal_hold *find_hold(struct dr_store *store, const json_
     return hold;
 }
 
-/* A count can miss an item that is moving between nodes, so a second one confirms a loss. One that
- * could not look everywhere shows no loss. */
+/* A count can miss an item that is moving between nodes, so a second one confirms a loss. */
 static enum dr_code count_hold(struct dr_store *store, const struct dr_legal_hold *hold,
                                uint64_t expected, struct dr_legal_count *out, struct dr_err *err)
 {
     DR_TRY(dr_store_count_legal(store, hold, out, err));
-    if (out->items < expected) {
-        DR_TRY(dr_store_count_legal(store, hold, out, err));
-    }
-    if (out->items < expected && out->uncounted[0] != '\0') {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "only %" PRIu64 " of its items can be counted, since %s", out->items,
-                       out->uncounted);
-    }
-    return DR_OK;
+    return out->items < expected ? dr_store_count_legal(store, hold, out, err) : DR_OK;
 }
 
 /* ---- operations ---- */
@@ -135,6 +128,9 @@ static enum dr_code check_hold(struct check *c, const struct dr_legal_hold *hold
     const bool may_expire =
         json_array_size(count.warnings) > 0 && (is_before || count.items < before);
     json_decref(count.warnings);
+    if (rc == DR_OK && count.items < before && count.uncounted[0] != '\0') {
+        rc = DR_UNSUPPORTED; /* the items may be where it could not look */
+    }
     return rc != DR_OK || may_expire ? leave_to_health(c, rc, err)
                                      : judge(c, before, count.items, err);
 }
@@ -216,6 +212,26 @@ static enum dr_code connect_to(struct dr_queue *q, const char *url, struct conne
     return err->code;
 }
 
+/* Compares a count only with those that have left out the same, such as the same closed indices.
+ * Returns the most that those have found. `most` belongs to the last count. A complete count is
+ * compared with all earlier ones. */
+static uint64_t rebase(const struct dr_legal_hold *hold, const struct dr_legal_count *count,
+                       uint64_t most, json_t **state)
+{
+    const char *last_gap = dr_json_get_text_or(*state, "gap_id", dr_or_empty(hold->gap_id));
+    const uint64_t most_ever = MAX(most, dr_json_get_count(*state, "most_ever"));
+    if (strcmp(last_gap, count->gap_id) != 0) {
+        most = count->gap_id[0] == '\0' ? most_ever : 0;
+        dr_json_put(state, "gap_id", json_string(count->gap_id));
+        dr_json_put(state, "most_ever", json_integer((json_int_t)most_ever));
+    }
+    if (count->uncounted[0] != '\0') {
+        dr_json_put(state, "reason",
+                    json_sprintf("it is counted in part, since %s", count->uncounted));
+    }
+    return most;
+}
+
 static void recount(struct dr_queue *q, struct connection *c, const json_t *active, json_t **state)
 {
     struct dr_err why = {0};
@@ -229,9 +245,10 @@ static void recount(struct dr_queue *q, struct connection *c, const json_t *acti
     const struct dr_legal_hold *hold = rc == DR_OK ? find_hold(c->store, active) : NULL;
     /* Version 0.3 counted in other ways, so the first recount sets the size of its holds. */
     const bool is_comparable = hold != NULL && hold->is_exact;
-    uint64_t most = (uint64_t)(dr_json_get_integer(*state, "most") == 0 && is_comparable
-                                   ? dr_json_get_integer(active, "items")
-                                   : dr_json_get_integer(*state, "most"));
+    uint64_t most = dr_json_get_count(*state, "most");
+    if (most == 0 && is_comparable && json_object_get(*state, "gap_id") == NULL) {
+        most = dr_json_get_count(active, "items");
+    }
     const dr_mono_ms begin = dr_mono_now();
     if (rc == DR_OK) {
         rc = hold == NULL ? dr_fail(&why, DR_STALE, "the holds have just changed")
@@ -246,6 +263,7 @@ static void recount(struct dr_queue *q, struct connection *c, const json_t *acti
         return;
     }
     (void)json_object_del(*state, "reason");
+    most = rebase(hold, &count, most, state);
     dr_json_put(state, "most", json_integer((json_int_t)(count.items > most ? count.items : most)));
     dr_json_put(state, "now", json_integer((json_int_t)count.items));
     dr_json_put(state, "counted_at", json_string(dr_wall_text(dr_queue_now(q), when, sizeof when)));

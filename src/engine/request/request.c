@@ -346,6 +346,7 @@ json_t *dr_request_survey_spec(const struct dr_request *r)
     json_t *spec = json_copy(r->json);
     dr_json_put(&spec, "is_routine", json_boolean(r->is_policy || r->earlier_items > 0));
     dr_json_put(&spec, "is_dry_run", json_boolean(r->is_dry_run));
+    dr_json_put(&spec, "is_erasing", json_boolean(r->is_erasing));
     dr_json_put(&spec, "is_only_read", json_boolean(r->is_only_read));
     return spec;
 }

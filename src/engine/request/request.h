@@ -128,7 +128,7 @@ DR_MUST enum dr_code dr_request_survey(const struct dr_request *r, struct dr_sto
 /* What the operator types to confirm: the database, or database.collection. Arena-owned. */
 const char *dr_request_target(const struct dr_request *r);
 /* What an adapter surveys by: a shallow copy of the job, with "is_routine" (a policy, or a job
- * that has run before), "is_dry_run" and "is_only_read". Release with json_decref. */
+ * that has run before), "is_dry_run", "is_erasing" and "is_only_read". Release with json_decref. */
 json_t *dr_request_survey_spec(const struct dr_request *r);
 /* Has the store survey by that. Only reads; blocks. */
 DR_MUST enum dr_code dr_request_survey_by_spec(const struct dr_request *r, struct dr_store *store,

@@ -3,6 +3,7 @@
  * A store of documents has no "links", so each of its links becomes a lookup of a place. Pure. */
 #include <ctype.h>
 
+#include "engine/privacy/subject/store.h"
 #include "management/draft/map_private.h"
 
 static const char secrets[] = "password passwd pwd pass passhash pwhash salt token secret otp totp "
@@ -141,7 +142,7 @@ static json_t *by_link(const struct places *p, const struct candidate *c)
 }
 
 /* A place takes values only from those that were reached before it, so they form no cycle. */
-bool draft_has_lookup(const struct candidate *c)
+bool draft_has_lookup(const struct drafter *d, const struct candidate *c)
 {
     const enum dr_subject_meaning meaning = c->proposal.meaning;
     if (!c->is_touched || meaning == DR_SUBJECT_NO_MEANING || meaning == DR_SUBJECT_UNRELATED) {
@@ -151,7 +152,7 @@ bool draft_has_lookup(const struct candidate *c)
         return meaning == DR_SUBJECT_SAME_PERSON;
     }
     if (meaning == DR_SUBJECT_MENTION) {
-        return true;
+        return draft_store(d->outline)->subject->can_mask;
     }
     if (c->identity != NULL) {
         return !is_people(c->table);
@@ -197,7 +198,7 @@ json_t *draft_make_places(const struct drafter *d)
         }
     }
     for (size_t i = 0; !is_sql(d) && i < d->count; i++) {
-        if (draft_has_lookup(&d->candidate[i])) {
+        if (draft_has_lookup(d, &d->candidate[i])) {
             add_lookup(&p, &d->candidate[i]);
         }
     }

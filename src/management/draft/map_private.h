@@ -143,7 +143,8 @@ DR_MUST enum dr_code draft_ask_next(struct drafter *d, const struct dr_draft_ask
 void draft_write_map(struct drafter *d, struct dr_str *out);
 bool draft_is_secret(const json_t *table, const json_t *column); /* such as a password */
 const char *draft_key_identity(const struct drafter *d);         /* "user_id", or NULL */
-bool draft_has_lookup(const struct candidate *c);                /* in a store of documents */
+bool draft_has_lookup(const struct drafter *d,
+                      const struct candidate *c); /* in a store of documents */
 /* Takes `value`, and adds it to the list under `key` unless it is there. */
 void draft_append(json_t *object, const char *key, json_t *value);
 /* {NAME: PLACE}, each as in a map. Release it. */

@@ -168,7 +168,7 @@ static void add_gaps(const struct drafter *d, struct dr_str *out)
         }
     }
     for (size_t i = 0; !is_sql(d) && i < d->count; i++) {
-        if (d->candidate[i].is_touched && !draft_has_lookup(&d->candidate[i])) {
+        if (d->candidate[i].is_touched && !draft_has_lookup(d, &d->candidate[i])) {
             dr_str_add(out, "# Not linked: ");
             draft_add_name(out, d->candidate[i].name);
             dr_str_addc(out, '\n');

@@ -137,6 +137,14 @@ def a_draft_names_the_alias(site):
     assert site.name in draft and f"{site.name}_xq" not in draft, draft
 
 
+@case("opensearch")
+def a_draft_proposes_only_what_an_index_can_do(site):
+    mail = {"reply_to": {"address": ANN}, "from": {"address": ANN}, "direction": "inbound"}
+    site.create({"1": {"user": {"email": ANN}, "email": mail}})
+    draft = site.drover("subject", "map", "--url", site.url).stdout
+    same([word in draft for word in ("email.from.address", "email.direction", "mask:")], [True, False, False], draft)
+
+
 @case()
 def a_held_person_stays(site):
     site.create({"1": {"email": ANN, "at": OLD}, "2": {"email": "bob@example.com", "at": OLD}})

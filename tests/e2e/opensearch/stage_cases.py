@@ -95,6 +95,7 @@ def a_blocked_index_stays_until_its_block_may_be_lifted(site):
     site.drover("restore", "2", "--table", blocked, "--key", "4", "--yes")
     same((len(site.ids(blocked)), site.lock_of(blocked)), (42, {"write"}))
     site.roll_back(op="2")
+    site.roll_back(op="2")
     site.roll_back(op="1")
     same((site.documents(pattern), site.lock_of(blocked), site.lock_of(frozen)), (before, {"write"}, {"read_only"}))
 
@@ -161,6 +162,46 @@ def closing_an_index_is_not_a_loss_of_held_documents(site):
     site.call("POST", f"/{index}/_open")
     site.call("DELETE", f"/{index}/_doc/1")
     same(hold_findings(site), {"shrunken_holds"})
+
+
+@case()
+def a_loss_shows_beside_a_closed_index(site):
+    index = create(site, "open")
+    create(site, "shut", lock="closed")
+    add_hold(site, "case", f"{site.name}-*", TENANT)
+    site.call("DELETE", f"/{index}/_doc/1")
+    same(hold_findings(site), {"shrunken_holds", "uncounted_holds"})
+
+
+@case()
+def a_new_template_does_not_keep_a_dropped_index_out(site):
+    index, alias = f"{site.name}-old", f"all.{site.name}"
+    before = site.create({"1": {"at": OLD, "host": "web-1"}}, index, aliases={alias: {}})
+    site.create({"2": {"at": NEW}}, f"{site.name}-new", aliases={alias: {}})
+    mapping = site.call("GET", f"/{index}/_mapping")
+    site.stack.callback(site.server.send, "DELETE", f"/_index_template/{site.name}")
+    for mappings in {"properties": {"host.name": {"type": "keyword"}}}, {"_source": {"excludes": ["host"]}}:
+        site.purge(*DROP, index=index)
+        site.call("PUT", f"/_index_template/{site.name}",
+                  {"index_patterns": [f"{site.name}-*"], "template": {"mappings": mappings}})
+        site.roll_back()
+        same((site.documents(index), site.call("GET", f"/{index}/_mapping")), (before, mapping))
+        same((site.ids(alias), site.lock_of(index)), ({"1", "2"}, set()))
+        same(site.call("GET", "/drover-blank-*?expand_wildcards=all"), {})
+
+
+@case()
+def a_copy_gets_the_mapping_of_its_documents(site):
+    kept, dropped = create(site, "kept"), create(site, "dropped", ALL_OLD)
+    mapping = site.call("GET", f"/{kept}/_mapping")[kept]
+    for index, words, count in (kept, BY_AGE, 45), (dropped, DROP, 60):
+        copy = f"{index}-copy"
+        site.purge(*words, index=index)
+        site.drover("restore", "last", "--into", copy, "--dry-run")
+        assert not site.exists(copy)
+        site.drover("restore", "last", "--into", copy, "--yes")
+        same((len(site.ids(copy)), site.call("GET", f"/{copy}/_mapping")[copy]), (count, mapping))
+    assert not site.exists(dropped)
 
 
 @case()

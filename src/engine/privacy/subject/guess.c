@@ -179,13 +179,27 @@ bool dr_guess_has_class(const json_t *column, const char *classes)
     return dr_outline_has_word(dr_json_get_text(column, "class"), classes);
 }
 
+/* Of the members of an object "email", such as email.subject and email.to.address, few are
+ * addresses. */
+static bool names_address(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+    if (dot == NULL || dr_outline_has_word(dot + 1, "email emails e_mail")) {
+        return dr_outline_has_word(name, "email emails e_mail");
+    }
+    return dr_outline_has_word(name, "email emails e_mail") &&
+           dr_outline_has_word(dot + 1,
+                               "address addresses addr value from to cc bcc sender "
+                               "recipient recipients primary secondary work home personal");
+}
+
 bool dr_guess_is_email(const json_t *table, const json_t *column)
 {
     const char *name = name_of(column);
     const bool is_setting = dr_outline_has_word(
         name, "box host server port pass password folder dir filter signature footer header body");
     return dr_guess_has_class(column, "text other") && !dr_guess_is_about_value(name) &&
-           ((dr_outline_has_word(name, "email emails e_mail") && !is_setting) ||
+           ((names_address(name) && !is_setting) ||
             dr_guess_is_further_address(name_of(table), name));
 }
 

@@ -45,7 +45,9 @@ static enum dr_code repeat_steps(struct dr_queue *q, int64_t op_id, int64_t firs
         " (SELECT sum(undone), sum(conflicts), sum(misfits), sum(damaged) FROM steps "
         "WHERE " QUEUE_STEPS_OF_1 ") WHERE id=?1";
     char condition[CONDITION_BYTES];
-    (void)snprintf(condition, sizeof condition, "AND id>=%" PRId64, first);
+    /* The undo of a later step may set up again what an earlier one's undo and cleanup remove. */
+    (void)snprintf(condition, sizeof condition, "AND (id>=%" PRId64 " OR cleanup=rollback_query)",
+                   first);
     for (size_t i = 0; i < sizeof ended / sizeof ended[0]; i++) {
         DR_TRY(dr_q_move_all(q, op_id, ended[i], DR_ON_REPEAT, true, condition, NULL, err));
     }
