@@ -9,6 +9,7 @@
 #include "store/description.h"
 
 enum { TUPLES_MAX = 120 }; /* of up to eight clauses each, where a server allows 1,024 */
+enum { JOINED_CLAUSES_MAX = 400, CLAUSES_PER_DOCUMENT = 3 };
 
 static json_t *condition(const struct dr_subject_selection *sel, uint32_t term, size_t from,
                          size_t upto)
@@ -54,6 +55,28 @@ static json_t *select_job(const struct dr_subject_selection *sel)
     return json_pack("{s:s+, s:s, s:{s:{s:o, s:i, s:o}}}", "kind", dr_url_engine(sel->place->url),
                      ".purge", "index", sel->place->table, "filter", "bool", "should", any,
                      "minimum_should_match", 1, "filter", constant);
+}
+
+/* At least as many as the server will count for a job's alternatives. */
+static size_t count_clauses(const json_t *job)
+{
+    size_t count = 0;
+    DR_JSON_EACH (tuple, dr_json_at(job, "filter/bool/should")) {
+        const json_t *conditions = dr_json_at(tuple, "bool/filter");
+        count += json_is_array(conditions) ? 0 : CLAUSES_PER_DOCUMENT;
+        DR_JSON_EACH (one, conditions) {
+            count += 1 + json_array_size(dr_json_at(one, DR_OPENSEARCH_EQUALS "/values"));
+        }
+    }
+    return count;
+}
+
+static bool join_jobs(json_t *job, const json_t *other)
+{
+    const char *constant = "filter/bool/filter", *any = "filter/bool/should";
+    return json_equal(dr_json_at(job, constant), dr_json_at(other, constant)) &&
+           count_clauses(job) + count_clauses(other) <= JOINED_CLAUSES_MAX &&
+           json_array_extend(dr_json_at(job, any), dr_json_at(other, any)) == 0;
 }
 
 static json_t *values_of(const struct dr_subject_probe *probe)
@@ -145,6 +168,7 @@ const struct dr_store_subject dr_opensearch_subject = {
     .fields_member = "_source",
     .select_job = select_job,
     .scan_job = scan_job,
+    .join_jobs = join_jobs,
     .tuples_max = TUPLES_MAX,
     .can_ignore_case = true,
     .has_outline = true,

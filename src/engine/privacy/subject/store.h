@@ -33,6 +33,9 @@ struct dr_store_subject {
     bool has_local_keys;   /* key_field may repeat, so a tuple of keys also has dr_item.key */
     const char *shard_member; /* of a decoded item, if a key may recur in another shard */
 
+    /* Optional; pure. Makes `job` also select what `other` does, unless it would grow too large.
+     * Both are jobs of one place. Returns whether it has. */
+    bool (*join_jobs)(json_t *job, const json_t *other);
     /* Appends an item's name as a job lists it. Required for names with `only_estimates`. */
     void (*quote_key)(const char *key, size_t bytes, struct dr_str *out);
     /* Optional; blocks. Returns the spellings of a path that items use, or NULL if it has only one.

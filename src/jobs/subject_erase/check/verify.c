@@ -264,6 +264,24 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
 
 /* ---- the other stores ---- */
 
+static bool has_dotted_key(const json_t *document)
+{
+    DR_JSON_MEMBERS (key, ignored, document) {
+        if (strchr(key, '.') != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A quick test for a document without dotted keys. It has few of a mapping's thousands of fields.
+ */
+static bool lacks_path(const json_t *document, const char *path)
+{
+    const size_t bytes = strcspn(path, ".[");
+    return bytes > 0 && path[bytes] != '[' && json_object_getn(document, path, bytes) == NULL;
+}
+
 static enum dr_code take_documents(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
                                    struct dr_err *err)
 {
@@ -276,8 +294,12 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
         if (document == NULL || json_object_get(document, "$json") != NULL) {
             rc = dr_fail(err, DR_UNSUPPORTED, "a document is too large");
         }
+        const bool is_plain = !has_dotted_key(document);
         for (size_t i = 0; i < v->current->probe_count; i++) {
             struct probe *probe = &v->current->probe[i];
+            if (is_plain && lacks_path(document, probe->column)) {
+                continue;
+            }
             json_t *texts = json_array();
             bool is_found = false;
             subject_extract(&v->memory, document, probe->column, texts);

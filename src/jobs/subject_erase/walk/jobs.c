@@ -218,6 +218,18 @@ static json_t *mask_json(const struct writer *w, const struct dr_subject_selecti
     return own;
 }
 
+/* Takes the job. Each job has a plan, so a place with many lookups gains by having few jobs. */
+static void push_job(struct writer *w, json_t *job)
+{
+    const struct dr_store_subject *traits = w->site->place->traits;
+    json_t *last = json_array_get(w->jobs, json_array_size(w->jobs) - 1);
+    if (traits->join_jobs != NULL && last != NULL && job != NULL && traits->join_jobs(last, job)) {
+        json_decref(job);
+    } else {
+        subject_push(w->search, w->jobs, job);
+    }
+}
+
 /* The person may well be the only one in a table, and a missing index must not prevent an erasure.
  */
 static void add_jobs(struct writer *w, struct dr_subject_selection sel)
@@ -246,7 +258,7 @@ static void add_jobs(struct writer *w, struct dr_subject_selection sel)
         } else if (p->option != NULL) {
             (void)subject_have(w->search, json_object_update(job, (json_t *)p->option) == 0);
         }
-        subject_push(w->search, w->jobs, job);
+        push_job(w, job);
     }
 }
 
