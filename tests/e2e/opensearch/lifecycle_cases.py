@@ -114,7 +114,7 @@ def many_indices_share_their_requests(site):
         return ism.answer(request)
     site.add_front()
     same((len(hold_with("managed", ism.answer)), len(asked)), (1, 2))
-    unknown_route = 400, {"error": "no handler found"}
+    unknown_route = 400, {"error": "no handler found"}  # wording: the server's own
     same((hold_with("without-ism", lambda _: unknown_route), len(asked)), ([], 1))
     warning, = hold_with("one-is-gone", lose_an_index)
     same(printed_request(warning)[1], f"{ISM}/remove/{','.join(indices[1:11])}")

@@ -52,8 +52,16 @@ class History:
             if not self.terminal.has_daemon():
                 return True
             listed = self.terminal.get("/operations?limit=200")
-            return not any(operation["status"] in AT_WORK for operation in listed["operations"])
+            is_at_work = any(operation["status"] in AT_WORK for operation in listed["operations"])
+            return not is_at_work and not self.has_cleanups_due()
         until(is_idle, seconds=60, pause=0.05, what="an idle daemon", ignoring=(OSError, http.client.HTTPException))
+
+    def has_cleanups_due(self):
+        """Only a purge of a blocked index has one. A daemon runs it a moment after the operation's end."""
+        if not any(place.generation for place in self.search_places()):
+            return False
+        warnings = self.terminal.ask("health", "--json").json.get("warnings", [])
+        return any(warning["type"] == "orphaned_resources" for warning in warnings)
 
     def list_operations(self):
         """By number, without the parts of others."""

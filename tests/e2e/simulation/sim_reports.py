@@ -131,7 +131,9 @@ class Reports:
         else:  # wording: the totals are printed only as a table
             text = self.terminal.ask("status", "--since", "5y").out
             lines = re.findall(r"(?m)^(\S+) +(about )?(\d+) +deleted ", text)
-        found = collections.Counter({table_of(name): int(count) for name, _, count in lines})
+        found = collections.Counter()
+        for name, _, count in lines:
+            found[table_of(name)] += int(count)
         if found != expected and not any(is_estimated for _, is_estimated, _ in lines):
             recorded = [operation for operation in operations if operation.shown]
             with_tables = [each for each in recorded
