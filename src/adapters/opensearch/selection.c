@@ -91,6 +91,9 @@ enum dr_code search_store_count(void *impl, const struct dr_range *range, uint64
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     struct search_selection sel;
     DR_TRY(search_select(s, range, &sel));
-    DR_TRY(sel.query != NULL ? search_refresh(&sel.index) : DR_OK);
-    return sel.query != NULL ? search_count(&sel.index, sel.query, out) : DR_OK;
+    if (sel.query == NULL) {
+        return DR_OK;
+    }
+    DR_TRY(search_refresh(&sel.index));
+    return search_count(&sel.index, sel.query, out);
 }

@@ -294,6 +294,8 @@ class Reports:
         issues = {issue["type"] for issue in health.get("issues", [])}
         if self.terminal.has_seen_a_kill and "dead_workers" not in issues:
             allowed.add("dead_workers")  # a mere warning, of a process that died after its last step
+        if self.terminal.has_seen_a_kill and "visits" in self.places:
+            allowed.add("orphaned_resources")  # a process died between its last step and the cleanup of a block
         for problem in problems:
             if problem["type"] not in allowed:
                 self.fail(["health"], 6, f"health shows {problem['type']} without cause", problem)
