@@ -8,6 +8,7 @@
 enum { FIRST_HITS = 50 /* until their size is known */, SHRINK_FACTOR = 8, USUAL_HIT_BYTES = 500 };
 enum { BATCH_BYTES_MAX = 4 * 1024 * 1024 }; /* Amazon's small nodes take requests of 10 MB */
 enum { PART_BYTES = 8, NUMBERS_BYTES = NUMBERS * PART_BYTES };
+enum { HAS_IDS = 1 << 30 }; /* in a cursor's shard: a list of ids follows the numbers */
 
 int64_t search_cursor_part(const struct dr_cursor *cursor, enum search_cursor i)
 {
@@ -26,11 +27,14 @@ static enum dr_code read_position(const struct search_index *x, const struct dr_
 {
     struct search_store *s = x->store;
     FAIL_IF(from->len != 0 && from->len < NUMBERS_BYTES, s, DR_CORRUPT, "a damaged cursor");
-    *out = (struct position){search_cursor_part(from, SHARD), search_cursor_part(from, NEXT),
+    const int64_t shard = search_cursor_part(from, SHARD);
+    const bool has_ids = (shard & HAS_IDS) != 0;
+    *out = (struct position){shard & ~HAS_IDS, search_cursor_part(from, NEXT),
                              search_cursor_part(from, SUM), search_json(s, "[]")};
+    FAIL_IF(has_ids != (from->len > NUMBERS_BYTES), s, DR_CORRUPT, "a damaged cursor");
     if (from->len == 0) {
         out->shard = MAX(x->shard, 0);
-    } else if (from->len > NUMBERS_BYTES) {
+    } else if (has_ids) {
         const char *ids = (const char *)from->data + NUMBERS_BYTES;
         out->read_ids = search_parse(s, ((struct dr_json_span){ids, from->len - NUMBERS_BYTES}));
     }
@@ -41,9 +45,10 @@ static enum dr_code read_position(const struct search_index *x, const struct dr_
 static enum dr_code write_position(struct search_store *s, const struct position *at,
                                    struct dr_cursor *out)
 {
-    const int64_t numbers[NUMBERS] = {[SHARD] = at->shard, [NEXT] = at->next, [SUM] = at->sum};
     const char *ids = dr_json_print(s->arena, at->read_ids);
     const size_t id_bytes = json_array_size(at->read_ids) > 0 ? strlen(ids) : 0;
+    const int64_t shard = id_bytes > 0 ? at->shard | HAS_IDS : at->shard;
+    const int64_t numbers[NUMBERS] = {[SHARD] = shard, [NEXT] = at->next, [SUM] = at->sum};
     FAIL_IF(NUMBERS_BYTES + id_bytes > DR_CURSOR_BYTES_MAX, s, DR_UNSUPPORTED,
             "too many documents share a sequence number; reindex this index first");
     for (size_t i = 0; i < NUMBERS; i++) {
