@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Indices in the later stages of their life: blocked, resized, closed or mounted from a snapshot."""
 import ageing
-from ageing import CLOSE, FORCE_MERGE, READ_ONLY, ROLLOVER, SHRINK, chain
+from ageing import CLOSE, DELETE, FORCE_MERGE, READ_ONLY, ROLLOVER, SHRINK, chain
 from harness import KILLED, REFUSED, same
 from product_cases import add_hold
 from search_site import BY_AGE, NEW, OLD, OPENSEARCH, case, make_documents
@@ -38,9 +38,10 @@ def indices_that_a_policy_has_aged_are_purged_dropped_and_restored(site):
     ism, alias, pattern = ageing.start(site), f"live.{site.name}", f"{site.name}-*"
     closed, shrunk = f"{site.name}-000001", f"{site.name}-000001_shrunken"
     before = site.create(ALL_OLD, closed, 4, ALONE, aliases={alias: {"is_write_index": True}})
-    ism.put_policy(site.name, chain(hot=[ROLLOVER], warm=[READ_ONLY, FORCE_MERGE, SHRINK], cold=[CLOSE]))
+    ism.put_policy(site.name, chain(hot=[ROLLOVER], warm=[READ_ONLY, FORCE_MERGE, SHRINK], cold=[CLOSE],
+                                    gone=[DELETE], waits={"gone": "30d"}))
     ism.add(site.name, closed, rollover_alias=alias)
-    ism.age(closed)
+    same(ism.age(closed), "cold")
     site.put({"young": {"at": NEW}}, alias)
     copied = site.documents(shrunk)
 
