@@ -87,8 +87,11 @@ static json_t *equal_leniently(const struct leaf *l)
 
 static bool has_rounded_value(const struct leaf *l)
 {
+    if (l->kind != SEARCH_ROUNDED) {
+        return false;
+    }
     const double exact_upto = search_has_type(l->field, "half_float") ? 0x1p11 : 0x1p24;
-    DR_JSON_EACH (value, l->kind == SEARCH_ROUNDED ? values_of(l) : NULL) {
+    DR_JSON_EACH (value, values_of(l)) {
         if (fabs(strtod(text_of(l, value), NULL)) >= exact_upto) {
             return true;
         }
@@ -142,7 +145,10 @@ static json_t *read_narrowly(const struct leaf *l)
         return l->keyword != NULL ? on_field(l, l->keyword_path) : NULL;
     }
     const unsigned needed = dr_starts_with(l->type, "geo_") ? SEARCH_OTHER : SEARCH_TEXT;
-    return l->kind == needed ? on_field(l, l->path) : NULL;
+    if (l->kind != needed) {
+        return NULL;
+    }
+    return on_field(l, l->path);
 }
 
 /* ---- the wide reading; NULL if any value may be meant ---- */
@@ -152,13 +158,18 @@ static bool is_ascii(char c)
     return (unsigned char)c < 0x80;
 }
 
+static bool is_in_word(char c)
+{
+    return isalnum((unsigned char)c) || !is_ascii(c);
+}
+
 /* The pattern for the word that begins at *at, which it moves past that. The server ignores only
  * the case of ASCII, so other letters become a star. */
 static const char *read_word(struct dr_arena *arena, const char **at)
 {
     DR_AUTO(str) struct dr_str pattern = {0};
     dr_str_addc(&pattern, '*');
-    for (; isalnum((unsigned char)**at) || !is_ascii(**at); (*at)++) {
+    for (; is_in_word(**at); (*at)++) {
         if (is_ascii(**at)) {
             dr_str_addc(&pattern, **at);
         } else if (pattern.data[pattern.len - 1] != '*') {
@@ -173,7 +184,7 @@ static json_t *contain_words(const struct leaf *l, const json_t *value, bool nee
 {
     json_t *words = search_json(l->store, "[]");
     for (const char *at = text_of(l, value); *at != '\0';) {
-        if (isalnum((unsigned char)*at) || !is_ascii(*at)) {
+        if (is_in_word(*at)) {
             const char *pattern = read_word(l->store->arena, &at);
             (void)json_array_append(words,
                                     search_json(l->store, SEARCH_WILDCARD, l->path, pattern));
@@ -307,16 +318,22 @@ static void find_keyword(struct leaf *l)
     }
 }
 
+static const char *describe_drift(const struct search_index *x, const char *path,
+                                  const char *stand_in)
+{
+    struct dr_arena *arena = x->store->arena;
+    if (stand_in != NULL) {
+        return dr_arena_printf(arena, "%.150s is mapped as %.150s there", path, stand_in);
+    }
+    const char *type = dr_json_text_at(search_field(x, path, &(bool){false}), "type");
+    return dr_arena_printf(arena, "%.150s has the type %s there, unlike elsewhere", path, type);
+}
+
 void search_note_drift(const struct search_index *x, const struct search_reading *how,
                        const char *path, bool is_exact)
 {
     const char *stand_in = search_stand_in(x, path);
-    const char *type = dr_json_text_at(search_field(x, path, &(bool){false}), "type");
-    const char *cause =
-        stand_in != NULL
-            ? dr_arena_printf(x->store->arena, "%.150s is mapped as %.150s there", path, stand_in)
-            : dr_arena_printf(x->store->arena, "%.150s has the type %s there, unlike elsewhere",
-                              path, type);
+    const char *cause = describe_drift(x, path, stand_in);
     if (how->hold != NULL) {
         (void)search_note(how->notes, x->name, DR_WARN_KEPT_AS_ASKED,
                           "%s, so %s keeps whatever its query may mean", cause, how->hold);
@@ -340,7 +357,10 @@ json_t *search_adapt(const struct search_index *x, const struct search_reading *
                      .path = stand_in != NULL ? stand_in : given.path};
     l.field = search_field(x, l.path, &(bool){false});
     l.kind = search_kind_of(l.field);
-    l.kinds = kinds_of(how, given.path) | given.implied | (stand_in == NULL ? l.kind : 0);
+    l.kinds = kinds_of(how, given.path) | given.implied;
+    if (stand_in == NULL) {
+        l.kinds |= l.kind;
+    }
     find_keyword(&l);
     json_t *clause = NULL;
     if (given.operand != NULL && given.is_wide) {
@@ -352,6 +372,8 @@ json_t *search_adapt(const struct search_index *x, const struct search_reading *
     if (clause != NULL) {
         return clause;
     }
-    return search_json(s, given.is_wide ? "{'exists': {'field': %s}}" : "{'match_none': {}}",
-                       l.path);
+    if (given.is_wide) {
+        return search_json(s, "{'exists': {'field': %s}}", l.path);
+    }
+    return search_json(s, "{'match_none': {}}");
 }

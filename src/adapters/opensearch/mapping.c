@@ -58,9 +58,14 @@ const json_t *search_field(const struct search_index *x, const char *path, bool 
     if (search_has_type(field, "alias")) {
         field = json_object_get(x->fields, dr_json_text_at(field, "path"));
     }
-    field = search_has_type(parent, "flattened flat_object") ? parent : field;
-    *is_hidden_out = field == NULL ? dr_json_get_flag(parent, "hides")
-                                   : !is_general && json_is_false(dr_json_at(field, "enabled"));
+    if (search_has_type(parent, "flattened flat_object")) {
+        field = parent;
+    }
+    if (field == NULL) {
+        *is_hidden_out = dr_json_get_flag(parent, "hides");
+        return NULL;
+    }
+    *is_hidden_out = !is_general && json_is_false(dr_json_at(field, "enabled"));
     return *is_hidden_out ? NULL : field;
 }
 

@@ -88,14 +88,16 @@ static enum dr_code check_field(const struct context *c, const char *type, const
 /* Replaces "now" by the time of the plan. */
 static void fix_clock(const struct context *c, const json_t *field, json_t *bounds)
 {
+    if (c->how->now == NULL || !search_has_type(field, "date date_nanos date_range")) {
+        return;
+    }
     const char *usual =
         dr_json_get_text_or(field, "format", "strict_date_optional_time||epoch_millis");
     const char *format = dr_json_get_text_or(bounds, "format", usual);
     json_t *fixed = search_json(c->store, "{}");
-    DR_JSON_MEMBERS (name, bound,
-                     search_has_type(field, "date date_nanos date_range") ? bounds : NULL) {
+    DR_JSON_MEMBERS (name, bound, bounds) {
         const char *text = dr_or_empty(json_string_value(bound));
-        if (c->how->now != NULL && dr_starts_with(text, "now")) {
+        if (dr_starts_with(text, "now")) {
             (void)json_object_set_new(fixed, name, json_sprintf("%s||%s", c->how->now, text + 3));
             (void)json_object_set_new(fixed, "format",
                                       json_sprintf("strict_date_time||%s", format));
@@ -122,7 +124,10 @@ static unsigned imply_kind(const struct context *c, const char *type, const char
                            const json_t *bounds)
 {
     const bool is_unknown = c->how->hold != NULL && dr_json_get_integer(c->how->kinds, path) == 0;
-    DR_JSON_MEMBERS (name, bound, is_unknown && strcmp(type, "range") == 0 ? bounds : NULL) {
+    if (!is_unknown || strcmp(type, "range") != 0) {
+        return 0;
+    }
+    DR_JSON_MEMBERS (name, bound, bounds) {
         if (dr_starts_with(dr_or_empty(json_string_value(bound)), "now")) {
             return SEARCH_DATE;
         }
@@ -147,12 +152,16 @@ static enum dr_code visit_leaf(const struct context *c, const char *type, json_t
             operand = value;
         }
     }
-    FAIL_IF(path == NULL, c->store, DR_INPUT, "%s needs a field", type);
+    if (path == NULL) {
+        return dr_fail(c->store->err, DR_INPUT, "%s needs a field", type);
+    }
     DR_TRY(check_field(c, type, path, &field));
     FAIL_IF(strcmp(type, "terms") == 0 && !json_is_array(operand), c->store, DR_INPUT,
             "terms needs a list of values for %s", path);
     DR_TRY(check_lengths(c, path, field, operand));
-    fix_clock(c, strcmp(type, "range") == 0 ? field : NULL, operand);
+    if (strcmp(type, "range") == 0) {
+        fix_clock(c, field, operand);
+    }
     const unsigned implied = imply_kind(c, type, path, operand);
     const bool is_unlike_clause =
         field != NULL && implied != 0 && (search_kind_of(field) & SEARCH_STRINGS) != 0;
@@ -189,14 +198,35 @@ static enum dr_code check_searched_field(const struct context *c, const char *ty
     if (search_has_drifted(c->index, c->how, path)) {
         (void)json_object_set(drifted, path, json_true());
     }
-    DR_JSON_MEMBERS (name, field, is_pattern ? c->index->fields : NULL) {
-        if (fnmatch(path, name, 0) == 0 && !search_has_type(field, SEARCH_OBJECTS)) {
-            search_add_kind(c->how->fields, name, field);
-            (void)json_object_set(drifted, name,
-                                  search_has_drifted(c->index, c->how, name) ? json_true() : NULL);
+    if (!is_pattern) {
+        return DR_OK;
+    }
+    DR_JSON_MEMBERS (name, field, c->index->fields) {
+        if (fnmatch(path, name, 0) != 0 || search_has_type(field, SEARCH_OBJECTS)) {
+            continue;
+        }
+        search_add_kind(c->how->fields, name, field);
+        if (search_has_drifted(c->index, c->how, name)) {
+            (void)json_object_set(drifted, name, json_true());
         }
     }
     return DR_OK;
+}
+
+/* The characters that end the phrase, pattern or range which `opener` begins; or NULL. */
+static const char *closers_of(char opener)
+{
+    switch (opener) {
+    case '"':
+        return "\"";
+    case '/':
+        return "/";
+    case '[':
+    case '{':
+        return "]}";
+    default:
+        return NULL;
+    }
 }
 
 /* In Lucene's syntax, a field stands before a colon that is not in a phrase, range or pattern. */
@@ -218,7 +248,7 @@ static enum dr_code check_syntax(const struct context *c, const char *text, json
                 DR_TRY(check_searched_field(c, "query_string", word.data, drifted));
             }
             follows_exists = is_exists || (follows_exists && word.len == 0);
-            ends = *at == '"' ? "\"" : *at == '/' ? "/" : *at == '[' || *at == '{' ? "]}" : NULL;
+            ends = closers_of(*at);
             dr_str_clear(&word);
         }
     }
@@ -232,12 +262,13 @@ static enum dr_code visit_text_search(const struct context *c, const char *type,
 {
     const json_t *body = json_object_get(clause, type);
     json_t *drifted = search_json(c->store, "{}");
-    json_t *given = dr_json_at(body, "fields");
     const char *text = strcmp(type, "query_string") == 0 ? dr_json_text_at(body, "query") : "";
-    DR_JSON_EACH (name, json_is_array(given)
-                            ? given
-                            : search_keep(c->store, json_pack("[O*, O*]", given,
-                                                              dr_json_at(body, "default_field")))) {
+    json_t *fields = dr_json_at(body, "fields");
+    if (!json_is_array(fields)) {
+        json_t *fallback = dr_json_at(body, "default_field");
+        fields = search_keep(c->store, json_pack("[O*, O*]", fields, fallback));
+    }
+    DR_JSON_EACH (name, fields) {
         const char *boosted = dr_or_empty(json_string_value(name));
         DR_AUTO(free) char *path = dr_strndup(boosted, strcspn(boosted, "^"));
         DR_TRY(check_searched_field(c, type, path, drifted));
@@ -303,12 +334,16 @@ static enum dr_code visit(struct context c, json_t *clause)
                 (dr_json_at(body, "must") != NULL || dr_json_at(body, "filter") != NULL),
             &c, "beside must or filter, should restricts nothing; add \"minimum_should_match\": 1");
     DR_JSON_MEMBERS (name, inner, body) {
+        if (!dr_is_listed(name, "must filter should must_not mustNot query queries")) {
+            continue;
+        }
         struct context own = c;
         own.is_negated ^= dr_is_listed(name, "must_not mustNot");
-        const bool has_clauses =
-            dr_is_listed(name, "must filter should must_not mustNot query queries");
-        DR_TRY(has_clauses && !json_is_array(inner) ? visit(own, inner) : DR_OK);
-        DR_JSON_EACH (one, has_clauses ? inner : NULL) {
+        if (!json_is_array(inner)) {
+            DR_TRY(visit(own, inner));
+            continue;
+        }
+        DR_JSON_EACH (one, inner) {
             DR_TRY(visit(own, one));
         }
     }

@@ -108,9 +108,12 @@ static enum dr_code create_copy(struct search_store *s, struct restore *r, const
     const enum dr_code rc = search_create_like(s, name, definition);
     const struct dr_err failure = *s->err;
     if (search_describe(s, name, &r->today) == DR_OK) { /* another step may have been quicker */
-        return search_allow(s, rc, rc);
+        dr_err_clear(s->err);
+        return DR_OK;
     }
-    *s->err = rc != DR_OK ? failure : *s->err;
+    if (rc != DR_OK) {
+        *s->err = failure;
+    }
     return s->err->code;
 }
 
@@ -181,7 +184,9 @@ static enum dr_code find_present(const struct restore *r)
         DR_TRY(search_look_up(g, SEARCH_PENDING, true));
     }
     EACH_DOCUMENT (d, g) {
-        d->status = d->is_found ? SEARCH_SKIPPED : d->status;
+        if (d->is_found) {
+            d->status = SEARCH_SKIPPED;
+        }
     }
     return DR_OK;
 }
@@ -191,8 +196,10 @@ static enum dr_code write_absent(const struct restore *r, bool is_external)
     if (r->today.stream == NULL) {
         return search_write(&r->group, is_external ? SEARCH_CREATE_VERSION : SEARCH_CREATE);
     }
-    return r->is_appended ? search_write(&r->group, SEARCH_CREATE)
-                          : search_stream_put_back(&r->today, &r->group);
+    if (r->is_appended) {
+        return search_write(&r->group, SEARCH_CREATE);
+    }
+    return search_stream_put_back(&r->today, &r->group);
 }
 
 /* With external versions, `create` would give one above the application's next. */
@@ -204,17 +211,25 @@ static enum dr_code write_documents(const struct restore *r)
     bool is_external = dr_json_get_flag(r->archived, "external_versions"), has_conflicts = false;
     EACH_DOCUMENT (d, g) {
         is_external |= d->is_external;
-        d->status = d->source.at == NULL ? SEARCH_SKIPPED : d->status;
+        if (d->source.at == NULL) {
+            d->status = SEARCH_SKIPPED;
+        }
     }
-    DR_TRY(!writes || is_external || is_stream ? find_present(r) : DR_OK);
+    if (!writes || is_external || is_stream) {
+        DR_TRY(find_present(r));
+    }
     if (writes) {
         DR_TRY(write_absent(r, is_external));
     }
     EACH_DOCUMENT (d, g) {
-        has_conflicts |= d->status == SEARCH_CONFLICT;
-        d->status = d->status == SEARCH_CONFLICT ? SEARCH_PENDING : d->status;
+        if (d->status == SEARCH_CONFLICT) {
+            d->status = SEARCH_PENDING;
+            has_conflicts = true;
+        }
     }
-    DR_TRY(has_conflicts ? find_present(r) : DR_OK);
+    if (has_conflicts) {
+        DR_TRY(find_present(r));
+    }
     EACH_DOCUMENT (d, g) {
         FAIL_IF(writes && d->status == SEARCH_PENDING, g->store, DR_BRAKED,
                 "%s refuses deleted versions until its index.gc_deletes has passed, which is %s",
@@ -240,13 +255,15 @@ static enum dr_code write_unlocked(const struct restore *r)
             search_json(s, DR_OPENSEARCH_LOCK_FORM, r->today.name, r->today.uuid, r->lock, true);
         DR_TRY(r->how->add_cleanup(r->how->arg, dr_json_print(s->arena, command), s->err));
     }
-    struct dr_err *callers = s->err, later = {0};
     enum dr_code rc = search_set_lock(s, r->today.name, r->lock, false);
     dr_fault_point("search.unlocked");
     if (rc == DR_OK) {
         rc = write_documents(r);
     }
-    s->err = rc == DR_OK ? callers : &later;
+    struct dr_err *callers = s->err, later = {0};
+    if (rc != DR_OK) {
+        s->err = &later; /* the first failure is the one to report */
+    }
     const enum dr_code locked = search_set_lock(s, r->today.name, r->lock, true);
     s->err = callers;
     return rc == DR_OK ? locked : rc;
@@ -268,8 +285,12 @@ static const char *judge(const struct restore *r, const struct search_document *
         *out = DR_REJECT_KEY_TAKEN;
         return d->has_same_source ? NULL : "another document has its id";
     }
-    *out = r->loss != NULL ? DR_REJECT_ALTERED : DR_REJECT_REFUSED;
-    return r->loss != NULL ? r->loss : d->error;
+    if (r->loss != NULL) {
+        *out = DR_REJECT_ALTERED;
+        return r->loss;
+    }
+    *out = DR_REJECT_REFUSED;
+    return d->error;
 }
 
 enum dr_code search_store_restore(void *impl, const struct dr_range *range,
@@ -292,11 +313,19 @@ enum dr_code search_store_restore(void *impl, const struct dr_range *range,
     EACH_DOCUMENT (d, &r.group) {
         enum dr_reject_cause cause;
         const char *reason = judge(&r, d, &cause);
-        if (reason == NULL) {
-            *(d->is_found ? &tally->same : &tally->restored) += 1;
+        if (reason == NULL && d->is_found) {
+            tally->same++;
             continue;
         }
-        *(cause == DR_REJECT_KEY_TAKEN ? &tally->conflicts : &tally->misfits) += 1;
+        if (reason == NULL) {
+            tally->restored++;
+            continue;
+        }
+        if (cause == DR_REJECT_KEY_TAKEN) {
+            tally->conflicts++;
+        } else {
+            tally->misfits++;
+        }
         json_t *key = json_pack("{s:O?, s:O*}", "_id", search_parse(s, d->id), "_routing",
                                 search_parse(s, d->routing));
         DR_TRY(dr_batch_reject(batch, (uint64_t)(d - r.group.first), cause, key, reason, err));

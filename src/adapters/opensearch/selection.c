@@ -69,10 +69,13 @@ enum dr_code search_select(struct search_store *s, const struct dr_range *range,
     const char *index = search_index_of(range);
     *out = (struct search_selection){.planned = search_read_job(s, range->spec, index)};
     enum dr_code rc = search_describe(s, index, &out->index);
-    rc = rc != DR_OK ? rc : search_check_uuid(s, range, out->index.uuid);
+    if (rc == DR_OK) {
+        rc = search_check_uuid(s, range, out->index.uuid);
+    }
     if (rc != DR_OK) {
         const bool was_dropped = rc == DR_CONFLICT && dr_json_get_flag(out->planned, "drops");
-        return search_allow(s, was_dropped ? rc : DR_NOT_FOUND, rc);
+        const enum dr_code if_gone = was_dropped ? DR_CONFLICT : DR_NOT_FOUND;
+        return search_allow(s, if_gone, rc);
     }
     const char *expression = dr_json_text_at(s->job, "index");
     FAIL_IF(!json_equal(search_view(&out->index, expression), dr_json_at(out->planned, "view")), s,

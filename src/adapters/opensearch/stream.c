@@ -58,7 +58,7 @@ enum dr_code search_stream_look_up(const struct search_index *x, bool is_appende
     DR_TRY(search_refresh(&all));
     const int64_t most = search_page_size(&all, SEARCHED_IDS_MAX);
     for (struct search_group part = *g; part.first < g->end; part.first = part.end) {
-        part.end = g->end - part.first > most ? part.first + most : g->end;
+        part.end = part.first + MIN(most, g->end - part.first);
         DR_TRY(search_part(&all, is_appended ? NULL : x->name, &part));
     }
     return DR_OK;
@@ -98,7 +98,6 @@ static enum dr_code rewrite_equal(const struct search_group *g)
 
 enum dr_code search_stream_put_back(const struct search_index *x, const struct search_group *g)
 {
-    struct search_group stream = *g;
     bool has_rejections = false;
     DR_TRY(search_write(g, SEARCH_UPSERT));
     DR_TRY(rewrite_equal(g));
@@ -109,6 +108,10 @@ enum dr_code search_stream_put_back(const struct search_index *x, const struct s
             has_rejections = true;
         }
     }
+    if (!has_rejections) {
+        return DR_OK;
+    }
+    struct search_group stream = *g;
     stream.index = x->stream;
-    return has_rejections ? search_write(&stream, SEARCH_CREATE) : DR_OK;
+    return search_write(&stream, SEARCH_CREATE);
 }

@@ -6,6 +6,8 @@
 
 enum { SAMPLED = 100 };
 
+static const char closed_to_readers[] = "a closed index cannot be searched; open it, and ask again";
+
 struct survey {
     struct dr_survey *out;
     const char *expression;
@@ -152,7 +154,7 @@ static const char *find_obstacle(const struct survey *v, const struct search_ind
     }
     const bool is_erasing = dr_json_get_flag(s->job, "is_erasing");
     if (search_is_closed(x->settings) && is_erasing) {
-        return "a closed index cannot be searched; open it, and ask again";
+        return closed_to_readers;
     }
     if (search_is_closed(x->settings) && !v->may.open) {
         return "a closed index is not searched, so its documents stay; --open-closed opens it "
@@ -321,8 +323,7 @@ static enum dr_code add_index(struct search_store *s, struct survey *v, const ch
         DR_TRY(refresh(v, x));
         DR_TRY(count_index(v, &sel, &c));
     } else if (v->is_only_read) {
-        (void)search_note(v->how.notes, name, DR_WARN_NOT_SEARCHED,
-                          "a closed index cannot be searched; open it, and ask again");
+        (void)search_note(v->how.notes, name, DR_WARN_NOT_SEARCHED, "%s", closed_to_readers);
         c.is_counted = true;
     }
     DR_TRY(choose_work(v, &sel, &c));

@@ -46,9 +46,12 @@ static enum dr_code write_position(struct search_store *s, const struct position
                                    struct dr_cursor *out)
 {
     const char *ids = dr_json_print(s->arena, at->read_ids);
-    const size_t id_bytes = json_array_size(at->read_ids) > 0 ? strlen(ids) : 0;
-    const int64_t shard = id_bytes > 0 ? at->shard | HAS_IDS : at->shard;
-    const int64_t numbers[NUMBERS] = {[SHARD] = shard, [NEXT] = at->next, [SUM] = at->sum};
+    int64_t numbers[NUMBERS] = {[SHARD] = at->shard, [NEXT] = at->next, [SUM] = at->sum};
+    size_t id_bytes = 0;
+    if (json_array_size(at->read_ids) > 0) {
+        numbers[SHARD] |= HAS_IDS;
+        id_bytes = strlen(ids);
+    }
     FAIL_IF(NUMBERS_BYTES + id_bytes > DR_CURSOR_BYTES_MAX, s, DR_UNSUPPORTED,
             "too many documents share a sequence number; reindex this index first");
     for (size_t i = 0; i < NUMBERS; i++) {
@@ -95,8 +98,11 @@ static enum dr_code take_hits(const struct search_index *x, struct dr_json_span 
                 s, DR_UNSUPPORTED,
                 "%s: a document has no sequence number, or no _source in plain JSON", index);
         dr_str_clear(&key);
-        dr_str_addf(&key, "[%.*s,%s%s%.*s]", (int)d.id.len, d.id.at, index,
-                    d.routing.at != NULL ? "," : "", (int)d.routing.len, dr_or_empty(d.routing.at));
+        dr_str_addf(&key, "[%.*s,%s", (int)d.id.len, d.id.at, index);
+        if (d.routing.at != NULL) {
+            dr_str_addf(&key, ",%.*s", (int)d.routing.len, d.routing.at);
+        }
+        dr_str_addc(&key, ']');
         if (batch->count > 0 && batch->bytes + key.len + hit.len > budget->bytes_max) {
             *hits = (struct dr_json_span){0};
             break;
