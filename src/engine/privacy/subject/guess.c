@@ -183,12 +183,15 @@ bool dr_guess_has_class(const json_t *column, const char *classes)
  * addresses. */
 static bool names_address(const char *name)
 {
-    const char *dot = strrchr(name, '.');
-    if (dot == NULL || dr_outline_has_word(dot + 1, "email emails e_mail")) {
-        return dr_outline_has_word(name, "email emails e_mail");
+    static const char email[] = "email emails e_mail";
+    if (!dr_outline_has_word(name, email)) {
+        return false;
     }
-    return dr_outline_has_word(name, "email emails e_mail") &&
-           dr_outline_has_word(dot + 1,
+    const char *dot = strrchr(name, '.');
+    if (dot == NULL || dr_outline_has_word(dot + 1, email)) {
+        return true;
+    }
+    return dr_outline_has_word(dot + 1,
                                "address addresses addr value from to cc bcc sender "
                                "recipient recipients primary secondary work home personal");
 }
