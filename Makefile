@@ -64,7 +64,7 @@ endif
 
 test-all:
 	@tools/deps.sh build test-all package
-	@for source in conda debian13 promtool; do tests/support/$$source.sh install || exit; done
+	@for source in conda debian13 prometheus; do tests/support/$$source.sh install || exit; done
 	@tests/run.sh all $(if $(ONLY),'$(ONLY)')
 
 check:
@@ -91,7 +91,7 @@ fuzz:
 soak:
 ifneq ($(SLICE),list)
 	@tools/deps.sh build test-all demo check package
-	@for source in conda debian13 promtool; do tests/support/$$source.sh install || exit; done
+	@for source in conda debian13 prometheus; do tests/support/$$source.sh install || exit; done
 	@tests/support/opensearch_server.py install
 endif
 	@tests/run.sh soak $(if $(SLICE),--slice $(SLICE))
@@ -99,7 +99,7 @@ endif
 
 coverage:
 	@tools/deps.sh build test-all
-	@for source in conda debian13 promtool; do tests/support/$$source.sh install || exit; done
+	@for source in conda debian13 prometheus; do tests/support/$$source.sh install || exit; done
 	@find build/coverage -name '*.gcda' -delete 2>/dev/null || true
 	@tests/run.sh coverage $(ONLY); code=$$?; tools/coverage.py build/coverage && exit $$code
 

@@ -333,6 +333,7 @@ DR_API_HANDLER(dr_api_health);
 DR_API_HANDLER(dr_api_recover);
 DR_API_HANDLER(dr_api_cleanup);
 DR_API_HANDLER(dr_api_alerts);
+DR_API_HANDLER(dr_api_test_alerts);
 DR_API_HANDLER(dr_api_rollbacks);
 DR_API_HANDLER(dr_api_op_rollbacks);
 #undef DR_API_HANDLER

@@ -78,6 +78,14 @@ enum dr_code dr_api_alerts(struct dr_call *c, struct dr_err *err)
     return DR_OK;
 }
 
+enum dr_code dr_api_test_alerts(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_alert_rules rules;
+    const char *data_dir = dr_queue_data_dir(c->api->serve->queue);
+    DR_TRY(dr_alert_rules_parse(json_object_get(config_of(c), "alerts"), &rules, err));
+    return dr_alerts_test(&rules.hooks, data_dir, c->who, &c->reply, err);
+}
+
 enum dr_code dr_api_daemons(struct dr_call *c, struct dr_err *err)
 {
     json_t *list = NULL;

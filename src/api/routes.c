@@ -132,6 +132,8 @@ static const struct dr_route routes[] = {
          dr_api_recover),
     OURS("POST", "/cleanup", "cleanUp", DR_ROLE_OPERATE, no_query, BODY_MUST, dr_api_cleanup),
     OURS("GET", "/alerts", "getAlerts", DR_ROLE_READ, no_query, BODY_NONE, dr_api_alerts),
+    OURS("POST", "/alerts/test", "testAlerts", DR_ROLE_OPERATE, no_query, BODY_NONE,
+         dr_api_test_alerts),
     OURS("GET", "/healthz", "isAlive", DR_ROLE_NONE, no_query, BODY_NONE, dr_api_healthz),
     OURS("GET", "/livez", "isAliveToo", DR_ROLE_NONE, no_query, BODY_NONE, dr_api_healthz),
     OURS("GET", "/readyz", "isReady", DR_ROLE_NONE, no_query, BODY_NONE, dr_api_readyz),

@@ -15,6 +15,7 @@
 #include "management/notify.h"
 #include "management/policy/runner.h"
 #include "management/policy_start.h"
+#include "management/reloads.h"
 
 enum { RELOAD_POLL_MS = 200 };
 
@@ -24,6 +25,7 @@ struct daemon {
     const struct dr_config *first;
     struct dr_scheduler *scheduler;
     struct dr_notifier *notifier;
+    struct dr_reload_record record;
     struct dr_bell ending;
 };
 
@@ -85,15 +87,18 @@ static void reload(struct daemon *d)
     struct dr_err err = {0};
     const json_t *before = s->config->json;
     const struct dr_config *now = NULL;
-    unsigned failed = 0;
+    DR_AUTO(json) json_t *failures = json_array();
     if (s->tokens_path != NULL && dr_tokens_reload(d->api->tokens, s->tokens_path, &err) != DR_OK) {
         dr_log_err(s->log, DR_LOG_ERROR, "the tokens file is wrong; the old tokens stay", &err);
-        failed++;
+        /* The message is about tokens, and every reader can see health. */
+        dr_reload_add_failure(failures, s->tokens_path, "see the daemon's log");
     }
     if (dr_config_reload(d->first, dr_queue_data_dir(s->queue), &now, &err) != DR_OK) {
         dr_log_err(s->log, DR_LOG_ERROR, "the configuration is wrong; the old one stays", &err);
-        failed++;
+        const char *path = d->first->path != NULL ? d->first->path : "the configuration";
+        dr_reload_add_failure(failures, path, err.msg);
     }
+    dr_reload_record_set(&d->record, failures);
     s->config = now;
     name_fixed_keys(s->log, d->first->json, now->json);
     if (differs(before, now->json, "alerts") || differs(before, now->json, "notify") ||
@@ -104,7 +109,7 @@ static void reload(struct daemon *d)
         d->notifier = dr_notifier_start(s->queue, now->json, s->log);
     }
     record_access(d->api);
-    dr_log(s->log, DR_LOG_INFO, "reloaded", "failed_files=%u", failed);
+    dr_log(s->log, DR_LOG_INFO, "reloaded", "failed_files=%zu", json_array_size(failures));
 }
 
 static void *reloader_main(void *arg)
@@ -114,6 +119,7 @@ static void *reloader_main(void *arg)
         if (atomic_exchange(d->serve->ask_reload, false)) {
             reload(d);
         }
+        dr_reload_record_retry(&d->record);
     }
     return NULL;
 }
@@ -154,6 +160,7 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_serve *s, struct dr_e
         dr_log_err(s->log, DR_LOG_WARN, "status records will not be written", err);
         dr_err_clear(err);
     }
+    dr_reload_record_init(&d.record, s->queue, api->metrics, s->log);
     start_scheduler(&d);
     *s->error_source = DR_AT_DATA;
     d.notifier = dr_notifier_start(s->queue, json_of(d.first), s->log);
@@ -163,6 +170,7 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_serve *s, struct dr_e
         atomic_store(s->is_loading, false);
     }
     enum dr_code rc = run_with_reloader(&d, &pool, err);
+    dr_reload_record_fini(&d.record);
     dr_policy_runner_stop(policies);
     dr_scheduler_stop(d.scheduler);
     dr_mirror_stop(mirror); /* by now the final states are in the queue */

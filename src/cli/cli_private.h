@@ -339,6 +339,7 @@ DR_CLI_ACTION(dr_cli_alerts_check);
 /* Sends the alert for a state whose opening has failed with `rc`. */
 void dr_cli_alert_lost_state(struct dr_cli *c, enum dr_code rc);
 DR_CLI_ACTION(dr_cli_alerts_rules);
+DR_CLI_ACTION(dr_cli_alerts_test);
 DR_CLI_ACTION(dr_cli_rollbacks);
 DR_CLI_ACTION(dr_cli_daemons);
 DR_CLI_ACTION(dr_cli_status);

@@ -487,6 +487,12 @@ static const struct dr_command other_commands[] = {
      "alert is firing. Run it from cron if you do not use drover serve.",
      alert_options, .action = dr_cli_alerts_check, .prints_advice = true, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
+    {"alerts test", "", 0, 0, "send a test alert, and show the answer",
+     "Sends it to the webhook and the command under \"alerts\" in the configuration, and resolves "
+     "it at once. Slack and Teams get one message, and Alertmanager ends it after five minutes. "
+     "Exits with 13 unless every receiver accepts it. With --server, the daemon sends it.",
+     no_options, .action = dr_cli_alerts_test,
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"alerts rules", "", 0, 0, "print alert rules for Prometheus",
      "The rules apply the configured thresholds to the metrics of drover serve.", no_options,
      .action = dr_cli_alerts_rules, .reach = {DR_WAY_SENT, DR_ROLE_READ}},

@@ -214,6 +214,31 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
     return DR_OK;
 }
 
+static void print_test_result(const json_t *one)
+{
+    const char *verdict = dr_json_get_flag(one, "accepted") ? "accepted" : "FAILED";
+    dr_cli_put_line("%-8s %-8s %-8s %s", verdict, dr_json_get_string(one, "receiver"),
+                    dr_json_get_string(one, "state"), dr_json_get_string(one, "answer"));
+}
+
+enum dr_code dr_cli_alerts_test(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_alert_rules rules;
+    DR_AUTO(json) json_t *result = NULL;
+    DR_TRY(rules_of(c, &rules, err));
+    DR_TRY(dr_alerts_test(&rules.hooks, c->data_dir, c->who, &result, err));
+    if (!dr_json_get_flag(result, "accepted")) {
+        *exit_out = DR_EXIT_UNHEALTHY;
+    }
+    if (c->is_json) {
+        return dr_cli_put_json(json_incref(result), err);
+    }
+    DR_JSON_EACH (one, json_object_get(result, "messages")) {
+        print_test_result(one);
+    }
+    return DR_OK;
+}
+
 /* --- the history of rollbacks ---------------------------------------------------------------- */
 
 static json_t *run_json(const struct dr_rollback_run *r)

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "management/health_private.h"
-#include "management/outbox.h"
 
 enum { COUNT_MAX = 1000000000 };
 
@@ -98,6 +97,8 @@ static const struct check {
      "clusters of sharded tables need repair", .hidden_by = "unreachable_nodes"},
     {"unverified_erasures", "unverified_erasures", "UnverifiedErasures",
      "erasures are not verified, and nobody has settled them", FINDINGS, .is_mild = true},
+    {"failed_reload", "failed_reload", "FailedReload", "files could not be reloaded by a daemon",
+     .key = "file", .metric = "drover_reload_failed_files"},
     /* These are only warnings. */
     {.finding = "quarantine"},
     {.finding = "cleanup_failing"},
@@ -138,6 +139,21 @@ bool dr_finding_is_listed(const char *type, bool is_issue)
     return false;
 }
 
+static const char *severity_of(const struct check *c)
+{
+    return c->is_mild ? "warning" : "critical";
+}
+
+struct dr_alert_labels dr_alert_labels_of(const char *alert)
+{
+    for (const struct check *c = checks; c < checks + DR_ALERT_COUNT; c++) {
+        if (strcmp(c->alert, alert) == 0) {
+            return (struct dr_alert_labels){c->rule, severity_of(c)};
+        }
+    }
+    return (struct dr_alert_labels){"Test", "info"};
+}
+
 void dr_alert_rules_default(struct dr_alert_rules *r)
 {
     *r = (struct dr_alert_rules){.rollback_failure_rate = rate_default,
@@ -174,7 +190,7 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
     (void)dr_jr_duration(&r, "repeat", false, &out->repeat_ms);
     out->policy_files = out->policies > 0;
     out->ownerless = out->stuck_ms > 0;
-    return dr_outbox_read_hooks(&r, "alerts", &out->hooks, err);
+    return dr_receivers_read(&r, "alerts", &out->hooks, err);
 }
 
 /* --- judging -----------------------------------------------------------------------------------
@@ -315,7 +331,7 @@ static void add_rule(struct dr_str *out, const struct check *c, double limit)
                 "          severity: %s\n"
                 "        annotations:\n"
                 "          summary: \"",
-                c->is_mild ? "warning" : "critical");
+                severity_of(c));
     if (c->measure <= FINDINGS) {
         const bool is_policy = c->limit_offset == offsetof(struct dr_alert_rules, policies);
         dr_str_addf(out, "One or more %s%s\"\n", c->text,

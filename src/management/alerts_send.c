@@ -3,17 +3,20 @@
  * alerter. */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/words.h"
 #include "engine/queue/documents.h"
-#include "management/health.h"
+#include "management/health_private.h"
 #include "management/outbox.h"
 
-enum { HOST_BYTES = 128, HOST_RECORD_BYTES = 4096 };
+enum { HOST_RECORD_BYTES = 4096 };
 
 static const char host_record[] = "host-alerts.json";
 
@@ -34,8 +37,7 @@ struct memory {
 struct dr_alerter {
     struct dr_alert_rules rules;
     struct dr_queue *queue; /* NULL for the alerts of the host */
-    const char *data_dir;
-    char host[HOST_BYTES];
+    struct dr_alert_sender sender;
     struct dr_log *log;
     struct memory memory[DR_ALERT_COUNT];
     struct dr_outbox outbox;
@@ -79,7 +81,7 @@ static void load_memory(struct dr_alerter *a)
     DR_AUTO(json) json_t *j = NULL;
     const enum dr_code rc = a->queue != NULL
                                 ? dr_queue_load_document(a->queue, DR_DOCUMENT_ALERTS, &j, &err)
-                                : dr_document_load(a->data_dir, host_record, &j, &err);
+                                : dr_document_load(a->sender.data_dir, host_record, &j, &err);
     a->is_unsaved = a->queue == NULL && j == NULL; /* reserves its space while there is some */
     if (rc != DR_OK) {
         dr_log_err(a->log, DR_LOG_WARN, "cannot read the record of sent alerts", &err);
@@ -93,6 +95,9 @@ static void load_memory(struct dr_alerter *a)
     if (j != NULL) {
         dr_outbox_load(&a->outbox, j);
     }
+    if (dr_json_get_text(j, "source") != NULL) { /* outlasts a new host name, and a migration */
+        dr_copy_text(a->outbox.source, sizeof a->outbox.source, dr_json_get_text(j, "source"));
+    }
 }
 
 /* The text is padded and overwritten in place, which needs no free space. */
@@ -100,9 +105,9 @@ static enum dr_code save_host_record(const struct dr_alerter *a, const char *tex
                                      struct dr_err *err)
 {
     int fd = -1;
-    DR_AUTO(free) char *path = dr_asprintf("%s/%s", a->data_dir, host_record);
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", a->sender.data_dir, host_record);
     DR_AUTO(free) char *padded = dr_asprintf("%-*s", HOST_RECORD_BYTES, text);
-    DR_TRY(dr_dir_make(a->data_dir, err));
+    DR_TRY(dr_dir_make(a->sender.data_dir, err));
     DR_TRY(dr_file_open(path, O_WRONLY | O_CREAT, &fd, err));
     enum dr_code rc = dr_file_write_all(fd, path, padded, strlen(padded), err);
     if (rc == DR_OK && ftruncate(fd, (off_t)strlen(padded)) != 0) {
@@ -115,7 +120,8 @@ static enum dr_code save_host_record(const struct dr_alerter *a, const char *tex
 static void save_memory(struct dr_alerter *a)
 {
     struct dr_err err = {0};
-    DR_AUTO(json) json_t *j = json_pack("{s:i, s:{}}", "v", 2, "alerts");
+    DR_AUTO(json)
+    json_t *j = json_pack("{s:i, s:s, s:{}}", "v", 2, "source", a->outbox.source, "alerts");
     int bad = dr_outbox_store(&a->outbox, j);
     for (const struct memory *m = a->memory; m < a->memory + DR_ALERT_COUNT; m++) {
         if (m->name == NULL) {
@@ -142,13 +148,25 @@ static void save_memory(struct dr_alerter *a)
 
 /* --- sending --- */
 
-static json_t *alert_json(const struct dr_alerter *a, const struct dr_alert *alert, dr_wall_ms now)
+struct dr_alert_sender dr_alert_sender_of(const char *data_dir)
+{
+    struct dr_alert_sender sender = {.data_dir = data_dir};
+    if (gethostname(sender.host, sizeof sender.host - 1) != 0) {
+        dr_copy_text(sender.host, sizeof sender.host, "?");
+    }
+    const uint64_t hash = dr_fnv1a_text(dr_fnv1a_text(DR_FNV_START, sender.host), data_dir);
+    (void)snprintf(sender.id, sizeof sender.id, "%016" PRIx64, hash);
+    return sender;
+}
+
+json_t *dr_alert_json(const struct dr_alert_sender *sender, const struct dr_alert *alert,
+                      dr_wall_ms now)
 {
     char at[32];
     return json_pack("{s:s, s:s, s:f, s:f, s:s, s:s, s:s, s:s}", "alert", alert->name, "state",
                      alert->is_firing ? "firing" : "resolved", "value", alert->value, "limit",
                      alert->limit, "text", alert->text, "at", dr_wall_text(now, at, sizeof at),
-                     "host", a->host, "data", a->data_dir);
+                     "host", sender->host, "data", sender->data_dir);
 }
 
 static bool must_report(const struct dr_alerter *a, const struct memory *m, bool is_firing,
@@ -172,7 +190,7 @@ static void note(struct dr_alerter *a, struct memory *m, const struct dr_alert *
                alert->name, alert->value, alert->limit, alert->text);
     }
     if (has_hook(a) && must_report(a, m, alert->is_firing, now) &&
-        dr_outbox_add(&a->outbox, alert_json(a, alert, now), NULL) == DR_OK) {
+        dr_outbox_add(&a->outbox, dr_alert_json(&a->sender, alert, now), NULL) == DR_OK) {
         m->reported = alert->is_firing ? now : 0;
         a->is_unsaved = true;
     }
@@ -182,6 +200,24 @@ static void note_sent(void *arg)
 {
     struct dr_alerter *a = arg;
     a->is_unsaved = true;
+}
+
+/* Alertmanager forgets an alert that is not sent again, and all of them when it restarts. So each
+ * check repeats those that fire, whatever "repeat" says, and also those that it cannot judge. */
+static void refresh_alertmanager(struct dr_alerter *a, const struct dr_alert *alert, dr_wall_ms now)
+{
+    for (int i = 0; i < DR_ALERT_COUNT; i++) {
+        const dr_wall_ms reported = a->memory[i].reported;
+        if (reported == 0 || reported == now) {
+            continue;
+        }
+        struct dr_alert firing = alert[i];
+        firing.is_firing = true;
+        DR_AUTO(json) json_t *message = dr_alert_json(&a->sender, &firing, now);
+        if (!dr_outbox_send_once(&a->outbox, message)) {
+            return;
+        }
+    }
 }
 
 void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
@@ -201,6 +237,9 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
                                       .is_urgent = a->queue != NULL, .sent = note_sent, .arg = a});
     if (a->is_unsaved) {
         save_memory(a);
+    }
+    if (a->rules.hooks.format == DR_WEBHOOK_ALERTMANAGER) {
+        refresh_alertmanager(a, alert, now);
     }
 }
 
@@ -228,12 +267,11 @@ static struct dr_alerter *create(struct dr_queue *q, const char *data_dir,
     struct dr_alerter *a = dr_calloc(1, sizeof *a);
     a->log = log;
     a->queue = q;
-    a->data_dir = data_dir;
-    if (gethostname(a->host, sizeof a->host - 1) != 0) {
-        dr_copy_text(a->host, sizeof a->host, "?");
-    }
+    a->sender = dr_alert_sender_of(data_dir);
     a->rules = *rules;
     dr_outbox_init(&a->outbox, &rules->hooks, "alert", log);
+    const char *source = q != NULL ? dr_queue_installation(q) : a->sender.id;
+    dr_copy_text(a->outbox.source, sizeof a->outbox.source, source);
     name_memory(a);
     load_memory(a);
     return a;

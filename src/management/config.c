@@ -159,8 +159,7 @@ static enum dr_code check_schedules(const json_t *config, const char *name, stru
 {
     static const char *const sections[] = {"alerts", "notify"};
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
-        json_t *headers = json_object_get(json_object_get(config, sections[i]), "headers");
-        DR_TRY(dr_hook_check_headers(sections[i], name, headers, err));
+        DR_TRY(dr_receivers_resolve(json_object_get(config, sections[i]), sections[i], name, err));
     }
     DR_TRY(dr_scheduler_check(config, err));
     return dr_notifier_check(config, err);

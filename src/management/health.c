@@ -362,6 +362,7 @@ static enum dr_code look_at_all(struct dr_queue *q, const struct dr_context *con
     DR_TRY(dr_findings_of_keys(q, out, err));
     DR_TRY(dr_findings_of_policies(q, out, err));
     DR_TRY(dr_findings_of_access(q, out, err));
+    DR_TRY(dr_findings_of_reloads(q, out, err));
     if (rules->counts_holds && !rules->is_scheduled && context != NULL && context->rules != NULL) {
         DR_TRY(dr_findings_of_protect(context->rules, out, err));
     }

@@ -11,9 +11,9 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/str.h"
-#include "engine/outside/hook.h"
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
+#include "management/receivers.h"
 #include "obs/log.h"
 #include "obs/metrics.h"
 
@@ -124,14 +124,14 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
     uint64_t lost_archives;    /* 1; operations whose archive is damaged, likewise */
     uint64_t policies;         /* 1; policies with the same trouble, likewise */
     uint64_t policy_files, ownerless; /* 1, unless `policies` or `stuck_ms` is 0 */
-    struct dr_hook hooks;             /* the webhook and the command that get the JSON below */
+    struct dr_receivers hooks;        /* the webhook and the command that get the JSON below */
     uint64_t repeat_ms;               /* interval between repeats: 3,600,000 */
 };
 /* From the configuration's "alerts" object; DR_INPUT with the key. The strings are borrowed. */
 DR_MUST enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out,
                                           struct dr_err *err);
 void dr_alert_rules_default(struct dr_alert_rules *r);
-enum { DR_ALERT_COUNT = 30 };
+enum { DR_ALERT_COUNT = 31 };
 struct dr_alert {
     const char *name; /* "rollback_failure_rate" ... */
     bool is_firing;
@@ -162,6 +162,11 @@ void dr_alerter_set_gauges(const struct dr_alerter *a, struct dr_metrics *m, boo
 bool dr_alerter_is_state_lost(struct dr_metrics *m);
 void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r);
 void dr_alerter_destroy(struct dr_alerter *a);
+/* Sends a test alert to each receiver, and resolves it where it would stay open. Stores nothing.
+ * *out is {"accepted", "messages": [{"receiver", "state", "accepted", "status", "answer"}]}.
+ * DR_INPUT if there is no receiver. Blocks for up to forty seconds. */
+DR_MUST enum dr_code dr_alerts_test(const struct dr_receivers *receivers, const char *data_dir,
+                                    const char *by, json_t **out, struct dr_err *err);
 /* Alert rules for Prometheus (YAML) with the same thresholds, over the daemon's metrics. */
 void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out);
 

@@ -13,6 +13,23 @@ DR_MUST enum dr_code dr_last_touched(struct dr_queue *q, const struct dr_op *op,
 const char *dr_finding_type_at(size_t n);
 /* Whether the table has this type, and for an issue also an alert that it fires. */
 bool dr_finding_is_listed(const char *type, bool is_issue);
+/* The alert's Prometheus rule. A name that the table lacks, such as a test's, has the severity
+ * "info". */
+struct dr_alert_labels {
+    const char *name, *severity;
+};
+struct dr_alert_labels dr_alert_labels_of(const char *alert);
+
+/* alerts_send.c: who sends an alert. */
+struct dr_alert_sender {
+    char host[128];
+    const char *data_dir; /* borrowed */
+    char id[24];          /* a hash of both */
+};
+struct dr_alert_sender dr_alert_sender_of(const char *data_dir);
+/* The message in drover's own format. NULL if a text is not UTF-8. */
+json_t *dr_alert_json(const struct dr_alert_sender *sender, const struct dr_alert *alert,
+                      dr_wall_ms now);
 
 /* health_findings.c: append a finding; takes the reference to `details` in any case. */
 DR_MUST enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool is_issue,
@@ -34,6 +51,9 @@ DR_MUST enum dr_code dr_findings_of_access(struct dr_queue *q, struct dr_health_
 /* The same file; connects to stores. */
 DR_MUST enum dr_code dr_findings_of_protect(const struct dr_job_rules *rules,
                                             struct dr_health_report *r, struct dr_err *err);
+/* reloads.c */
+DR_MUST enum dr_code dr_findings_of_reloads(struct dr_queue *q, struct dr_health_report *r,
+                                            struct dr_err *err);
 /* health_erasures.c */
 DR_MUST enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report *r,
                                              struct dr_err *err);

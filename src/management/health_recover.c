@@ -218,7 +218,7 @@ static const struct answer {
     {"shrunken_holds", TELL},         {"uncounted_holds", TELL},
     {"detached_partitions", TELL},    {"old_key_versions", TELL},
     {"restored_state", TELL},         {"waiting_tasks", TELL},
-    {"unverified_erasures", TELL},
+    {"unverified_erasures", TELL},    {"failed_reload", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,

@@ -14,7 +14,6 @@
 #include "engine/expiry/erasures.h"
 #include "engine/operation/emptied.h"
 #include "engine/operation/show.h"
-#include "engine/outside/hook.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/neighbours.h"
@@ -43,7 +42,7 @@ struct dr_notifier {
     pthread_t thread;
 };
 
-static enum dr_code read_hooks(const json_t *config, struct dr_hook *out, struct dr_err *err)
+static enum dr_code read_hooks(const json_t *config, struct dr_receivers *out, struct dr_err *err)
 {
     struct dr_jr r;
     const json_t *section = json_object_get(config, "notify");
@@ -51,12 +50,12 @@ static enum dr_code read_hooks(const json_t *config, struct dr_hook *out, struct
         return DR_OK;
     }
     dr_jr_init(&r, section, "notify", err);
-    return dr_outbox_read_hooks(&r, "notify", out, err);
+    return dr_receivers_read(&r, "notify", out, err);
 }
 
 enum dr_code dr_notifier_check(const json_t *config, struct dr_err *err)
 {
-    return read_hooks(config, &(struct dr_hook){0}, err);
+    return read_hooks(config, &(struct dr_receivers){0}, err);
 }
 
 /* False: try again later. A damaged record is not worth waiting for. */
@@ -360,7 +359,7 @@ static void destroy(struct dr_notifier *n)
 
 static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr_err *err)
 {
-    struct dr_hook hooks = {0};
+    struct dr_receivers hooks = {0};
     DR_TRY(read_hooks(config, &hooks, err));
     dr_outbox_init(&n->outbox, &hooks, "notification", n->log);
     n->since = dr_queue_now(n->queue);

@@ -6,28 +6,25 @@
 
 #include "base/clock.h"
 #include "base/json.h"
-#include "engine/outside/hook.h"
+#include "management/receivers.h"
 #include "obs/log.h"
 
-enum { DR_OUTBOX_HOOKS = 2, DR_OUTBOX_MESSAGES_MAX = 500 };
+enum { DR_OUTBOX_MESSAGES_MAX = 500, DR_OUTBOX_SOURCE_BYTES = 64 };
 
 struct dr_outbox {
     struct dr_outbox_hook {
-        const char *target; /* borrowed; NULL: not configured */
         json_t *unsent;
         uint32_t failures;
         dr_mono_ms retry_at;
-    } hook[DR_OUTBOX_HOOKS];
-    const json_t *headers; /* of the webhook, as in struct dr_hook; borrowed */
-    const char *what;      /* "alert", for the log */
+    } hook[DR_RECEIVER_COUNT];
+    struct dr_receivers receivers;
+    char source[DR_OUTBOX_SOURCE_BYTES]; /* as in struct dr_message; the owner sets it */
+    const char *what;                    /* "alert", for the log */
     struct dr_log *log;
 };
 
-/* Reads "webhook", "headers" and "command", which are the last keys of the `section`. */
-DR_MUST enum dr_code dr_outbox_read_hooks(struct dr_jr *r, const char *section, struct dr_hook *out,
-                                          struct dr_err *err);
-/* Borrows what its arguments point to. `hooks` may have a webhook, a command, both or neither. */
-void dr_outbox_init(struct dr_outbox *o, const struct dr_hook *hooks, const char *what,
+/* Borrows what its arguments point to. There may be a webhook, a command, both or neither. */
+void dr_outbox_init(struct dr_outbox *o, const struct dr_receivers *receivers, const char *what,
                     struct dr_log *log);
 void dr_outbox_fini(struct dr_outbox *o);
 /* Reads and writes the keys "webhook" and "command" of a document. Storing returns 0, or -1 if a
@@ -45,3 +42,6 @@ struct dr_delivery {
 };
 /* Blocks for up to twenty seconds for each hook. Failures are logged. */
 void dr_outbox_deliver(struct dr_outbox *o, const struct dr_delivery *delivery);
+/* Sends `message` to the webhook at once, and does not keep it. False after a failure, which is
+ * logged, and while older messages are waiting. Blocks for up to ten seconds. */
+bool dr_outbox_send_once(struct dr_outbox *o, const json_t *message);

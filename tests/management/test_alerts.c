@@ -345,7 +345,8 @@ static void a_webhook_gets_the_alert_and_is_tried_again_until_it_takes_it(void *
     start_server(&s);
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/hook?token=geheim", (unsigned)s.port);
     m->rules.hooks.command = NULL;
-    m->rules.hooks.webhook = url;
+    DR_AUTO(json) json_t *webhook = json_string(url);
+    m->rules.hooks.webhook = webhook;
     restart(m);
     s.status = 500;
     see(m, 2000);

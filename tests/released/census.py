@@ -38,6 +38,7 @@ OTHER_WRITERS = {
     "logs, reports and files that users keep": "adapters/redis/prepare.c base/fault.c cli/context.c cli/subject_cmd.c "
                                                "cli/draft_cmd.c:2 cli/policy_report_cmd.c management/report.c "
                                                "management/draft/review.c",
+    "the last release does not look for these files": "management/reloads.c",
     # Add nothing here. No case reads these yet.
     "untried": "collections/peer/bootstrap.c collections/peer/promotions.c collections/storage/shard_sql_pool.c "
                "engine/undo/undo.c jobs/qdrant/promote/live.c jobs/sql/family/twins.c management/access/urls.c "

@@ -59,6 +59,14 @@ async function cleanUp(refresh) {
   });
 }
 
+function testAlerts() {
+  dialog('Send a test alert?', h('p', 'It goes to the webhook and the command of the alerts, and may page somebody.'), 'Send', async () => {
+    const {accepted, messages} = await post('alerts/test');
+    dialog(accepted ? 'The test alert was accepted' : 'The test alert was not accepted',
+      table(['Receiver', 'State', 'Answer'], messages.map(({receiver, state, answer}) => [receiver, state, answer])));
+  });
+}
+
 export function healthLink(signal) {
   const link = h('a', {href: '#/health'});
   poll(link, 2 * REFRESH_MS, signal,
@@ -77,6 +85,7 @@ export function healthView({signal}) {
         h('div.buttons',
           button('Check now', refresh),
           may('operate') && button('Recover', () => recover(report, refresh)),
+          may('operate') && button('Test alerts', testAlerts),
           may('admin') && button('Clean up', () => cleanUp(refresh)))),
       report.issues.map(finding => findingCard(finding, 'issue', refresh)),
       report.warnings.map(finding => findingCard(finding, 'warning', refresh)),

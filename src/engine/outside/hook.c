@@ -11,40 +11,139 @@
 #include "base/mem.h"
 #include "base/program.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "base/words.h"
 #ifdef DROVER_HTTP
 #include "net/http/http.h"
 #endif
 
-enum { SECRET_BYTES_MAX = 16 * 1024 };
+enum {
+    SECRET_BYTES_MAX = 16 * 1024,
+    SECRET_BYTES_MIN = 4,    /* a shorter value, such as the path "/", is not hidden */
+    SECRET_PIECE_BYTES = 10, /* a piece this long is hidden by itself */
+};
 
-#ifdef DROVER_HTTP
-static enum dr_code make_headers(json_t *headers, struct dr_arena *a, const char **line,
+/* --- secrets --- */
+
+bool dr_hook_is_secret(const json_t *secret)
+{
+    const char *text = NULL;
+    const char *key = json_object_get(secret, "file") != NULL ? "file" : "env";
+    return json_is_string(secret) ||
+           json_unpack((json_t *)secret, "{ss s?s !}", key, &text, "prefix", &text) == 0;
+}
+
+enum dr_code dr_hook_resolve_secret(json_t *secret, const char *config_path, struct dr_err *err)
+{
+    const char *file = dr_json_get_text(secret, "file");
+    if (file == NULL) {
+        return DR_OK;
+    }
+    DR_AUTO(free) char *path = dr_path_beside(config_path, file);
+    return dr_json_set(secret, "file", json_string(path), err);
+}
+
+enum dr_code dr_hook_read_secret(const json_t *secret, const char *name, char **out,
                                  struct dr_err *err)
 {
-    DR_JSON_MEMBERS (name, j, headers) {
-        DR_AUTO(secret) char *loaded = NULL;
-        const char *file = dr_json_get_text(j, "file"), *variable = dr_json_get_text(j, "env");
-        const char *value = variable != NULL ? getenv(variable) : json_string_value(j);
-        if (file != NULL) {
-            DR_TRY(dr_text_load(file, SECRET_BYTES_MAX, &loaded, err));
-            dr_text_keep_first_line(loaded);
-            value = loaded;
-        }
-        *line = dr_arena_printf(a, "%s: %s%s", name, dr_json_get_string(j, "prefix"),
-                                value ? value : "");
-        if (value == NULL || value[0] == '\0' || strpbrk(*line++, "\r\n") != NULL) {
-            return dr_fail(err, DR_INPUT, "the header %s has no value, or several lines", name);
-        }
+    DR_AUTO(secret) char *loaded = NULL;
+    const char *file = dr_json_get_text(secret, "file");
+    const char *variable = dr_json_get_text(secret, "env");
+    const char *value = variable != NULL ? getenv(variable) : json_string_value(secret);
+    if (file != NULL) {
+        DR_TRY(dr_text_load(file, SECRET_BYTES_MAX, &loaded, err));
+        dr_text_keep_first_line(loaded);
+        value = loaded;
+    }
+    *out = dr_asprintf("%s%s", dr_json_get_string(secret, "prefix"), dr_or_empty(value));
+    if (value == NULL || value[0] == '\0' || strpbrk(*out, "\r\n") != NULL) {
+        return dr_fail(err, DR_INPUT, "%s has no value, or several lines", name);
     }
     return DR_OK;
 }
 
-static enum dr_code post(const struct dr_hook *hook, const char *text, struct dr_err *err)
+/* --- sending --- */
+
+#ifdef DROVER_HTTP
+/* Overwrites in `shown`, a copy of `text`, what that quotes of `secret`. It looks for pieces,
+ * because a server may quote only a part, or encode some characters. */
+static void hide(char *shown, const char *text, const char *secret, size_t secret_bytes)
+{
+    const size_t piece = secret_bytes < SECRET_PIECE_BYTES ? secret_bytes : SECRET_PIECE_BYTES;
+    const size_t text_bytes = strlen(text);
+    if (secret_bytes < SECRET_BYTES_MIN) {
+        return;
+    }
+    for (size_t at = 0; at + piece <= text_bytes; at++) {
+        if (memmem(secret, secret_bytes, text + at, piece) != NULL) {
+            memset(shown + at, '*', piece);
+        }
+    }
+}
+
+/* Copies what the server or libcurl has said, without the secrets of the request. */
+static void hide_secrets(const struct dr_hook *hook, const char *const *headers, const char *text,
+                         char shown_out[DR_HOOK_REPLY_BYTES])
+{
+    char cut[DR_HOOK_REPLY_BYTES];
+    const struct dr_url url = dr_url_split(hook->webhook, true);
+    const char *body_secret = dr_or_empty(hook->body_secret);
+    dr_copy_text(cut, sizeof cut, text);
+    dr_copy_text(shown_out, DR_HOOK_REPLY_BYTES, cut);
+    hide(shown_out, cut, url.user.at, url.user.len);
+    hide(shown_out, cut, url.password.at, url.password.len);
+    hide(shown_out, cut, url.path.at, url.path.len);
+    hide(shown_out, cut, url.options.at, url.options.len);
+    hide(shown_out, cut, body_secret, strlen(body_secret));
+    for (const char *const *line = headers; *line != NULL; line++) {
+        const char *value = strchr(*line, ' ') + 1;
+        const char *last_word = strrchr(*line, ' ') + 1; /* after "Bearer" */
+        hide(shown_out, cut, value, strlen(value));
+        hide(shown_out, cut, last_word, strlen(last_word));
+    }
+    /* A long answer may have been cut within a secret. */
+    shown_out[DR_HOOK_REPLY_BYTES - SECRET_PIECE_BYTES] = '\0';
+}
+
+static enum dr_code make_headers(const json_t *headers, struct dr_arena *a, const char **line,
+                                 struct dr_err *err)
+{
+    DR_JSON_MEMBERS (name, secret, headers) {
+        DR_AUTO(secret) char *value = NULL;
+        const char *what = dr_arena_printf(a, "the header %s", name);
+        DR_TRY(dr_hook_read_secret(secret, what, &value, err));
+        *line++ = dr_arena_printf(a, "%s: %s", name, value);
+    }
+    return DR_OK;
+}
+
+static enum dr_code judge_answer(const struct dr_hook *hook, const char *const *headers,
+                                 const struct dr_http_answer *answer,
+                                 struct dr_hook_reply *reply_out, struct dr_err *err)
+{
+    char shown[DR_HOOK_REPLY_BYTES] = "";
+    hide_secrets(hook, headers, answer->detail, shown);
+    if (answer->failure != DR_HTTP_NONE) {
+        return dr_fail(err, DR_UNREACHABLE, "the webhook does not answer: %s", shown);
+    }
+    reply_out->status = answer->status;
+    if (!hook->hides_reply) {
+        dr_copy_text(reply_out->text, sizeof reply_out->text, shown);
+    }
+    if (answer->status >= 200 && answer->status <= 299) {
+        return DR_OK;
+    }
+    const char *separator = reply_out->text[0] != '\0' ? ": " : "";
+    return dr_fail(err, DR_REFUSED, "the webhook answered %u%s%s", (unsigned)answer->status,
+                   separator, reply_out->text);
+}
+
+static enum dr_code post(const struct dr_hook *hook, const char *text,
+                         struct dr_hook_reply *reply_out, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(SECRET_BYTES_MAX);
     const char *headers[DR_HOOK_HEADERS_MAX + 1] = {0};
-    DR_TRY(make_headers((json_t *)hook->headers, arena, headers, err));
+    DR_TRY(make_headers(hook->headers, arena, headers, err));
     struct dr_http *h = NULL;
     struct dr_http_answer answer = {0};
     bool has = false;
@@ -60,23 +159,25 @@ static enum dr_code post(const struct dr_hook *hook, const char *text, struct dr
                                       .is_once = true};
     DR_TRY(dr_http_create(&config, &h, err));
     enum dr_code rc = dr_http_start(h, &r, err);
+    if (rc == DR_INPUT) { /* its message quotes the URL */
+        rc = dr_fail(err, DR_INPUT, "the webhook is not a valid http:// or https:// URL");
+    }
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)hook->timeout_ms + 500;
     while (rc == DR_OK && !has && dr_mono_now() < until) {
         rc = dr_http_wait(h, 200, &answer, &has, err);
     }
-    if (rc == DR_OK && (!has || answer.failure != DR_HTTP_NONE)) {
-        rc = dr_fail(err, DR_UNREACHABLE, "the webhook does not answer: %s",
-                     has ? answer.detail : "no answer in time");
-    } else if (rc == DR_OK && (answer.status < 200 || answer.status > 299)) {
-        rc = dr_fail(err, DR_REFUSED, "the webhook answered %u%s%s", (unsigned)answer.status,
-                     hook->hides_reply ? "" : ": ", hook->hides_reply ? "" : answer.detail);
+    if (rc == DR_OK && !has) {
+        rc = dr_fail(err, DR_UNREACHABLE, "the webhook does not answer in time");
+    } else if (rc == DR_OK) {
+        rc = judge_answer(hook, headers, &answer, reply_out, err);
     }
     dr_free(answer.body);
     dr_http_destroy(h);
     return rc;
 }
 #else
-static enum dr_code post(const struct dr_hook *hook, const char *text, struct dr_err *err)
+static enum dr_code post(const struct dr_hook *hook, const char *text,
+                         struct dr_hook_reply *reply_out, struct dr_err *err)
 {
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("http"));
 }
@@ -94,10 +195,15 @@ static json_t *split_words(const char *text)
     return words;
 }
 
-enum dr_code dr_hook_send(const struct dr_hook *hook, const char *text, struct dr_err *err)
+enum dr_code dr_hook_send(const struct dr_hook *hook, const char *text,
+                          struct dr_hook_reply *reply_out, struct dr_err *err)
 {
+    struct dr_hook_reply unused = {0};
+    if (reply_out == NULL) {
+        reply_out = &unused;
+    }
     if (hook->webhook != NULL) {
-        return post(hook, text, err);
+        return post(hook, text, reply_out, err);
     }
     DR_AUTO(json) json_t *split = split_words(dr_or_empty(hook->command));
     return dr_program_run(hook->words != NULL ? hook->words : split, text, hook->timeout_ms, NULL,
@@ -128,19 +234,14 @@ enum dr_code dr_hook_check_headers(const char *section, const char *config_path,
                                    struct dr_err *err)
 {
     DR_JSON_MEMBERS (name, j, headers) {
-        const char *file = dr_json_get_text(j, "file"), *text = NULL;
         if (json_object_size(headers) > DR_HOOK_HEADERS_MAX || strpbrk(name, ": ") != NULL ||
-            (!json_is_string(j) &&
-             json_unpack(j, "{ss s?s !}", file ? "file" : "env", &text, "prefix", &text) != 0)) {
+            !dr_hook_is_secret(j)) {
             return dr_fail(
                 err, DR_INPUT,
                 "%s.headers: expected up to %d, each a text, {env: NAME} or {file: PATH}", section,
                 DR_HOOK_HEADERS_MAX);
         }
-        if (file != NULL) {
-            DR_AUTO(free) char *path = dr_path_beside(config_path, file);
-            DR_TRY(dr_json_set(j, "file", json_string(path), err));
-        }
+        DR_TRY(dr_hook_resolve_secret(j, config_path, err));
     }
     return DR_OK;
 }

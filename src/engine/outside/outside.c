@@ -303,7 +303,7 @@ static enum dr_code send_row(struct dr_queue *q, const struct dr_erasure *e, con
         return dr_fail(err, DR_REFUSED, "it is no longer due");
     }
     DR_AUTO(secret) char *text = dr_json_text(body);
-    return dr_hook_send(&hook, text, err);
+    return dr_hook_send(&hook, text, NULL, err);
 }
 
 /* A clock that was set back causes no wait. */

@@ -43,7 +43,8 @@ config:
       <<: *closed
       description: where to send notifications
       properties: &hooks
-        webhook: {<<: *text, description: receives the JSON in a POST request}
+        webhook: {type: [string, object], description: "the URL that receives a POST request; a text, or an object with env or file"}
+        format: {<<: *text, enum: [drover, slack, teams], description: "what the webhook receives: drover's own JSON, or a message for an incoming webhook of Slack or a Workflows webhook of Teams (default drover)"}
         headers: &headers {<<: *object, description: "the webhook's headers; each is a text, or an object with env or file and an optional prefix"}
         command: {<<: *text, description: receives the JSON on standard input; it is split at spaces and run without a shell}
     outside:
@@ -62,6 +63,8 @@ config:
       description: thresholds; 0 turns an alert off
       properties:
         <<: *hooks
+        format: {<<: *text, enum: [drover, slack, teams, pagerduty, alertmanager], description: "what the webhook receives. Alertmanager gets each firing alert again with every check, and ends it after eight days without one (default drover)"}
+        routing_key: {type: [string, object], description: "the integration key for pagerduty; a text, or an object with env or file"}
         rollback_failure_rate: {<<: *number, maximum: 1, description: alert if a larger share of a day's rollbacks failed (default 0.05)}
         stuck: {<<: *span, description: alert if an operation has made no progress for longer (default 30m)}
         orphans: {<<: *count, description: alert if more resources are left over (default 50)}

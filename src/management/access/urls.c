@@ -255,15 +255,22 @@ static void compare_state(struct comparison *x, const char *url)
     dr_sqldb_url_fini(&other);
 }
 
-/* The secrets in the headers of webhooks are for no store. */
-static void note_header_variables(struct comparison *x, const json_t *sections)
+static void note_secret_variable(struct comparison *x, const json_t *secret)
+{
+    const char *variable = dr_json_get_text(secret, "env");
+    if (variable != NULL) {
+        dr_json_put(&x->anywhere, variable, json_true());
+    }
+}
+
+/* The secrets of webhooks are for no store. */
+static void note_webhook_variables(struct comparison *x, const json_t *sections)
 {
     DR_JSON_MEMBERS (name, section, sections) {
+        note_secret_variable(x, json_object_get(section, "webhook"));
+        note_secret_variable(x, json_object_get(section, "routing_key"));
         DR_JSON_MEMBERS (header, value, json_object_get(section, "headers")) {
-            const char *variable = dr_json_get_text(value, "env");
-            if (variable != NULL) {
-                dr_json_put(&x->anywhere, variable, json_true());
-            }
+            note_secret_variable(x, value);
         }
     }
 }
@@ -291,8 +298,8 @@ static struct comparison compare(const struct dr_serve *s, const char *url, stru
         compare_url(&x, dr_json_get_text(value, "store"), NULL); /* the section of a kind's route */
     }
     compare_url(&x, s->points_url, NULL);
-    note_header_variables(&x, s->config->json);
-    note_header_variables(&x, json_object_get(s->config->json, "outside"));
+    note_webhook_variables(&x, s->config->json);
+    note_webhook_variables(&x, json_object_get(s->config->json, "outside"));
     compare_files(s, &x);
     return x;
 }

@@ -216,6 +216,7 @@ PAIRS = """
     recover|health --recover
     cleanUp|cleanup --queue|{"what": ["queue"]}
     cleanUp|cleanup --queue --dry-run|{"what": ["queue"], "dry_run": true}
+    testAlerts|alerts test
     getAlerts|alerts check"""
 WITHOUT_COMMAND = """listKinds listTablesOfStore getPlan getQuestion getMap runCommand listPolicyDays getSession isAlive
     isAliveToo isReady getMetrics"""
@@ -330,10 +331,11 @@ def every_url_parameter(folder):
 def header_variables(folder):
     nowhere = f"127.0.0.1:{reserve_port()}"
     hook = {name: {"webhook": f"http://{nowhere}", "headers": {"Key": {"env": name}}} for name in "ABC"}
-    with daemon(folder, env=dict.fromkeys("ABCD", "invented"), alerts=hook["A"], notify=hook["B"],
+    pagerduty = {"webhook": {"env": "E"}, "format": "pagerduty", "routing_key": {"env": "F"}}
+    with daemon(folder, env=dict.fromkeys("ABCDEF", "invented"), alerts=hook["A"] | pagerduty, notify=hook["B"],
                 outside={"crm": hook["C"]}) as caller:
-        same({name for name in "ABCD" if caller.denies_hold(f"postgres://a@{nowhere}/d?password_env={name}")},
-             set(hook))
+        same({name for name in "ABCDEF" if caller.denies_hold(f"postgres://a@{nowhere}/d?password_env={name}")},
+             set("ABCEF"))
 
 
 def default_passwords(folder):

@@ -187,9 +187,9 @@ def rule_test(series, firing):
 
 @case("sqlite")
 def each_rule_fires_on_the_exported_series(site):
-    promtool = run_command([SUPPORT / "promtool.sh"], code=None).stdout.strip()
+    promtool = run_command([SUPPORT / "prometheus.sh", "promtool"], code=None).stdout.strip()
     if not promtool:
-        raise Skipped("promtool is not installed; run tests/support/promtool.sh install")
+        raise Skipped("promtool is not installed; run tests/support/prometheus.sh install")
     site.fill("t", "id int PRIMARY KEY", "n")
     with watched(site, policies=policies(site)) as (options, _), \
             serving("--data", site.data, "--no-catalog", *options) as daemon:

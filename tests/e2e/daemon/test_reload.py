@@ -1,17 +1,20 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # labels: idle threads=src/api/serve.c
-"""SIGHUP reloads a daemon's tokens and configuration, while its operations go on."""
+"""SIGHUP reloads a daemon's tokens and configuration, while its operations go on. A failure shows in health."""
 import concurrent.futures
 import contextlib
+import http.server
 import json
 import pathlib
 import signal
 import sys
+import threading
 import urllib.request
 
 import paths  # noqa: F401
-from harness import DROVER, INPUT, REFUSED, ask, case, run_cases, run_command, same, serving, until
+from harness import (DROVER, INPUT, REFUSED, UNHEALTHY, ask, case, reserve_port, run_cases, run_command, run_drover,
+                     same, serving, until)
 from sql_site import open_site
 
 OLD, NEW = "o" * 20, "n" * 20
@@ -95,6 +98,96 @@ def policies_are_read_again_for_a_new_store(site):
         d.wait_for_log(level="error")
         d.reload(stores={"shop": site.url})
         d.wait_for_log(count=1)
+
+
+class Refusal(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_error(403)
+
+    do_HEAD = do_PUT = do_GET
+
+    def log_message(self, *_):
+        pass
+
+
+@contextlib.contextmanager
+def refusing_bucket():
+    """Yields the variables that lead to it. Shared state needs a bucket, but nothing is stored there."""
+    with http.server.HTTPServer(("127.0.0.1", reserve_port()), Refusal) as server:
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        try:
+            yield {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b",
+                   "AWS_ENDPOINT_URL_S3": f"http://127.0.0.1:{server.server_port}"}
+        finally:
+            server.shutdown()
+
+
+def rejected_files(health):
+    return [pathlib.Path(one["file"]).name for issue in health["issues"] if issue["type"] == "failed_reload"
+            for one in issue["details"]]
+
+
+@case("sqlite")
+def a_failed_reload_is_an_issue_until_one_succeeds(site):
+    d = Daemon(site)
+    heard = d.folder / "heard"
+    heard.touch()
+    good = {"alerts": {"command": f"tee -a {heard}"}, "maintenance": {"health_every": "100ms"}}
+    (d.folder / "drover.json").write_text(json.dumps(good))
+
+    def wait_for_files(*names):
+        until(lambda: f"\ndrover_reload_failed_files {len(names)}\n" in d.get("/metrics")[1])
+        same(rejected_files(json.loads(d.get("/health")[1])), list(names))
+
+    with d.running():
+        wait_for_files()
+        d.reload(**good, protekt=["t"])
+        wait_for_files("drover.json")
+        assert "protekt" in d.drover("health", code=UNHEALTHY).stdout
+        assert "protekt" in site.drover("health", code=INPUT)
+        until(lambda: '"failed_reload"' in heard.read_text())
+        d.reload(**good)
+        wait_for_files()
+        until(lambda: '"resolved"' in heard.read_text())
+        d.tokens.write_text("broken\n")
+        d.reload(**good)
+        wait_for_files("tokens")
+        same(rejected_files(json.loads(site.drover("health", "--json", code=UNHEALTHY))), ["tokens"])
+    site.drover("serve", "--listen", "127.0.0.1:0", "--no-catalog", "--tokens", d.tokens, code=INPUT)
+    site.drover("health", code=UNHEALTHY)
+    d.tokens.write_text(f"admin:ann:{OLD}\n")
+    with d.running():
+        wait_for_files()
+        site.drover("health")
+
+
+@case("postgres")
+def on_shared_state_each_daemon_answers_for_its_own_reload(site):
+    good = json.dumps({"state": site.url, "archive": "s3://empty/a", "encryption": {"key_file": "none"}})
+    files = {name: pathlib.Path(f"{site.folder}-{name}.json") for name in "ab"}
+    for file in files.values():
+        file.write_text(good)
+
+    with refusing_bucket() as keys:
+        def daemon(name):
+            return serving("--data", f"{site.data}-{name}", "--config", files[name], "--no-catalog", variables=keys)
+
+        def rejected():
+            run = run_drover(site.data, "--config", files["b"], "health", "--json", code=None, variables=keys)
+            return rejected_files(json.loads(run.stdout))
+
+        with daemon("a") as first:
+            until(lambda: ask(first.port, "GET", "/readyz")[0] == 200)
+            files["a"].write_text("{")
+            first.send_signal(signal.SIGHUP)
+            until(lambda: rejected() == [files["a"].name])
+            with daemon("b") as second:
+                until(lambda: ask(second.port, "GET", "/readyz")[0] == 200)
+                same(rejected_files(json.loads(ask(second.port, "GET", "/health")[1])), [files["a"].name])
+            first.kill()
+        files["a"].write_text(good)
+        with daemon("a"):
+            until(lambda: not rejected(), pause=1)
 
 
 sys.exit(run_cases(open_site))

@@ -27,6 +27,7 @@ run(`${build}/drover-sample`, top, String(ROWS), 'acme', 'globex', 'initech', 'u
 fs.mkdirSync(`${top}/data`, {mode: 0o700});
 fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({
   notify: {webhook: `http://127.0.0.1:${receiver.address().port}/`, command: `tee -a ${top}/hook`},
+  alerts: {command: 'false'},
   threads: 8, // the slow drop keeps four busy
   tend: {recover: false, health_every: '2s', daily_at: 'off', weekly_at: 'off'},
 }));
@@ -167,6 +168,15 @@ const journeys = {
     await press('Recover');
     await press('Recover', 'dialog');
     await see('Result of the recovery');
+  },
+
+  async 'a test alert shows what the receiver has answered'() {
+    await press('Close', 'dialog');
+    await press('Test alerts');
+    await press('Send', 'dialog');
+    await see('The test alert was not accepted');
+    await see('exit code 1', 'dialog');
+    await press('Close', 'dialog');
   },
 
   async 'tuning lets it finish, and the map fills'() {
