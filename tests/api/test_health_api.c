@@ -91,7 +91,7 @@ static void alerts_have_the_configured_limits(void **state)
     (void)put_operation(b);
     struct answer a = ask(b, "GET", "/alerts", READER, NULL, NULL);
     const json_t *list = json_object_get(a.json, "alerts");
-    assert_int_equal(json_array_size(list), 30);
+    assert_int_equal(json_array_size(list), 31);
     assert_string_equal(json_string_value(json_object_get(json_array_get(list, 2), "state")),
                         "off");
     const json_t *depth = json_array_get(list, 3);
