@@ -10,6 +10,7 @@
 #include "cli/erasure_cmd.h"
 #include "engine/expiry/erasures.h"
 #include "engine/operation/show.h"
+#include "engine/queue/reserve.h"
 
 void dr_cli_expired_fini(struct dr_cli_expired *x)
 {
@@ -57,6 +58,9 @@ enum dr_code dr_cli_cleanup_erasures(struct dr_cli *c, struct dr_cli_expired *x,
     const struct dr_expiry expiry = expiry_of(c, x);
     x->removed = json_object();
     x->kept = json_object();
+    if (!c->is_dry_run) {
+        dr_queue_use_reserve(c->queue);
+    }
     DR_TRY(dr_cli_close_erasures(c, &expiry, err));
     if (x->failure.code != DR_OK) {
         *err = x->failure;

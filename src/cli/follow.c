@@ -307,6 +307,27 @@ static void warn_of_interrupted(struct dr_cli *c, int64_t op_id)
     }
 }
 
+static enum dr_code fail_on_full_disk(const struct dr_cli *c, int64_t op_id, bool is_policy,
+                                      struct dr_err *err)
+{
+    struct dr_op op;
+    DR_AUTO(str) struct dr_str command = {0};
+    const struct dr_err why = *err;
+    if (is_policy) {
+        dr_str_addf(&command, "policy run %s",
+                    dr_shell_quote(c->word_count > 0 ? c->word[0] : "--due").text);
+    } else if (dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK) {
+        const char *verb = op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run";
+        dr_str_addf(&command, "%s %lld", verb, (long long)op_id);
+    } else {
+        dr_str_add(&command, "work");
+    }
+    return dr_fail(err, DR_FULL,
+                   "%.600s; nothing is lost. Free some space, for example with drover archive "
+                   "expire, and go on with: drover %s",
+                   why.msg, dr_str_text(&command));
+}
+
 static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
                          const struct dr_pool_choice *choice, struct dr_err *err)
 {
@@ -336,6 +357,9 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
         dr_cli_call_parties(c, op_id);
         dr_cli_say_account(c, op_id);
         warn_of_interrupted(c, op_id);
+    }
+    if (rc == DR_FULL) {
+        return fail_on_full_disk(c, op_id, choice != NULL, err);
     }
     if (rc == DR_STOPPED && choice == NULL && op_id != 0 && dr_cli_is_taken_over(c, op_id)) {
         return dr_cli_halt(c, op_id, err);

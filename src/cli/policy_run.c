@@ -7,6 +7,7 @@
 #include "base/instant.h"
 #include "base/json_build.h"
 #include "base/shell.h"
+#include "cli/maintain.h"
 #include "cli/policy_cmd.h"
 #include "cli/served.h"
 #include "engine/operation/space.h"
@@ -436,7 +437,12 @@ static enum dr_code find_postponed(struct session *s, const struct dr_policy_set
 static void maintain(struct session *s)
 {
     struct dr_cli *c = s->c;
-    if (s->has_worked || json_array_size(s->mine) == 0) {
+    if (s->has_worked) {
+        dr_cli_expire_archives_after_pool(c);
+        return;
+    }
+    if (json_array_size(s->mine) == 0) {
+        dr_cli_expire_archives(c);
         return;
     }
     dr_cli_maintain_archives(c);
@@ -518,5 +524,7 @@ enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *e
         DR_TRY(read_run(c, json_integer_value(json_array_get(s.mine, i)), &run, err));
         dr_json_push(&runs, run);
     }
-    return report(c, json_incref(runs), exit_out, err);
+    DR_TRY(report(c, json_incref(runs), exit_out, err));
+    dr_cli_remove_old_records(c);
+    return DR_OK;
 }

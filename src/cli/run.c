@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli/job_private.h"
+#include "cli/maintain.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
 #include "engine/archive_registry/generation.h"
@@ -110,6 +111,18 @@ static enum dr_code work_on(struct dr_cli *c, int64_t op_id, int *exit_out, stru
     return dr_cli_report_op(c, op_id, rc, *exit_out, err);
 }
 
+static enum dr_code run_stored(struct dr_cli *c, int64_t op_id, int *exit_out, struct dr_err *err)
+{
+    if (!c->is_following) { /* a repeat, or a job that the daemon planned, has not asked yet */
+        struct dr_op op;
+        DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+        DR_TRY(dr_cli_take_or_follow(c, &op, err));
+    }
+    DR_TRY(work_on(c, op_id, exit_out, err));
+    dr_cli_expire_archives_after_pool(c);
+    return DR_OK;
+}
+
 enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                             struct dr_err *err)
 {
@@ -123,17 +136,18 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
     if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
         return dr_cli_try_job(c, job, name, exit_out, err);
     }
-    DR_TRY(enqueue(c, job, name, true, &op_id, err));
+    const enum dr_code rc = enqueue(c, job, name, true, &op_id, err);
+    if (rc != DR_OK && c->is_yes) { /* a cron line may fail night after night */
+        dr_cli_expire_archives(c);
+    }
+    DR_TRY(rc);
     if (op_id == 0) {
         dr_cli_maintain_archives(c);
-        return DR_OK;
+    } else {
+        DR_TRY(run_stored(c, op_id, exit_out, err));
     }
-    if (!c->is_following) { /* a repeat, or a job that the daemon planned, has not asked yet */
-        struct dr_op op;
-        DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
-        DR_TRY(dr_cli_take_or_follow(c, &op, err));
-    }
-    return work_on(c, op_id, exit_out, err);
+    dr_cli_remove_old_records(c);
+    return DR_OK;
 }
 
 static bool is_over(const struct dr_op *op)
@@ -203,5 +217,8 @@ enum dr_code dr_cli_work(struct dr_cli *c, int *exit_out, struct dr_err *err)
     bool is_forever = dr_args_has(c->args, "forever");
     DR_TRY(dr_cli_queue(c, !is_forever, err));
     DR_TRY(dr_cli_own(c, err));
-    return dr_cli_pool(c, 0, is_forever, err);
+    DR_TRY(dr_cli_pool(c, 0, is_forever, err));
+    dr_cli_expire_archives_after_pool(c);
+    dr_cli_remove_old_records(c);
+    return DR_OK;
 }

@@ -10,6 +10,7 @@
 #include "engine/address/address.h"
 #include "engine/expiry/expiry.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/reserve.h"
 #include "engine/rollback/rollback.h"
 #include "engine/step/cleanup.h"
 #include "management/health_private.h"
@@ -349,7 +350,11 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
                       .by = by,
                       .now = dr_queue_now(q)};
     *out = NULL;
-    DR_TRY(is_dry_run ? DR_OK : dr_queue_own(q, err));
+    const bool is_only_records = (what & ~(uint32_t)(DR_CLEAN_QUEUE | DR_CLEAN_STATE)) == 0;
+    DR_TRY(is_dry_run || is_only_records ? DR_OK : dr_queue_own(q, err));
+    if (!is_dry_run && what != DR_CLEAN_CLUSTERS) {
+        dr_queue_use_reserve(q);
+    }
     if (!is_dry_run) {
         DR_TRY(dr_policy_settle(q, err)); /* while the operations of its runs are still there */
     }

@@ -102,8 +102,8 @@ DR_MUST enum dr_code dr_cleanup_ages_of(const json_t *config, struct dr_cleanup_
                                         struct dr_err *err);
 /* {"timestamp", "dry_run", "actions_taken": [{"what": "clusters", "cleaned_count", "errors":
  * []}...], "resources_cleaned", "errors": []}. By ownership records, never by name patterns; what a
- * running or paused operation owns stays, whatever its age. Needs the ownership of the folder
- * unless dry. */
+ * running or paused operation owns stays, whatever its age. Takes the ownership of the folder,
+ * unless it is dry or removes only records. */
 DR_MUST enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context,
                                     uint32_t what, const struct dr_cleanup_ages *ages,
                                     bool is_dry_run, const char *by, json_t **out,
@@ -187,6 +187,9 @@ struct dr_scheduler;
 DR_MUST enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c,
                                         struct dr_scheduler **out, struct dr_err *err);
 void dr_scheduler_stop(struct dr_scheduler *t); /* waits for the running check; accepts NULL */
+/* For a command without a daemon: removes old records if a daily or weekly time has passed since
+ * the last call. Needs no ownership of the folder. Blocks briefly, and logs failures. */
+void dr_scheduler_catch_up(const struct dr_scheduler_config *c);
 /* Whether the owner of the data folder removes archives when they are due. `config` may be NULL. */
 bool dr_scheduler_expires_archives(const json_t *config);
 /* Validates the sections "maintenance" and "alerts". DR_INPUT names the key. */

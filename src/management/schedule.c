@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The daemon's thread for health checks, recovery, alerts and cleanup. A failed task is logged and
- * runs again at its next time. It never blocks the workers. */
+ * runs again at its next time. It never blocks the workers. Without a daemon, commands catch up on
+ * the cleanup of records. */
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "base/mem.h"
 #include "base/password.h"
 #include "engine/queue/daemons.h"
+#include "engine/queue/documents.h"
 #include "engine/queue/legal_holds.h"
 #include "management/health_private.h"
 #include "obs/metrics.h"
@@ -18,7 +20,12 @@
 enum { SLICE_MS = 500, QUORUM_MS = 2000, MINUTE_MS = 60 * 1000, OFF = -1 };
 enum { HOST_MS = 10000, HOST_REPEATS = 2, LOGIN_REPEATS = DR_PASSWORD_PATIENCE_MS / HOST_MS };
 
+enum { CATCH_UP_OPS_MAX = 500 };
+
 static const char by_drover[] = "drover";
+static const char catch_up_document[] = "maintenance.json";
+/* Guards judge a job by its earlier runs, and a cron line may run only once a year. */
+static const uint64_t age_without_daemon_ms = 400ULL * DR_DAY_MS;
 
 /* A time of day, on one day of the week or on all. */
 struct at_time {
@@ -32,6 +39,7 @@ struct schedule {
     uint64_t health_ms, clusters_ms, node_wait_ms; /* 0: never */
     struct at_time daily, weekly;
     struct dr_cleanup_ages ages;
+    const json_t *given_ages; /* or NULL */
 };
 
 enum round { HEALTH, HOST, QUORUM, CLUSTERS, DAILY, WEEKLY, ROUNDS };
@@ -135,7 +143,6 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
     struct dr_jr r;
     const char *daily = "02:00";
     const char *weekly = "sun 03:00";
-    const json_t *ages = NULL;
     const char *section = json_object_get(config, "tend") != NULL ? "tend" : "maintenance";
     const json_t *j = json_object_get(config, section);
     *out = (struct schedule){.is_enabled = true,
@@ -157,7 +164,7 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
                              &out->clusters_ms);
         (void)dr_jr_string(&r, "daily_at", false, &daily);
         (void)dr_jr_string(&r, "weekly_at", false, &weekly);
-        (void)dr_jr_object(&r, "ages", false, &ages);
+        (void)dr_jr_object(&r, "ages", false, &out->given_ages);
         out->expires_archives = out->is_enabled && strcmp(weekly, "off") != 0;
         (void)dr_jr_bool(&r, "expire_archives", false, &out->expires_archives);
         DR_TRY(dr_jr_finish(&r));
@@ -165,7 +172,7 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
     if (out->node_wait_ms > MINUTE_MS) {
         return dr_fail(err, DR_INPUT, "%s.node_wait: must be at most a minute", section);
     }
-    DR_TRY(parse_ages(ages, section, &out->ages, err));
+    DR_TRY(parse_ages(out->given_ages, section, &out->ages, err));
     DR_TRY(parse_time(section, "daily_at", daily, false, &out->daily, err));
     return parse_time(section, "weekly_at", weekly, true, &out->weekly, err);
 }
@@ -377,20 +384,20 @@ static void look_at_host(struct dr_scheduler *t)
     }
 }
 
-static void clean(struct dr_scheduler *t, uint32_t what)
+static void clean(const struct dr_scheduler_config *c, uint32_t what,
+                  const struct dr_cleanup_ages *ages)
 {
     struct dr_err err = {0};
     DR_AUTO(json) json_t *did = NULL;
-    if (dr_cleanup_run(t->config.queue, t->config.context, what, &t->schedule.ages, false,
-                       by_drover, &did, &err) != DR_OK) {
-        dr_log_err(t->config.log, DR_LOG_WARN, "cleanup failed", &err);
+    if (dr_cleanup_run(c->queue, c->context, what, ages, false, by_drover, &did, &err) != DR_OK) {
+        dr_log_err(c->log, DR_LOG_WARN, "cleanup failed", &err);
         return;
     }
     json_int_t cleaned = dr_json_get_integer(did, "resources_cleaned");
     size_t failed = dr_json_get_length(did, "errors");
     if (cleaned > 0 || failed > 0) {
-        dr_log(t->config.log, failed > 0 ? DR_LOG_WARN : DR_LOG_INFO, "cleanup",
-               "cleaned=%lld failed=%zu", (long long)cleaned, failed);
+        dr_log(c->log, failed > 0 ? DR_LOG_WARN : DR_LOG_INFO, "cleanup", "cleaned=%lld failed=%zu",
+               (long long)cleaned, failed);
     }
 }
 
@@ -417,13 +424,14 @@ static void do_round(struct dr_scheduler *t, enum round round)
         restore_quorums(t);
         return;
     case CLUSTERS:
-        clean(t, DR_CLEAN_CLUSTERS);
+        clean(&t->config, DR_CLEAN_CLUSTERS, &t->schedule.ages);
         return;
     case DAILY:
-        clean(t, DR_CLEAN_GROUPS | DR_CLEAN_QUEUE);
+        clean(&t->config, DR_CLEAN_GROUPS | DR_CLEAN_QUEUE, &t->schedule.ages);
         return;
     case WEEKLY:
-        clean(t, DR_CLEAN_ALL & ~DR_CLEAN_ARCHIVES); /* the pool expires archives */
+        /* The pool expires archives. */
+        clean(&t->config, DR_CLEAN_ALL & ~DR_CLEAN_ARCHIVES, &t->schedule.ages);
         return;
     case ROUNDS:
         return;
@@ -529,5 +537,91 @@ void dr_scheduler_stop(struct dr_scheduler *t)
         dr_alerter_destroy(t->host_alerter);
         dr_bell_fini(&t->bell);
         dr_free(t);
+    }
+}
+
+/* --- without a daemon ------------------------------------------------------------------------- */
+
+static bool has_passed(const struct at_time *at, dr_wall_ms from, dr_wall_ms now)
+{
+    const dr_wall_ms next = next_time(at, from);
+    return next != 0 && next <= now;
+}
+
+/* Only records: a failed operation waits for a person, and the nodes of tables are not asked. */
+static uint32_t find_missed_parts(const struct schedule *s, dr_wall_ms from, dr_wall_ms now)
+{
+    if (has_passed(&s->weekly, from, now)) {
+        return DR_CLEAN_QUEUE | DR_CLEAN_STATE;
+    }
+    return has_passed(&s->daily, from, now) ? DR_CLEAN_QUEUE : 0;
+}
+
+static bool is_backlog(struct dr_queue *q, uint64_t age_ms)
+{
+    uint64_t ops = 0;
+    uint64_t steps = 0;
+    const dr_wall_ms before = dr_queue_now(q) - (dr_wall_ms)age_ms;
+    return dr_queue_retain(q, before, true, &ops, &steps, NULL) == DR_OK && ops > CATCH_UP_OPS_MAX;
+}
+
+/* The age from which a backlog has only about as many operations as one command may remove. */
+static uint64_t find_age_of_oldest(struct dr_queue *q, uint64_t age_ms)
+{
+    uint64_t too_old_ms = (uint64_t)dr_queue_now(q);
+    while (too_old_ms > age_ms + DR_DAY_MS) {
+        const uint64_t middle_ms = age_ms + (too_old_ms - age_ms) / 2;
+        if (is_backlog(q, middle_ms)) {
+            age_ms = middle_ms;
+        } else {
+            too_old_ms = middle_ms;
+        }
+    }
+    return age_ms;
+}
+
+/* Ages count up to the previous cleanup, so a clock that is wrong for one night removes nothing
+ * early. Returns false if a backlog is left for the next command. */
+static bool remove_records(const struct dr_scheduler_config *c, const struct schedule *s,
+                           uint32_t what, uint64_t since_cleanup_ms)
+{
+    struct dr_cleanup_ages ages = {.queue = age_without_daemon_ms, .state = age_without_daemon_ms};
+    if (parse_ages(s->given_ages, "maintenance", &ages, &(struct dr_err){0}) != DR_OK) {
+        return true;
+    }
+    ages.queue += since_cleanup_ms;
+    ages.state += since_cleanup_ms;
+    const bool has_backlog = is_backlog(c->queue, ages.queue);
+    if (has_backlog) {
+        ages.queue = find_age_of_oldest(c->queue, ages.queue);
+    }
+    clean(c, what, &ages);
+    return !has_backlog;
+}
+
+static void note_cleanup(struct dr_queue *q, dr_wall_ms at)
+{
+    DR_AUTO(free) char *text = dr_asprintf("{\"cleaned_ms\": %lld}\n", (long long)at);
+    const enum dr_code ignored = dr_queue_save_document(q, catch_up_document, text, NULL);
+    (void)ignored; /* the next command tries again */
+}
+
+void dr_scheduler_catch_up(const struct dr_scheduler_config *c)
+{
+    struct schedule s;
+    DR_AUTO(json) json_t *last = NULL;
+    if (parse_schedule(c->config, &s, &(struct dr_err){0}) != DR_OK || !s.is_enabled) {
+        return;
+    }
+    const enum dr_code rc = dr_queue_load_document(c->queue, catch_up_document, &last, NULL);
+    const dr_wall_ms cleaned_at = dr_json_get_integer(last, "cleaned_ms");
+    const dr_wall_ms now = dr_queue_now(c->queue);
+    if (rc != DR_OK || cleaned_at <= 0 || cleaned_at > now) {
+        note_cleanup(c->queue, now);
+        return;
+    }
+    const uint32_t what = find_missed_parts(&s, cleaned_at, now);
+    if (what != 0 && remove_records(c, &s, what, (uint64_t)(now - cleaned_at))) {
+        note_cleanup(c->queue, now);
     }
 }

@@ -34,7 +34,9 @@ WRITERS = {
 OTHER_WRITERS = {
     "they only pass on what others write": "base/file.c:4 engine/queue/db/documents.c:4 net/s3/objects.c "
                                            "net/s3/s3_loader.c",
-    "locks, probes and a database's empty file": "engine/queue/db/neighbours.c:2 archive/remote/root.c sql/dest/dest.c",
+    "locks, probes and empty files": "engine/queue/db/neighbours.c:2 engine/queue/db/reserve.c archive/remote/root.c "
+                                     "sql/dest/dest.c",
+    "the time of the last cleanup, which no release reads": "management/schedule.c",
     "logs, reports and files that users keep": "adapters/redis/prepare.c base/fault.c cli/context.c cli/subject_cmd.c "
                                                "cli/draft_cmd.c:2 cli/policy_report_cmd.c management/report.c "
                                                "management/draft/review.c",

@@ -2,8 +2,11 @@
 /* Decides when an archive expires, and removes it. Any thread. */
 #include "engine/expiry/expiry.h"
 
+#include <unistd.h>
+
 #include "archive/keys/keys.h"
 #include "base/fault.h"
+#include "base/file.h"
 #include "engine/archive_registry/generation.h"
 #include "engine/archive_registry/inventory.h"
 #include "engine/expiry/expiry_private.h"
@@ -13,6 +16,7 @@
 #include "engine/operation/steer.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/queue/neighbours.h"
+#include "engine/queue/reserve.h"
 
 static const int64_t jump_ms_min = 60LL * 60 * 1000;
 static const dr_mono_ms distrust_ms = DR_DAY_MS;
@@ -61,6 +65,7 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
 {
     DR_TRY(dr_legal_hold_guard_expiry(q, op, err));
     if (!op->is_archive_expired) {
+        dr_queue_use_reserve(q);
         DR_TRY(dr_erasure_trace(q, err));
         DR_TRY(dr_queue_archive_expire(q, op->id, by, err));
         dr_registry_write_generation(q);
@@ -120,6 +125,7 @@ enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, cons
     *bytes_out = 0;
     DR_TRY(dr_erasure_keeps(q, op, &erasure, err));
     if (erasure == op->id) {
+        dr_queue_use_reserve(q);
         return dr_erasure_give_up(q, erasure, by, bytes_out, err);
     }
     if (erasure != 0) {
@@ -349,18 +355,20 @@ void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr
                                      .spared_op = spared_op,
                                      .tell = log_expiry,
                                      .arg = log};
-    const bool takes_turns = dr_queue_shares_folder(q);
+    int lock_fd = -1;
     if (!dr_queue_is_shared(q) &&
         dr_each_unsettled_op(q, refuse_beside_rollback, q, &err) == DR_BUSY) {
         return;
     }
-    if (takes_turns && dr_queue_begin_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE, false) == 0) {
+    /* Cron starts several commands in the same minute, and not all of them join the folder. */
+    DR_AUTO(free) char *lock_path = dr_asprintf("%s/expiry.lock", dr_queue_data_dir(q));
+    if (dr_file_lock(lock_path, "", &lock_fd, NULL, 0, NULL) == DR_BUSY) {
         return;
     }
     if (dr_registry_expire_due(q, &expiry, &err) != DR_OK) {
         dr_log_err(log, DR_LOG_WARN, "expired archives could not be removed", &err);
     }
-    if (takes_turns) {
-        dr_queue_end_exclusive_task(q, DR_EXCLUSIVE_TASK_EXPIRE);
+    if (lock_fd >= 0) {
+        (void)close(lock_fd);
     }
 }

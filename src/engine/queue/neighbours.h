@@ -32,7 +32,6 @@ DR_MUST enum dr_code dr_queue_give_up(struct dr_queue *q, bool (*keeps)(void *ar
 /* Work that only one thread of one process may do at a time. */
 enum dr_exclusive_task {
     DR_EXCLUSIVE_TASK_ADMIT,
-    DR_EXCLUSIVE_TASK_EXPIRE,
     DR_EXCLUSIVE_TASK_NOTIFY,
     DR_EXCLUSIVE_TASK_MIRROR
 };

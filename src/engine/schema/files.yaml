@@ -79,7 +79,7 @@ config:
       <<: *closed
       description: when the daemon checks health and cleans up, in local time; 0s turns a task off
       properties:
-        enabled: {<<: *flag, description: run this schedule (default true)}
+        enabled: {<<: *flag, description: 'run this schedule; without a daemon, jobs remove old records (default true)'}
         health_every: {<<: *span, description: check health and send alerts (default 5m)}
         recover: {<<: *flag, description: repair what a check finds (default true)}
         asks_nodes: {<<: *flag, description: also check the nodes of sharded tables (default true)}
@@ -95,8 +95,8 @@ config:
           properties:
             leftovers: {<<: *span, description: leftover shards (default 1h)}
             failed: {<<: *span, description: failed operations (default 24h)}
-            queue: {<<: *span, description: ended operations (default 7d)}
-            state: {<<: *span, description: audit entries and history (default 30d)}
+            queue: {<<: *span, description: 'ended operations (default 7d; without a daemon 400d)'}
+            state: {<<: *span, description: 'audit entries and history (default 30d; without a daemon 400d)'}
             clusters: {<<: *span, description: the same as leftovers}
             groups: {<<: *span, description: the same as failed}
     tend: {<<: *maintenance, description: the same as maintenance}

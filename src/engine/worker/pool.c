@@ -12,6 +12,7 @@
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/neighbours.h"
+#include "engine/queue/reserve.h"
 #include "engine/step/cleanup.h"
 #include "engine/worker/admit.h"
 #include "engine/worker/worker_private.h"
@@ -30,6 +31,7 @@ enum {
     CLEANUP_EVERY_MS = 2000,
     EXPIRY_EVERY_MS = 60000,
     DISK_EVERY_MS = 1000,
+    DISK_PATIENCE_MS = 30000,
     BEAT_EVERY_MS = 2000,
     QUIET_REFRESH_MS = 1000,
     OWN_COMMAND_FIRST_MS = 1000,
@@ -80,6 +82,9 @@ void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err)
     bool is_first = atomic_compare_exchange_strong(&p->failing_since, &none, (int_fast64_t)now);
     if (is_first) {
         dr_log_err(p->config->log, DR_LOG_WARN, "the queue cannot be written", err);
+    }
+    if (rc == DR_FULL && p->config->is_forever) {
+        return;
     }
     bool heals = dr_code_retry(rc) == DR_RETRY_LATER;
     if (!heals || (!is_first && now - (dr_mono_ms)none > QUEUE_PATIENCE_MS)) {
@@ -139,16 +144,37 @@ static bool run_cleanups(struct pool *p)
     return done > 0 && count == CLEANUPS_MAX;
 }
 
+/* A daemon waits for room. A command only gives the expiry of archives its time, and then ends, so
+ * that whoever started it hears of the full disk. */
+static void wait_for_room(struct pool *p, const char *reason)
+{
+    struct dr_err err = {0};
+    const dr_mono_ms now = dr_mono_now();
+    if (p->disk_full_since == 0) {
+        p->disk_full_since = now;
+        dr_log(p->config->log, DR_LOG_WARN, "waiting for disk space", "why=%s", reason);
+    }
+    if (!p->config->is_forever && now - p->disk_full_since >= DISK_PATIENCE_MS) {
+        (void)dr_fail(&err, DR_FULL, "%s", reason);
+        end_with(p, &err);
+    }
+}
+
 static void look_at_disk(struct pool *p)
 {
-    struct dr_err err;
     uint64_t bytes = 0;
     char reason[DR_REASON_BYTES] = "";
     char have[32];
     const char *dir = dr_queue_data_dir(p->config->queue);
-    if (dr_disk_free(dir, &bytes, &err) == DR_OK && bytes < DR_REGISTRY_FREE_BYTES_MIN) {
+    const uint64_t reserve_bytes = dr_queue_fill_reserve(p->config->queue);
+    if (dr_disk_free(dir, &bytes, NULL) == DR_OK &&
+        bytes + reserve_bytes < DR_REGISTRY_FREE_BYTES_MIN) {
         (void)snprintf(reason, sizeof reason, "no space for the archive: %s free under %.300s",
                        dr_human_bytes(bytes, have, sizeof have), dir);
+        wait_for_room(p, reason);
+    } else if (p->disk_full_since != 0) {
+        p->disk_full_since = 0;
+        dr_log_event(p->config->log, DR_LOG_INFO, "the disk has room again");
     }
     dr_control_global(p->control, reason);
 }

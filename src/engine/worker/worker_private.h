@@ -366,6 +366,7 @@ struct pool {
     struct dr_bell cleanup_tasks;      /* an operation has ended; closed with workers_gone */
     atomic_int_fast64_t failing_since; /* the queue fails since then (mono ms); 0: it works */
     _Atomic dr_mono_ms warned_at;      /* about shared state that fails */
+    dr_mono_ms disk_full_since;        /* the keeper's; 0: there is room */
     dr_wall_ms started_at;             /* by the queue's clock */
     _Atomic dr_mono_ms step_done_at;   /* when a step was last done, or 0 */
     dr_mono_ms superseded_at;          /* of the last dr_pool_supersede, or 0 */

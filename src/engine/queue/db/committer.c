@@ -3,8 +3,9 @@
  * that one fsync covers many leases, saves and completions.
  *
  * A savepoint rolls back a job that fails, and only that job. When the transaction cannot begin or
- * commit, every job in it failed; if the connection was lost and nothing stored, the jobs run
- * again. The grouping needs no timer: while one commit waits for the disk, the next group gathers.
+ * commit, every job in it failed; if the connection was lost or the disk was full, and nothing
+ * stored, the jobs run again. The grouping needs no timer: while one commit waits for the disk, the
+ * next group gathers.
  */
 #include "base/fault.h"
 #include "engine/queue/db/queue_private.h"
@@ -76,6 +77,15 @@ static enum dr_code run_group(struct dr_queue *q, struct queue_job *group, struc
     return rc;
 }
 
+/* Whether a group that has stored nothing runs again. On a full disk it first makes room. */
+static bool prepare_repeat(struct dr_queue *q, enum dr_code rc, int tries)
+{
+    if (dr_queue_is_shared(q)) {
+        return rc == DR_UNREACHABLE && tries < TRIES_MAX;
+    }
+    return rc == DR_FULL && dr_q_make_room_for_commit(q, tries == 1);
+}
+
 /* One transaction for the whole list. Every job gets its rc. */
 static void commit_group(struct dr_queue *q, struct queue_job *group)
 {
@@ -83,7 +93,7 @@ static void commit_group(struct dr_queue *q, struct queue_job *group)
     enum dr_code rc = q->w.dialect->begin(q, &err);
     for (int tries = 1; rc == DR_OK; tries++) {
         rc = run_group(q, group, &err);
-        if (rc != DR_UNREACHABLE || tries == TRIES_MAX || !dr_queue_is_shared(q)) {
+        if (!prepare_repeat(q, rc, tries)) {
             break;
         }
         for (struct queue_job *job = group; job != NULL; job = job->next) {

@@ -82,6 +82,7 @@ enum dr_code dr_queue_save_document(struct dr_queue *q, const char *name, const 
     if (dr_queue_is_shared(q)) {
         return dr_q_commit(q, run_write, &(struct document){name, text}, err);
     }
+    (void)dr_q_make_room(q);
     const bool has_folder = strchr(name, '/') != NULL;
     DR_TRY(has_folder ? dr_dir_make(folder_of(q->dir, name, path), err) : DR_OK);
     if (has_folder) {

@@ -69,6 +69,7 @@ struct dr_queue {
     int share_fd, commands_fd;     /* -1: it does not share the folder */
     bool may_be_closed, is_closed; /* by a migration */
     bool has_committer;
+    _Atomic uint64_t reserve_taken_bytes;
     struct queue_conn w;
     struct queue_conn r;
     pthread_mutex_t r_mutex; /* recursive */
@@ -157,6 +158,12 @@ DR_MUST enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *b
 /* owner.c: a job that forgets all earlier owners; DR_BUSY with the name of the present one. */
 DR_MUST enum dr_code dr_q_take_over(struct dr_queue *q, struct queue_job *job, struct dr_err *err);
 DR_MUST enum dr_code dr_q_fail_in_use(const struct dr_queue *q, struct dr_err *err);
+/* reserve.c: true if the disk was full, and there is some room now. Only the committer may call the
+ * second, outside a transaction. */
+bool dr_q_make_room(struct dr_queue *q);
+bool dr_q_make_room_for_commit(struct dr_queue *q, bool is_first_try);
+/* Call it when the connections are closed, which frees their files. */
+void dr_q_return_reserve(struct dr_queue *q);
 /* neighbours.c: whether the command with this number (0: any) is alive. `holder` may be NULL. */
 bool dr_q_find_command(const struct dr_queue *q, int64_t number, char *holder, size_t holder_bytes);
 /* schema.c: the script that turns `version` into the next. */

@@ -128,6 +128,7 @@ void dr_queue_close(struct dr_queue *q)
     dr_q_stop(q);
     dr_q_conn_close(&q->r);
     dr_q_conn_close(&q->w);
+    dr_q_return_reserve(q);
     dr_queue_unshare_folder(q);
     if (q->owner_fd >= 0) {
         (void)close(q->owner_fd);
