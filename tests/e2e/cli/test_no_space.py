@@ -162,7 +162,7 @@ def a_purge_in_postgres_commits_nothing_without_its_archive(host):
 
 def a_purge_that_ended_can_be_rolled_back_at_once(host):
     host.meet_full_disk(host.purge(), "archive.put.half@5=stop", "run 1")
-    must(host.db.rows("people") != host.whole, "nothing was deleted")
+    assert len(host.db.rows("people")) < len(host.whole)
     host.roll_back()
 
 

@@ -38,8 +38,8 @@ class Cron(Site):
         same(done.stdout + done.stderr, "")
 
     def add_yearly_policy(self):
-        self.write("policies.json", {"policies": {"old": {
-            "store": self.url, "table": "events", "older_than": {"column": "at", "age": "90d"}, "schedule": "@yearly"}}})
+        policy = {"store": self.url, "table": "events", "older_than": {"column": "at", "age": "90d"}}
+        self.write("policies.json", {"policies": {"old": policy | {"schedule": "@yearly"}}})
         return "policy", "run", "--due", "--quiet", "--policies", f"{self.data}/policies.json"
 
     def archives(self):
@@ -89,7 +89,8 @@ def an_erasure_becomes_final(site):
                                     "places": {"events": {"store": site.url, "find": {"email": "email"}}}})
     site.run(0, "subject", "erase", "--map", f"{site.data}/subject-map.json", "email=7@example.com", "--yes")
     site.run(31, *site.add_yearly_policy())
-    same([each["state"] for each in json.loads(site.run(31, "subject", "list", "--json").stdout)["erasures"]], ["final"])
+    erasures = json.loads(site.run(31, "subject", "list", "--json").stdout)["erasures"]
+    same([each["state"] for each in erasures], ["final"])
 
 
 @case("sqlite")
@@ -113,8 +114,9 @@ def configured_ages_keep_the_records_bounded(site):
 def a_backlog_of_records_is_spread_over_several_commands(site):
     queue = Site("sqlite", f"{site.data}/queue.db")
     site.night(0, "--irreversible")
-    queue.sql("CREATE TEMP TABLE copies AS WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 699)"
-              " SELECT o.* FROM operations o, s; UPDATE copies SET id = rowid + 1, uid = lower(hex(randomblob(16))),"
+    queue.sql("CREATE TEMP TABLE copies AS WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s"
+              " WHERE n < 699) SELECT o.* FROM operations o, s;"
+              " UPDATE copies SET id = rowid + 1, uid = lower(hex(randomblob(16))),"
               " operation_group = rowid, steps = 0, ended_at = ended_at - (500 + rowid) * 86400000;"
               " INSERT INTO operations SELECT * FROM copies;")
     site.run(2, *site.line("id = 0"))
