@@ -18,8 +18,10 @@ moreSecrets: [] # the names of further Secrets for that folder
 
 tlsSecret: "" # with tls.crt, tls.key and ca.crt, valid for the Service's name. Without it the daemon serves plain HTTP
 env: {} # such as AWS_REGION or TZ
+envFrom: [] # as in a container, such as [{secretRef: {name: aws}}]. Jobs that are sent to a daemon get neither this nor env
 
-# CronJobs by name, each with `schedule`, `args` and optionally `timeZone`. $(JOB_NAME) is the same in a job's retries.
+# CronJobs by name, each with `schedule`, `args` and optionally `timeZone` and their own `envFrom`.
+# $(JOB_NAME) is the same in a job's retries.
 # One without a schedule runs only by `kubectl create job NAME --from=cronjob/...`, and is not retried.
 jobs: {}
 

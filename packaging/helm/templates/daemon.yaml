@@ -40,6 +40,7 @@ spec:
             - --tls-cert=/run/drover/tls.crt
             - --tls-key=/run/drover/tls.key
             {{- end }}
+          envFrom: {{ .Values.envFrom | default list | toJson }}
           env: {{- include "drover.workerEnv" . | nindent 12 }}
           ports: [{name: api, containerPort: 8350}]
           # While the state is not reachable, a daemon gets no requests, but it is not restarted.

@@ -2,6 +2,7 @@
 {{- $isClient := eq .Values.mode "daemon" }}
 {{- $name := include "drover.name" . }}
 {{- $labels := merge (dict "app.kubernetes.io/component" "job") (include "drover.selector" . | fromYaml) }}
+{{- $sharedEnvFrom := $isClient | ternary list .Values.envFrom | default list }}
 {{- range $key, $job := .Values.jobs }}
 ---
 apiVersion: batch/v1
@@ -26,6 +27,7 @@ spec:
           {{- include "drover.pod" $ | nindent 10 }}
           containers:
             - {{- include "drover.container" $ | nindent 14 }}
+              envFrom: {{ concat $sharedEnvFrom ($job.envFrom | default list) | default list | toJson }}
               env:
                 - {name: JOB_NAME, valueFrom: {fieldRef: {fieldPath: "metadata.labels['job-name']"}}}
           {{- if $isClient }}

@@ -248,9 +248,20 @@ def test_a_volume(cluster):
                "a command that is typed in the daemon's pod finds the policies")
 
 
+def test_variables_from_secrets(cluster):
+    shared, own = [{"secretRef": {"name": "aws"}}], [{"configMapRef": {"name": "night"}, "prefix": "N_"}]
+    for mode, of_job in ("cronjob", shared + own), ("daemon", own):
+        cluster.install("cronjob", mode=mode, envFrom=shared, jobs={"sessions": {"envFrom": own}})
+        check.same(cluster.job("sessions")["containers"][0]["envFrom"], of_job, f"envFrom of a job in mode {mode}")
+    daemon = cluster.api.get("deployments", "drover")["spec"]["template"]["spec"]
+    check.same(daemon["containers"][0]["envFrom"], shared, "envFrom of the daemon")
+    check.that("envFrom" not in cluster.job("alerts")["containers"][0], "a client lacks the daemon's secrets")
+
+
 def test_wrong_values(cluster):
     for values, named in (({"replicas": 2}, "config.state"), ({"image": {"tag": "latest"}}, "image.tag"),
-                          ({"mode": "cronjob"}, "jobs"), ({"replica": 2}, "replica")):
+                          ({"mode": "cronjob"}, "jobs"), ({"replica": 2}, "replica"),
+                          ({"envFrom": [{"secret": "aws"}]}, "envFrom")):
         check.that(named in cluster.api.helm("template", CHART, values=values, code=1).stderr, f"{values} is refused")
 
 
@@ -261,7 +272,7 @@ def main():
         with cluster.api:
             cluster.api.callback(cluster.stop_pods)
             cluster.api.prepare()
-            for test in test_the_example, test_an_upgrade, test_a_volume, test_wrong_values:
+            for test in test_the_example, test_an_upgrade, test_a_volume, test_variables_from_secrets, test_wrong_values:
                 test(cluster)
     return finish()
 
