@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/words.h"
 #include "sql/mariadb/mariadb_private.h"
 
 /* Strict, so that restored values are never truncated. Zero and invalid dates are allowed, because
@@ -37,16 +38,60 @@ static const char mysql_setup[] = "/*!50708 , max_execution_time = 0 */"
 
 enum { MARIADB_RENAMES_ISOLATION = 110101, MYSQL_RENAMES_ISOLATION = 50720 };
 
+static bool verify_authority_and_name(MYSQL *mysql, bool is_on)
+{
+    const my_bool verifies = (my_bool)is_on;
+    return mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verifies) == 0;
+}
+
+#if MARIADB_PACKAGE_VERSION_ID >= 30402
+/* From 3.4 on, the library checks the authority and the host's name together or not at all. Cloud
+ * SQL's certificates name no host, so a callback takes only the verdict on the chain. */
+static _Thread_local const MYSQL *connecting; /* the callback gets no handle that it can read */
+
+static int judge_chain(void *tls, unsigned flags)
+{
+    return connecting->net.tls_verify_status != MARIADB_TLS_VERIFY_OK;
+}
+
+static bool verify_only_authority(MYSQL *mysql, enum dr_sql_tls mode)
+{
+    const char *library = NULL;
+    (void)mariadb_get_infov(NULL, MARIADB_TLS_LIBRARY, &library);
+    /* Only OpenSSL has its verdict before the callback. */
+    if (!dr_starts_with(dr_or_empty(library), "OpenSSL")) {
+        return verify_authority_and_name(mysql, mode == DR_SQL_TLS_VERIFY_CA);
+    }
+    connecting = mysql;
+    /* Verification makes the library insist on TLS, which "preferred" must not. */
+    return verify_authority_and_name(mysql, mode >= DR_SQL_TLS_REQUIRE) &&
+           mysql_optionsv(mysql, MARIADB_OPT_TLS_VERIFICATION_CALLBACK, judge_chain) == 0;
+}
+#else
+/* Before 3.4, the library checks a named authority without being asked. The first two versions of
+ * 3.4 lack the callback. */
+static bool verify_only_authority(MYSQL *mysql, enum dr_sql_tls mode)
+{
+    const bool must_ask = MARIADB_PACKAGE_VERSION_ID >= 30400;
+    return verify_authority_and_name(mysql, must_ask && mode == DR_SQL_TLS_VERIFY_CA);
+}
+#endif
+
+static bool set_verification(MYSQL *mysql, const struct dr_sqldb_url *u)
+{
+    const bool uses_authority = u->tls_ca != NULL && u->tls != DR_SQL_TLS_OFF && u->socket == NULL;
+    if (uses_authority && u->tls != DR_SQL_TLS_VERIFY_FULL) {
+        return verify_only_authority(mysql, u->tls);
+    }
+    return verify_authority_and_name(mysql, u->tls >= DR_SQL_TLS_VERIFY_CA);
+}
+
 static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
                                 struct dr_err *err)
 {
     unsigned on = 1;
     /* Otherwise "localhost" would mean the default socket, whatever the port. */
     unsigned protocol = u->socket == NULL ? MYSQL_PROTOCOL_TCP : MYSQL_PROTOCOL_SOCKET;
-    /* Before 3.4 the library checks a named authority by itself, and this adds the host's name. */
-    my_bool verifies = (my_bool)(u->tls == DR_SQL_TLS_VERIFY_FULL ||
-                                 (u->tls == DR_SQL_TLS_VERIFY_CA &&
-                                  (u->tls_ca == NULL || MARIADB_PACKAGE_VERSION_ID >= 30400)));
     bool is_ok = mysql_options(c->mysql, MYSQL_OPT_PROTOCOL, &protocol) == 0 &&
                  mysql_options(c->mysql, MYSQL_OPT_CONNECT_TIMEOUT, &u->connect_s) == 0 &&
                  mysql_options(c->mysql, MYSQL_OPT_READ_TIMEOUT, &u->read_s) == 0 &&
@@ -58,7 +103,7 @@ static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sql
     if (is_ok && u->tls != DR_SQL_TLS_OFF && u->socket == NULL) {
         is_ok = mysql_ssl_set(c->mysql, u->tls_key, u->tls_cert, u->tls_ca, NULL, NULL) == 0;
     }
-    is_ok = is_ok && mysql_options(c->mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verifies) == 0;
+    is_ok = is_ok && set_verification(c->mysql, u);
     /* Only pipe.c uses LOAD DATA LOCAL. Any other request for a file is refused. */
     mariadb_link_refuse_local(c->mysql);
     return is_ok ? DR_OK : dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
