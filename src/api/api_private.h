@@ -97,8 +97,10 @@ struct dr_api {
     atomic_uint connections;
     atomic_bool is_stopping;
     struct dr_ready ready;
-    pthread_mutex_t scrape; /* gauges are set and printed by one request at a time */
-    struct {                /* the queue's rollbacks that are already counted */
+    pthread_mutex_t keys;
+    struct dr_call *key_holders; /* the calls with a held_key; under `keys` */
+    pthread_mutex_t scrape;      /* gauges are set and printed by one request at a time */
+    struct {                     /* the queue's rollbacks that are already counted */
         uint64_t begun, failed;
         dr_wall_ms ended_at;      /* those that ended until then are in the histogram */
     } counted;                    /* under `scrape` */
@@ -125,6 +127,9 @@ struct dr_call {
     enum dr_api_role role;
     bool has_rows, has_holds; /* DR_ROLE_ROWS, DR_ROLE_HOLDS */
     bool is_http_1_0;
+    bool is_head;         /* answered like GET; the library leaves out the body */
+    const char *held_key; /* see dr_api_hold_key */
+    struct dr_call *next_key_holder;
     bool has_turn;           /* a command has called dr_api_begin_plan */
     char who[DR_NAME_BYTES]; /* "api:NAME" */
     struct dr_str body;
@@ -173,10 +178,13 @@ struct dr_kind_route {
     const struct dr_kind *kind;
 };
 
-/* routes.c: find by path; *allow_out gets the methods the path knows ("GET, POST"), "" when none
+/* routes.c: find by path; *allow_out gets the methods the path knows ("GET, HEAD"), "" when none
  * does. The parameters are decoded into c->param and c->param2. */
 const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *allow_out,
                                      size_t allow_bytes);
+
+/* The method by which the call is routed: GET for HEAD. */
+const char *dr_call_method(const struct dr_call *c);
 
 /* Whether a reload has taken away a role that the call had at its start. */
 bool dr_call_is_revoked(const struct dr_call *c);
@@ -208,9 +216,14 @@ DR_MUST enum dr_code dr_api_may_plan(struct dr_call *c, const struct dr_prepared
                                      struct dr_err *err);
 /* Answers as POST /operations would for this job. */
 DR_MUST enum dr_code dr_api_submit_job(struct dr_call *c, json_t *job, struct dr_err *err);
-/* The header Idempotency-Key, or NULL. */
+
+/* idempotency.c: the header Idempotency-Key, or NULL. */
 DR_MUST enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_out,
                                      struct dr_err *err);
+/* Blocks until no other request plans under the call's key, on any daemon. DR_BUSY if the client
+ * hangs up or the daemon stops first. The server releases the key when the handler returns. */
+DR_MUST enum dr_code dr_api_hold_key(struct dr_call *c, struct dr_err *err);
+void dr_api_release_key(struct dr_call *c);
 
 /* ops.c: stores the desired state, and answers 202 with the operation. `rollback` has the details
  * of a DR_DESIRED_ROLLBACK, or is NULL. */

@@ -5,6 +5,7 @@
 
 static enum dr_code take_turn(struct dr_call *c, struct dr_err *err)
 {
+    DR_TRY(dr_api_hold_key(c, err));
     enum dr_code rc = dr_api_begin_plan(c->api, err);
     c->has_turn = rc == DR_OK;
     return rc;

@@ -365,7 +365,10 @@ static enum dr_code open_stream(struct dr_call *c, struct stream *s, struct dr_e
     }
     DR_TRY(read_query(c, s, err));
     c->error_source = DR_AT_DATA;
-    DR_TRY(next_event(s, err));
+    /* HEAD only has to learn whether the operation exists. A list may need a long search. */
+    if (!c->is_head || s->op_id != 0) {
+        DR_TRY(next_event(s, err));
+    }
     c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_stream, s,
                                                   destroy_stream);
     return c->stream == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -376,6 +379,7 @@ enum dr_code dr_api_events(struct dr_call *c, struct dr_err *err)
     struct stream *s = dr_calloc(1, sizeof *s);
     s->api = c->api;
     s->call = c;
+    s->unsent = "";
     const enum dr_code rc = open_stream(c, s, err);
     if (rc != DR_OK) {
         destroy_stream(s);

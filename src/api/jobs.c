@@ -30,25 +30,39 @@ static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated
     return DR_OK;
 }
 
-enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_out, struct dr_err *err)
+/* The sender has not seen the plan, so the answer repeats its warnings. */
+static enum dr_code add_warnings(struct dr_call *c, const struct dr_warnings *list,
+                                 struct dr_err *err)
 {
-    const char *key = dr_call_header(c, "Idempotency-Key");
-    *key_out = key;
-    if (key == NULL) {
+    dr_json_put(&c->reply, DR_PLAN_WARNINGS_KEY, dr_warnings_to_json(list));
+    if (dr_warnings_first(list) != NULL) {
+        dr_json_put(&c->reply, "warnings", dr_warnings_to_texts(list));
+    }
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+}
+
+/* Answers as the first request with the key was answered. Leaves c->reply NULL if the key has no
+ * operation. */
+static enum dr_code answer_repeat(struct dr_call *c, const struct dr_job_put *put,
+                                  struct dr_err *err)
+{
+    int64_t op_id = 0;
+    DR_AUTO(json) json_t *summary = NULL;
+    if (put->key != NULL) {
+        c->error_source = DR_AT_DATA;
+        DR_TRY(dr_job_find(c->api->serve->queue, put->key, put->asked, &op_id, err));
+    }
+    c->error_source = DR_AT_NOTHING;
+    if (op_id == 0) {
         return DR_OK;
     }
-    for (const char *at = key; *at != '\0'; at++) {
-        if (*at < 0x21 || *at > 0x7e) {
-            return dr_fail(err, DR_INPUT,
-                           "Idempotency-Key: must be printable ASCII without spaces");
-        }
+    if (json_object_get(json_object_get(put->asked, "tuning"), "throttle_query") != NULL) {
+        DR_TRY(dr_call_need(c, DR_ROLE_ADMIN, "a throttle query", err));
     }
-    size_t length = strlen(key);
-    if (length == 0 || length > DR_API_KEY_BYTES_MAX) {
-        return dr_fail(err, DR_INPUT, "Idempotency-Key: must have 1 to %d characters",
-                       DR_API_KEY_BYTES_MAX);
-    }
-    return DR_OK;
+    DR_TRY(answer_op(c, op_id, true, err));
+    DR_TRY(dr_job_read_summary(c->api->serve->queue, op_id, &summary, err));
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    return add_warnings(c, dr_plan_stored_warnings(summary, arena), err);
 }
 
 /* An irreversible job needs an admin, unless the configuration asks for it. */
@@ -159,16 +173,21 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
     return rc;
 }
 
-/* The sender has not seen the plan, so the answer repeats its warnings. */
-static enum dr_code add_warnings(struct dr_call *c, const struct dr_plan *plan, struct dr_err *err)
+/* A command on another machine holds no key, and may have stored the job during the plan. Its work
+ * can be the reason why the plan was refused or has found nothing due. */
+static enum dr_code plan_unless_repeated(struct dr_call *c, struct dr_prepared *p,
+                                         const struct dr_job_put *put, struct dr_err *err)
 {
-    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
-    const struct dr_warnings *list = dr_plan_warnings(plan, arena);
-    dr_json_put(&c->reply, DR_PLAN_WARNINGS_KEY, dr_warnings_to_json(list));
-    if (dr_warnings_first(list) != NULL) {
-        dr_json_put(&c->reply, "warnings", dr_warnings_to_texts(list));
+    struct dr_err ignored = {0};
+    const enum dr_code rc = plan_in_turn(c, p, err);
+    const enum dr_error_source source = c->error_source;
+    if (answer_repeat(c, put, &ignored) == DR_OK && c->reply != NULL) {
+        return DR_OK;
     }
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    json_decref(c->reply);
+    c->reply = NULL;
+    c->error_source = source;
+    return rc;
 }
 
 static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
@@ -177,7 +196,10 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
 {
     int64_t op_id = 0;
     bool is_repeated = false;
-    DR_TRY(plan_in_turn(c, p, err));
+    DR_TRY(plan_unless_repeated(c, p, put, err));
+    if (c->reply != NULL) {
+        return DR_OK;
+    }
     if (dr_job_is_nothing_due(p)) {
         c->status = MHD_HTTP_OK;
         c->reply = dr_job_nothing_due_json(p);
@@ -193,31 +215,27 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     dr_api_count_commit(c->api, begin);
     DR_TRY(rc);
     DR_TRY(answer_op(c, op_id, is_repeated, err));
-    return add_warnings(c, p->plan, err);
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    return add_warnings(c, dr_plan_warnings(p->plan, arena), err);
 }
 
 static enum dr_code find_or_store(struct dr_call *c, struct dr_prepared *p, const json_t *asked,
                                   bool is_configured, struct dr_err *err)
 {
-    const char *key = NULL;
-    int64_t op_id = 0;
-    DR_TRY(dr_api_read_key(c, &key, err));
-    if (key != NULL) {
-        c->error_source = DR_AT_DATA;
-        DR_TRY(dr_job_find(c->api->serve->queue, key, asked, &op_id, err));
+    struct dr_job_put put = {.desired_state = DR_DESIRED_RUN, .by = c->who, .asked = asked};
+    DR_TRY(dr_api_read_key(c, &put.key, err));
+    DR_TRY(answer_repeat(c, &put, err));
+    if (c->reply == NULL) {
+        DR_TRY(dr_api_hold_key(c, err));
+        DR_TRY(answer_repeat(c, &put, err));
     }
-    c->error_source = DR_AT_NOTHING;
-    if (op_id != 0) {
-        const json_t *query = json_object_get(json_object_get(asked, "tuning"), "throttle_query");
-        DR_TRY(query == NULL ? DR_OK : dr_call_need(c, DR_ROLE_ADMIN, "a throttle query", err));
-        return answer_op(c, op_id, true, err);
+    if (c->reply != NULL) {
+        return DR_OK;
     }
     DR_TRY(parse_job(c, p->job, asked, p, err));
     if (p->request->irreversible) {
         DR_TRY(may_be_irreversible(c, is_configured, err));
     }
-    const struct dr_job_put put = {
-        .desired_state = DR_DESIRED_RUN, .by = c->who, .key = key, .asked = asked};
     return plan_and_store(c, p, &put, is_configured, err);
 }
 

@@ -99,7 +99,7 @@ bool dr_page_answer(struct dr_call *c, const char *path)
     /* Java's built-in client asks for "text/html, image/gif, ..." whatever it wants. */
     const bool wants_html = accept != NULL && strcasestr(accept, "text/html") != NULL &&
                             strstr(accept, "text/html, image/gif") == NULL;
-    if (strcmp(c->method, "GET") != 0 || (strcmp(path, "/") == 0 && !wants_html)) {
+    if (strcmp(dr_call_method(c), "GET") != 0 || (strcmp(path, "/") == 0 && !wants_html)) {
         return false;
     }
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {

@@ -216,6 +216,10 @@ enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *
     if (r == NULL) {
         return MHD_NO; /* no response can be built, so close the connection */
     }
+    if (c->is_head && c->stream != NULL) {
+        /* Without chunks, because libmicrohttpd 0.9.75 would send the last one even now. */
+        (void)MHD_set_response_options(r, MHD_RF_HTTP_VERSION_1_0_ONLY, MHD_RO_END);
+    }
     /* Out of memory, a header is left out. */
     (void)MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE,
                                   c->content_type != NULL ? c->content_type : "application/json");

@@ -262,12 +262,21 @@ static size_t length_for(const struct dr_route *route, const char *path)
     return route->is_catalog && bytes > 1 && path[bytes - 1] == '/' ? bytes - 1 : bytes;
 }
 
+static void add_allowed(const char *method, char *allow, size_t allow_bytes)
+{
+    const size_t used = strlen(allow);
+    const char *separator = used > 0 ? ", " : "";
+    const char *methods = strcmp(method, "GET") == 0 ? "GET, HEAD" : method;
+    if (strstr(allow, methods) == NULL) {
+        (void)snprintf(allow + used, allow_bytes - used, "%s%s", separator, methods);
+    }
+}
+
 const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *allow_out,
                                      size_t allow_bytes)
 {
     const struct dr_route *found = NULL;
     const struct dr_route *route;
-    size_t used = 0;
     allow_out[0] = '\0';
     for (uint32_t i = 0; (route = route_at(i)) != NULL; i++) {
         struct piece piece[PARAMS_MAX];
@@ -275,12 +284,9 @@ const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *
             continue;
         }
         c->is_catalog |= route->is_catalog;
-        int wrote = snprintf(allow_out + used, allow_bytes - used, "%s%s", used > 0 ? ", " : "",
-                             route->info.method);
-        used += wrote > 0 ? (size_t)wrote : 0;
-        used = used < allow_bytes ? used : allow_bytes - 1;
+        add_allowed(route->info.method, allow_out, allow_bytes);
         /* The first match wins, so fixed paths come before those with parameters. */
-        if (found != NULL || strcmp(route->info.method, c->method) != 0) {
+        if (found != NULL || strcmp(route->info.method, dr_call_method(c)) != 0) {
             continue;
         }
         if (!take_params(c, route, piece)) {

@@ -27,6 +27,11 @@ const char *dr_call_header(const struct dr_call *c, const char *key)
     return MHD_lookup_connection_value(c->connection, MHD_HEADER_KIND, key);
 }
 
+const char *dr_call_method(const struct dr_call *c)
+{
+    return c->is_head ? MHD_HTTP_METHOD_GET : c->method;
+}
+
 const char *dr_call_query(const struct dr_call *c, const char *key)
 {
     return MHD_lookup_connection_value(c->connection, MHD_GET_ARGUMENT_KIND, key);
@@ -398,6 +403,7 @@ static enum MHD_Result answer(struct dr_call *c)
     c->error_source = DR_AT_NOTHING;
     (void)dr_redact_reveal(NULL); /* forgets the connection's previous request */
     const enum dr_code rc = run_route(c, &err);
+    dr_api_release_key(c);
     if (rc != DR_OK) {
         dr_call_fail_err(c, rc, &err);
     }
@@ -412,6 +418,7 @@ static struct dr_call *begin_call(struct dr_api *api, struct MHD_Connection *con
     c->connection = connection;
     c->begin_us = dr_mono_us();
     c->body_until = dr_mono_now() + (dr_mono_ms)DR_API_TIMEOUT_S * 1000;
+    c->is_head = strcmp(method, MHD_HTTP_METHOD_HEAD) == 0;
     c->is_page_read = strcmp(method, "GET") == 0 && dr_call_header(c, API_PAGE_HEADER) != NULL;
     dr_copy_text(c->method, sizeof c->method, method);
     dr_copy_text(c->path, sizeof c->path, path);
@@ -545,6 +552,7 @@ enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct
     api->started_at = dr_wall_now();
     (void)pthread_mutex_init(&api->ready.mutex, NULL);
     (void)pthread_mutex_init(&api->scrape, NULL);
+    (void)pthread_mutex_init(&api->keys, NULL);
     api->timeline = dr_timeline_create();
     api->maps = dr_step_maps_create();
     const enum dr_code rc = start_servers(api, &fd, err);
@@ -583,6 +591,7 @@ void dr_api_stop(struct dr_api *api)
     dr_step_maps_destroy(api->maps);
     dr_timeline_destroy(api->timeline);
     dr_tokens_destroy(api->tokens);
+    (void)pthread_mutex_destroy(&api->keys);
     (void)pthread_mutex_destroy(&api->scrape);
     (void)pthread_mutex_destroy(&api->ready.mutex);
     dr_free(api);

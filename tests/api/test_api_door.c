@@ -296,7 +296,7 @@ static void what_is_not_there_is_404_and_wrong_methods_are_405(void **state)
     }
     struct answer a = ask(b, "PUT", "/operations", NULL, NULL, NULL);
     assert_int_equal(a.status, 405);
-    assert_non_null(strstr(a.text, "\r\nAllow: POST, GET\r\n"));
+    assert_non_null(strstr(a.text, "\r\nAllow: POST, GET, HEAD\r\n"));
     free_answer(&a);
     expect(b, "GET", "/operations/1/pause", NULL, NULL, NULL, 405, NULL, NULL);
     expect(b, "OPTIONS", "/operations", NULL, NULL, NULL, 405, NULL, NULL);

@@ -63,11 +63,13 @@ class Machine:
     def drover(self, *args, code=0):
         return json.loads(run_command([self.site.program, "--json", *args], code, env=self.env).stdout or "null")
 
+    def launch(self, *args):
+        with self.log.open("a") as log:
+            self.process = subprocess.Popen([self.site.program, *args], env=self.env, stdout=log, stderr=log)
+
     def start(self, *args):
         """Returns once it has joined."""
-        with self.log.open("a") as log:
-            self.process = subprocess.Popen([self.site.program, *(args or ("serve", "--listen", "127.0.0.1:0"))],
-                                            env=self.env, stdout=log, stderr=log)
+        self.launch(*(args or ("serve", "--listen", "127.0.0.1:0")))
         until(lambda: self.process.poll() is not None or self.process.pid in self.site.live_pids())
         assert self.process.poll() is None, self.log.read_text()
         return self
