@@ -9,6 +9,7 @@
 #include "api/api.h"
 #endif
 #include "adapters/adapters.h"
+#include "base/program.h"
 #include "cli/cli.h"
 #include "jobs/jobs.h"
 #include "tables/plan/kinds.h"
@@ -22,6 +23,7 @@ static struct dr_cli_stop stop;
 static void on_signal(int number)
 {
     if (!atomic_load(&stop.is_graceful)) {
+        dr_program_kill_asked();
         _exit(EXIT_INTERRUPTED);
     }
     atomic_store(&stop.is_by_keyboard, number == SIGINT);
@@ -47,6 +49,7 @@ int main(int argc, char **argv)
 #else
     dr_serve_fn *serve = NULL;
 #endif
+    dr_program_watch_stop(&stop.is_asked);
     dr_adapters_register();
     dr_jobs_register();
     dr_kinds_register(dr_tables_kinds);

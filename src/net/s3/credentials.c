@@ -17,8 +17,13 @@ enum {
     RENEW_BEFORE_MS = 15 * 60 * 1000,
     READ_AGAIN_MS = 60 * 1000, /* keys in files may be replaced */
     RENEW_PAUSE_MS = 1000,
+    AWAIT_SLICE_MS = 50,
     FETCH_MS_MAX = 10 * 1000,
     EARLY_FETCH_MS_MAX = 3 * 1000,
+    /* The AWS CLI and botocore wait without limit, and the SDK for Go one minute. This is enough
+     * for a person to sign in, and still ends a process that hangs. */
+    PROCESS_MS_MAX = 10 * 60 * 1000,
+    PROCESS_REST_RATIO = 100, /* keys that do not expire are not worth a slow run every minute */
     ANSWER_BYTES_MAX = 256 * 1024,
 };
 
@@ -268,16 +273,33 @@ static enum dr_code from_credentials_file(struct search *s, struct dr_err *err)
     return read_keys(s, false, err);
 }
 
+/* No request's time passes while the process runs. */
+static enum dr_code run_process(struct dr_s3 *s3, const json_t *words, char **output_out,
+                                struct dr_err *err)
+{
+    const dr_mono_ms start = dr_mono_now();
+    if (s3->is_process_stopped) {
+        return dr_fail(err, DR_STOPPED, "it is not run again, because drover is ending");
+    }
+    s3->is_process_running = true;
+    const enum dr_code rc = dr_program_run(words, "", PROCESS_MS_MAX, output_out, err);
+    s3->process_ms += dr_mono_now() - start;
+    s3->is_process_running = false;
+    s3->is_process_stopped = rc == DR_STOPPED;
+    return rc;
+}
+
 /* A shell splits the line, as in Amazon's SDKs for Go and Java. */
 static enum dr_code from_process(struct search *s, const char *command, struct dr_err *err)
 {
     DR_AUTO(json) json_t *words = json_pack("[s, s, s]", "/bin/sh", "-c", command);
     DR_AUTO(secret) char *output = NULL;
-    const int64_t left_ms = s->deadline - dr_mono_now();
-    const enum dr_code rc =
-        dr_program_run(words, "", left_ms < 1 ? 1 : (uint64_t)left_ms, &output, err);
+    const enum dr_code rc = run_process(s->s3, words, &output, err);
     if (rc != DR_OK) {
         dr_wrap(err, "credential_process of the AWS profile \"%.100s\"", s->profile.name);
+        if (rc == DR_STOPPED) {
+            return rc;
+        }
         return rc == DR_BUSY ? DR_UNREACHABLE : DR_DENIED;
     }
     return keep_json(s, "credential_process", output, "SessionToken", err);
@@ -396,7 +418,7 @@ static int64_t least(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-static void adopt(struct dr_s3 *s3, struct s3_credentials *fresh)
+static void adopt(struct dr_s3 *s3, struct s3_credentials *fresh, int64_t process_ms)
 {
     const dr_mono_ms now = dr_mono_now();
     /* If they seem to have expired already, this clock may be wrong: the server decides. */
@@ -405,7 +427,7 @@ static void adopt(struct dr_s3 *s3, struct s3_credentials *fresh)
     fresh->generation = s3->credentials.generation + 1;
     s3->credentials = *fresh;
     s3->valid_until = fresh->expires_at == 0 ? INT64_MAX : now + life_ms;
-    s3->renew_at = fresh->expires_at == 0 ? now + READ_AGAIN_MS
+    s3->renew_at = fresh->expires_at == 0 ? now + READ_AGAIN_MS + PROCESS_REST_RATIO * process_ms
                                           : s3->valid_until - least(RENEW_BEFORE_MS, life_ms / 2);
 }
 
@@ -418,6 +440,7 @@ static enum dr_code renew(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_crede
     const int64_t limit_ms = start < s3->valid_until
                                  ? least((deadline - start) / 2, EARLY_FETCH_MS_MAX)
                                  : least(deadline - start, FETCH_MS_MAX);
+    const int64_t earlier_process_ms = s3->process_ms;
     s3->is_renewing = true;
     pthread_mutex_unlock(&s3->lock);
     const enum dr_code rc = search(s3, start + limit_ms, scratch, err);
@@ -425,7 +448,7 @@ static enum dr_code renew(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_crede
     s3->is_renewing = false;
     pthread_cond_broadcast(&s3->renewed);
     if (rc == DR_OK) {
-        adopt(s3, scratch);
+        adopt(s3, scratch, s3->process_ms - earlier_process_ms);
         return DR_OK;
     }
     const dr_mono_ms now = dr_mono_now();
@@ -437,22 +460,36 @@ static enum dr_code renew(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_crede
     return DR_OK;
 }
 
-enum dr_code s3_credentials_get(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_credentials *out,
-                                struct dr_err *err)
+/* Waits, with the lock, while another thread renews credentials that have expired. Moves *deadline
+ * by the time in which that thread's process runs. */
+static enum dr_code await_renewal(struct dr_s3 *s3, dr_mono_ms *deadline, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    pthread_mutex_lock(&s3->lock);
-    while (rc == DR_OK && s3->is_renewing && dr_mono_now() >= s3->valid_until) {
-        const int64_t left_ms = deadline - dr_mono_now();
-        if (left_ms <= 0) {
-            rc = dr_fail(err, DR_UNREACHABLE, "new credentials did not arrive in time");
-        } else {
-            const struct timespec until = dr_mono_deadline((uint64_t)left_ms);
-            (void)pthread_cond_timedwait(&s3->renewed, &s3->lock, &until);
+    while (s3->is_renewing && dr_mono_now() >= s3->valid_until) {
+        const dr_mono_ms start = dr_mono_now();
+        const bool awaits_process = s3->is_process_running;
+        if (start >= *deadline && !awaits_process) {
+            return dr_fail(err, DR_UNREACHABLE, "new credentials did not arrive in time");
+        }
+        const struct timespec until = dr_mono_deadline(AWAIT_SLICE_MS);
+        (void)pthread_cond_timedwait(&s3->renewed, &s3->lock, &until);
+        if (awaits_process) {
+            *deadline += dr_mono_now() - start;
         }
     }
+    return DR_OK;
+}
+
+enum dr_code s3_credentials_get(struct dr_s3 *s3, dr_mono_ms *deadline, struct s3_credentials *out,
+                                struct dr_err *err)
+{
+    pthread_mutex_lock(&s3->lock);
+    enum dr_code rc = await_renewal(s3, deadline, err);
     if (!s3->is_renewing && dr_mono_now() >= s3->renew_at) {
-        rc = renew(s3, deadline, out, err);
+        const int64_t earlier_process_ms = s3->process_ms;
+        rc = renew(s3, *deadline, out, err);
+        if (rc == DR_OK) { /* after a time-out, the request is not repeated */
+            *deadline += s3->process_ms - earlier_process_ms;
+        }
     }
     *out = s3->credentials;
     pthread_mutex_unlock(&s3->lock);

@@ -161,7 +161,7 @@ static enum dr_code attempt(struct call *c, struct s3_reply *reply, enum s3_reme
 {
     s3_reply_fini(reply);
     s3_copy_region(c->s3, c->region);
-    enum dr_code rc = s3_credentials_get(c->s3, c->deadline, &c->credentials, err);
+    enum dr_code rc = s3_credentials_get(c->s3, &c->deadline, &c->credentials, err);
     *remedy_out = rc == DR_UNREACHABLE ? S3_REPEAT : S3_GIVE_UP;
     DR_TRY(rc);
     DR_TRY(send_signed(c, reply, err));

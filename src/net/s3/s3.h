@@ -3,10 +3,12 @@
  * the AWS_* variables and files (docs/operating/protecting-archives.md). Names are relative to the
  * prefix. All calls block. Any number of threads may share a client, which keeps its connections.
  *
- * `limit_ms` bounds each request with its retries and any renewal of credentials. 0 means
- * DR_S3_LIMIT_MS, plus time for the bytes. Only listings and removals make several requests.
+ * `limit_ms` bounds each request with its retries and any renewal of credentials, but for the time
+ * of a credential_process. 0 means DR_S3_LIMIT_MS, plus time for the bytes. Only listings and
+ * removals make several requests.
  *
  *   DR_UNREACHABLE   slow, absent or throttled: try later. A write may have happened, or still may.
+ *   DR_STOPPED       a credential_process was given up, because the process is asked to stop
  *   DR_DENIED        no or wrong credentials, a missing permission, a wrong clock
  *   DR_INPUT         no such bucket, an untrusted certificate, a request that S3 does not accept
  *   DR_REFUSED       Object Lock protects the object

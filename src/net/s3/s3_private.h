@@ -62,8 +62,9 @@ struct s3_credentials {
     uint64_t generation;
 };
 
-/* Copies the current credentials, after renewing them if it is time. */
-DR_MUST enum dr_code s3_credentials_get(struct dr_s3 *s3, dr_mono_ms deadline,
+/* Copies the current credentials, after renewing them if it is time. Moves *deadline by the time
+ * that a credential_process has taken. */
+DR_MUST enum dr_code s3_credentials_get(struct dr_s3 *s3, dr_mono_ms *deadline,
                                         struct s3_credentials *out, struct dr_err *err);
 /* The server has rejected these, so the next request looks for new ones. */
 void s3_credentials_reject(struct dr_s3 *s3, const struct s3_credentials *rejected);
@@ -92,6 +93,9 @@ struct dr_s3 {
     _Atomic bool rejects_conditions; /* on a write */
     _Atomic enum s3_versioning versioning;
     _Atomic bool has_version_ids; /* in replies; some servers without versions send them too */
+    /* About credential_process. Only the thread that renews writes these. */
+    _Atomic bool is_process_running, is_process_stopped;
+    _Atomic int64_t process_ms; /* of all its runs */
 
     pthread_mutex_t lock; /* guards the rest; never held during a request */
     char region[S3_REGION_BYTES];

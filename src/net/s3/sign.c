@@ -125,7 +125,8 @@ enum dr_code dr_s3_sign(struct dr_s3 *s3, const char *service, struct dr_arena *
     }
     dr_str_add_hex(&hash, digest, DIGEST_BYTES);
     s3_copy_region(s3, region);
-    DR_TRY(s3_credentials_get(s3, dr_mono_now() + DR_S3_LIMIT_MS, &credentials, err));
+    dr_mono_ms deadline = dr_mono_now() + DR_S3_LIMIT_MS;
+    DR_TRY(s3_credentials_get(s3, &deadline, &credentials, err));
     struct s3_signing s = {
         arena,        &credentials, region,  request->method,
         request->url, hash.data,    service, .lines = dr_arena_memdup(arena, none, sizeof none)};
