@@ -25,7 +25,7 @@ enum { URL_BYTES = 4096, LENT_MAX = 4096 };
 static const char marker[] = DR_URL_STORE_OPTION;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static json_t *configured; /* name: {url or url_env, and at most one password_*} */
+static json_t *configured; /* name: {url or url_env, and at most one source of a password} */
 static json_t *lent;       /* URL with ***: URL; the oldest first */
 
 static size_t name_bytes(const char *text)
@@ -133,6 +133,19 @@ static void find_folder(const char *path, char folder[PATH_MAX])
     }
 }
 
+static enum dr_code check_format(const char *format, bool has_source, const char *where,
+                                 struct dr_err *err)
+{
+    if (strcmp(format, "text") != 0 && strcmp(format, "json") != 0) {
+        return dr_fail(err, DR_INPUT, "%s.password_format: must be text or json", where);
+    }
+    if (!has_source) {
+        return dr_fail(err, DR_INPUT, "%s.password_format: needs password_file or password_command",
+                       where);
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_named_read_entry(json_t *store, const char *where, const char *path,
                                  struct dr_err *err)
 {
@@ -142,6 +155,7 @@ enum dr_code dr_named_read_entry(json_t *store, const char *where, const char *p
     const char *url_env = NULL;
     const char *password_env = NULL;
     const char *file = NULL;
+    const char *format = NULL;
     const json_t *command = NULL;
     dr_jr_init(&r, store, where, err);
     (void)dr_jr_string(&r, "url", false, &url);
@@ -149,7 +163,11 @@ enum dr_code dr_named_read_entry(json_t *store, const char *where, const char *p
     int sources = dr_jr_string(&r, "password_env", false, &password_env);
     sources += dr_jr_string(&r, "password_file", false, &file);
     sources += dr_jr_array(&r, "password_command", false, DR_PROGRAM_WORDS_MAX, &command);
+    (void)dr_jr_string(&r, "password_format", false, &format);
     DR_TRY(dr_jr_finish(&r));
+    if (format != NULL) {
+        DR_TRY(check_format(format, file != NULL || command != NULL, where, err));
+    }
     if ((url == NULL) == (url_env == NULL)) {
         return dr_fail(err, DR_INPUT, "%s: needs either url or url_env", where);
     }
@@ -364,6 +382,9 @@ static void add_login(const char *url, const char *password, struct dr_str *out)
     const struct dr_url parts = dr_url_split(url, true);
     const char *user_end = parts.user.at == NULL ? parts.hosts.at : parts.user.at + parts.user.len;
     dr_str_addn(out, url, (size_t)(user_end - url));
+    if (parts.user.len == 0 && dr_password_names_user(password)) {
+        dr_str_add(out, "drover"); /* a driver must see a login with a name; it is never sent */
+    }
     dr_str_addc(out, ':');
     dr_str_add_percent(out, password);
     dr_str_addf(out, "@%s", parts.hosts.at);

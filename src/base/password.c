@@ -9,19 +9,22 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "base/complaint.h"
 #include "base/program.h"
 #include "base/str.h"
 #include "base/text.h"
 
 enum { FILE_BYTES_MAX = 16384, COMMAND_MS_MAX = 30000 };
-enum { SHARED_MS = 10000, SHARED_AFTER_FAILURE_MS = 1000 };
+enum { SHARED_MS = 10000, SHARED_AFTER_FAILURE_MS = 1000, LEASE_S_MAX = 2 * 3600 };
 
 struct source {
     struct source *next;
     char *label, *ticket;
     json_t *store;           /* under `mutex` */
     pthread_mutex_t reading; /* guards the last result, which follows */
-    char *password;
+    json_t *read_from;       /* the entry that it came from */
+    struct dr_login login;
+    dr_mono_ms shared_ms;
     struct dr_err failure;
     dr_mono_ms read_at;
 };
@@ -80,50 +83,142 @@ bool dr_password_is_command(const char *given)
     return find_source(given, &store) != NULL && json_object_get(store, "password_command") != NULL;
 }
 
-static enum dr_code fetch(const char *file, const json_t *command, char **out, struct dr_err *err)
+static bool is_json_format(const json_t *store)
 {
-    DR_TRY(file != NULL ? dr_text_load(file, FILE_BYTES_MAX, out, err)
-                        : dr_program_run(command, "", COMMAND_MS_MAX, out, err));
-    dr_text_keep_first_line(*out);
-    return **out != '\0'
-               ? DR_OK
-               : dr_fail(err, DR_INPUT, "%s is empty", file != NULL ? file : "its output");
+    return strcmp(dr_json_get_string(store, "password_format"), "json") == 0;
 }
 
-static enum dr_code read_source(struct source *s, const json_t *store, char **out,
-                                struct dr_err *err)
+bool dr_password_names_user(const char *given)
 {
-    const char *file = dr_json_get_text(store, "password_file");
-    const dr_mono_ms shared_ms =
-        dr_password_has_failed(s->read_at) ? SHARED_AFTER_FAILURE_MS : SHARED_MS;
-    if (file != NULL || s->read_at == 0 || dr_mono_now() - s->read_at >= shared_ms) {
-        dr_text_wipe(s->password);
-        s->password = NULL;
-        s->failure.code =
-            fetch(file, json_object_get(store, "password_command"), &s->password, &s->failure);
-        s->read_at = dr_mono_now();
+    DR_AUTO(json) json_t *store = NULL;
+    return find_source(given, &store) != NULL && is_json_format(store);
+}
+
+void dr_login_fini(struct dr_login *login)
+{
+    dr_text_wipe(login->user);
+    dr_text_wipe(login->password);
+    *login = (struct dr_login){0};
+}
+
+/* Vault puts the login under "data", and its key-value store does so twice. Each run makes Vault
+ * create a user, so a login with a lease serves for half of that. */
+static enum dr_code take_json(struct source *s, const char *text, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *whole = json_loads(text, 0, NULL); /* its message would quote the text */
+    const json_t *login = whole;
+    while (login != NULL && json_object_get(login, "password") == NULL) {
+        login = json_object_get(login, "data");
     }
-    if (s->failure.code != DR_OK) {
-        failed_at = dr_mono_now();
-        return dr_fail(err, DR_INPUT, "%s: %s: %s", s->label,
-                       file != NULL ? "password_file" : "password_command", s->failure.msg);
+    const char *user = dr_json_get_string(login, "username");
+    const char *password = dr_json_get_string(login, "password");
+    if (user[0] == '\0' || password[0] == '\0') {
+        return dr_fail(err, DR_INPUT,
+                       "expected a JSON object with the texts \"username\" and \"password\"");
     }
-    *out = dr_strdup(s->password);
+    s->login = (struct dr_login){dr_strdup(user), dr_strdup(password)};
+    const int64_t lease_s = dr_json_get_integer(whole, "lease_duration");
+    if (lease_s > 0 && dr_json_get_string(whole, "lease_id")[0] != '\0') {
+        s->shared_ms = (lease_s < LEASE_S_MAX ? lease_s : LEASE_S_MAX) * 1000 / 2;
+    }
     return DR_OK;
 }
 
-enum dr_code dr_password_read(const char *given, char **out, struct dr_err *err)
+/* Sets s->login. */
+static enum dr_code fetch(struct source *s, const json_t *store, struct dr_err *err)
+{
+    const char *file = dr_json_get_text(store, "password_file");
+    const json_t *command = json_object_get(store, "password_command");
+    DR_AUTO(secret) char *text = NULL;
+    if (file != NULL) {
+        DR_TRY(dr_text_load(file, FILE_BYTES_MAX, &text, err));
+    } else {
+        DR_TRY(dr_program_run(command, "", COMMAND_MS_MAX, &text, err));
+    }
+    if (is_json_format(store)) {
+        return take_json(s, text, err);
+    }
+    dr_text_keep_first_line(text);
+    if (text[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "%s is empty", file != NULL ? file : "its output");
+    }
+    s->login = (struct dr_login){.password = dr_strdup(text)};
+    return DR_OK;
+}
+
+static bool is_result_current(const struct source *s, const json_t *store)
+{
+    const dr_mono_ms age_ms = dr_mono_now() - s->read_at;
+    if (json_object_get(store, "password_file") != NULL || !json_equal(store, s->read_from)) {
+        return false;
+    }
+    return age_ms < (dr_password_has_failed(s->read_at) ? SHARED_AFTER_FAILURE_MS : s->shared_ms);
+}
+
+/* After a failure the last password is kept, only to hide it in messages. */
+static void read_again(struct source *s, const json_t *store)
+{
+    struct dr_login last = s->login;
+    s->shared_ms = SHARED_MS;
+    s->failure.code = fetch(s, store, &s->failure);
+    if (s->failure.code == DR_OK) {
+        dr_login_fini(&last);
+    } else {
+        dr_complaint_hide(s->failure.msg, last.password);
+    }
+    json_decref(s->read_from);
+    s->read_from = json_deep_copy(store);
+    s->read_at = dr_mono_now();
+}
+
+static struct dr_login copy_login(const char *user, const char *password)
+{
+    return (struct dr_login){.user = user != NULL ? dr_strdup(user) : NULL,
+                             .password = password != NULL ? dr_strdup(password) : NULL};
+}
+
+static enum dr_code read_source(struct source *s, const json_t *store, const char *user,
+                                struct dr_login *out, struct dr_err *err)
+{
+    if (!is_result_current(s, store)) {
+        read_again(s, store);
+    }
+    if (s->failure.code != DR_OK) {
+        const bool is_file = json_object_get(store, "password_file") != NULL;
+        const char *key = is_file ? "password_file" : "password_command";
+        const enum dr_code code = s->failure.code == DR_STOPPED ? DR_STOPPED : DR_INPUT;
+        failed_at = dr_mono_now();
+        return dr_fail(err, code, "%s: %s: %s", s->label, key, s->failure.msg);
+    }
+    if (s->login.user != NULL) {
+        user = s->login.user;
+    }
+    *out = copy_login(user, s->login.password);
+    return DR_OK;
+}
+
+enum dr_code dr_login_read(const char *user, const char *given, struct dr_login *out,
+                           struct dr_err *err)
 {
     DR_AUTO(json) json_t *store = NULL;
     struct source *s = find_source(given, &store);
     if (s == NULL) {
-        *out = given != NULL ? dr_strdup(given) : NULL;
+        *out = copy_login(user, given);
         return DR_OK;
     }
-    *out = NULL;
+    *out = (struct dr_login){0};
     (void)pthread_mutex_lock(&s->reading);
-    const enum dr_code rc = read_source(s, store, out, err);
+    const enum dr_code rc = read_source(s, store, user, out, err);
     (void)pthread_mutex_unlock(&s->reading);
+    return rc;
+}
+
+enum dr_code dr_password_read(const char *given, char **out, struct dr_err *err)
+{
+    DR_AUTO(login) struct dr_login login = {0};
+    const enum dr_code rc = dr_login_read(NULL, given, &login, err);
+    *out = login.password;
+    login.password = NULL;
     return rc;
 }
 

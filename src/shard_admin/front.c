@@ -24,10 +24,10 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
     struct dr_url_part rest = hosts;
     DR_AUTO(free) char *first = admin_url_at(node_url, dr_url_next(&rest, ','), "");
     x->sql.rc = dr_sqldb_url_parse(first, &url, x->sql.err);
-    if (url.is_password_from_command) {
+    if (url.is_login_temporary) {
         x->sql.rc = dr_fail(x->sql.err, DR_REFUSED,
-                            "a front stores the passwords of its nodes, so they cannot come from "
-                            "password_command; use password_file");
+                            "a front stores the logins of its nodes, so they cannot come from "
+                            "password_command or as JSON; use a plain password_file");
     }
     if (dr_sql_ok(&x->sql) && (!exists || x->sql.is_pg)) { /* it may lack its user mapping */
         engine_of(x)->add_server(x, name, &url, hosts);

@@ -18,6 +18,7 @@
 #include "base/redact.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "base/words.h"
 
 enum { LIMIT_S_MAX = 604800, ERROR_NO_TABLE = 1146, ERROR_DENIED = 1045 };
 
@@ -116,8 +117,9 @@ static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
 {
     unsigned protocol = MYSQL_PROTOCOL_TCP, off = 0;
     disconnect(s);
-    DR_AUTO(secret) char *password = NULL;
-    DR_TRY(dr_password_read(s->password, &password, err));
+    DR_AUTO(login) struct dr_login login = {0};
+    DR_TRY(dr_login_read(s->user, s->password, &login, err));
+    const char *user = login.user != NULL ? login.user : "drover";
     MYSQL *mysql = mysql_init(NULL);
     if (mysql == NULL) {
         return dr_fail_nomem(err);
@@ -131,9 +133,8 @@ static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
     enum dr_code rc = DR_OK;
     if (!is_ok) {
         rc = dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
-    } else if (mysql_real_connect(mysql, s->host, s->user == NULL ? "drover" : s->user,
-                                  password == NULL ? "" : password, NULL, s->port, NULL,
-                                  0) == NULL) {
+    } else if (mysql_real_connect(mysql, s->host, user, dr_or_empty(login.password), NULL, s->port,
+                                  NULL, 0) == NULL) {
         rc = dr_password_note_login(fail_connect(s, mysql, err));
     }
     if (rc != DR_OK) {

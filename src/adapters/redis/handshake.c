@@ -15,9 +15,9 @@ enum { INFO_TRIES = 2, LONG_VALUE_BYTES = 512, FAILOVER_MS_MAX = 120 * 1000 };
 static enum dr_code log_in(struct redis_node *n, const char *user, const char *given,
                            struct dr_err *err)
 {
-    DR_AUTO(secret) char *password = NULL;
-    DR_TRY(dr_password_read(given, &password, err));
-    const char *words[] = {"AUTH", user != NULL ? user : password, password};
+    DR_AUTO(login) struct dr_login login = {0};
+    DR_TRY(dr_login_read(user, given, &login, err));
+    const char *words[] = {"AUTH", user != NULL ? login.user : login.password, login.password};
     DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_ask(n, &reply, err, user != NULL ? 3 : 2, words);
     if (redis_is_error(reply, "")) {

@@ -94,13 +94,14 @@ void dr_service_close(struct dr_service *s)
     dr_free(s);
 }
 
-/* Each request is a login, so it reads the current password. Wipe *secret_out. */
-static enum dr_code log_in(const struct dr_service *s, struct dr_http_request *r, char **secret_out,
-                           struct dr_err *err)
+/* Each request is a login, so it reads the current password. `r` borrows from *login_out. */
+static enum dr_code log_in(const struct dr_service *s, struct dr_http_request *r,
+                           struct dr_login *login_out, struct dr_err *err)
 {
     char *const *part = s->part;
-    DR_AUTO(secret) char *own = NULL;
-    DR_TRY(dr_password_read(part[PASSWORD], &own, err));
+    DR_TRY(dr_login_read(part[USER], part[PASSWORD], login_out, err));
+    DR_AUTO(secret) char *own = login_out->password;
+    login_out->password = NULL;
     const char *secret = dr_or_empty(part[PASSWORD_ENV] != NULL ? getenv(part[PASSWORD_ENV]) : own);
     if (secret[0] == '\0' && part[PASSWORD_ENV] != NULL) {
         return dr_fail(err, DR_INPUT, "password_env names the variable %.64s, which is not set",
@@ -111,16 +112,17 @@ static enum dr_code log_in(const struct dr_service *s, struct dr_http_request *r
             return dr_fail(err, DR_INPUT, "auth=%s needs a key of one line; add password_env=NAME",
                            part[AUTH]);
         }
-        *secret_out = dr_asprintf("%s %s", part[AUTH][0] == 'a' ? "ApiKey" : "Bearer", secret);
-        r->authorization = *secret_out;
+        login_out->password =
+            dr_asprintf("%s %s", part[AUTH][0] == 'a' ? "ApiKey" : "Bearer", secret);
+        r->authorization = login_out->password;
     } else if (secret[0] != '\0' || part[USER] != NULL) {
         if (secret[0] == '\0' || dr_or_empty(part[USER])[0] == '\0') {
             return dr_fail(
                 err, DR_INPUT,
                 "write a login as USER@HOST?password_env=NAME, or add auth=api_key for a key");
         }
-        r->user = part[USER];
-        r->password = *secret_out = dr_strdup(secret);
+        r->user = login_out->user;
+        r->password = login_out->password = dr_strdup(secret);
     }
     return DR_OK;
 }
@@ -142,14 +144,14 @@ enum dr_code dr_service_run(struct dr_service *s, struct dr_http_request request
                             struct dr_http_answer *out, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    DR_AUTO(secret) char *secret = NULL;
+    DR_AUTO(login) struct dr_login login = {0};
     *out = (struct dr_http_answer){0};
     request.url = dr_arena_printf(arena, "%s%s", s->base.data, request.url);
     request.cert_file = s->part[CERT_FILE];
     request.key_file = s->part[KEY_FILE];
     request.timeout_ms = s->timeout_s * DR_SECOND_MS;
     DR_TRY(s->signer != NULL ? dr_s3_sign(s->signer, s->aws_name, arena, &request, err)
-                             : log_in(s, &request, &secret, err));
+                             : log_in(s, &request, &login, err));
     DR_TRY(dr_http_run(s->http, &request, out, err));
     s->has_answered |= out->failure == DR_HTTP_NONE;
     return out->failure == DR_HTTP_NONE ? DR_OK : explain_silence(s, request.is_once, out, err);

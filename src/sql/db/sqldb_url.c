@@ -477,6 +477,26 @@ enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *out, struc
     return rc;
 }
 
+/* Replaces the user and the password's ticket with today's login. */
+static enum dr_code read_login(struct dr_sqldb_url *u, struct dr_err *err)
+{
+    const bool names_user = dr_password_names_user(u->password);
+    struct dr_login login = {0};
+    u->is_login_temporary = names_user || dr_password_is_command(u->password);
+    if (names_user && u->dialect == DR_SQL_POSTGRES && u->database == NULL &&
+        u->client_group == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "with password_format json the URL must name its database, because "
+                       "PostgreSQL would take the user's name for it");
+    }
+    DR_TRY(dr_login_read(u->user, u->password, &login, err));
+    dr_text_wipe(u->user);
+    dr_text_wipe(u->password);
+    u->user = login.user;
+    u->password = login.password;
+    return DR_OK;
+}
+
 enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, struct dr_err *err)
 {
     DR_AUTO(secret) char *resolved = NULL;
@@ -484,9 +504,7 @@ enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, stru
     DR_TRY(dr_named_resolve(text, &resolved, err));
     DR_TRY(dr_sqldb_url_read(resolved != NULL ? resolved : text, out, err));
     if (out->password_env == NULL) {
-        DR_AUTO(secret) char *given = out->password;
-        out->is_password_from_command = dr_password_is_command(given);
-        return dr_password_read(given, &out->password, err);
+        return read_login(out, err);
     }
     const char *value = getenv(out->password_env);
     if (value == NULL) {

@@ -32,7 +32,7 @@ struct dr_sqldb_url {
     uint32_t port;                    /* 0: left to the driver */
     enum dr_sql_tls tls;
     bool is_tls_exact; /* otherwise variables and files may ask for more */
-    bool has_port, has_connect_limit, is_pooled, is_password_from_command;
+    bool has_port, has_connect_limit, is_pooled, is_login_temporary;
     uint32_t connect_s; /* time limits in seconds, at least 1 */
     uint32_t read_s;
 };

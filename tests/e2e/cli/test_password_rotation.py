@@ -22,6 +22,7 @@ from sql_site import Site
 
 TOKEN = "db:5432/?Action=connect&X-Amz-Credential=QZQZ%2F+@#&X-Amz-Security-Token="
 FILE, COMMAND = {"password_file": "secret"}, {"password_command": ["./print", "a b;$c"]}
+AS_JSON = {"password_format": "json"}
 
 
 class Rotating(Site):
@@ -160,6 +161,106 @@ def a_plan_fails_at_once_and_shows_no_output(site):
         assert "password_command" in site.run(*PURGE, code=INPUT).stderr
     site.name(FILE | COMMAND)
     site.run("stores", code=INPUT)
+
+
+@case("postgres")
+def a_failure_shows_the_reason_without_secrets(site):
+    site.name(COMMAND)
+    noise = 'yes noise | head -n 400000 >&2; echo QZQZ-out; echo "QZQZ-out $VAULT_TOKEN password=QZQZ login_expired" >&2'
+    variables = {"VAULT_TOKEN": "QZQZ-variable"}
+    for line in "echo login_expired >&2", noise + "; exit 2":
+        site.script(line)
+        for words in PURGE, (*PURGE, "--json"), ("stores", "--connect"), ("stores", "--connect", "--json"):
+            run = site.run(*words, code=None, variables=variables)
+            said = run.stdout + run.stderr
+            assert "login_expired" in said and "QZQZ" not in said and len(said) < 2000, said
+    with serving("--data", site.data, "--config", site.config, "--no-catalog", variables=variables) as daemon:
+        said = ask(daemon.port, "POST", "/operations", {"kind": "sql.purge", "store": "shop", "table": "t", "where": "id = 1"})[1]
+        assert "login_expired" in said and "QZQZ" not in said, said
+
+
+@case("postgres")
+def a_waiting_run_shows_the_reason(site):
+    site.name(COMMAND)
+    with site.purging(*PURGE, left=site.left) as process:
+        site.script("echo login_expired for $(cat secret) >&2; exit 1")
+        site.change("QZQZ")
+        until(lambda: "login_expired" in site.run("explain", "1").stdout)
+        site.script("echo QZQZ")
+        same(process.wait(120), 0)
+    assert "login_expired" in site.log.read_text() and site.password not in site.log.read_text()
+
+
+def issue_login(site, user):
+    """As Vault does: a new user, and then the end of the last one."""
+    if site.dialect == "postgres":
+        site.admin(f"CREATE ROLE {user} LOGIN PASSWORD 'QZQZ{user}' IN ROLE drover;")
+    else:
+        site.admin(f"CREATE USER {user} IDENTIFIED BY 'QZQZ{user}'; GRANT ALL ON drover.* TO {user};"
+                   f"GRANT PROCESS ON *.* TO {user};")
+    last = site.secret.read_text().startswith("{") and json.loads(site.secret.read_text())["data"]["username"]
+    site.secret.write_text(json.dumps({"lease_id": "database/creds/drover/1", "lease_duration": 3600,
+                                       "data": {"username": user, "password": "QZQZ" + user}}, indent=2))
+    if last and site.dialect == "postgres":
+        site.admin(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{last}'; DROP ROLE {last};")
+    elif last:
+        site.admin(f"DROP USER {last}; KILL USER {last};")
+
+
+@case("postgres", "mariadb")
+def the_user_changes_with_the_password(site):
+    site.name(COMMAND | AS_JSON, site.plain.replace("drover@", ""))
+    issue_login(site, "v_qzqz_1")
+    site.run("legal-hold", "add", "case", "--url", "shop", "--table", "t", "--where", "id = 100", "--reason", "a test")
+    issue_login(site, "v_qzqz_2")
+    with site.purging(*PURGE, left=site.left) as process:
+        issue_login(site, "v_qzqz_3")
+        left = site.left()
+        until(lambda: site.left() < left - 10)
+        process.kill()
+    issue_login(site, "v_qzqz_4")
+    site.run("run", "1", "--yes")
+    same(site.left(), 1, "the held row")
+    issue_login(site, "v_qzqz_5")
+    site.name(FILE | AS_JSON, site.plain.replace("drover@", ""))
+    site.run("rollback", "1", "--yes")
+    same(site.left(), 100)
+    assert "qzqz" not in site.run("status", "1", "--json").stdout.lower()
+
+
+@case("mariadb")
+def redis_takes_the_user_too(site):
+    with contextlib.closing(redis_site.Site(DROVER, "redis-server", site.home)) as redis:
+        server = redis.server("user one on >first ~* +@all\nuser two on >second ~* +@all")
+        server.many(("SET", f"k:{n}", n) for n in range(10))
+        site.name(COMMAND | AS_JSON, server.url)
+        site.secret.write_text(json.dumps({"username": "one", "password": "first"}))
+        site.run("redis", "purge", "--url", "shop", "--match", "k:*", "--yes")
+        server("ACL", "DELUSER", "one")
+        site.run("rollback", "1", "--yes", code=(STORE, BLOCKED))
+        site.secret.write_text(json.dumps({"username": "two", "password": "second"}))
+        site.run("rollback", "1", "--yes")
+        same(server("DBSIZE"), 10)
+
+
+@case("postgres")
+def only_the_format_makes_a_password_json(site):
+    password = json.dumps({"username": "QZQZ", "password": "QZQZ"})
+    site.change(password)
+    site.secret.write_text(password)
+    for source in COMMAND, COMMAND | {"password_format": "text"}:
+        site.name(source)
+        site.run(*PURGE, "--dry-run")
+    site.name(COMMAND | AS_JSON)
+    for text in "QZQZ", '{"password": "QZQZ"}', '{"username": "QZQZ", "password": 1}', '["QZQZ"]', '{"QZQZ':
+        site.secret.write_text(text)
+        said = site.run(*PURGE, code=INPUT).stderr
+        assert "username" in said and "QZQZ" not in said, said
+    for wrong in COMMAND | {"password_format": "yaml"}, {"password_env": "A"} | AS_JSON, AS_JSON:
+        site.name(wrong)
+        assert "password_format" in site.run("stores", code=INPUT).stderr
+    site.name(COMMAND | AS_JSON, site.plain.removesuffix("/drover"))
+    assert "database" in site.run(*PURGE, code=INPUT).stderr
 
 
 @case("postgres")

@@ -218,7 +218,22 @@ def rotation_during_the_run(cluster, drover):
     same(cluster.left("ranged"), 0)
 
 
+def another_user_rolls_back(cluster, drover):
+    secret, whole = drover.folder / "secret", cluster.digest()
+    store = {"url": f"mongodb://{cluster.address}", "password_command": ["cat", str(secret)], "password_format": "json"}
+    (drover.folder / "data").mkdir()
+    (drover.folder / "data/drover.json").write_text(json.dumps({"stores": {"tenants": store}}))
+    for user, words in ("early", drover.live("tenants", collections=["ranged"])), ("late", ("rollback", "1", "--yes")):
+        log_in_as(cluster, user, [role("readWrite", TENANT), role("read", "config")])
+        secret.write_text(json.dumps({"username": user, "password": PASSWORD}))
+        drover.start(*words)
+        drover.finish()
+        cluster.router.admin(dropUser=user)
+    same(cluster.digest(), whole)
+
+
 CASES = {
+    "the user may change with the password": another_user_rolls_back,
     "a wrong password is refused and not shown": wrong_password,
     "readWrite on the tenant and read on config are enough": documented_roles,
     "readWrite alone is enough": only_read_write,

@@ -39,6 +39,11 @@ def each_form_of_login_is_sent(site):
     (site.folder / "drover.json").write_text(json.dumps(
         {"stores": {"search": {"url": site.url + "?auth=bearer", "password_file": "token"}}}))
     purge_and_undo(site, "search")
+    (site.folder / "token").write_text(json.dumps({"username": "bob", "password": PASSWORD}))
+    (site.folder / "drover.json").write_text(json.dumps(
+        {"stores": {"search": {"url": site.url, "password_file": "token", "password_format": "json"}}}))
+    header = "Basic " + b64encode(f"bob:{PASSWORD}".encode()).decode()
+    purge_and_undo(site, "search")
     assert "password_env" in site.purge(query=TENANT, code=STORE).stderr
     for url in (with_user, site.url + "?auth=api_key", site.url + "?auth=other", site.url + "?password_env=UNSET"):
         site.purge(query=TENANT, url=url, code=INPUT)

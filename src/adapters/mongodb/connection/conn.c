@@ -64,6 +64,18 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
     return DR_OK;
 }
 
+/* The library keeps this login. If it is refused later, the worker opens the store again. */
+static enum dr_code set_login(mongoc_uri_t *uri, const char *what, struct dr_err *err)
+{
+    DR_AUTO(login) struct dr_login login = {0};
+    DR_TRY(dr_login_read(mongoc_uri_get_username(uri), mongoc_uri_get_password(uri), &login, err));
+    if ((login.user != NULL && !mongoc_uri_set_username(uri, login.user)) ||
+        (login.password != NULL && !mongoc_uri_set_password(uri, login.password))) {
+        return dr_fail(err, DR_INPUT, "mongodb: the login for %s is not valid UTF-8", what);
+    }
+    return DR_OK;
+}
+
 enum dr_code mongodb_connect(const char *text, const char *what, mongoc_client_t **out,
                              struct dr_err *err)
 {
@@ -79,15 +91,10 @@ enum dr_code mongodb_connect(const char *text, const char *what, mongoc_client_t
                        "w=majority",
                        what);
     }
-    /* The library keeps this password. If it is refused later, the worker opens the store again. */
-    DR_AUTO(secret) char *password = NULL;
-    if (dr_password_read(mongoc_uri_get_password(uri), &password, err) != DR_OK) {
+    const enum dr_code rc = set_login(uri, what, err);
+    if (rc != DR_OK) {
         mongoc_uri_destroy(uri);
-        return DR_INPUT;
-    }
-    if (password != NULL && !mongoc_uri_set_password(uri, password)) {
-        mongoc_uri_destroy(uri);
-        return dr_fail(err, DR_INPUT, "mongodb: the password for %s is not valid UTF-8", what);
+        return rc;
     }
     *out = mongoc_client_new_from_uri_with_error(uri, &e);
     mongoc_uri_destroy(uri);
