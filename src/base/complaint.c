@@ -100,13 +100,14 @@ static void hide_given(char *text, const json_t *arguments, char *const *variabl
     }
 }
 
-/* Hides the value at `at`, which may be quoted, and returns what follows it. */
+/* Hides the value at `at`, with its quotes, and returns what follows it. */
 static char *hide_value(char *at)
 {
     at += strspn(at, " \t");
     if (*at == '"' || *at == '\'') {
         const char ends[] = {*at, '\n', '\0'};
-        return put_stars(at + 1, strcspn(at + 1, ends));
+        const size_t bytes = 1 + strcspn(at + 1, ends);
+        return put_stars(at, bytes + (at[bytes] == *at));
     }
     return put_stars(at, strcspn(at, blanks));
 }

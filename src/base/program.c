@@ -296,7 +296,7 @@ enum dr_code dr_program_run(const json_t *words, const char *input, uint64_t tim
     enum dr_code rc = DR_OK;
     if (failed != 0) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s: %s", word[0], strerrordesc_np(failed));
-    } else if (c.prints_secret) {
+    } else if (output_out != NULL) {
         rc = await_secret(&c, timeout_ms, word[0], output_out, err);
     } else {
         rc = await(c, timeout_ms, word[0], err);

@@ -15,8 +15,8 @@ void dr_program_resolve(json_t *words, const char *config_path);
 /* Blocks until the program ends, or kills it and its children at the timeout (DR_BUSY). No message
  * shows its arguments or standard output.
  *
- * With `output_out` the program is asked for a secret, which that gets (dr_text_wipe). It then must
- * print something, its failure quotes its standard error (complaint.h), and it has only a few
+ * With `output_out` the program is asked for a secret, which goes there (dr_text_wipe). It then
+ * must print something, its failure quotes its standard error (complaint.h), and it has only a few
  * seconds once the process is asked to stop (DR_STOPPED). */
 DR_MUST enum dr_code dr_program_run(const json_t *words, const char *input, uint64_t timeout_ms,
                                     char **output_out, struct dr_err *err);

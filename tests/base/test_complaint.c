@@ -42,9 +42,8 @@ static void secrets_go(void **state)
 {
     expect("+ echo two words; printed", "+ echo ***; ***");
     expect("bad from-env, arg one, arg2", "bad ***, ***, ***");
-    expect("+ PGPASSWORD='a b' psql --token abcd", "+ PGPASSWORD='***' psql --token ***");
-    expect("{\"password\": \"a b c\"} secret: hunter\nok",
-           "{\"password\": \"***\"} secret: *** ok");
+    expect("+ PGPASSWORD='a b' psql --token abcd", "+ PGPASSWORD=*** psql --token ***");
+    expect("{\"password\": \"a b c\"} secret: hunter\nok", "{\"password\": ***} secret: *** ok");
     expect("Authorization: Bearer abcdef", "Authorization: Bearer ***");
     expect("at postgres://ann:hunter@db/shop", "at postgres://ann:***@db/shop");
     expect("hvs.CAESIJ9x2kQp7LmN4vB8cZ1aW is bad", "hvs.*** is bad");

@@ -166,7 +166,8 @@ def a_plan_fails_at_once_and_shows_no_output(site):
 @case("postgres")
 def a_failure_shows_the_reason_without_secrets(site):
     site.name(COMMAND)
-    noise = 'yes noise | head -n 400000 >&2; echo QZQZ-out; echo "QZQZ-out $VAULT_TOKEN password=QZQZ login_expired" >&2'
+    noise = ('yes noise | head -n 400000 >&2; echo QZQZ-out;'
+             'echo "QZQZ-out $VAULT_TOKEN password=QZQZ login_expired" >&2')
     variables = {"VAULT_TOKEN": "QZQZ-variable"}
     for line in "echo login_expired >&2", noise + "; exit 2":
         site.script(line)
@@ -175,7 +176,8 @@ def a_failure_shows_the_reason_without_secrets(site):
             said = run.stdout + run.stderr
             assert "login_expired" in said and "QZQZ" not in said and len(said) < 2000, said
     with serving("--data", site.data, "--config", site.config, "--no-catalog", variables=variables) as daemon:
-        said = ask(daemon.port, "POST", "/operations", {"kind": "sql.purge", "store": "shop", "table": "t", "where": "id = 1"})[1]
+        job = {"kind": "sql.purge", "store": "shop", "table": "t", "where": "id = 1"}
+        said = ask(daemon.port, "POST", "/operations", job)[1]
         assert "login_expired" in said and "QZQZ" not in said, said
 
 
@@ -202,7 +204,8 @@ def issue_login(site, user):
     site.secret.write_text(json.dumps({"lease_id": "database/creds/drover/1", "lease_duration": 3600,
                                        "data": {"username": user, "password": "QZQZ" + user}}, indent=2))
     if last and site.dialect == "postgres":
-        site.admin(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{last}'; DROP ROLE {last};")
+        site.admin(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{last}';"
+                   f"DROP ROLE {last};")
     elif last:
         site.admin(f"DROP USER {last}; KILL USER {last};")
 

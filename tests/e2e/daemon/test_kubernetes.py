@@ -272,7 +272,8 @@ def main():
         with cluster.api:
             cluster.api.callback(cluster.stop_pods)
             cluster.api.prepare()
-            for test in test_the_example, test_an_upgrade, test_a_volume, test_variables_from_secrets, test_wrong_values:
+            for test in (test_the_example, test_an_upgrade, test_a_volume, test_variables_from_secrets,
+                         test_wrong_values):
                 test(cluster)
     return finish()
 

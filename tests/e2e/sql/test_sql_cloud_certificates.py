@@ -46,7 +46,8 @@ class Instance(Site):
         super().__init__(kind, f"{folder}/{kind}", options if kind != "postgres" else ())
 
     def copy_certificate(self, name, folder):
-        return [pathlib.Path(shutil.copy(self.top / f"{name}.{end}", folder / f"server.{end}")) for end in ("pem", "key")]
+        return [pathlib.Path(shutil.copy(self.top / f"{name}.{end}", folder / f"server.{end}"))
+                for end in ("pem", "key")]
 
     def present(self, name):
         self.fill("t", "id int PRIMARY KEY", "n", 20)
