@@ -68,11 +68,14 @@ static bool verify_only_authority(MYSQL *mysql, enum dr_sql_tls mode)
            mysql_optionsv(mysql, MARIADB_OPT_TLS_VERIFICATION_CALLBACK, judge_chain) == 0;
 }
 #else
-/* Before 3.4, the library checks a named authority without being asked. The first two versions of
- * 3.4 lack the callback. */
+/* Before 3.4, the library checks a named authority without being asked. A later one may be loaded
+ * all the same, after the system was upgraded; that must check the name too, rather than nothing.
+ */
 static bool verify_only_authority(MYSQL *mysql, enum dr_sql_tls mode)
 {
-    const bool must_ask = MARIADB_PACKAGE_VERSION_ID >= 30400;
+    enum { FIRST_SERVER_VERSION = 100000 }; /* old libraries give the version of their server */
+    const unsigned long version = mysql_get_client_version();
+    const bool must_ask = version >= 30400 && version < FIRST_SERVER_VERSION;
     return verify_authority_and_name(mysql, must_ask && mode == DR_SQL_TLS_VERIFY_CA);
 }
 #endif
