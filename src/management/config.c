@@ -131,6 +131,7 @@ static enum dr_code read_state(struct dr_config *c, struct dr_jr *r, const char 
     dr_jr_init(&keys, login, where, err);
     (void)dr_jr_string(&keys, "password_env", false, &(const char *){NULL});
     (void)dr_jr_string(&keys, "password_file", false, &(const char *){NULL});
+    (void)dr_jr_string(&keys, "password_format", false, &(const char *){NULL});
     (void)dr_jr_array(&keys, "password_command", false, SIZE_MAX, &(const json_t *){NULL});
     DR_TRY(dr_jr_finish(&keys));
     if (c->state == NULL) {

@@ -17,12 +17,13 @@ config:
           password_env: &password_env {<<: *text, description: the variable that holds the password}
           password_file: &password_file {<<: *text, description: a file whose first line is the password}
           password_command: &password_command {<<: *texts, description: a program and its arguments; it has 30 seconds to print the password}
+          password_format: &password_format {<<: *text, enum: [text, json], description: 'with json, the file or program gives an object with username and password, which may stand under data'}
     archive: {<<: *text, description: a bucket for archives as s3://BUCKET/PREFIX}
     state: {<<: *text, description: shared state in PostgreSQL}
     state_login:
       <<: *closed
       description: the source of the password for the URL in state
-      properties: {password_env: *password_env, password_file: *password_file, password_command: *password_command}
+      properties: {password_env: *password_env, password_file: *password_file, password_command: *password_command, password_format: *password_format}
     subject_map: {<<: *text, description: the subject map (default subject-map.yaml in the data folder)}
     policies: {<<: *text, description: the policy file (default policies.yaml in the data folder)}
     protect: {<<: *texts, description: patterns of names that no job may delete from}

@@ -327,6 +327,10 @@ def the_state_takes_a_new_password(site):
         for source in COMMAND, {"password_env": "OWN"}:
             site.config.write_text(json.dumps({"state": site.plain, "state_login": source}))
             site.run("status", variables={"OWN": TOKEN, **aws})
+        site.config.write_text(json.dumps({"state": site.plain.replace("drover@", ""), "state_login": FILE | AS_JSON}))
+        for user in "v_1", "v_2":
+            issue_login(site, user)
+            site.run("status", variables=aws)
 
 
 def open_site(kind, folder):
