@@ -12,5 +12,7 @@ endif()
 string(REPLACE "\\" "\\\\" text "${text}")
 string(REPLACE "\"" "\\\"" text "${text}")
 string(REPLACE "?" "\\?" text "${text}") # no trigraphs
-string(REPLACE "\n" "\\n\"\n\"" text "${text}")
-file(WRITE "${TO}" "#pragma once\nstatic const char ${NAME}[] =\n\"${text}\";\n")
+string(REPLACE "\n" "\\n\" \\\n\"" text "${text}")
+# The macro lets a statement get its last clause in C.
+string(TOUPPER "${NAME}" MACRO)
+file(WRITE "${TO}" "#pragma once\n#define ${MACRO} \\\n\"${text}\"\nstatic const char ${NAME}[] = ${MACRO};\n")

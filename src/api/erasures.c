@@ -99,15 +99,22 @@ struct listing {
     json_int_t open, overdue;
 };
 
-static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+static enum dr_code count_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct listing *l = arg;
     l->open += dr_erasure_is_open(l->queue, e);
     l->overdue += dr_erasure_is_overdue(l->queue, e);
-    if (e->op_id > 0 && e->op_id < l->before && (int64_t)json_array_size(l->erasures) < l->limit) {
-        dr_json_push(&l->erasures, dr_erasure_json(l->queue, e));
+    return DR_OK;
+}
+
+/* DR_STOPPED when the list is full. */
+static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct listing *l = arg;
+    if (e->op_id > 0 && e->op_id < l->before) {
+        DR_TRY(dr_json_add(l->erasures, dr_erasure_json(l->queue, e), err));
     }
-    return l->erasures == NULL ? dr_fail_text(err) : DR_OK;
+    return (int64_t)json_array_size(l->erasures) < l->limit ? DR_OK : DR_STOPPED;
 }
 
 enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
@@ -117,7 +124,10 @@ enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_call_query_i64(c, "limit", 1, LISTED_MAX, &l.limit, err));
     c->error_source = DR_AT_DATA;
     l.erasures = json_array();
-    const enum dr_code rc = dr_queue_each_erasure(l.queue, 0, add_erasure, &l, err);
+    enum dr_code rc = dr_queue_each_erasure(l.queue, 0, add_erasure, &l, err);
+    if (rc == DR_OK || rc == DR_STOPPED) {
+        rc = dr_queue_each_unsettled_erasure(l.queue, count_erasure, &l, err);
+    }
     c->reply =
         json_pack("{s:o, s:I, s:I}", "erasures", l.erasures, "open", l.open, "overdue", l.overdue);
     return rc == DR_OK && c->reply == NULL ? dr_fail_text(err) : rc;

@@ -17,7 +17,8 @@ static const char *get_text(const void *texts, const char *name)
 enum dr_code dr_api_filter_read(const struct dr_call *c, struct dr_api_filter *out,
                                 struct dr_err *err)
 {
-    static const char *const names[] = {"since", "until", "store", "table", "status", "search"};
+    static const char *const names[] = {"since",  "until",  "store", "table",
+                                        "policy", "status", "search"};
     out->texts = json_object();
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         DR_AUTO(free) char *text = dr_strdup(dr_or_empty(dr_call_query(c, names[i])));
@@ -42,13 +43,19 @@ enum dr_code dr_api_history(struct dr_call *c, struct dr_err *err)
 {
     struct dr_queue *q = c->api->serve->queue;
     DR_AUTO(api_filter) struct dr_api_filter f = {0};
-    DR_AUTO(json) json_t *tables = NULL;
-    DR_AUTO(json) json_t *archives = NULL;
+    DR_AUTO(json) json_t *totals = NULL;
+    struct dr_history_figures figures;
+    dr_wall_ms first_expiry = 0;
     DR_TRY(dr_api_filter_read(c, &f, err));
     c->error_source = DR_AT_DATA;
-    DR_TRY(dr_history_totals(q, &f.filter, &tables, err));
-    DR_TRY(dr_queue_archive_sizes(q, &archives, err));
-    c->reply = json_pack("{s:o, s:o, s:O, s:O}", "from", dr_json_time(f.filter.from), "upto",
-                         dr_json_time(f.filter.upto), "tables", tables, "archives", archives);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    DR_TRY(dr_history_totals(q, &f.filter, 0, &totals, err));
+    DR_TRY(dr_history_figures(q, &figures, err));
+    DR_TRY(dr_queue_first_expiry(q, &first_expiry, err));
+    DR_TRY(dr_json_set(totals, "archives",
+                       json_pack("{s:I, s:I, s:o}", "count", (json_int_t)figures.archives, "bytes",
+                                 (json_int_t)figures.archive_bytes, "first_expiry",
+                                 dr_json_time(first_expiry)),
+                       err));
+    c->reply = json_incref(totals);
+    return DR_OK;
 }

@@ -73,6 +73,20 @@ static const struct dr_metric_family kept_items = {
     .label_count = 1,
     .label = {"what"},
 };
+static const struct dr_metric_family changed_items = {
+    .name = "drover_changed_items",
+    .help = "Items that were ever deleted, updated or masked, also by pruned operations.",
+    .type = DR_METRIC_GAUGE,
+    .label_count = 1,
+    .label = {"action"},
+};
+static const struct dr_metric_family put_back_items = {
+    .name = "drover_put_back_items",
+    .help = "How many of those items a rollback or restore has put back.",
+    .type = DR_METRIC_GAUGE,
+    .label_count = 1,
+    .label = {"action"},
+};
 static const struct dr_metric_family is_ready_now = {
     .name = "drover_ready",
     .help = "1 when work is possible, as /readyz says.",
@@ -244,11 +258,6 @@ enum dr_code dr_api_readyz(struct dr_call *c, struct dr_err *err)
 
 enum waits { WAITS_QUIET, WAITS_DISK, WAITS_LIMIT, WAITS_NODE, WAITS_COUNT };
 
-struct sums {
-    uint64_t op[DR_O_COUNT], step[DR_S_COUNT], waits[WAITS_COUNT];
-    uint64_t estimated, done, undone, conflicts, misfits, damaged;
-};
-
 static enum waits classify_wait(enum dr_cause cause)
 {
     if (cause == DR_CAUSE_QUIET_HOURS) {
@@ -260,29 +269,11 @@ static enum waits classify_wait(enum dr_cause cause)
     return cause == DR_CAUSE_MAX_ITEMS || cause == DR_CAUSE_DRIFT ? WAITS_LIMIT : WAITS_NODE;
 }
 
-static enum dr_code add_op(void *arg, const struct dr_op *op, struct dr_err *err)
+static enum dr_code count_wait(void *waits, const struct dr_op *op, struct dr_err *err)
 {
-    struct sums *s = arg;
-    s->op[op->status]++;
-    for (int i = 0; i < DR_S_COUNT; i++) {
-        s->step[i] += op->count[i];
-    }
     if (op->waiting_cause != DR_CAUSE_NONE && !dr_op_status_is_final(op->status)) {
-        s->waits[classify_wait(op->waiting_cause)]++;
+        ((uint64_t *)waits)[classify_wait(op->waiting_cause)]++;
     }
-    if (op->has_children) { /* whose items it only adds up */
-        return DR_OK;
-    }
-    if (op->source_op != 0) { /* a restore puts items back */
-        s->undone += op->items_done;
-    } else {
-        s->estimated += op->items_estimated;
-        s->done += op->items_done;
-        s->undone += op->items_undone;
-    }
-    s->conflicts += op->items_conflict;
-    s->misfits += op->items_misfit;
-    s->damaged += op->items_damaged;
     return DR_OK;
 }
 
@@ -292,25 +283,34 @@ static void set_gauge(struct dr_metrics *m, const struct dr_metric_family *famil
     dr_metric_set(dr_metrics_get(m, family, &label), value);
 }
 
-static void set_gauges(struct dr_metrics *m, const struct sums *s)
+static void set_gauges(struct dr_metrics *m, const struct dr_history_figures *s,
+                       const uint64_t waits[WAITS_COUNT])
 {
     static const char *const waits_name[WAITS_COUNT] = {"quiet_hours", "disk", "guard", "node"};
     for (int i = 0; i < DR_O_COUNT; i++) {
-        set_gauge(m, &operations, dr_op_status_name((enum dr_op_status)i), (double)s->op[i]);
+        set_gauge(m, &operations, dr_op_status_name((enum dr_op_status)i), (double)s->ops[i]);
     }
     for (int i = 0; i < DR_S_COUNT; i++) {
-        set_gauge(m, &steps, dr_step_status_name((enum dr_step_status)i), (double)s->step[i]);
+        set_gauge(m, &steps, dr_step_status_name((enum dr_step_status)i), (double)s->steps[i]);
     }
     for (int i = 0; i < WAITS_COUNT; i++) {
-        set_gauge(m, &waiting, waits_name[i], (double)s->waits[i]);
+        set_gauge(m, &waiting, waits_name[i], (double)waits[i]);
     }
-    set_gauge(m, &quarantine, NULL, (double)(s->step[DR_S_FAILED] + s->step[DR_S_UNDO_FAILED]));
+    set_gauge(m, &quarantine, NULL, (double)(s->steps[DR_S_FAILED] + s->steps[DR_S_UNDO_FAILED]));
     set_gauge(m, &kept_items, "estimated", (double)s->estimated);
     set_gauge(m, &kept_items, "erased", (double)s->done);
     set_gauge(m, &kept_items, "restored", (double)s->undone);
     set_gauge(m, &kept_items, "conflicts", (double)s->conflicts);
     set_gauge(m, &kept_items, "misfits", (double)s->misfits);
     set_gauge(m, &kept_items, "damaged", (double)s->damaged);
+}
+
+static void set_totals(struct dr_metrics *m, const json_t *by_action)
+{
+    DR_JSON_MEMBERS (action, sum, by_action) {
+        set_gauge(m, &changed_items, action, (double)dr_json_get_integer(sum, "items"));
+        set_gauge(m, &put_back_items, action, (double)dr_json_get_integer(sum, "put_back"));
+    }
 }
 
 /* --- health --------------------------------------------------------------------------------------
@@ -377,11 +377,17 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
 /* Under api->scrape. */
 static enum dr_code read_state(struct dr_api *api, struct dr_err *err)
 {
-    DR_AUTO(free) struct sums *s = dr_calloc(1, sizeof *s);
+    struct dr_queue *q = api->serve->queue;
+    struct dr_history_figures figures;
+    uint64_t waits[WAITS_COUNT] = {0};
     struct dr_str policies = {0};
-    DR_TRY(dr_each_op(api->serve->queue, add_op, s, err));
+    DR_AUTO(json) json_t *totals = NULL;
+    DR_TRY(dr_history_figures(q, &figures, err));
+    DR_TRY(dr_history_totals(q, &(struct dr_op_filter){0}, 0, &totals, err));
+    DR_TRY(dr_each_unsettled_op(q, count_wait, waits, err));
     DR_TRY(set_health(api, err));
-    set_gauges(api->metrics, s);
+    set_gauges(api->metrics, &figures, waits);
+    set_totals(api->metrics, json_object_get(totals, "actions"));
     dr_policy_metrics(api->serve->queue, &policies);
     if (policies.len > 0) {
         dr_str_fini(&api->policy_metrics);

@@ -10,7 +10,7 @@
 static const char *const no_query[] = {NULL};
 static const char *const page_query[] = {"before", "limit", NULL};
 static const char *const step_query[] = {"after", "limit", "status", NULL};
-#define FILTER_QUERY "since", "until", "store", "table", "status", "search"
+#define FILTER_QUERY "since", "until", "store", "table", "policy", "status", "search"
 static const char *const list_query[] = {"before", "limit", FILTER_QUERY, NULL};
 static const char *const history_query[] = {FILTER_QUERY, NULL};
 static const char *const event_query[] = {"operation", "offset", "folded", FILTER_QUERY, NULL};

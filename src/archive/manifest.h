@@ -33,6 +33,9 @@ int64_t dr_archive_step_named(const struct dr_archive_location *location, const 
 /* The folders of operations in a repository, by id alone. Free *out also after an error. */
 DR_MUST enum dr_code dr_archive_list_folders(const struct dr_repository *repository,
                                              struct dr_archive_objects *out, struct dr_err *err);
+/* Whether a data folder has the folder of this operation. */
+DR_MUST enum dr_code dr_archive_has_folder(const char *data_dir, int64_t op_id, bool *has_out,
+                                           struct dr_err *err);
 /* The segments in an operation's folder, whoever wrote them, with id and bytes. Likewise. */
 DR_MUST enum dr_code dr_archive_list_segments(const struct dr_archive_location *location,
                                               struct dr_archive_objects *out, struct dr_err *err);

@@ -2,8 +2,10 @@
 /* Lists folders and segments, and reads a segment's totals. No state; any thread. */
 #include "archive/segment.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "archive/manifest.h"
 #include "base/array.h"
@@ -72,6 +74,23 @@ enum dr_code dr_archive_list_folders(const struct dr_repository *repository,
                                      struct dr_archive_objects *out, struct dr_err *err)
 {
     return list_sorted(repository, "", (struct listing){out, NULL}, err);
+}
+
+enum dr_code dr_archive_has_folder(const char *data_dir, int64_t op_id, bool *has_out,
+                                   struct dr_err *err)
+{
+    struct stat info;
+    DR_AUTO(free) char *path = dr_asprintf(DR_ARCHIVE_FOLDER, data_dir, op_id);
+    *has_out = lstat(path, &info) == 0;
+    if (*has_out || errno == ENOENT) {
+        return DR_OK;
+    }
+    /* The listing names the cause in the repository's own terms. */
+    const struct dr_repository repository = dr_repository_folder(data_dir);
+    struct dr_archive_objects folders = {0};
+    const enum dr_code rc = dr_archive_list_folders(&repository, &folders, err);
+    dr_free(folders.at);
+    return rc;
 }
 
 enum dr_code dr_archive_list_segments(const struct dr_archive_location *location,

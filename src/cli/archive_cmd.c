@@ -33,7 +33,7 @@ struct segments {
     char first_damage[512];
     struct dr_err locked;           /* why only checksums can be checked, or DR_OK */
     json_t *list;                   /* archive list --json */
-    struct dr_set *uids;            /* those of the queue */
+    bool is_cut;                    /* by --limit */
     const struct dr_census *census; /* or NULL */
     const json_t *unreachable;      /* the census's, or NULL */
     struct dr_op_filter filter;
@@ -213,13 +213,17 @@ static void take_entry(struct segments *s, const struct dr_census_entry *e)
     s->locked.code = e->is_locked ? DR_REFUSED : DR_OK;
 }
 
+static bool folds_parts(const struct segments *all)
+{
+    return all->list == NULL && !dr_history_is_filtered(&all->filter);
+}
+
 /* Parts are newer than their parent, so they come first. Returns whether `op` needs no line. For a
  * parent, adds its parts to *s. */
 static bool fold_part(struct segments *all, const struct dr_op *op, struct segments *s)
 {
     const bool is_folded = dr_part_is_folded(op) && s->damaged == 0 && s->locked.code == DR_OK;
-    if (all->list != NULL || dr_history_is_filtered(&all->filter) ||
-        !(is_folded || op->has_children)) {
+    if (!folds_parts(all) || !(is_folded || op->has_children)) {
         return false;
     }
     DR_AUTO(free) char *id = dr_asprintf("%lld", (long long)(is_folded ? op->parent_id : op->id));
@@ -236,12 +240,7 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
 {
     struct segments *all = arg;
     struct segments s = {.c = all->c};
-    bool is_match = false;
-    if (op->uid[0] != '\0') {
-        (void)dr_set_add_text(all->uids, op->uid);
-    }
-    DR_TRY(dr_history_matches(all->c->queue, &all->filter, op, &is_match, err));
-    if (!is_match || op->is_irreversible || op->is_archive_expired ||
+    if (op->is_irreversible || op->is_archive_expired ||
         json_object_get(all->unreachable, op->origin.archive_url) != NULL) {
         return DR_OK;
     }
@@ -258,17 +257,53 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
     return add_line(all, op_json(op, &s), op, &s, err);
 }
 
+struct choice {
+    struct dr_id_set *ids;
+    uint64_t count, limit;
+    bool folds_parts;
+};
+
+/* Ends the walk at the first operation beyond the limit. */
+static enum dr_code choose_op(struct dr_history_walk *w, const struct dr_op *op, struct dr_err *err)
+{
+    struct choice *c = w->arg;
+    if (op->is_irreversible || op->is_archive_expired) {
+        return DR_OK;
+    }
+    const bool has_line = op->items_done > 0 && !(c->folds_parts && dr_part_is_folded(op));
+    w->is_over = has_line && c->count == c->limit;
+    if (!w->is_over) {
+        c->count += has_line;
+        dr_id_set_add(c->ids, op->id);
+    }
+    return DR_OK;
+}
+
+static enum dr_code choose_ops(struct segments *all, struct dr_id_set *ids, struct dr_err *err)
+{
+    struct choice choice = {
+        .ids = ids, .limit = dr_cli_list_limit(all->c), .folds_parts = folds_parts(all)};
+    struct dr_history_walk walk = {
+        .filter = &all->filter, .needs_archive = true, .each = choose_op, .arg = &choice};
+    dr_cli_catch_up_history(all->c);
+    DR_TRY(dr_history_each(all->c->queue, &walk, err));
+    all->is_cut = walk.is_over;
+    return DR_OK;
+}
+
 static enum dr_code list_ops(struct segments *all, struct dr_err *err)
 {
     DR_AUTO(census) struct dr_census census = {0};
-    DR_TRY(dr_census_take(all->c->queue, &census, err));
+    DR_AUTO(id_set) struct dr_id_set ids = {0};
+    DR_TRY(choose_ops(all, &ids, err));
+    DR_TRY(dr_census_take(all->c->queue, &ids, &census, err));
     const enum dr_code ignored =
         dr_queue_load_document(all->c->queue, DR_DOCUMENT_ARCHIVE_CHECK, &all->checked, NULL);
     (void)ignored;
     all->census = census.count > OPENED_MAX ? &census : NULL;
     all->unreachable = census.unreachable;
     all->folded = json_object();
-    const enum dr_code rc = dr_each_op(all->c->queue, list_op, all, err);
+    const enum dr_code rc = dr_each_op_in(all->c->queue, &ids, list_op, all, err);
     json_decref(all->folded);
     all->census = NULL;
     all->unreachable = NULL;
@@ -320,8 +355,12 @@ static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
 {
     struct dr_cli *c = all->c;
     struct dr_bare_archives found;
+    DR_AUTO(set) struct dr_set uids = {0};
+    if (c->queue != NULL) {
+        DR_TRY(dr_queue_uids_with_files(c->queue, &uids, err));
+    }
     c->error_source = DR_AT_NOTHING;
-    enum dr_code rc = dr_bare_archives_find_others(c->context.archive_url, all->uids, &found, err);
+    enum dr_code rc = dr_bare_archives_find_others(c->context.archive_url, &uids, &found, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -357,10 +396,11 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
                      "ITEMS", "STARTED", "KEPT UNTIL");
     }
     DR_AUTO(json) json_t *list = all.list;
-    DR_AUTO(set) struct dr_set uids = {0};
-    all.uids = &uids;
     DR_TRY(op.id != 0 ? list_op(&all, &op, err) : c->queue != NULL ? list_ops(&all, err) : DR_OK);
-    if (has_bucket) {
+    if (all.is_cut) {
+        (void)fflush(stdout);
+        dr_cli_say(c, "these are the newest archives; --limit 0 lists all");
+    } else if (has_bucket) {
         DR_TRY(list_bucket(&all, err));
     }
     if (all.files == 0 && dr_history_is_filtered(&all.filter)) {

@@ -310,8 +310,8 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan);
 void dr_cli_log_begin(struct dr_cli *c, const char *kind, const char *target, int64_t op_id);
 void dr_cli_log_end(struct dr_cli *c, int64_t op_id, const char *status, dr_mono_ms begin);
 
-/* watch.c: prints all operations once. *moving_out (may be NULL): one of them is active. */
-DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, bool *moving_out, struct dr_err *err);
+/* watch.c: prints the operations that the options of status choose, and their totals. */
+DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, struct dr_err *err);
 
 DR_MUST enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_out,
                                            struct dr_err *err);

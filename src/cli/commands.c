@@ -196,8 +196,12 @@ static const struct dr_option status_options[] = {
      .type = DR_OPT_TEXT},
     {"search", "TEXT", "only with this in the note, tables, condition or policy",
      .type = DR_OPT_TEXT},
+    {"totals", NULL, "only the sums by table, which outlast the operations", .type = DR_OPT_FLAG},
+    DR_OPTION_LIST_LIMIT,
     {0},
 };
+static const struct dr_option archive_list_options[] = {
+    DR_OPTIONS_HISTORY, DR_OPTION_LIST_LIMIT, {0}};
 static const struct dr_option steps_options[] = {
     {"status", "S", "only steps with this status, such as failed", .type = DR_OPT_TEXT},
     {"limit", "N", "at most N steps (default 100, 0 for all)", .type = DR_OPT_U64},
@@ -381,8 +385,9 @@ static const struct dr_command other_commands[] = {
      "reads ids from standard input, one per line.",
      no_options, .action = dr_cli_table_route, .reach.way = DR_WAY_ROUTE},
     {"status", "[OP]", 0, 1, "list operations, or show one",
-     "Without OP, lists all operations, newest first. With options, it lists those that were at "
-     "work in that period, store or table, and adds up by table what they deleted or changed.",
+     "Without OP, lists the operations, newest first. With options, it lists those that were at "
+     "work in that period, store, table or policy, and adds up by table what they deleted or "
+     "changed. The sums include operations that the cleanup has removed.",
      status_options, .action = dr_cli_status, .prints_advice = true,
      .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"watch", "[OP]", 0, 1, "follow the progress of operations",
@@ -523,7 +528,8 @@ static const struct dr_command other_commands[] = {
     {"archive list", "[OP]", 0, 1, "list the archives",
      "Shows how many items each operation has deleted or changed, when it started, and its "
      "archive's size and expiry date.",
-     history_options, .action = dr_cli_archive_list, .last = {DR_USES_ARCHIVE, DR_PASSES_UNUSABLE},
+     archive_list_options, .action = dr_cli_archive_list,
+     .last = {DR_USES_ARCHIVE, DR_PASSES_UNUSABLE},
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive show", "OP|PATH [COLUMN=VALUE...]", 1, 1, "show the tables and rows of an archive",
      "Lists the tables with their columns and counts, and prints the first rows. PATH is an "

@@ -288,10 +288,13 @@ static void log_end(struct dr_cli *c, int64_t op_id, dr_mono_ms begin)
 static void warn_of_interrupted(struct dr_cli *c, int64_t op_id)
 {
     DR_AUTO(free) struct dr_op *page = dr_calloc(DR_PAGE, sizeof *page);
+    const struct dr_op_range earlier = {DR_OPS_UNSETTLED, op_id, DR_PAGE};
+    struct dr_id_list ids;
     struct dr_op op;
     uint32_t count = 0;
     if (dr_queue_is_shared(c->queue) || dr_queue_op(c->queue, op_id, &op, NULL) != DR_OK ||
-        dr_queue_unsettled_ops(c->queue, op_id, page, DR_PAGE, &count, NULL) != DR_OK) {
+        dr_queue_find_page(c->queue, earlier, &ids, NULL) != DR_OK ||
+        dr_queue_listed_ops(c->queue, &ids, page, &count, NULL) != DR_OK) {
         return;
     }
     for (const struct dr_op *old = page; old < page + count; old++) {

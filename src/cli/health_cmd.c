@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
+#include "cli/history.h"
 #include "cli/served.h"
 #include "engine/encryption/encryption.h"
 #include "engine/operation/show.h"
@@ -88,6 +89,7 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(read_health_rules(c, &rules, err));
     rules.is_scheduled = recovers;
     DR_TRY(dr_cli_queue(c, true, err));
+    dr_cli_catch_up_history(c);
     if (recovers && c->is_yes) {
         DR_TRY(accept_restore(c, err));
     }
@@ -158,6 +160,7 @@ static enum dr_code look_for_alerts(struct dr_cli *c, struct dr_health_report *o
     DR_TRY(read_health_rules(c, &rules, err));
     rules.is_scheduled = !dr_args_has(c->args, "dry-run");
     DR_TRY(dr_cli_queue(c, true, err));
+    dr_cli_catch_up_history(c);
     const enum dr_code rc = dr_health_look(c->queue, context_of(c), &rules, out, err);
     if (c->served == NULL) {
         dr_cli_close_folder(c); /* a hook may run drover */

@@ -19,7 +19,7 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(dr_cli_read_filter_or_op(c, &filter, err));
     if (c->word_count == 0) {
         DR_TRY(dr_cli_queue(c, true, err));
-        return dr_cli_print_ops(c, NULL, err);
+        return dr_cli_print_ops(c, err);
     }
     DR_TRY(dr_cli_op(c, &op, err));
     if (c->is_json) {
@@ -116,6 +116,7 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
 }
 
 struct audit_list {
+    struct dr_id_set *candidates; /* for a filter by store, table or policy */
     struct dr_cli *c;
     struct dr_op_filter filter;
     json_t *list;    /* NULL: printed at once */
@@ -159,11 +160,16 @@ static void print_audit(const struct dr_audit *a, const struct dr_op *op)
     (void)puts(dr_str_text(&line));
 }
 
-/* The period is that of the line, and the store and table are those of its operation. */
+/* The period is that of the line, and the rest is that of its operation. */
+static struct dr_op_filter place_of(const struct dr_op_filter *f)
+{
+    return (struct dr_op_filter){.store = f->store, .table = f->table, .policy = f->policy};
+}
+
 static enum dr_code list_audit(struct audit_list *l, const struct dr_audit *a, struct dr_err *err)
 {
-    const struct dr_op_filter place = {.store = l->filter.store, .table = l->filter.table};
-    if (!dr_history_has_time(&l->filter, a->at)) {
+    const struct dr_op_filter place = place_of(&l->filter);
+    if (dr_history_is_filtered(&place) && !dr_id_set_has(l->candidates, a->op_id)) {
         return DR_OK;
     }
     if (a->op_id != l->op_id) {
@@ -187,15 +193,28 @@ enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
     DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
-    struct audit_list l = {.c = c, .list = list, .op_id = -1};
-    uint32_t count = DR_PAGE;
+    DR_AUTO(id_set) struct dr_id_set candidates = {0};
+    struct audit_list l = {.c = c, .list = list, .op_id = -1, .candidates = &candidates};
+    int64_t after = 0;
+    int64_t last = INT64_MAX;
     DR_TRY(dr_cli_read_filter(c, &l.filter, err));
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &l.op, err) : dr_cli_queue(c, true, err));
-    for (int64_t op_id = l.op.id, after = 0; count == DR_PAGE;) {
+    const int64_t op_id = l.op.id;
+    const struct dr_op_filter place = place_of(&l.filter);
+    if (dr_history_is_filtered(&place)) {
+        dr_cli_catch_up_history(c);
+        DR_TRY(dr_history_candidates(c->queue, &place, &candidates, err));
+    }
+    if (op_id == 0 && (l.filter.from != 0 || l.filter.upto != 0)) {
+        DR_TRY(dr_queue_audit_range(c->queue, l.filter.from, l.filter.upto, &after, &last, err));
+    }
+    for (uint32_t count = DR_PAGE; count == DR_PAGE && after < last;) {
         DR_TRY(dr_queue_audits(c->queue, op_id, after, page, DR_PAGE, &count, err));
         for (uint32_t i = 0; i < count; i++) {
             after = page[i].id;
-            DR_TRY(list_audit(&l, &page[i], err));
+            if (dr_history_has_time(&l.filter, page[i].at)) {
+                DR_TRY(list_audit(&l, &page[i], err));
+            }
         }
     }
     if (l.count == 0 && dr_history_is_filtered(&l.filter)) {

@@ -6,6 +6,7 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "cli/cleanup_archives.h"
+#include "cli/history.h"
 #include "engine/address/address.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/outcome.h"
@@ -67,7 +68,7 @@ enum dr_code dr_cli_quarantine_list(struct dr_cli *c, int *exit_out, struct dr_e
     q.only = op.id;
     DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
     q.list = list;
-    DR_TRY(op.id != 0 ? list_op(&q, &op, err) : dr_each_op(c->queue, list_op, &q, err));
+    DR_TRY(op.id != 0 ? list_op(&q, &op, err) : dr_each_unsettled_op(c->queue, list_op, &q, err));
     if (q.count == 0) {
         dr_cli_say(c, "no step is in quarantine");
     }
@@ -191,8 +192,6 @@ enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_AUTO(cli_expired) struct dr_cli_expired expired = {0};
     bool may = false;
     bool is_dry_run = dr_args_has(c->args, "dry-run");
-    uint64_t ops = 0;
-    uint64_t steps = 0;
     uint64_t age_ms = older_than_ms_default;
     dr_wall_ms now = dr_wall_now();
     (void)dr_parse_duration_ms(dr_args_text(c->args, "older-than", "30d"), &age_ms);
@@ -208,22 +207,25 @@ enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
         DR_TRY(do_cleanups(c, is_dry_run, &t, err));
     }
     DR_TRY(dr_cli_cleanup_erasures(c, &expired, err));
+    dr_cli_catch_up_history(c);
     dr_wall_ms before = age_ms > (uint64_t)now ? 0 : now - (dr_wall_ms)age_ms;
-    DR_TRY(dr_queue_retain(c->queue, before, is_dry_run, &ops, &steps, err));
+    struct dr_retention old = {.before = before, .is_dry_run = is_dry_run};
+    DR_TRY(dr_history_prune(c->queue, &old, err));
     DR_TRY(dr_cli_find_kept_archives(c, &expired, err));
     if (t.failed > 0) {
         *exit_out = (int)dr_exit_of(t.first_code, DR_AT_STORE);
     }
     if (c->is_json) {
-        json_t *result = json_pack("{s:b, s:I, s:I, s:I, s:I}", "dry_run", is_dry_run ? 1 : 0,
-                                   "leftovers", (json_int_t)t.done, "failed", (json_int_t)t.failed,
-                                   "operations", (json_int_t)ops, "steps", (json_int_t)steps);
+        json_t *result =
+            json_pack("{s:b, s:I, s:I, s:I, s:I}", "dry_run", is_dry_run ? 1 : 0, "leftovers",
+                      (json_int_t)t.done, "failed", (json_int_t)t.failed, "operations",
+                      (json_int_t)old.ops, "steps", (json_int_t)old.steps);
         dr_cli_expired_add_json(&expired, &result);
         return dr_cli_put_json(result, err);
     }
     (void)printf("%s: %llu leftovers in databases, %llu old operations with %llu steps\n",
                  is_dry_run ? "would remove" : "removed", (unsigned long long)t.done,
-                 (unsigned long long)ops, (unsigned long long)steps);
+                 (unsigned long long)old.ops, (unsigned long long)old.steps);
     dr_cli_expired_print_kept(&expired);
     return DR_OK;
 }

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "base/mem.h"
 #include "engine/address/address.h"
 #include "engine/expiry/expiry.h"
+#include "engine/history/history.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/reserve.h"
 #include "engine/rollback/rollback.h"
@@ -115,23 +115,6 @@ static enum dr_code clean_clusters(struct sweep *w, struct dr_err *err)
 /* --- failed operations -------------------------------------------------------------------------
  */
 
-struct ids {
-    struct dr_op *op;
-    size_t count, room;
-};
-
-/* Collect them first, because a rollback would shift the pages. */
-static enum dr_code collect(void *arg, const struct dr_op *op, struct dr_err *err)
-{
-    struct ids *l = arg;
-    if (op->status != DR_O_BLOCKED && op->status != DR_O_ROLLED_BACK) {
-        return DR_OK;
-    }
-    DR_ARRAY_GROW(l->op, l->count, l->room);
-    l->op[l->count++] = *op;
-    return DR_OK;
-}
-
 static enum dr_code ask_rollback(struct sweep *w, const struct dr_op *op, struct dr_err *err)
 {
     DR_AUTO(rollback) struct dr_rollback r = {0};
@@ -201,16 +184,30 @@ static enum dr_code forget(struct sweep *w, const struct dr_op *op, struct dr_er
                               err);
 }
 
+static enum dr_code clean_failed(struct dr_history_walk *walk, const struct dr_op *op,
+                                 struct dr_err *err)
+{
+    if (op->status == DR_O_BLOCKED) {
+        return turn_back(walk->arg, op, err);
+    }
+    return op->status == DR_O_ROLLED_BACK ? forget(walk->arg, op, err) : DR_OK;
+}
+
+/* Those that are rolled back come first, so that none of this run's rollbacks is among them. */
 static enum dr_code clean_groups(struct sweep *w, struct dr_err *err)
 {
-    struct ids list = {0};
-    enum dr_code rc = dr_each_op(w->queue, collect, &list, err);
-    for (uint32_t i = 0; rc == DR_OK && i < list.count; i++) {
-        rc = list.op[i].status == DR_O_BLOCKED ? turn_back(w, &list.op[i], err)
-                                               : forget(w, &list.op[i], err);
+    static const enum dr_op_status statuses[] = {DR_O_ROLLED_BACK, DR_O_BLOCKED};
+    if (!w->is_dry_run) { /* an operation is forgotten only once its totals are stored */
+        const enum dr_code ignored =
+            dr_history_catch_up(w->queue, &(struct dr_catch_up){.max = INT64_MAX}, NULL);
+        (void)ignored; /* it waits for the next cleanup */
     }
-    dr_free(list.op);
-    return rc;
+    for (size_t i = 0; i < sizeof statuses / sizeof statuses[0]; i++) {
+        const struct dr_op_filter filter = {.status = dr_op_status_name(statuses[i])};
+        struct dr_history_walk walk = {.filter = &filter, .each = clean_failed, .arg = w};
+        DR_TRY(dr_history_each(w->queue, &walk, err));
+    }
+    return DR_OK;
 }
 
 /* --- the queue itself --------------------------------------------------------------------------
@@ -218,17 +215,18 @@ static enum dr_code clean_groups(struct sweep *w, struct dr_err *err)
 
 static enum dr_code clean_queue(struct sweep *w, struct dr_err *err)
 {
-    uint64_t ops = 0;
-    uint64_t steps = 0;
-    enum dr_code rc =
-        dr_queue_retain(w->queue, before(w, w->ages.queue), w->is_dry_run, &ops, &steps, err);
-    w->cleaned += ops;
-    return rc != DR_OK || ops == 0
-               ? rc
-               : dr_json_add(w->items,
-                             json_pack("{s:s, s:I, s:I}", "kind", "ended operations", "operations",
-                                       (json_int_t)ops, "steps", (json_int_t)steps),
-                             err);
+    struct dr_retention old = {.before = before(w, w->ages.queue),
+                               .is_dry_run = w->is_dry_run,
+                               .ops_max = w->ages.queue_ops_max};
+    const enum dr_code rc = dr_history_prune(w->queue, &old, err);
+    w->cleaned += old.ops;
+    if (rc != DR_OK || old.ops == 0) {
+        return rc;
+    }
+    return dr_json_add(w->items,
+                       json_pack("{s:s, s:I, s:I}", "kind", "ended operations", "operations",
+                                 (json_int_t)old.ops, "steps", (json_int_t)old.steps),
+                       err);
 }
 
 static enum dr_code clean_state(struct sweep *w, struct dr_err *err)

@@ -51,6 +51,7 @@ struct dr_health_report {
     struct dr_queue_facts numbers;
     uint64_t interrupted_runs, interrupted_rollbacks; /* among those of `numbers` */
     uint64_t orphans;
+    uint64_t archives_kept, archives_checked; /* many are checked in rotation */
 };
 /* Fills the zeroed *out; release with dr_health_report_fini. `context` may be NULL: then tables are
  * not looked at. Blocks for the nodes. */
@@ -95,6 +96,7 @@ enum dr_cleanup_what {
 };
 struct dr_cleanup_ages { /* ms; defaults: 1 h, 24 h, 7 d, 30 d */
     uint64_t clusters, groups, queue, state;
+    uint64_t queue_ops_max; /* that one cleanup removes, roughly; 0: all */
 };
 void dr_cleanup_ages_default(struct dr_cleanup_ages *a);
 /* The same with what the configuration file's object (may be NULL) says under "maintenance". */

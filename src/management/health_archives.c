@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks the archives: every size, a share of the bytes, expiry, owners and free space. Runs on the
- * caller's thread.
+/* Checks the archives: their sizes, a share of the bytes, expiry, owners and free space. Runs on
+ * the caller's thread.
  *
- * The bytes are read in rotation. DIR/archive-check.json says where the next check goes on, and
- * which frames were damaged. Those are read at every check until they are whole again. An archive
+ * A check covers the archives that health_rotation.c chooses, and reads their bytes in a slower
+ * rotation. Frames that were damaged are read at every check until they are whole again. An archive
  * in a bucket is judged by the census, and opened only in its turn or if it was damaged. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/json_build.h"
 #include "base/set.h"
+#include "engine/archive_registry/folders.h"
 #include "engine/archive_registry/inventory.h"
 #include "engine/archive_view/census.h"
 #include "engine/encryption/encryption.h"
@@ -20,22 +21,18 @@
 #include "engine/import/import.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/steer.h"
-#include "engine/queue/documents.h"
 #include "management/health_private.h"
+#include "management/health_rotation.h"
 
 enum {
     DETAILS_MAX = 1000,
     REMEMBERED_MAX = 100,
-    SEGMENT_COST_BYTES = 64 * 1024,     /* opening one counts as reading this much */
-    BUCKET_COST_BYTES = 1024 * 1024,    /* the same in a bucket */
-    BRIEF_COST_BYTES = 8 * 1024 * 1024, /* the same while somebody waits */
+    BRIEF_COST_BYTES = 8 * 1024 * 1024, /* of opening a segment in a bucket while somebody waits */
     BRIEF_FRAMES_MAX = 32,              /* opening a segment costs a request for each frame */
-    SHARE_BYTES_MAX = 1024 * 1024 * 1024,
     SPACE_WARNING_BYTES = 256 * 1024 * 1024,
     WHEN_BYTES = 32,
 };
 
-static const dr_wall_ms rotation_ms = 7LL * DR_DAY_MS;
 static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
 
 enum topic { DAMAGED, OVERDUE, ORPHANED, OUTDATED, LOCKED, UNREACHABLE, TOPICS };
@@ -65,29 +62,23 @@ static const struct {
          "purges and rollbacks need it too"},
 };
 
-/* Operations are read newest first, and their steps and frames in order. */
-struct position {
-    json_int_t op_id; /* 0: the beginning */
-    json_int_t step_id, frame;
-};
-
 struct look {
     struct dr_queue *queue;
     dr_wall_ms now;
-    struct dr_archive_objects folders; /* `items` is set once an operation has claimed one */
+    struct dr_rotation turn;
+    struct dr_id_set known; /* the operations that the queue has */
     struct dr_census census;
     struct dr_set reported_urls; /* those that are reported as unreachable */
-    bool is_brief;               /* there are archives in a bucket, and somebody waits */
-    json_int_t share_at;         /* when a check last read its whole share; 0: never */
     json_t *details[TOPICS];
     uint64_t count[TOPICS];
-    json_t *was_damaged, *is_damaged; /* "OP/STEP": a frame's number; step 0: any of its files */
-    struct position from, next;
-    uint64_t budget_bytes, total_bytes;
+    uint64_t checked; /* archives */
 };
 
 static void add_detail(struct look *l, enum topic topic, json_t *detail)
 {
+    if (topic != UNREACHABLE) {
+        dr_rotation_note(&l->turn, dr_json_get_integer(detail, "operation"));
+    }
     if (l->count[topic]++ < DETAILS_MAX) {
         dr_json_push(&l->details[topic], detail);
     } else {
@@ -111,29 +102,25 @@ struct harm {
     struct dr_err error;
 };
 
-static bool is_turn_of(const struct look *l, int64_t op_id, int64_t step_id)
-{
-    return l->next.op_id == 0 && (l->from.op_id == 0 || op_id < l->from.op_id ||
-                                  (op_id == l->from.op_id && step_id >= l->from.step_id));
-}
-
 static enum dr_code read_share(struct look *l, const struct dr_inventory *v,
                                const struct dr_archive_object *expected,
                                struct dr_archive_portion *portion, struct dr_err *why)
 {
     struct dr_archive_summary summary = {0};
-    const bool is_resumed = v->location.op_id == l->from.op_id && expected->id == l->from.step_id;
-    *portion = (struct dr_archive_portion){.frame = is_resumed ? (uint64_t)l->from.frame : 0,
-                                           .bytes = l->budget_bytes};
+    const bool is_resumed =
+        v->location.op_id == l->turn.from.op_id && expected->id == l->turn.from.step_id;
+    *portion = (struct dr_archive_portion){.frame = is_resumed ? (uint64_t)l->turn.from.frame : 0,
+                                           .bytes = l->turn.budget_bytes};
     enum dr_code rc =
         portion->bytes == 0 ? DR_OK : dr_inventory_check(v, expected, portion, &summary, why);
-    if (rc == DR_OK && (l->budget_bytes == 0 || portion->frame < summary.frames)) {
-        l->next = (struct position){v->location.op_id, expected->id, (json_int_t)portion->frame};
+    if (rc == DR_OK && (l->turn.budget_bytes == 0 || portion->frame < summary.frames)) {
+        l->turn.next = (struct dr_rotation_position){v->location.op_id, expected->id,
+                                                     (json_int_t)portion->frame};
     }
-    const uint64_t cost = !dr_remote_is_repository(&v->location.repository) ? SEGMENT_COST_BYTES
-                          : l->is_brief                                     ? BRIEF_COST_BYTES
-                                                                            : BUCKET_COST_BYTES;
-    l->budget_bytes = portion->bytes > cost ? portion->bytes - cost : 0;
+    const uint64_t cost = !dr_remote_is_repository(&v->location.repository) ? DR_SEGMENT_COST_BYTES
+                          : l->turn.is_brief                                ? BRIEF_COST_BYTES
+                                                                            : DR_BUCKET_COST_BYTES;
+    l->turn.budget_bytes = portion->bytes > cost ? portion->bytes - cost : 0;
     return rc;
 }
 
@@ -145,7 +132,7 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
     struct dr_archive_summary summary;
     struct dr_err why = {0};
     (void)snprintf(key, sizeof key, "%" PRId64 "/%" PRId64, v->location.op_id, expected->id);
-    const json_t *remembered = json_object_get(l->was_damaged, key);
+    const json_t *remembered = json_object_get(l->turn.was_damaged, key);
     const struct dr_archive_object *found = dr_archive_objects_find(&v->found, expected->id);
     struct dr_archive_portion portion = {.frame = (uint64_t)json_integer_value(remembered),
                                          .bytes = 1};
@@ -154,10 +141,7 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
     enum dr_code rc = remembered != NULL || is_resized
                           ? dr_inventory_check(v, expected, &portion, &summary, &why)
                           : DR_OK;
-    if (!dr_remote_is_repository(&v->location.repository)) {
-        l->total_bytes += (found == NULL ? 0 : found->bytes) + SEGMENT_COST_BYTES;
-    }
-    if (rc == DR_OK && is_turn_of(l, v->location.op_id, expected->id)) {
+    if (rc == DR_OK && dr_rotation_is_read_next(&l->turn, v->location.op_id, expected->id)) {
         rc = read_share(l, v, expected, &portion, &why);
     }
     if (!dr_inventory_is_damage(&v->location.repository, rc)) {
@@ -167,8 +151,8 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
         harm->step_id = expected->id;
         harm->error = why;
     }
-    if (!is_cut && json_object_size(l->is_damaged) < REMEMBERED_MAX) {
-        dr_json_put(&l->is_damaged, key, json_integer((json_int_t)portion.damaged_frame));
+    if (!is_cut && json_object_size(l->turn.is_damaged) < REMEMBERED_MAX) {
+        dr_json_put(&l->turn.is_damaged, key, json_integer((json_int_t)portion.damaged_frame));
     }
     return DR_OK;
 }
@@ -201,9 +185,9 @@ static void tell_harm(struct look *l, const struct dr_archive_location *location
     }
     add_harm(l, location, harm);
     if (dr_remote_is_repository(&location->repository) &&
-        json_object_size(l->is_damaged) < REMEMBERED_MAX) {
+        json_object_size(l->turn.is_damaged) < REMEMBERED_MAX) {
         (void)snprintf(key, sizeof key, "%" PRId64 "/0", location->op_id);
-        dr_json_put(&l->is_damaged, key, json_integer(0));
+        dr_json_put(&l->turn.is_damaged, key, json_integer(0));
     }
 }
 
@@ -295,11 +279,11 @@ static enum dr_code open_archive(struct look *l, const struct dr_op *op, struct 
 static bool recall_damage(struct look *l, int64_t op_id, bool keeps)
 {
     bool is_found = false;
-    DR_JSON_MEMBERS (key, frame, l->was_damaged) {
+    DR_JSON_MEMBERS (key, frame, l->turn.was_damaged) {
         const bool is_own = strtoll(key, NULL, 10) == op_id;
         is_found |= is_own;
         if (is_own && keeps) {
-            dr_json_put(&l->is_damaged, key, json_incref(frame));
+            dr_json_put(&l->turn.is_damaged, key, json_incref(frame));
         }
     }
     return is_found;
@@ -309,14 +293,16 @@ static bool recall_damage(struct look *l, int64_t op_id, bool keeps)
  * the scheduled ones, if those take place. */
 static bool takes_turn(struct look *l, int64_t op_id, const struct dr_census_entry *e)
 {
-    if (e->expected.count == 0 || !is_turn_of(l, op_id, INT64_MAX)) {
+    if (e->expected.count == 0 || !dr_rotation_is_read_next(&l->turn, op_id, INT64_MAX)) {
         return false;
     }
     const bool is_large = e->frames > BRIEF_FRAMES_MAX * e->expected.count;
-    if (l->budget_bytes == 0 || (l->is_brief && is_large && l->now - l->share_at < DR_DAY_MS)) {
-        l->next = op_id == l->from.op_id ? l->from : (struct position){.op_id = op_id};
+    if (l->turn.budget_bytes == 0 ||
+        (l->turn.is_brief && is_large && l->now - l->turn.share_at < DR_DAY_MS)) {
+        l->turn.next = op_id == l->turn.from.op_id ? l->turn.from
+                                                   : (struct dr_rotation_position){.op_id = op_id};
     }
-    return l->next.op_id == 0;
+    return l->turn.next.op_id == 0;
 }
 
 static void tell_losses(struct look *l, const struct dr_census_entry *e)
@@ -346,7 +332,6 @@ static enum dr_code judge_listed(struct look *l, const struct dr_op *op,
         }
         return DR_OK;
     }
-    l->total_bytes += e->bytes + e->expected.count * BUCKET_COST_BYTES;
     if (dr_census_losses(e) > 0) {
         (void)recall_damage(l, op->id, true);
         tell_losses(l, e);
@@ -388,16 +373,20 @@ static enum dr_code look_in_bucket(struct look *l, const struct dr_op *op, struc
 static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct look *l = arg;
-    const struct dr_archive_object *folder = dr_archive_objects_find(&l->folders, op->id);
+    const bool has_archive =
+        op->archive_until != 0 && !op->is_archive_expired && op->started_at != 0;
+    dr_id_set_add(&l->known, op->id);
+    if (!dr_rotation_covers(&l->turn, op->id)) {
+        return DR_OK;
+    }
     if (dr_registry_is_left_in_bucket(op, l->now - grace_ms)) {
         const struct dr_archive_location location = dr_registry_location(l->queue, op);
         add_detail(l, OVERDUE, describe_folder(&location));
     }
-    if (folder != NULL) {
-        l->folders.at[folder - l->folders.at].items = 1;
-    } else if (op->archive_until == 0 || op->is_archive_expired || op->started_at == 0) {
+    if (!has_archive && !dr_registry_has_folder(l->queue, op->id)) {
         return DR_OK;
     }
+    l->checked += has_archive && op->items_done > 0 && !op->has_children;
     return op->origin.archive_url[0] != '\0' ? look_in_bucket(l, op, err)
                                              : open_archive(l, op, err);
 }
@@ -447,64 +436,31 @@ static enum dr_code tell_lost(void *look, const struct dr_archive_location *loca
     return DR_OK;
 }
 
-/* The folders are listed first, so that none is newer than the list of operations. */
-static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
+static void tell_orphans(struct look *l)
 {
-    const struct dr_repository repository = dr_registry_repository(l->queue);
-    enum dr_code rc = dr_archive_list_folders(&repository, &l->folders, err);
-    if (dr_inventory_is_damage(&repository, rc)) { /* each operation with an archive will say so */
-        dr_err_clear(err);
-        rc = DR_OK;
-    }
-    DR_TRY(rc);
-    DR_TRY(dr_each_op(l->queue, look_at_op, l, err));
-    for (size_t i = 0; i < l->folders.count; i++) {
-        if (l->folders.at[i].items == 0) {
-            tell_orphan(l, l->folders.at[i].id);
+    struct dr_id_list page;
+    dr_id_set_page(&l->turn.suspects, INT64_MAX, &page);
+    while (page.count > 0) {
+        for (uint32_t i = 0; i < page.count; i++) {
+            if (!dr_id_set_has(&l->known, page.id[i]) &&
+                dr_registry_has_folder(l->queue, page.id[i])) {
+                tell_orphan(l, page.id[i]);
+            }
         }
-    }
-    return dr_registry_each_lost(l->queue, l->census.unreachable, tell_lost, l, err);
-}
-
-/* --- the rotation ----------------------------------------------------------------------------- */
-
-#define STATE_FORMAT "{s:I, s:I, s:I, s:I, s:I, s:O}"
-
-/* The share grows with the time since the last check, so that a rotation takes about a week. */
-static void load_state(struct look *l)
-{
-    DR_AUTO(json) json_t *state = NULL;
-    json_int_t bytes = 0;
-    if (dr_queue_load_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, &state, NULL) == DR_OK &&
-        json_unpack(state, STATE_FORMAT, "at", &l->share_at, "bytes", &bytes, "operation",
-                    &l->from.op_id, "step", &l->from.step_id, "frame", &l->from.frame, "damaged",
-                    &l->was_damaged) == 0 &&
-        !l->is_brief && l->share_at != 0) {
-        const double share =
-            (double)bytes * ((double)l->now - (double)l->share_at) / (double)rotation_ms;
-        if (share > (double)l->budget_bytes) {
-            l->budget_bytes = share < SHARE_BYTES_MAX ? (uint64_t)share : SHARE_BYTES_MAX;
-        }
+        dr_id_set_page(&l->turn.suspects, page.id[page.count - 1], &page);
     }
 }
 
-/* A folder that is full or read-only is still checked, always from the same position. */
-static void save_state(const struct look *l)
+static enum dr_code look_at_archives(struct look *l, const struct dr_health_rules *rules,
+                                     struct dr_err *err)
 {
-    if (l->from.op_id == 0 && l->next.op_id == 0 && (l->is_brief || l->census.count == 0) &&
-        json_object_size(l->was_damaged) + json_object_size(l->is_damaged) == 0) {
-        return;
-    }
-    DR_AUTO(json)
-    json_t *state =
-        json_pack(STATE_FORMAT, "at", l->is_brief ? l->share_at : (json_int_t)l->now, "bytes",
-                  (json_int_t)l->total_bytes, "operation", l->next.op_id, "step", l->next.step_id,
-                  "frame", l->next.frame, "damaged", l->is_damaged);
-    DR_AUTO(free) char *text = state == NULL ? NULL : dr_json_text(state);
-    enum dr_code ignored =
-        text == NULL ? DR_NOMEM
-                     : dr_queue_save_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, text, NULL);
-    (void)ignored;
+    DR_TRY(dr_rotation_begin(l->queue, rules, l->now, &l->turn, err));
+    DR_TRY(dr_census_take(l->queue, &l->turn.all, &l->census, err));
+    DR_TRY(dr_each_op_in(l->queue, &l->turn.all, look_at_op, l, err));
+    tell_orphans(l);
+    DR_TRY(dr_registry_each_lost(l->queue, l->census.unreachable, tell_lost, l, err));
+    dr_rotation_save(l->queue, &l->turn);
+    return DR_OK;
 }
 
 /* --- all of it -------------------------------------------------------------------------------- */
@@ -548,27 +504,20 @@ static void dr_auto_look(struct look *l)
     }
     dr_census_fini(&l->census);
     dr_set_fini(&l->reported_urls);
-    json_decref(l->was_damaged);
-    json_decref(l->is_damaged);
-    dr_free(l->folders.at);
+    dr_rotation_fini(&l->turn);
+    dr_id_set_fini(&l->known);
 }
 
 enum dr_code dr_findings_of_archives(struct dr_queue *q, const struct dr_health_rules *rules,
                                      struct dr_health_report *r, struct dr_err *err)
 {
-    DR_AUTO(look)
-    struct look l = {.queue = q,
-                     .now = r->at,
-                     .is_damaged = json_object(),
-                     .budget_bytes = rules->archive_bytes};
+    DR_AUTO(look) struct look l = {.queue = q, .now = r->at};
     for (int t = 0; t < TOPICS; t++) {
         l.details[t] = json_array();
     }
-    DR_TRY(dr_census_take(q, &l.census, err));
-    l.is_brief = l.census.count > 0 && !rules->is_scheduled;
-    load_state(&l);
-    DR_TRY(look_at_archives(&l, err));
-    save_state(&l);
+    DR_TRY(look_at_archives(&l, rules, err));
+    r->archives_kept = l.turn.archives;
+    r->archives_checked = l.checked < l.turn.archives ? l.checked : l.turn.archives;
     for (int t = 0; t < TOPICS; t++) {
         DR_TRY(dr_finding_add(r, topics[t].type, topics[t].is_issue, l.count[t],
                               json_incref(l.details[t]), topics[t].advice, err));

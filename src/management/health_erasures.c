@@ -64,7 +64,7 @@ enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report
                      .unsettled = json_array(),
                      .waiting_tasks = json_array()};
     DR_TRY(dr_queue_legal_holds(q, true, note_hold, &l.has_had_holds, err));
-    DR_TRY(dr_queue_each_erasure(q, 0, look_at, &l, err));
+    DR_TRY(dr_queue_each_unsettled_erasure(q, look_at, &l, err));
     DR_TRY(dr_finding_add(
         r, "overdue_erasures", true, json_array_size(l.undone), json_incref(l.undone),
         "these requests are past their due date, or an outside party is late; drover subject list "

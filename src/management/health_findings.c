@@ -216,10 +216,12 @@ json_t *dr_health_json(const struct dr_health_report *r)
     if (r->count == 0) {
         dr_json_push(&advice, json_string("nothing to do"));
     }
-    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "overall_status",
+    json_t *archives = json_pack("{s:I, s:I}", "kept", (json_int_t)r->archives_kept, "checked",
+                                 (json_int_t)r->archives_checked);
+    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o}", "overall_status",
                      r->is_healthy ? "healthy" : "unhealthy", "timestamp",
                      dr_wall_text(r->at, at, sizeof at), "checks", checks_json(r), "issues", issues,
-                     "warnings", warnings, "recommendations", advice);
+                     "warnings", warnings, "recommendations", advice, "archives", archives);
 }
 
 /* --- text --------------------------------------------------------------------------------------

@@ -215,7 +215,7 @@ static enum dr_code look_at_all(struct dr_mirror *m, bool is_last, struct dr_err
     const dr_mono_ms begin = dr_mono_now();
     m->sorted = m->count;
     m->oldest_id = is_last || begin >= m->whole_at ? 0 : oldest_of_interest(m);
-    enum dr_code rc = dr_each_op(m->config.queue, look_at, m, err);
+    enum dr_code rc = dr_each_op_of(m->config.queue, DR_OPS_MIRRORED, look_at, m, err);
     if (rc == DR_OK) {
         m->whole_at = begin + (dr_mono_now() - begin) * INTERVAL_TIMES;
     }
@@ -364,14 +364,15 @@ static bool has_news(struct dr_mirror *m)
 {
     struct dr_op op;
     struct dr_err ignored = {0};
+    struct dr_id_list ids;
     uint64_t version = 0;
-    uint32_t count = 0;
     if (dr_queue_version(m->config.queue, &version, &ignored) != DR_OK || version == m->version) {
         return false;
     }
     m->version = version;
-    if (dr_queue_ops(m->config.queue, 0, &op, 1, &count, &ignored) == DR_OK && count == 1 &&
-        (m->count == 0 || op.id > m->op[m->count - 1].id)) {
+    const struct dr_op_range newest = {DR_OPS_MIRRORED, INT64_MAX, 1};
+    if (dr_queue_find_page(m->config.queue, newest, &ids, &ignored) == DR_OK && ids.count == 1 &&
+        (m->count == 0 || ids.id[0] > m->op[m->count - 1].id)) {
         return true;
     }
     for (size_t i = 0; i < m->count; i++) {

@@ -559,25 +559,8 @@ static uint32_t find_missed_parts(const struct schedule *s, dr_wall_ms from, dr_
 
 static bool is_backlog(struct dr_queue *q, uint64_t age_ms)
 {
-    uint64_t ops = 0;
-    uint64_t steps = 0;
-    const dr_wall_ms before = dr_queue_now(q) - (dr_wall_ms)age_ms;
-    return dr_queue_retain(q, before, true, &ops, &steps, NULL) == DR_OK && ops > CATCH_UP_OPS_MAX;
-}
-
-/* The age from which a backlog has only about as many operations as one command may remove. */
-static uint64_t find_age_of_oldest(struct dr_queue *q, uint64_t age_ms)
-{
-    uint64_t too_old_ms = (uint64_t)dr_queue_now(q);
-    while (too_old_ms > age_ms + DR_DAY_MS) {
-        const uint64_t middle_ms = age_ms + (too_old_ms - age_ms) / 2;
-        if (is_backlog(q, middle_ms)) {
-            age_ms = middle_ms;
-        } else {
-            too_old_ms = middle_ms;
-        }
-    }
-    return age_ms;
+    struct dr_retention old = {.before = dr_queue_now(q) - (dr_wall_ms)age_ms, .is_dry_run = true};
+    return dr_queue_retain(q, &old, NULL) == DR_OK && old.ops > CATCH_UP_OPS_MAX;
 }
 
 /* Ages count up to the previous cleanup, so a clock that is wrong for one night removes nothing
@@ -593,7 +576,7 @@ static bool remove_records(const struct dr_scheduler_config *c, const struct sch
     ages.state += since_cleanup_ms;
     const bool has_backlog = is_backlog(c->queue, ages.queue);
     if (has_backlog) {
-        ages.queue = find_age_of_oldest(c->queue, ages.queue);
+        ages.queue_ops_max = CATCH_UP_OPS_MAX;
     }
     clean(c, what, &ages);
     return !has_backlog;

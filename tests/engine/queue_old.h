@@ -22,7 +22,8 @@ static void undo_script(struct rig *r, const char *line)
                       renamed) == 3) {
         (void)snprintf(sql, sizeof sql, "ALTER TABLE %s RENAME COLUMN %s TO %s", name, renamed,
                        column);
-    } else if (sscanf(line, "CREATE UNIQUE %15s %63[a-z_]", kind, name) == 2 ||
+    } else if (sscanf(line, "CREATE %15s IF NOT EXISTS %63[a-z_]", kind, name) == 2 ||
+               sscanf(line, "CREATE UNIQUE %15s %63[a-z_]", kind, name) == 2 ||
                sscanf(line, "CREATE %15s %63[a-z_]", kind, name) == 2) {
         (void)snprintf(sql, sizeof sql, "DROP %s %s", kind, name);
     }

@@ -4,6 +4,7 @@
  * tuning, waiting reasons, versions, retention. */
 #include "engine/queue_help.h"
 
+#include "engine/history/history.h"
 #include "engine/queue/outcome.h"
 
 /* --- archive, cleanup, audit ------------------------------------------------------------------ */
@@ -311,13 +312,12 @@ static void the_version_changes_whoever_writes(void **state)
 
 static void expect_retain(struct rig *r, dr_wall_ms before, uint64_t ops, uint64_t steps)
 {
-    uint64_t got_ops = 99;
-    uint64_t got_steps = 99;
     for (int is_real = 0; is_real < 2; is_real++) { /* the dry run says what the real one does */
         int64_t rows = raw_int(r, "SELECT count(*) FROM steps");
-        OK(r, dr_queue_retain(r->q, before, is_real == 0, &got_ops, &got_steps, &r->err));
-        assert_int_equal(got_ops, ops);
-        assert_int_equal(got_steps, steps);
+        struct dr_retention old = {.before = before, .is_dry_run = is_real == 0, .ops = 99};
+        OK(r, dr_history_prune(r->q, &old, &r->err));
+        assert_int_equal(old.ops, ops);
+        assert_int_equal(old.steps, steps);
         assert_int_equal(raw_int(r, "SELECT count(*) FROM steps"),
                          rows - (is_real == 0 ? 0 : (int64_t)steps));
     }
@@ -391,23 +391,21 @@ static void retention_goes_in_slices_and_a_broken_one_goes_on(void **state)
     struct rig *r = make_rig();
     int64_t at = 0;
     int64_t id = 0;
-    uint64_t ops = 99;
-    uint64_t steps = 99;
     OK(r, dr_queue_put(r->q, &r->put, next_same, &at, &id, &r->err));
     desired_state(r, id, DR_DESIRED_STOP);
-    dr_wall_ms later = dr_wall_now() + 1000;
+    struct dr_retention old = {.before = dr_wall_now() + 1000, .ops = 99, .steps = 99};
     dr_fault_arm("queue.commit.before@2=error");
-    assert_int_equal(dr_queue_retain(r->q, later, false, &ops, &steps, &r->err), DR_IO);
+    assert_int_equal(dr_queue_retain(r->q, &old, &r->err), DR_IO);
     dr_fault_arm(NULL);
     /* The operation is gone at once, so that nobody can run half of it; its steps follow. */
-    assert_int_equal(ops, 1);
-    assert_int_equal(steps, 0);
+    assert_int_equal(old.ops, 1);
+    assert_int_equal(old.steps, 0);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM operations"), 0);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM steps"), 12000);
     reopen_queue(r);
-    OK(r, dr_queue_retain(r->q, later, false, &ops, &steps, &r->err));
-    assert_int_equal(ops, 0);
-    assert_int_equal(steps, 12000);
+    OK(r, dr_queue_retain(r->q, &old, &r->err));
+    assert_int_equal(old.ops, 0);
+    assert_int_equal(old.steps, 12000);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM removals"), 0);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM steps"), 0);
     add_many(r, 1, "s1", 1);

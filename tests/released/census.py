@@ -24,7 +24,7 @@ WRITERS = {
     "sqlite-backup": "cli/erasure_cmd.c",
     "sqlite-keys": "archive/keys/data_key.c archive/keys/file.c cli/key_cmd.c engine/expiry/keys.c",
     "sqlite-notes": "engine/legal/counts.c engine/archive_view/census.c management/alerts_send.c:2 "
-                    "management/health_archives.c",
+                    "management/health_rotation.c",
     "sqlite-operation-erase": "engine/archive_registry/certificate.c:3 jobs/subject_erase/runner.c:2",
     "sqlite-people": "jobs/subject_erase/check/certificate.c",
     "table-operation": "tables/catalog/files.c:2",
@@ -40,7 +40,7 @@ OTHER_WRITERS = {
     "logs, reports and files that users keep": "adapters/redis/prepare.c base/fault.c cli/context.c cli/subject_cmd.c "
                                                "cli/draft_cmd.c:2 cli/policy_report_cmd.c management/report.c "
                                                "management/draft/review.c",
-    "the last release does not look for these files": "management/reloads.c",
+    "the last release does not look for these files": "management/reloads.c jobs/sql/run/steps.c",
     # Add nothing here. No case reads these yet.
     "untried": "collections/peer/bootstrap.c collections/peer/promotions.c collections/storage/shard_sql_pool.c "
                "engine/undo/undo.c jobs/qdrant/promote/live.c jobs/sql/family/twins.c management/access/urls.c "

@@ -9,7 +9,7 @@ import {healthLink} from './health.js';
 import {contextOf, isErasure, operationLink} from './names.js';
 
 const TOTALS_MS = 15000;
-const FILTERS = ['search', 'status', 'store', 'table', 'since', 'until'];
+const FILTERS = ['search', 'status', 'store', 'table', 'policy', 'since', 'until'];
 const STATUSES = ['open', 'planned', 'queued', 'running', 'interrupted', 'paused', 'blocked', 'stopped', 'done', 'rolled back'];
 
 function pace(op) {
@@ -85,6 +85,7 @@ function filterForm(filter) {
         field('Status', status),
         field('Store', text('store', {list: 'filter-stores', placeholder: 'Name or URL'})),
         field('Table', text('table')),
+        field('Policy', text('policy')),
         field('Since', text('since', {list: 'filter-times', placeholder: '7d or 2026-03-01'})),
         field('Until', text('until', {list: 'filter-times', placeholder: 'now'})))),
     choices('filter-stores', session.stores.map(({name}) => name)), choices('filter-times', ['today', 'yesterday', '24h', '7d', '30d']));
@@ -106,8 +107,13 @@ export function listView({query, signal}) {
         operations.length === limit && pageLink('Next', offset + limit)));
   }
   async function loadTotals() {
-    const {tables} = await get(`history?${new URLSearchParams(filter)}`);
-    return tables.length > 0 && h('section.card', {'data-key': 'totals'}, h('h2', 'In all'), totalsTable(tables, filter));
+    const {tables, complete_from: completeFrom} = await get(`history?${new URLSearchParams(filter)}`);
+    const hasPruned = tables.some(sum => sum.pruned_operations > 0);
+    return [
+      tables.length > 0 && h('section.card', {'data-key': 'totals'}, h('h2', 'In all'), totalsTable(tables, filter),
+        hasPruned && h('p.muted', 'These sums include older operations that the cleanup has removed from the list.')),
+      completeFrom && h('p.note', `The sums may be incomplete until ${completeFrom.slice(0, 10)}: an older drover removed operations without keeping them.`),
+    ];
   }
 
   // A mistake in the filter is shown as that, and not as a lost connection.

@@ -56,6 +56,14 @@ function nextRuns(policies) {
     when(policy.next_run_at, policy.timezone), policy.keeps])));
 }
 
+/** What the count of deleted items leaves out. */
+function otherChanges({deleted, ...others}) {
+  const putBack = ({put_back: items}) => items > 0 && `${count(items)} put back`;
+  const changed = Object.entries(others).filter(([, {items}]) => items > 0)
+    .map(([action, sum]) => [`${count(sum.items)} ${action}`, putBack(sum)].filter(Boolean).join(', '));
+  return joined([putBack(deleted), ...changed]);
+}
+
 function gone(history) {
   if (history?.failure) return h('p.note.bad', history.failure);
   if (!history?.tables.length) return h('p.muted', history ? 'Nothing was deleted or changed.' : 'Counting…');
@@ -69,12 +77,12 @@ function content(known) {
   const needs = [...waiting.map(operationRow), ...concerns(known, new Set(waiting.flatMap(op => [op.id, ...op.children])))];
   const isComplete = events && policies && erasures && health;
   const next = (policies?.policies ?? []).filter(policy => policy.next_run_at).sort((a, b) => a.next_run_at.localeCompare(b.next_run_at));
-  const {archives, tables} = history ?? {};
+  const {archives, actions} = history ?? {};
   return [[
     h('section.card', h('div.figures.alone',
       figure('Need a person', isComplete && count(needs.length), health?.overall_status && viewLink('health', badge(health.overall_status))),
       figure('Running or waiting', events && count(open.length)),
-      figure('Items in 30 days', tables && count(tables.reduce((sum, {items}) => sum + items, 0)), tables && `in ${counted(tables.length, 'table')}`),
+      figure('Deleted in 30 days', actions && count(actions.deleted.items), actions && otherChanges(actions)),
       figure('Archives', archives && size(archives.bytes), archives && `of ${counted(archives.count, 'operation')}`))),
     section('attention', 'Needs a person', needs, isComplete ? 'Nothing needs a person.' : 'Looking…'),
     section('open', 'Running', open.map(operationRow), events ? 'Nothing is running.' : 'Looking…'),

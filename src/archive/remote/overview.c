@@ -6,8 +6,11 @@
 #include <string.h>
 
 #include "archive/remote/remote_private.h"
+#include "base/words.h"
 
 enum { GROUPS_AT_ONCE = 8, PAGE_OBJECTS = 1000, GROUP_OBJECTS_MAX = 8 * PAGE_OBJECTS };
+
+enum { SPARSE_NUMBERS_MIN = 100 };
 
 struct group {
     struct remote_request request;
@@ -17,6 +20,7 @@ struct group {
 };
 
 struct overview {
+    bool has_many_others;
     struct dr_s3 *s3;
     struct group group[GROUPS_AT_ONCE];
     size_t started;
@@ -101,6 +105,16 @@ static enum dr_code start_group(struct overview *o, struct dr_remote_folder **fo
     return DR_OK;
 }
 
+/* Whether the prefix before `rest` stands for far more numbers than the `count` in its group. */
+static bool covers_many_more(const char *rest, size_t count)
+{
+    uint64_t numbers = 1;
+    for (; dr_is_digit(*rest); rest++) {
+        numbers *= 10;
+    }
+    return numbers > SPARSE_NUMBERS_MIN && numbers > 2 * count;
+}
+
 /* Splits a group that is large, is mostly unwanted, or would cover other installations. */
 static enum dr_code divide(struct overview *o, struct dr_remote_folder **folder, size_t count,
                            struct dr_err *err)
@@ -118,7 +132,9 @@ static enum dr_code divide(struct overview *o, struct dr_remote_folder **folder,
     while (first[shared] == last[shared]) {
         shared++;
     }
-    if (all <= GROUP_OBJECTS_MAX && all - wanted <= PAGE_OBJECTS && shared > strcspn(first, "/")) {
+    const bool is_small = all <= GROUP_OBJECTS_MAX && all - wanted <= PAGE_OBJECTS;
+    const bool is_sparse = o->has_many_others && covers_many_more(last + shared, count);
+    if (is_small && !is_sparse && shared > strcspn(first, "/")) {
         return start_group(o, folder, count, shared, err);
     }
     for (size_t from = 0, i = 1; i <= count; i++) {
@@ -130,9 +146,10 @@ static enum dr_code divide(struct overview *o, struct dr_remote_folder **folder,
     return DR_OK;
 }
 
-enum dr_code dr_remote_overview(struct dr_remote_folder **folder, size_t count, struct dr_err *err)
+enum dr_code dr_remote_overview(struct dr_remote_folder **folder, size_t count,
+                                bool has_many_others, struct dr_err *err)
 {
-    struct overview o = {0};
+    struct overview o = {.has_many_others = has_many_others};
     enum dr_code rc = remote_client(folder[0]->location.repository.state, &o.s3, err);
     if (rc == DR_OK) {
         rc = divide(&o, folder, count, err);

@@ -12,6 +12,7 @@ struct dr_remote_folder {
     bool is_listed, has_manifest, has_key;
     struct dr_archive_objects segments; /* with id and bytes; dr_free */
 };
-/* The folders have one URL, and are sorted by name. After a failure some may be listed. */
+/* The folders have one URL, and are sorted by name. After a failure some may be listed. With
+ * `has_many_others`, it avoids prefixes that would list far more folders than these. */
 DR_MUST enum dr_code dr_remote_overview(struct dr_remote_folder **folder, size_t count,
-                                        struct dr_err *err);
+                                        bool has_many_others, struct dr_err *err);

@@ -17,6 +17,7 @@
 
 enum {
     OBJECTS_MAX = 100000,
+    OTHERS_MAX = 200,        /* archives that are listed in passing */
     OBJECTS_PER_FOLDER = 2,  /* the manifest and the key */
     OBJECTS_PER_SEGMENT = 2, /* a claim and the seal, beside a piece for each frame */
 };
@@ -66,6 +67,7 @@ void dr_census_note_failure(struct dr_census *c, const char *url, const struct d
 struct reading {
     struct dr_queue *queue;
     struct dr_census *census;
+    size_t page_from; /* the first entry of the page that is being read */
 };
 
 static void add_archive(void *arg, const struct dr_op *op, bool has_manifest)
@@ -83,8 +85,10 @@ static void add_archive(void *arg, const struct dr_op *op, bool has_manifest)
 
 static void add_segment(void *arg, const struct dr_kept_segment *s)
 {
-    struct dr_census *c = ((const struct reading *)arg)->census;
-    struct dr_census_entry *e = dr_census_find(c, s->op_id);
+    const struct reading *r = arg;
+    const struct dr_census page = {.at = r->census->at + r->page_from,
+                                   .count = r->census->count - r->page_from};
+    struct dr_census_entry *e = dr_census_find(&page, s->op_id);
     const struct dr_archive_object object = {.id = s->step_id, .bytes = s->bytes};
     if (e != NULL) {
         dr_archive_objects_add(&e->expected, &object);
@@ -149,6 +153,16 @@ static void judge(struct dr_census_entry *e)
     e->lacks_key = dr_uid_is_encrypted(f->location.op_uid) && !f->has_key;
 }
 
+/* One that is missing or damaged leaves *out NULL. */
+static enum dr_code load_state(struct dr_queue *q, json_t **out, struct dr_err *err)
+{
+    if (dr_queue_load_document(q, document, out, err) == DR_UNREACHABLE) {
+        return DR_UNREACHABLE;
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
 static void save_state(struct dr_queue *q, const struct dr_census *c, size_t next,
                        const json_t *before)
 {
@@ -171,10 +185,7 @@ static enum dr_code list_folders(struct dr_queue *q, struct dr_census *c,
                                  struct dr_remote_folder **folder, struct dr_err *err)
 {
     DR_AUTO(json) json_t *state = NULL;
-    if (dr_queue_load_document(q, document, &state, err) == DR_UNREACHABLE) {
-        return DR_UNREACHABLE;
-    }
-    dr_err_clear(err);
+    DR_TRY(load_state(q, &state, err));
     for (size_t i = 0; i < c->count; i++) {
         folder[i] = &c->at[i].folder;
     }
@@ -184,7 +195,7 @@ static enum dr_code list_folders(struct dr_queue *q, struct dr_census *c,
         if (i == c->count || strcmp(url_of(folder[i]), url_of(folder[from])) != 0) {
             struct dr_err why = {0};
             if (dr_registry_check_bucket(q, url_of(folder[from]), &why) != DR_OK ||
-                dr_remote_overview(folder + from, i - from, &why) != DR_OK) {
+                dr_remote_overview(folder + from, i - from, c->is_partial, &why) != DR_OK) {
                 dr_census_note_failure(c, url_of(folder[from]), &why);
             }
             from = i;
@@ -240,11 +251,64 @@ static void find_locked(struct dr_census *c, bool wants_private, struct dr_censu
     }
 }
 
-enum dr_code dr_census_take(struct dr_queue *q, struct dr_census *out, struct dr_err *err)
+enum dr_code dr_census_find_damaged(struct dr_queue *q, struct dr_id_set *ids, struct dr_err *err)
 {
+    DR_AUTO(json) json_t *state = NULL;
+    DR_TRY(load_state(q, &state, err));
+    DR_JSON_EACH (id, json_object_get(state, "damaged")) {
+        if (json_integer_value(id) > 0) {
+            dr_id_set_add(ids, json_integer_value(id));
+        }
+    }
+    return DR_OK;
+}
+
+static int compare_entries(const void *a, const void *b)
+{
+    return compare_id(&((const struct dr_census_entry *)a)->folder.location.op_id, b);
+}
+
+/* Each page is in order by itself while it is read, and the whole afterwards. */
+static enum dr_code read_queue(struct dr_queue *q, struct dr_id_set *ids, struct dr_census *c,
+                               struct dr_err *err)
+{
+    struct reading reading = {.queue = q, .census = c};
+    const struct dr_kept_visitor visitor = {add_archive, add_segment, &reading};
+    struct dr_id_list page;
+    dr_id_set_page(ids, INT64_MAX, &page);
+    while (page.count > 0) {
+        reading.page_from = c->count;
+        DR_TRY(dr_queue_kept_in_buckets(q, &page, &visitor, err));
+        dr_id_set_page(ids, page.id[page.count - 1], &page);
+    }
+    if (c->count > 1) {
+        qsort(c->at, c->count, sizeof *c->at, compare_entries);
+    }
+    return DR_OK;
+}
+
+/* Whether the queue keeps more archives than a listing by the census's own names should meet. */
+static enum dr_code is_among_many(struct dr_queue *q, const struct dr_census *c, bool *is_out,
+                                  struct dr_err *err)
+{
+    DR_AUTO(id_set) struct dr_id_set kept = {0};
+    const struct dr_op_range range = {DR_OPS_KEPT, INT64_MAX, (int64_t)c->count + OTHERS_MAX};
+    DR_TRY(dr_queue_find_ops(q, range, &kept, err));
+    *is_out = dr_id_set_size(&kept) == (uint64_t)range.max;
+    return DR_OK;
+}
+
+enum dr_code dr_census_take(struct dr_queue *q, const struct dr_id_set *ids, struct dr_census *out,
+                            struct dr_err *err)
+{
+    DR_AUTO(id_set) struct dr_id_set covered = {0};
     *out = (struct dr_census){.unreachable = json_object()};
-    const struct dr_kept_visitor visitor = {add_archive, add_segment, &(struct reading){q, out}};
-    enum dr_code rc = dr_queue_kept_in_buckets(q, &visitor, err);
+    dr_id_set_add_all(&covered, ids);
+    DR_TRY(dr_census_find_damaged(q, &covered, err));
+    enum dr_code rc = read_queue(q, &covered, out, err);
+    if (rc == DR_OK && out->count > 0) {
+        rc = is_among_many(q, out, &out->is_partial, err);
+    }
     if (rc == DR_OK && out->count > 0) {
         DR_AUTO(free) void *scratch = dr_calloc(out->count, sizeof(void *));
         rc = list_folders(q, out, scratch, err);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares all archives in buckets with the queue, by listings and without reading them. Blocks.
+/* Compares archives in buckets with the queue, by listings and without reading them. Blocks.
  * Any thread. */
 #pragma once
 
 #include "archive/remote/overview.h"
 #include "engine/archive_registry/registry.h"
+#include "engine/queue/id_set.h"
 
 /* What health checks have read. Its "damaged" has the key "OP/0" for such an archive in a bucket.
  */
@@ -24,11 +25,17 @@ struct dr_census {              /* zeroed it is empty */
     size_t count, room;
     json_t *unreachable;   /* URL: why it could not be asked */
     struct dr_err failure; /* the last of those */
+    bool is_partial;       /* the buckets have many other archives */
     bool has_failed;       /* a text was not UTF-8 */
 };
-/* Lists about 100,000 objects at most. If there are more, the next census goes on, and also lists
- * what was damaged. A bucket that fails is not an error. Release *out in any case. */
-DR_MUST enum dr_code dr_census_take(struct dr_queue *q, struct dr_census *out, struct dr_err *err);
+/* Adds the operations whose archives an earlier census has found damaged. */
+DR_MUST enum dr_code dr_census_find_damaged(struct dr_queue *q, struct dr_id_set *ids,
+                                            struct dr_err *err);
+/* Covers the archives of these operations, and those that were damaged. Lists about 100,000 objects
+ * at most. If there are more, the next census goes on. A bucket that fails is not an error. Release
+ * *out in any case. */
+DR_MUST enum dr_code dr_census_take(struct dr_queue *q, const struct dr_id_set *ids,
+                                    struct dr_census *out, struct dr_err *err);
 void dr_census_fini(struct dr_census *c);
 #define dr_auto_census dr_census_fini
 

@@ -272,7 +272,7 @@ enum dr_code dr_archive_view_find(struct dr_queue *q, const struct dr_archive_vi
     *out = NULL;
     DR_TRY(begin_search(look, &s, err));
     s.queue = q;
-    DR_TRY(dr_queue_restores(q, &s.restores, err));
+    DR_TRY(dr_queue_restores(q, NULL, &s.restores, err));
     DR_TRY(dr_each_op(q, search_op, &s, err));
     return end_search(&s, out, err);
 }

@@ -342,7 +342,8 @@ char *dr_returns_warning(struct dr_queue *q, const struct dr_op *op)
         return dr_asprintf("operation %" PRId64 " is exported although it was rolled back%s",
                            op->id, dr_show_undo_counts(op, counts));
     }
-    if (dr_queue_restores(q, &restores, NULL) != DR_OK) {
+    const struct dr_id_list own = {.count = 1, .id = {op->id}};
+    if (dr_queue_restores(q, &own, &restores, NULL) != DR_OK) {
         return dr_asprintf("cannot tell whether rows of operation %" PRId64 " were put back",
                            op->id);
     }

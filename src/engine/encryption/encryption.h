@@ -32,7 +32,6 @@ DR_MUST enum dr_code dr_encryption_put(struct dr_queue *q, const struct dr_plan 
 enum { DR_ENCRYPTION_HASH_BYTES = 48 };
 DR_MUST enum dr_code dr_encryption_hash(struct dr_queue *q, const char *text,
                                         char out[DR_ENCRYPTION_HASH_BYTES], struct dr_err *err);
-#define DR_ASKED_KEY "asked_hash" /* in a stored summary */
 /* Seals a step that an import has taken from a segment's header. New texts go into `arena`. */
 DR_MUST enum dr_code dr_encryption_seal_step(const struct dr_cipher_key *key,
                                              struct dr_arena *arena, struct dr_plan_step *step,

@@ -88,5 +88,5 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
 enum dr_code erasure_expire_emptied(struct dr_queue *q, struct tombstones *tombstones,
                                     const char *by, struct dr_err *err)
 {
-    return dr_each_op(q, look_at_op, &(struct search){q, tombstones, by}, err);
+    return dr_each_op_of(q, DR_OPS_KEPT, look_at_op, &(struct search){q, tombstones, by}, err);
 }

@@ -7,6 +7,7 @@
 #include "archive/keys/keys.h"
 #include "base/fault.h"
 #include "base/file.h"
+#include "engine/archive_registry/folders.h"
 #include "engine/archive_registry/generation.h"
 #include "engine/archive_registry/inventory.h"
 #include "engine/expiry/expiry_private.h"
@@ -17,6 +18,8 @@
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/reserve.h"
+
+enum { LISTED_FOLDERS_MAX = 1000, RECENT_AUDIT_LINES = 256 };
 
 static const int64_t jump_ms_min = 60LL * 60 * 1000;
 static const dr_mono_ms distrust_ms = DR_DAY_MS;
@@ -145,7 +148,6 @@ enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, cons
 struct sweep {
     struct dr_queue *queue;
     const struct dr_expiry *expiry;
-    struct dr_archive_objects folders;
     bool is_bucket_away;     /* so each further archive there would only cost another timeout */
     bool has_freed_children; /* which are newer, and so were passed before */
 };
@@ -193,8 +195,7 @@ static bool is_chosen(const struct sweep *s, const struct dr_op *op)
 {
     const struct dr_expiry *x = s->expiry;
     if (op->is_archive_expired) {
-        return op->origin.archive_url[0] != '\0' ||
-               dr_archive_objects_find(&s->folders, op->id) != NULL;
+        return op->origin.archive_url[0] != '\0' || dr_registry_has_folder(s->queue, op->id);
     }
     if (op->id == x->spared_op || is_needed(s, op) || !dr_registry_is_due(op, x->now)) {
         return false;
@@ -221,7 +222,7 @@ static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
 {
     const bool has_remains =
         op->origin.archive_url[0] != '\0' ||
-        (dr_uid_is_encrypted(op->uid) && dr_archive_objects_find(&s->folders, op->id) != NULL);
+        (dr_uid_is_encrypted(op->uid) && dr_registry_has_folder(s->queue, op->id));
     return has_remains && op->archive_until == 0 && !op->is_archive_expired &&
            op->status == DR_O_DONE && !dr_queue_is_neighbours(s->queue, op->id, NULL);
 }
@@ -292,21 +293,44 @@ static enum dr_code sweep_child(void *arg, const struct dr_op *listed, struct dr
                                                                  : DR_OK;
 }
 
+/* A crash during an expiry leaves a folder, and so does an operation that has only a key. Among
+ * very many folders, an automatic sweep looks only for those of the latest events. `health` reports
+ * any other. */
+static enum dr_code find_remains(const struct sweep *s, struct dr_id_set *ids, struct dr_err *err)
+{
+    const struct dr_op_range many = {DR_OPS_KEPT, INT64_MAX, LISTED_FOLDERS_MAX};
+    DR_AUTO(id_set) struct dr_id_set kept = {0};
+    DR_TRY(dr_queue_find_ops(s->queue, DR_WHOLE_CLASS(DR_OPS_LEFT_IN_BUCKET), ids, err));
+    if (s->expiry->is_automatic) {
+        DR_TRY(dr_queue_find_ops(s->queue, many, &kept, err));
+    }
+    if (dr_id_set_size(&kept) == LISTED_FOLDERS_MAX) {
+        return dr_queue_find_recent(s->queue, RECENT_AUDIT_LINES, ids, err);
+    }
+    return dr_registry_find_spare_folders(s->queue, ids, err);
+}
+
+static enum dr_code sweep_all(struct sweep *s, struct dr_err *err)
+{
+    DR_AUTO(id_set) struct dr_id_set ids = {0};
+    DR_AUTO(id_set) struct dr_id_set children = {0};
+    DR_TRY(find_remains(s, &ids, err));
+    DR_TRY(dr_queue_find_expiring(s->queue, s->expiry->now, &ids, err));
+    DR_TRY(dr_each_op_in(s->queue, &ids, sweep_op, s, err));
+    if (s->has_freed_children) {
+        DR_TRY(dr_queue_find_expiring(s->queue, s->expiry->now, &children, err));
+    }
+    return dr_each_op_in(s->queue, &children, sweep_child, s, err);
+}
+
 enum dr_code dr_registry_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
                                     struct dr_err *err)
 {
-    const struct dr_repository repository = dr_registry_repository(q);
     struct sweep s = {.queue = q, .expiry = expiry};
     if (!expiry->skips_erasures) {
         DR_TRY(dr_erasure_close_due(q, expiry, err));
     }
-    const enum dr_code rc = dr_archive_list_folders(&repository, &s.folders, err);
-    DR_AUTO(free) struct dr_archive_object *folders = s.folders.at;
-    DR_TRY(rc);
-    DR_TRY(dr_each_op(q, sweep_op, &s, err));
-    if (s.has_freed_children) {
-        DR_TRY(dr_each_op(q, sweep_child, &s, err));
-    }
+    DR_TRY(sweep_all(&s, err));
     if (expiry->is_dry_run) {
         return DR_OK;
     }

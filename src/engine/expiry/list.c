@@ -272,7 +272,7 @@ void dr_erasure_remind(struct dr_queue *q, json_t *hold)
 {
     struct dr_err why = {0};
     struct listing r = {q, .list = json_array()};
-    if (dr_queue_each_erasure(q, 0, remind, &r, &why) != DR_OK) {
+    if (dr_queue_each_unsettled_erasure(q, remind, &r, &why) != DR_OK) {
         dr_json_push(&r.list, json_string("erasures could not be checked for held items; see "
                                           "drover subject list"));
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a filter of operations, and applies it. Any thread. */
-#include "engine/history/history.h"
+#include "engine/history/history_private.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -17,9 +17,8 @@
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
-#include "engine/queue/policies.h"
 
-enum { BLOCK_BYTES = 4096, STATUS_BYTES = 32 };
+enum { STATUS_BYTES = 32 };
 
 /* ---- reading ---- */
 
@@ -80,6 +79,7 @@ enum dr_code dr_history_read_filter(const char *(*get)(const void *arg, const ch
     const char *status = get(arg, "status");
     *out = (struct dr_op_filter){.store = get(arg, "store"),
                                  .table = get(arg, "table"),
+                                 .policy = get(arg, "policy"),
                                  .status = status != NULL ? find_status(status) : NULL,
                                  .search = get(arg, "search")};
     for (size_t i = 0; i < 2; i++) {
@@ -107,7 +107,7 @@ enum dr_code dr_history_read_filter(const char *(*get)(const void *arg, const ch
 bool dr_history_is_filtered(const struct dr_op_filter *f)
 {
     return f->from != 0 || f->upto != 0 || f->store != NULL || f->table != NULL ||
-           f->status != NULL || f->search != NULL;
+           f->policy != NULL || f->status != NULL || f->search != NULL;
 }
 
 /* ---- matching ---- */
@@ -117,14 +117,24 @@ bool dr_history_has_time(const struct dr_op_filter *f, dr_wall_ms at)
     return at >= f->from && (f->upto == 0 || at < f->upto);
 }
 
+dr_wall_ms history_first_at(const struct dr_op *op)
+{
+    return op->started_at != 0 ? op->started_at : op->created_at;
+}
+
+dr_wall_ms history_last_at(const struct dr_op *op)
+{
+    const dr_wall_ms first = history_first_at(op);
+    if (op->ended_at == 0 && !dr_op_status_is_resting(op->status)) {
+        return INT64_MAX;
+    }
+    const dr_wall_ms last = op->ended_at != 0 ? op->ended_at : op->progress_at;
+    return last > first ? last : first;
+}
+
 static bool is_in_period(const struct dr_op_filter *f, const struct dr_op *op)
 {
-    const dr_wall_ms first = op->started_at != 0 ? op->started_at : op->created_at;
-    const dr_wall_ms last = op->ended_at != 0                      ? op->ended_at
-                            : !dr_op_status_is_resting(op->status) ? INT64_MAX
-                            : op->progress_at > first              ? op->progress_at
-                                                                   : first;
-    return last >= f->from && (f->upto == 0 || first < f->upto);
+    return history_last_at(op) >= f->from && (f->upto == 0 || history_first_at(op) < f->upto);
 }
 
 /* "blocked" and "interrupted" also choose rollbacks that are. */
@@ -141,7 +151,7 @@ static bool ends_with_name(struct dr_url_part path, const char *name)
            (path.len == bytes || path.at[path.len - bytes - 1] == '/');
 }
 
-static bool names_store(const char *given, const char *stored)
+bool history_names_store(const char *given, const char *stored)
 {
     char name[DR_NAMED_NAME_BYTES];
     DR_AUTO(free) char *record = NULL;
@@ -163,10 +173,16 @@ static bool names_store(const char *given, const char *stored)
            (url.hosts.at != NULL && dr_url_part_is(dr_url_next(&url.hosts, ':'), given));
 }
 
+const char *history_without_schema(const char *table)
+{
+    const char *dot = strchr(table, '.');
+    return dot != NULL ? dot + 1 : NULL;
+}
+
 static bool is_without_schema(const char *name, const char *qualified)
 {
-    const char *dot = strchr(qualified, '.');
-    return dot != NULL && strcasecmp(dot + 1, name) == 0;
+    const char *bare = history_without_schema(qualified);
+    return bare != NULL && strcasecmp(bare, name) == 0;
 }
 
 bool dr_history_names_table(const char *given, const char *table)
@@ -175,13 +191,13 @@ bool dr_history_names_table(const char *given, const char *table)
            is_without_schema(table, given);
 }
 
-static enum dr_code has_table(struct dr_queue *q, const char *given, const struct dr_op *op,
-                              bool *has_out, struct dr_err *err)
+static enum dr_code has_table(struct dr_history_page *page, const char *given,
+                              const struct dr_op *op, bool *has_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *tables = NULL;
     *has_out = dr_history_names_table(given, op->target);
-    if (!*has_out && q != NULL) {
-        DR_TRY(dr_history_tables(q, op, NULL, &tables, err));
+    if (!*has_out && page->queue != NULL) {
+        DR_TRY(dr_history_tables(page, op, &tables, err));
     }
     DR_JSON_MEMBERS (name, counts, tables) {
         *has_out = *has_out || dr_history_names_table(given, name);
@@ -195,18 +211,27 @@ struct place_search {
     bool is_found;
 };
 
-static enum dr_code check_place(void *arg, const struct dr_op *op, struct dr_err *err)
+static enum dr_code check_part(void *arg, const struct dr_op *part, struct dr_err *err);
+
+static enum dr_code check_place(struct place_search *s, struct dr_history_page *page,
+                                const struct dr_op *op, struct dr_err *err)
 {
-    struct place_search *s = arg;
     const struct dr_op_filter *f = s->filter;
     if (op->has_children) {
-        return dr_each_child(s->queue, op->id, check_place, s, err);
+        return dr_each_child(s->queue, op->id, check_part, s, err);
     }
-    if (s->is_found || (f->store != NULL && !names_store(f->store, op->store_url))) {
+    if (s->is_found || (f->store != NULL && !history_names_store(f->store, op->store_url))) {
         return DR_OK;
     }
     s->is_found = f->table == NULL;
-    return s->is_found ? DR_OK : has_table(s->queue, f->table, op, &s->is_found, err);
+    return s->is_found ? DR_OK : has_table(page, f->table, op, &s->is_found, err);
+}
+
+static enum dr_code check_part(void *arg, const struct dr_op *part, struct dr_err *err)
+{
+    struct place_search *s = arg;
+    DR_AUTO(history_page) struct dr_history_page page = history_page_of(s->queue, part->id);
+    return check_place(s, &page, part, err);
 }
 
 /* An erasure's note is in its certificate, and until then in the encrypted job. The job of a final
@@ -238,100 +263,89 @@ json_t *dr_history_note(struct dr_queue *q, const struct dr_op *op)
 }
 
 /* Also the names below the top, which are those of columns. */
-static bool holds_text(json_t *value, const char *text, bool is_top)
+static void add_texts(const json_t *value, bool is_top, struct dr_str *out)
 {
-    bool does = json_is_string(value) && strcasestr(json_string_value(value), text) != NULL;
+    if (json_is_string(value)) {
+        dr_str_addf(out, "\n%s", json_string_value(value));
+    }
     DR_JSON_EACH (item, value) {
-        does = does || holds_text(item, text, false);
+        add_texts(item, false, out);
     }
     DR_JSON_MEMBERS (name, member, value) {
-        does =
-            does || (!is_top && strcasestr(name, text) != NULL) || holds_text(member, text, false);
+        if (!is_top) {
+            dr_str_addf(out, "\n%s", name);
+        }
+        add_texts(member, false, out);
     }
-    return does;
 }
 
-static bool has_details(struct dr_queue *q, const char *text, const struct dr_op *op)
+void history_add_selection(const json_t *selection, struct dr_str *out)
+{
+    add_texts(selection, true, out);
+}
+
+static bool has_details(struct dr_history_page *page, const char *text, const struct dr_op *op)
 {
     DR_AUTO(json) json_t *tables = NULL;
-    DR_AUTO(json) json_t *shown = dr_selection_json(q, op);
-    bool has = holds_text(json_object_get(shown, "selection"), text, true);
-    if (has || dr_history_tables(q, op, NULL, &tables, NULL) != DR_OK) {
-        return has;
+    DR_AUTO(json) json_t *shown = dr_selection_json(page->queue, op);
+    DR_AUTO(str) struct dr_str details = {0};
+    history_add_selection(json_object_get(shown, "selection"), &details);
+    if (dr_history_tables(page, op, &tables, NULL) == DR_OK) {
+        DR_JSON_MEMBERS (name, counts, tables) {
+            dr_str_addf(&details, "\n%s", name);
+        }
     }
-    DR_JSON_MEMBERS (name, counts, tables) {
-        has = has || strcasestr(name, text) != NULL;
-    }
-    return has;
+    return strcasestr(dr_str_text(&details), text) != NULL;
 }
 
-static bool has_text(struct dr_queue *q, const char *text, const struct dr_op *op)
+/* terms.c must put each text that this looks at into the operation's term. */
+static bool has_text(struct dr_history_page *page, const char *text, const struct dr_op *op)
 {
+    struct dr_queue *q = page->queue;
+    const char *policy = "";
     DR_AUTO(free) char *title = dr_asprintf("#%" PRId64 " %s %s", op->id, op->kind, op->target);
     if (strcasestr(title, text) != NULL || strcasestr(op->request_reason, text) != NULL) {
         return true;
     }
-    struct dr_op parent;
-    if (op->parent_id != 0 && dr_queue_op(q, op->parent_id, &parent, NULL) == DR_OK &&
-        has_text(q, text, &parent)) {
+    if (history_policy(page, op->id, &policy, NULL) == DR_OK && strcasestr(policy, text) != NULL) {
         return true;
     }
-    struct dr_policy_run_list runs = {0};
+    struct dr_op parent;
+    if (op->parent_id != 0 && dr_queue_op(q, op->parent_id, &parent, NULL) == DR_OK) {
+        DR_AUTO(history_page) struct dr_history_page own = history_page_of(q, parent.id);
+        if (has_text(&own, text, &parent)) {
+            return true;
+        }
+    }
     DR_AUTO(json) json_t *note = dr_history_note(q, op);
-    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     return (json_is_string(note) && strcasestr(json_string_value(note), text) != NULL) ||
-           (dr_queue_policy_run_of_op(q, op->id, arena, &runs, NULL) == DR_OK && runs.count > 0 &&
-            strcasestr(runs.at[0].policy, text) != NULL) ||
-           has_details(q, text, op);
+           has_details(page, text, op);
+}
+
+enum dr_code history_matches(struct dr_history_page *page, const struct dr_op_filter *f,
+                             const struct dr_op *op, bool *is_out, struct dr_err *err)
+{
+    struct dr_queue *q = page->queue;
+    struct place_search place = {q, f, .is_found = f->store == NULL && f->table == NULL};
+    const char *policy = "";
+    *is_out = false;
+    if (!is_in_period(f, op) || (f->status != NULL && !has_status(q, f->status, op))) {
+        return DR_OK;
+    }
+    if (f->policy != NULL && q != NULL) {
+        DR_TRY(history_policy(page, op->id, &policy, err));
+    }
+    if (f->policy != NULL && strcmp(f->policy, policy) != 0) {
+        return DR_OK;
+    }
+    DR_TRY(place.is_found ? DR_OK : check_place(&place, page, op, err));
+    *is_out = place.is_found && (f->search == NULL || has_text(page, f->search, op));
+    return DR_OK;
 }
 
 enum dr_code dr_history_matches(struct dr_queue *q, const struct dr_op_filter *f,
                                 const struct dr_op *op, bool *is_out, struct dr_err *err)
 {
-    struct place_search place = {q, f, .is_found = f->store == NULL && f->table == NULL};
-    *is_out = false;
-    if (!is_in_period(f, op) || (f->status != NULL && !has_status(q, f->status, op))) {
-        return DR_OK;
-    }
-    DR_TRY(place.is_found ? DR_OK : check_place(&place, op, err));
-    *is_out = place.is_found && (f->search == NULL || has_text(q, f->search, op));
-    return DR_OK;
-}
-
-enum dr_code dr_history_each(struct dr_queue *q, struct dr_history_walk *w, struct dr_err *err)
-{
-    uint32_t count = 0;
-    DR_AUTO(free) struct dr_op *page = dr_malloc(DR_WALK_PAGE * sizeof *page);
-    do {
-        DR_TRY(dr_queue_ops(q, w->before, page, DR_WALK_PAGE, &count, err));
-        for (uint32_t i = 0; i < count && !w->is_over; i++) {
-            bool is_match = false;
-            w->before = page[i].id;
-            DR_TRY(dr_history_matches(q, w->filter, &page[i], &is_match, err));
-            DR_TRY(is_match ? w->each(w, &page[i], err) : DR_OK);
-        }
-    } while (count == DR_WALK_PAGE && !w->is_over);
-    return DR_OK;
-}
-
-static enum dr_code end_walk(struct dr_history_walk *w, const struct dr_op *op, struct dr_err *err)
-{
-    w->is_over = true;
-    return DR_OK;
-}
-
-enum dr_code dr_history_check_names(struct dr_queue *q, const struct dr_op_filter *f,
-                                    struct dr_err *err)
-{
-    const struct dr_op_filter names = {.store = f->store, .table = f->table};
-    struct dr_history_walk w = {.filter = &names, .each = end_walk};
-    if (!dr_history_is_filtered(&names)) {
-        return DR_OK;
-    }
-    DR_TRY(dr_history_each(q, &w, err));
-    return w.is_over ? DR_OK
-                     : dr_fail(err, DR_NOT_FOUND, "no operation has ever worked on that %s",
-                               f->store == NULL   ? "table"
-                               : f->table == NULL ? "store"
-                                                  : "table in that store");
+    DR_AUTO(history_page) struct dr_history_page page = history_page_of(q, op->id);
+    return history_matches(&page, f, op, is_out, err);
 }

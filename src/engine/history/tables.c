@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Counts by table what operations have deleted or changed, and what is back. Any thread. */
-#include "engine/history/history.h"
+#include "engine/history/history_private.h"
 
 #include <math.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_build.h"
-#include "base/named.h"
+#include "base/secret.h"
 #include "base/set.h"
+#include "base/url_rules.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/encryption/encryption.h"
 #include "engine/kind.h"
@@ -17,11 +18,6 @@
 #include "engine/queue/children.h"
 #include "engine/queue/history.h"
 #include "engine/undo/conflicts.h"
-#include "obs/log.h"
-
-enum { URL_BYTES = 512 };
-
-/* ---- one operation ---- */
 
 /* Certificates, plans and lists of conflicts leave out the schema of the operation's target. */
 static json_t *counts_of(json_t *tables, const char *name)
@@ -150,133 +146,136 @@ static enum dr_code add_restore(struct dr_queue *q, int64_t id, struct dr_set *s
     return DR_OK;
 }
 
-enum dr_code dr_history_counts_read(struct dr_queue *q, dr_wall_ms from,
-                                    struct dr_history_counts *out, struct dr_err *err)
+/* Without restores. */
+static enum dr_code count_tables(struct dr_history_page *page, const struct dr_op *op,
+                                 json_t *tables, struct dr_err *err)
 {
-    DR_TRY(dr_queue_erased_by_table(q, 0, from, &out->erased, err));
-    return dr_queue_restores(q, &out->restores, err);
-}
-
-void dr_history_counts_fini(struct dr_history_counts *c)
-{
-    json_decref(c->erased);
-    json_decref(c->restores);
-}
-
-enum dr_code dr_history_tables(struct dr_queue *q, const struct dr_op *op,
-                               const struct dr_history_counts *known, json_t **out,
-                               struct dr_err *err)
-{
+    struct dr_queue *q = page->queue;
+    const struct dr_kind *kind = dr_kinds_find(op->kind);
+    const json_t *tree = NULL;
+    const json_t *erased = NULL;
     DR_AUTO(json) json_t *plan = NULL;
     DR_AUTO(json) json_t *certificate = NULL;
-    DR_AUTO(json) json_t *own = NULL;
-    DR_AUTO(set) struct dr_set seen = {0};
-    const struct dr_kind *kind = dr_kinds_find(op->kind);
-    *out = json_object();
-    if (op->source_op != 0 || op->has_children || op->items_done == 0) {
-        return DR_OK;
-    }
-    const bool has_runner = kind != NULL && kind->runner != NULL;
-    const bool has_plan = has_runner && dr_job_read_summary(q, op->id, &plan, NULL) == DR_OK;
-    const json_t *tree = has_plan ? json_object_get(json_object_get(plan, "layout"), "tree") : NULL;
-    if (has_runner) {
+    if (kind != NULL && kind->runner != NULL) {
+        if (dr_job_read_summary(q, op->id, &plan, NULL) == DR_OK) {
+            tree = json_object_get(json_object_get(plan, "layout"), "tree");
+        }
         DR_TRY(dr_certificate_read(q, op->id, &certificate, err));
     }
     if (tree != NULL || json_object_get(certificate, "tables") != NULL) {
-        divide(q, op, tree, certificate, *out);
-    } else {
-        DR_TRY(known != NULL ? DR_OK : dr_queue_erased_by_table(q, op->id, 0, &own, err));
-        (void)json_object_update(*out,
-                                 dr_queue_member(known != NULL ? known->erased : own, op->id));
+        divide(q, op, tree, certificate, tables);
+        return DR_OK;
     }
-    /* A rollback also counts what was there already. */
-    const bool counts_restores = known != NULL && op->desired_state != DR_DESIRED_ROLLBACK;
-    DR_JSON_EACH (id, counts_restores ? dr_queue_member(known->restores, op->id) : NULL) {
-        DR_TRY(add_restore(q, json_integer_value(id), &seen, *out, err));
+    DR_TRY(history_read(page, HISTORY_ERASED, op->id, &erased, err));
+    (void)json_object_update_new(tables, json_deep_copy(erased));
+    return DR_OK;
+}
+
+static enum dr_code count_restores(struct dr_history_page *page, const struct dr_op *op,
+                                   json_t *tables, struct dr_err *err)
+{
+    const json_t *restores = NULL;
+    DR_AUTO(set) struct dr_set seen = {0};
+    if (op->desired_state == DR_DESIRED_ROLLBACK) { /* it also counts what was there already */
+        return DR_OK;
+    }
+    DR_TRY(history_read(page, HISTORY_RESTORES, op->id, &restores, err));
+    DR_JSON_EACH (id, restores) {
+        DR_TRY(add_restore(page->queue, json_integer_value(id), &seen, tables, err));
     }
     return DR_OK;
 }
 
-/* ---- many operations ---- */
-
-struct totals {
-    struct dr_queue *queue;
-    const struct dr_history_counts *known;
-    json_t *sums; /* by store, table and action */
-};
-
-/* Operations come newest first. */
-static json_t *find_sum(json_t *sums, const struct dr_op *op, const char *table)
+/* Plans and lists of conflicts go with the archive, and restores are pruned after it. So the stored
+ * counts hold from then on. Only a restore that they lack, because of a crash, can raise them. */
+static enum dr_code keep_stored(struct dr_history_page *page, const struct dr_op *op,
+                                const json_t *stored, json_t *tables, struct dr_err *err)
 {
-    char url[URL_BYTES];
-    char name[DR_NAMED_NAME_BYTES];
-    const char *action = dr_kinds_words(op->kind)->done;
-    const bool is_named = dr_named_name_of(op->store_url, name) != NULL;
-    (void)dr_url_redact(op->store_url, url, sizeof url);
-    DR_AUTO(free) char *key = dr_asprintf("%s\n%s\n%s", is_named ? name : url, table, action);
-    if (json_object_get(sums, key) == NULL) {
-        (void)json_object_set_new_nocheck(
-            sums, key,
-            json_pack("{s:o, s:s?, s:s, s:s, s:s, s:i, s:i, s:b, s:i, s:o}", "store",
-                      dr_show_text_json(url), "store_name", is_named ? name : NULL, "table", table,
-                      "action", action, "noun", dr_show_noun(op), "items", 0, "put_back", 0,
-                      "estimated", 0, "operations", 0, "last_at", dr_json_time(op->started_at)));
+    DR_JSON_MEMBERS (name, counts, stored) {
+        json_t *copy = json_copy(counts);
+        dr_json_put(&copy, "put_back", json_integer(0));
+        (void)json_object_set_new(tables, name, copy);
     }
-    return json_object_get(sums, key);
-}
-
-static enum dr_code add_op(struct dr_history_walk *w, const struct dr_op *op, struct dr_err *err)
-{
-    const struct totals *t = w->arg;
-    const char *wanted = w->filter->table;
-    DR_AUTO(json) json_t *tables = NULL;
-    if (op->desired_state == DR_DESIRED_ROLLBACK && op->started_at < w->filter->from) {
-        return DR_OK; /* the period has only its rollback */
-    }
-    DR_TRY(dr_history_tables(t->queue, op, t->known, &tables, err));
-    /* The target may be an alias, a pattern or a parent table, which stands for all of them. */
-    const bool is_whole = wanted == NULL || counts_of(tables, wanted) == NULL;
-    DR_JSON_MEMBERS (table, counts, tables) {
-        if (is_whole || dr_history_names_table(wanted, table)) {
-            json_t *sum = find_sum(t->sums, op, table);
-            if (dr_json_get_flag(counts, "estimated")) {
-                (void)json_object_set_new(sum, "estimated", json_true());
-            }
-            dr_json_increase(sum, "items", dr_json_get_integer(counts, "items"));
-            dr_json_increase(sum, "put_back", dr_json_get_integer(counts, "put_back"));
-            dr_json_increase(sum, "operations", 1);
+    DR_TRY(count_restores(page, op, tables, err));
+    DR_JSON_MEMBERS (name, counts, tables) {
+        json_t *put_back = json_object_get(counts, "put_back");
+        const json_int_t before = dr_json_get_integer(json_object_get(stored, name), "put_back");
+        if (before > json_integer_value(put_back)) {
+            (void)json_integer_set(put_back, before);
         }
     }
     return DR_OK;
 }
 
-static int compare_sums(const void *a, const void *b)
-{
-    const json_t *x = *(json_t *const *)a;
-    const json_t *y = *(json_t *const *)b;
-    const json_int_t more = dr_json_get_integer(y, "items") - dr_json_get_integer(x, "items");
-    return more != 0 ? (more > 0) - (more < 0)
-                     : strcmp(dr_json_get_string(x, "table"), dr_json_get_string(y, "table"));
-}
-
-enum dr_code dr_history_totals(struct dr_queue *q, const struct dr_op_filter *f, json_t **out,
+enum dr_code dr_history_tables(struct dr_history_page *page, const struct dr_op *op, json_t **out,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *sums = json_object();
-    DR_AUTO(history_counts) struct dr_history_counts known = {0};
-    size_t count = 0;
-    *out = json_array();
-    DR_TRY(dr_history_counts_read(q, f->from, &known, err));
-    struct totals totals = {q, &known, sums};
-    struct dr_history_walk w = {.filter = f, .each = add_op, .arg = &totals};
-    DR_TRY(dr_history_each(q, &w, err));
-    DR_AUTO(free) json_t **sorted = dr_calloc(json_object_size(sums) + 1, sizeof(json_t *));
-    DR_JSON_MEMBERS (key, sum, sums) {
-        sorted[count++] = sum;
+    const json_t *stored = NULL;
+    *out = json_object();
+    if (op->source_op != 0 || op->has_children || op->items_done == 0) {
+        return DR_OK;
     }
-    qsort((void *)sorted, count, sizeof(json_t *), compare_sums);
-    for (size_t i = 0; i < count; i++) {
-        dr_json_push(out, json_incref(sorted[i]));
+    if (op->is_summarized || op->is_archive_expired) {
+        DR_TRY(history_read(page, HISTORY_STORED, op->id, &stored, err));
     }
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    if (stored != NULL && op->is_summarized) {
+        (void)json_object_update_new(*out, json_deep_copy(stored));
+        return DR_OK;
+    }
+    if (stored != NULL) {
+        return keep_stored(page, op, stored, *out, err);
+    }
+    DR_TRY(count_tables(page, op, *out, err));
+    return count_restores(page, op, *out, err);
+}
+
+/* ---- tallies ---- */
+
+const char *history_valid_text(const char *text, struct dr_arena *arena)
+{
+    DR_AUTO(json) json_t *valid = dr_show_text_json(text);
+    return dr_arena_strdup(arena, json_string_value(valid));
+}
+
+const char *history_store_url(const struct dr_op *op, struct dr_arena *arena)
+{
+    char hidden[DR_URL_BYTES];
+    if (dr_url_rules(op->store_url)->is_file) {
+        return history_valid_text(op->store_url, arena);
+    }
+    return history_valid_text(dr_secret_hide_url(op->store_url, hidden, sizeof hidden), arena);
+}
+
+enum dr_code history_add_tallies(struct dr_history_page *page, const struct dr_op *op,
+                                 struct dr_arena *arena, struct dr_summary *summary,
+                                 struct dr_err *err)
+{
+    const char *policy = "";
+    DR_AUTO(json) json_t *tables = NULL;
+    DR_TRY(dr_history_tables(page, op, &tables, err));
+    if (json_object_size(tables) == 0) {
+        return DR_OK;
+    }
+    DR_TRY(history_policy(page, op->id, &policy, err));
+    struct dr_tally_key key = {.store_url = history_store_url(op, arena),
+                               .target = "",
+                               .action = dr_kinds_words(op->kind)->done,
+                               .noun = dr_show_noun(op),
+                               .policy = dr_arena_strdup(arena, policy),
+                               .status = dr_show_status(page->queue, op)};
+    if (counts_of(tables, op->target) == NULL) {
+        key.target = history_valid_text(op->target, arena);
+    }
+    DR_JSON_MEMBERS (name, counts, tables) {
+        key.table = dr_arena_strdup(arena, name);
+        DR_ARRAY_GROW_IN(arena, summary->tally, summary->tally_count, summary->tally_room);
+        summary->tally[summary->tally_count++] =
+            (struct dr_table_tally){.key = key,
+                                    .items = dr_json_get_integer(counts, "items"),
+                                    .put_back = dr_json_get_integer(counts, "put_back"),
+                                    .operations = 1,
+                                    .estimated = dr_json_get_flag(counts, "estimated"),
+                                    .last_at = op->started_at};
+    }
+    return DR_OK;
 }

@@ -330,7 +330,7 @@ enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, struct dr
     if (!is_over) {
         tell_limits(&t);
         tell_disk(&t);
-        DR_TRY(dr_each_op(q, tell_if_goes_first, &t, err));
+        DR_TRY(dr_each_unsettled_op(q, tell_if_goes_first, &t, err));
     }
     DR_TRY(tell_trouble(&t, err));
     if (!is_over && op->desired_state != DR_DESIRED_ROLLBACK) {

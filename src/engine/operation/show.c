@@ -336,7 +336,7 @@ json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
     return brief_json(q, op, NULL);
 }
 
-static json_t *whole_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
+json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
 {
     const json_t *job = json_object_get(details, "job");
     json_t *j = brief_json(q, op, details);
@@ -355,7 +355,7 @@ static json_t *whole_json(struct dr_queue *q, const struct dr_op *op, const json
 
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
 {
-    json_t *j = whole_json(q, op, NULL);
+    json_t *j = dr_show_listed_op_json(q, op, NULL);
     if (op->parent_id != 0 && !dr_uid_is_private(op->uid)) {
         char title[DR_PART_TITLE_BYTES];
         dr_json_put(&j, "part", dr_show_text_json(dr_part_title(q, op, title)));
@@ -364,20 +364,6 @@ json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
         dr_json_put(&j, "by_part", dr_parts_json(q, op));
     }
     return j;
-}
-
-json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, json_t **page)
-{
-    char id[COUNT_BYTES];
-    struct dr_err ignored = {0};
-    (void)snprintf(id, sizeof id, "%lld", (long long)op->id);
-    if (json_object_get(*page, id) == NULL) {
-        json_decref(*page);
-        if (dr_queue_details(q, op->id, DR_WALK_PAGE, page, &ignored) != DR_OK) {
-            return whole_json(q, op, NULL);
-        }
-    }
-    return whole_json(q, op, json_object_get(*page, id));
 }
 
 static void add_steps(const struct dr_op *op, struct dr_str *out)

@@ -13,8 +13,8 @@
 
 /* The count of late items is null if it cannot be read from `q`. NULL on a failure. */
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op);
-/* The same for a list, newest first. It reads ahead into *page: NULL at first; json_decref. */
-json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, json_t **page);
+/* The same with fewer statements. `details` are the operation's from dr_queue_details, or NULL. */
+json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, const json_t *details);
 /* Without selection and note, which can be large and can name people: for events and notifications.
  * `q` may be NULL for an operation that is not stored (id 0). */
 json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op);

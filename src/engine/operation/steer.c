@@ -88,38 +88,54 @@ enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *chan
     return DR_OK;
 }
 
-static enum dr_code walk_ops(struct dr_queue *q, bool skips_settled,
-                             enum dr_code (*each)(void *arg, const struct dr_op *op,
-                                                  struct dr_err *err),
-                             void *arg, struct dr_err *err)
+static enum dr_code visit_page(struct dr_queue *q, const struct dr_id_list *ids, dr_op_visit each,
+                               void *arg, struct dr_err *err)
 {
     uint32_t count = 0;
-    int64_t before = 0;
-    DR_AUTO(free) struct dr_op *page = dr_malloc(DR_WALK_PAGE * sizeof *page);
-    do {
-        DR_TRY(skips_settled ? dr_queue_unsettled_ops(q, before, page, DR_WALK_PAGE, &count, err)
-                             : dr_queue_ops(q, before, page, DR_WALK_PAGE, &count, err));
-        for (uint32_t i = 0; i < count; i++) {
-            before = page[i].id;
-            DR_TRY(each(arg, &page[i], err));
-        }
-    } while (count == DR_WALK_PAGE);
+    DR_AUTO(free) struct dr_op *page = dr_malloc(ids->count * sizeof *page);
+    DR_TRY(dr_queue_listed_ops(q, ids, page, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(each(arg, &page[i], err));
+    }
     return DR_OK;
 }
 
-enum dr_code dr_each_op(struct dr_queue *q,
-                        enum dr_code (*each)(void *arg, const struct dr_op *op, struct dr_err *err),
-                        void *arg, struct dr_err *err)
+enum dr_code dr_each_op_in(struct dr_queue *q, struct dr_id_set *ids, dr_op_visit each, void *arg,
+                           struct dr_err *err)
 {
-    return walk_ops(q, false, each, arg, err);
+    struct dr_id_list page;
+    dr_id_set_page(ids, INT64_MAX, &page);
+    while (page.count > 0) {
+        DR_TRY(visit_page(q, &page, each, arg, err));
+        dr_id_set_page(ids, page.id[page.count - 1], &page);
+    }
+    return DR_OK;
 }
 
-enum dr_code dr_each_unsettled_op(struct dr_queue *q,
-                                  enum dr_code (*each)(void *arg, const struct dr_op *op,
-                                                       struct dr_err *err),
-                                  void *arg, struct dr_err *err)
+enum dr_code dr_each_op_of(struct dr_queue *q, enum dr_op_class class, dr_op_visit each, void *arg,
+                           struct dr_err *err)
 {
-    return walk_ops(q, true, each, arg, err);
+    struct dr_op_range range = {class, INT64_MAX, DR_ID_LIST_MAX};
+    for (;;) {
+        struct dr_id_list page;
+        DR_TRY(dr_queue_find_page(q, range, &page, err));
+        DR_TRY(page.count > 0 ? visit_page(q, &page, each, arg, err) : DR_OK);
+        if (page.count < DR_ID_LIST_MAX) {
+            return DR_OK;
+        }
+        range.before = page.id[page.count - 1];
+    }
+}
+
+enum dr_code dr_each_op(struct dr_queue *q, dr_op_visit each, void *arg, struct dr_err *err)
+{
+    return dr_each_op_of(q, DR_OPS_ALL, each, arg, err);
+}
+
+enum dr_code dr_each_unsettled_op(struct dr_queue *q, dr_op_visit each, void *arg,
+                                  struct dr_err *err)
+{
+    return dr_each_op_of(q, DR_OPS_UNSETTLED, each, arg, err);
 }
 
 enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,

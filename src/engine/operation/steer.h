@@ -7,11 +7,10 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "engine/queue/queue.h"
+#include "engine/queue/history.h"
 #include "engine/request/tuning.h"
 
 struct dr_store;
-enum { DR_WALK_PAGE = 256 }; /* operations, when all are read */
 
 /* Whether somebody approved it. Pausing or stopping a plan does not approve it. */
 bool dr_op_is_approved(const struct dr_op *op);
@@ -26,16 +25,18 @@ DR_MUST enum dr_code dr_steer_ask(struct dr_store *store, const char *target, co
 DR_MUST enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *changes,
                                    const char *path, const char *by, json_t **whole_out,
                                    struct dr_err *err);
-/* Call `each` for every operation, newest first. */
-DR_MUST enum dr_code dr_each_op(struct dr_queue *q,
-                                enum dr_code (*each)(void *arg, const struct dr_op *op,
-                                                     struct dr_err *err),
-                                void *arg, struct dr_err *err);
-/* The same, but may leave out those that are done or rolled back completely. */
-DR_MUST enum dr_code dr_each_unsettled_op(struct dr_queue *q,
-                                          enum dr_code (*each)(void *arg, const struct dr_op *op,
-                                                               struct dr_err *err),
-                                          void *arg, struct dr_err *err);
+typedef enum dr_code (*dr_op_visit)(void *arg, const struct dr_op *op, struct dr_err *err);
+/* Calls `each` for the operations of a set or class, newest first. */
+DR_MUST enum dr_code dr_each_op_in(struct dr_queue *q, struct dr_id_set *ids, dr_op_visit each,
+                                   void *arg, struct dr_err *err);
+DR_MUST enum dr_code dr_each_op_of(struct dr_queue *q, enum dr_op_class class, dr_op_visit each,
+                                   void *arg, struct dr_err *err);
+/* DR_OPS_ALL. It reads the whole history, so it is not for everyday work. */
+DR_MUST enum dr_code dr_each_op(struct dr_queue *q, dr_op_visit each, void *arg,
+                                struct dr_err *err);
+/* DR_OPS_UNSETTLED */
+DR_MUST enum dr_code dr_each_unsettled_op(struct dr_queue *q, dr_op_visit each, void *arg,
+                                          struct dr_err *err);
 /* The same for the children of an operation, oldest first. */
 DR_MUST enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,
                                    enum dr_code (*each)(void *arg, const struct dr_op *op,

@@ -48,6 +48,10 @@ DR_MUST enum dr_code dr_queue_has_erasures(struct dr_queue *q, bool *has_out, st
 typedef enum dr_code (*dr_erasure_visit)(void *arg, const struct dr_erasure *e, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_each_erasure(struct dr_queue *q, dr_wall_ms since,
                                            dr_erasure_visit visit, void *arg, struct dr_err *err);
+/* The same for those that may need work: not closed, not verified, not traced, or with items that a
+ * legal hold has kept. */
+DR_MUST enum dr_code dr_queue_each_unsettled_erasure(struct dr_queue *q, dr_erasure_visit visit,
+                                                     void *arg, struct dr_err *err);
 
 /* The same for those alone that have become final here since then. */
 DR_MUST enum dr_code dr_queue_each_final_erasure(struct dr_queue *q, dr_wall_ms since,

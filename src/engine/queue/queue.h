@@ -141,6 +141,8 @@ struct dr_op {
     enum dr_cause waiting_cause;             /* the same for programs */
     char waiting_brake[DR_BRAKE_NAME_BYTES]; /* with DR_CAUSE_BRAKE: its name (store/brake.h) */
     uint64_t tuning_version;                 /* goes up with each change */
+    int64_t stamp;                           /* changes when its summary must (summaries.h) */
+    bool is_summarized;                      /* its stored summary has this stamp */
 };
 
 /* The requested_by of an operation that paused itself at a limit. */
@@ -214,6 +216,7 @@ struct dr_owner {
 void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out);
 
 /* --- putting ------------------------------------------------------------------------------- */
+#define DR_ASKED_KEY "asked_hash" /* in summary_json: tells jobs apart */
 struct dr_put {
     const char *kind;
     const char *target;
@@ -540,6 +543,10 @@ struct dr_audit {
 DR_MUST enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after,
                                      struct dr_audit *a, uint32_t max, uint32_t *count_out,
                                      struct dr_err *err);
+/* The lines of a period have ids above *after_out, up to *last_out. `upto` 0 means no end. */
+DR_MUST enum dr_code dr_queue_audit_range(struct dr_queue *q, dr_wall_ms from, dr_wall_ms upto,
+                                          int64_t *after_out, int64_t *last_out,
+                                          struct dr_err *err);
 /* The time of the operation's last line, or 0. Lines that a legal hold or a recount adds are left
  * out: they show neither work nor a request. */
 DR_MUST enum dr_code dr_queue_last_audited(struct dr_queue *q, int64_t op_id, dr_wall_ms *at_out,
@@ -615,9 +622,16 @@ struct dr_queue_facts {
 DR_MUST enum dr_code dr_queue_numbers(struct dr_queue *q, dr_wall_ms now, dr_wall_ms since,
                                       struct dr_queue_facts *out, struct dr_err *err);
 /* Remove ended operations older than `before` with their steps, in slices of a bounded number of
- * rows per transaction; never one whose archive has not expired, nor one with open cleanups. */
-DR_MUST enum dr_code dr_queue_retain(struct dr_queue *q, dr_wall_ms before, bool is_dry_run,
-                                     uint64_t *ops_out, uint64_t *steps_out, struct dr_err *err);
+ * rows per transaction; never one whose archive has not expired, nor one with open cleanups. Call
+ * it through dr_history_prune, because an operation also stays until its totals are stored. */
+struct dr_retention {
+    dr_wall_ms before;
+    bool is_dry_run;
+    uint64_t ops_max;    /* it ends soon after so many; 0: no limit */
+    uint64_t ops, steps; /* set by the call, also if it fails: what it has removed, or would */
+};
+DR_MUST enum dr_code dr_queue_retain(struct dr_queue *q, struct dr_retention *r,
+                                     struct dr_err *err);
 
 /* The same for one operation of any age. *would_out: it is removable; also set in a dry run. */
 DR_MUST enum dr_code dr_queue_forget_op(struct dr_queue *q, int64_t op_id, bool is_dry_run,

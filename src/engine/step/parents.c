@@ -51,7 +51,7 @@ static enum dr_code find_operations(struct search *s, const char *name, struct d
     dr_sqldb_close(db);
     DR_TRY(rc);
     s->child = child;
-    return dr_each_op(s->run->env->queue, consider, s, err);
+    return dr_each_op_of(s->run->env->queue, DR_OPS_KEPT, consider, s, err);
 }
 
 const char *dr_step_trace_parents(struct dr_step_run *run)

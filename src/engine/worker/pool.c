@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "engine/archive_registry/registry.h"
 #include "engine/expiry/expiry.h"
+#include "engine/history/history.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/neighbours.h"
@@ -30,6 +31,8 @@ enum {
     CLEANUPS_MAX = 8,
     CLEANUP_EVERY_MS = 2000,
     EXPIRY_EVERY_MS = 60000,
+    SUMMARIES_PER_ROUND = 2048,
+    SUMMARIES_AT_END = 64,
     DISK_EVERY_MS = 1000,
     DISK_PATIENCE_MS = 30000,
     BEAT_EVERY_MS = 2000,
@@ -311,12 +314,29 @@ static void give_up_cleanup_tasks(struct pool *p)
     }
 }
 
+/* Returns whether more are waiting. Without its summary an operation is only slower to count, so a
+ * failure does no harm. */
+static bool summarize(struct pool *p, int64_t max)
+{
+    struct dr_err err = {0};
+    struct dr_catch_up slice = {.max = max};
+    if (dr_history_catch_up(p->config->queue, &slice, &err) != DR_OK) {
+        dr_log_err(p->config->log, DR_LOG_INFO, "the history could not be indexed", &err);
+        return false;
+    }
+    if (slice.has_more) {
+        dr_log(p->config->log, DR_LOG_INFO, "indexing the history", "operations=%" PRId64, max);
+    }
+    return slice.has_more;
+}
+
 /* A clean-up can wait long for its server. In the keeper, that would let every lease expire. */
 static void *cleaner_main(void *arg)
 {
     struct pool *p = arg;
     struct dr_clock_watch watch = {0};
     dr_mono_ms expiry_at = 0;
+    bool has_backlog = p->config->is_forever; /* of summaries */
     bool can_record = true; /* after a failure, the next try comes with the next expiry */
     if (!p->control->is_shared) {
         expire_archives(p, &watch);
@@ -326,9 +346,13 @@ static void *cleaner_main(void *arg)
         if (dr_mono_now() >= expiry_at && dr_queue_begin_leading(p->config->queue) != 0) {
             expire_archives(p, &watch);
             dr_logins_wipe_unneeded(p->config->queue);
+            has_backlog = p->config->is_forever;
             dr_queue_end_leading(p->config->queue);
             expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
             can_record = true;
+        }
+        if (has_backlog && dr_queue_is_leader(p->config->queue)) {
+            has_backlog = summarize(p, SUMMARIES_PER_ROUND);
         }
         dr_pool_supersede(p);
         if (p->control->is_shared) {
@@ -497,6 +521,7 @@ static enum dr_code run_alone(struct pool *p, struct dr_err *err)
     while (rc == DR_OK && run_cleanups(p)) {
     }
     give_up_cleanup_tasks(p);
+    (void)summarize(p, SUMMARIES_AT_END);
     return rc;
 }
 
@@ -515,6 +540,7 @@ static enum dr_code run_among_daemons(struct pool *p, struct dr_err *err)
             dr_claims_take_cleanup_tasks(p);
         }
         finish_shared(p);
+        (void)summarize(p, SUMMARIES_AT_END);
     }
     dr_member_stop(p);
     return rc;

@@ -7,9 +7,10 @@
 #include "archive/manifest.h"
 #include "engine/archive_registry/generation.h"
 #include "engine/import/import.h"
+#include "engine/operation/steer.h"
 #include "engine/worker/worker_private.h"
 
-enum { PAGE_OPS = 64, RECOVER_AGAIN_MS = 10000 };
+enum { RECOVER_AGAIN_MS = 10000 };
 
 enum dr_code dr_worker_check_generation(struct worker *w, const struct dr_lease *l,
                                         struct dr_err *err)
@@ -30,8 +31,9 @@ enum dr_code dr_worker_check_generation(struct worker *w, const struct dr_lease 
 
 /* An operation that was stopped or rolled back must not go on because the state has forgotten it.
  */
-static enum dr_code keep_halted(struct pool *p, const struct dr_op *op, struct dr_err *err)
+static enum dr_code keep_halted(void *pool, const struct dr_op *op, struct dr_err *err)
 {
+    struct pool *p = pool;
     struct dr_queue *q = p->config->queue;
     struct dr_manifest manifest = {0};
     if (op->desired_state != DR_DESIRED_RUN || op->ended_at != 0 || op->archive_until == 0) {
@@ -55,17 +57,7 @@ static enum dr_code keep_halted(struct pool *p, const struct dr_op *op, struct d
 
 static enum dr_code find_lost_requests(struct pool *p, struct dr_err *err)
 {
-    uint32_t count = PAGE_OPS;
-    int64_t before = 0;
-    DR_AUTO(free) struct dr_op *op = dr_malloc(PAGE_OPS * sizeof *op);
-    while (count == PAGE_OPS) {
-        DR_TRY(dr_queue_ops(p->config->queue, before, op, PAGE_OPS, &count, err));
-        for (uint32_t i = 0; i < count; i++) {
-            before = op[i].id;
-            DR_TRY(keep_halted(p, &op[i], err));
-        }
-    }
-    return DR_OK;
+    return dr_each_unsettled_op(p->config->queue, keep_halted, p, err);
 }
 
 static enum dr_code adopt(struct pool *p, struct dr_err *err)

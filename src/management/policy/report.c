@@ -7,6 +7,7 @@
 #include "base/instant.h"
 #include "base/json_build.h"
 #include "base/version.h"
+#include "engine/history/history.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
 #include "engine/request/parse.h"
@@ -200,9 +201,9 @@ static dr_wall_ms time_of(const json_t *object, const char *key)
 
 static json_t *no_counts(void)
 {
-    return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i}", "runs", 0, "missed", 0,
+    return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "runs", 0, "missed", 0,
                      "succeeded", 0, "failed", 0, "unfinished", 0, "rolled_back", 0, "items", 0,
-                     "held", 0);
+                     "held", 0, "actions", dr_history_new_actions());
 }
 
 /* `policy` is as the list has it, or for one that was removed just its name, state and text. */
@@ -351,6 +352,59 @@ static enum dr_code add_runs(struct dr_queue *q, struct report *r, struct dr_err
     return DR_OK;
 }
 
+/* ---- totals, which outlast the records of runs ---- */
+
+struct tallies {
+    struct report *report;
+    json_t *pruned; /* its keys are the policies with pruned operations */
+    json_t *all;    /* by policy: the items of the operations that were not rolled back */
+};
+
+static void add_tally(void *arg, const struct dr_table_tally *tally)
+{
+    struct tallies *t = arg;
+    const struct dr_tally_key *key = &tally->key;
+    if (key->policy[0] == '\0') {
+        return;
+    }
+    DR_AUTO(json) json_t *run = json_pack("{s:s}", "policy", key->policy);
+    const json_t *const counts[] = {entry_of(t->report, run), t->report->totals};
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        dr_history_add_to_action(json_object_get(counts[i], "actions"), key->action, tally->items,
+                                 tally->put_back);
+    }
+    if (strcmp(key->status, dr_op_status_name(DR_O_ROLLED_BACK)) != 0) {
+        const json_int_t items = dr_json_get_integer(t->all, key->policy) + tally->items;
+        (void)json_object_set_new(t->all, key->policy, json_integer(items));
+    }
+    if (tally->pruned > 0) {
+        (void)json_object_set_new(t->pruned, key->policy, json_true());
+    }
+}
+
+/* Where operations were pruned, the records of their runs may be gone too. */
+static enum dr_code add_totals(struct dr_queue *q, struct report *r, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *pruned = json_object();
+    DR_AUTO(json) json_t *all = json_object();
+    struct tallies tallies = {r, pruned, all};
+    const struct dr_op_filter period = {.from = r->from > 0 ? r->from : 0, .upto = r->to + 1};
+    const struct dr_tally_walk walk = {.filter = &period, .visit = add_tally, .arg = &tallies};
+    DR_TRY(period.upto > 0 ? dr_history_each_tally(q, &walk, err) : DR_OK);
+    DR_JSON_MEMBERS (name, unused, pruned) {
+        const json_t *entry = json_object_get(r->by_name, name);
+        const json_int_t lacking =
+            dr_json_get_integer(all, name) - dr_json_get_integer(entry, "items");
+        if (lacking > 0) {
+            dr_json_increase(entry, "items", lacking);
+            dr_json_increase(r->totals, "items", lacking);
+        }
+    }
+    return DR_OK;
+}
+
+/* ---- the whole ---- */
+
 static enum dr_code list_holds(struct dr_queue *q, const struct report *r, json_t **out,
                                struct dr_err *err)
 {
@@ -397,6 +451,7 @@ static enum dr_code make_report(struct dr_queue *q, const char *from, const char
         DR_TRY(add_entry(r, json_array_get(policies, i)) != NULL ? DR_OK : dr_fail_text(err));
     }
     DR_TRY(add_runs(q, r, err));
+    DR_TRY(add_totals(q, r, err));
     DR_TRY(list_holds(q, r, &holds, err));
     DR_AUTO(json) json_t *gaps = json_array();
     const struct policy_period period = {r->from, r->to, json_array_size(holds) > 0, gaps};

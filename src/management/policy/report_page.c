@@ -103,10 +103,13 @@ static const char *find_concern(const json_t *policy)
     if (dr_json_get_flag(policy, "silent")) {
         return "no success for too long";
     }
-    return dr_json_get_integer(policy, "succeeded") == 0 &&
-                   !dr_json_has_text(policy, "state", "removed")
-               ? "no complete run in the period"
-               : NULL;
+    const bool has_only_totals =
+        dr_json_get_integer(policy, "runs") == 0 && dr_json_get_integer(policy, "items") > 0;
+    if (dr_json_get_integer(policy, "succeeded") > 0 || has_only_totals ||
+        dr_json_has_text(policy, "state", "removed")) {
+        return NULL;
+    }
+    return "no complete run in the period";
 }
 
 static void add_runs_cell(struct dr_str *out, const json_t *policy)
@@ -306,6 +309,29 @@ static void add_section(struct dr_str *out, const struct section *s, const json_
     dr_str_add(out, "</section>\n");
 }
 
+/* "1,200 deleted, of which 200 put back; 30 masked" */
+static void add_actions(struct dr_str *out, const json_t *actions)
+{
+    char count[WORD_BYTES];
+    const char *lead = "<p>By kind of change: ";
+    bool is_begun = false;
+    DR_JSON_MEMBERS (action, sum, actions) {
+        if (dr_json_get_integer(sum, "items") == 0) {
+            continue;
+        }
+        dr_str_addf(out, "%s%s ", lead, count_text(sum, "items", count));
+        dr_html_add(out, "span", action);
+        if (dr_json_get_integer(sum, "put_back") > 0) {
+            dr_str_addf(out, ", of which %s put back", count_text(sum, "put_back", count));
+        }
+        lead = "; ";
+        is_begun = true;
+    }
+    if (is_begun) {
+        dr_str_add(out, ".</p>\n");
+    }
+}
+
 static void add_verdict(struct dr_str *out, const json_t *report)
 {
     char a[WORD_BYTES], b[WORD_BYTES], c[WORD_BYTES], d[WORD_BYTES];
@@ -323,6 +349,7 @@ static void add_verdict(struct dr_str *out, const json_t *report)
                 concerns, json_array_size(policies), count_text(totals, "succeeded", a),
                 count_text(totals, "runs", b), count_text(totals, "items", c),
                 count_text(totals, "held", d));
+    add_actions(out, json_object_get(totals, "actions"));
     if (dr_json_get_integer(totals, "missed") > 0) {
         dr_str_addf(out, "<p class=bad>Runs that were missed: %s.</p>\n",
                     count_text(totals, "missed", a));
@@ -354,7 +381,7 @@ void dr_policy_report_page(const json_t *report, struct dr_str *out)
     dr_str_addf(
         out,
         "<p><small>Made by drover " DROVER_VERSION
-        " at %s, from its records of up to %d runs of each policy. "
+        " at %s, from its records of up to %d runs of each policy, and its totals of all runs. "
         "A removed item stays in drover's archive until that expires. Installation:</small>",
         time_text(report, "made_at", made), DR_POLICY_RUNS_KEPT);
     add_text(out, "small", report, "installation");

@@ -10,6 +10,7 @@
 #include "engine/archive_registry/certificate.h"
 #include "engine/privacy/erasure/erasure_private.h"
 #include "engine/queue/passwords.h"
+#include "engine/queue/summaries.h"
 
 /* A shorter word, or a shorter number, could just as well be a count or a name of drover's. */
 enum { WORD_BYTES_MIN = 6, WORD_BYTES_MAX = 320, NUMBER_DIGITS_MIN = 14, PIECES_MAX = 12 };
@@ -118,15 +119,24 @@ static enum dr_code redact_op(struct redaction *r, int64_t op_id, dr_wall_ms at,
     return dr_queue_redact(r->queue, op_id, r->words, at, err);
 }
 
+static void clean_name(void *arg, const char *name, struct dr_str *out)
+{
+    struct redaction *r = arg;
+    (void)json_object_clear(r->words);
+    take_text(r, name);
+    replace_words(r->words, name, out);
+}
+
 static enum dr_code redact_from(struct redaction *r, int64_t op_id, dr_wall_ms at,
                                 struct dr_err *err)
 {
+    const struct dr_name_cleaner cleaner = {clean_name, r, at};
     DR_TRY(dr_queue_each_erasure(r->queue, 0, add_final, r, err));
     while (op_id != 0) {
         DR_TRY(redact_op(r, op_id, at, err));
         DR_TRY(dr_queue_next_to_redact(r->queue, op_id, &op_id, err));
     }
-    return DR_OK;
+    return dr_queue_redact_totals(r->queue, &cleaner, err);
 }
 
 enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
@@ -134,8 +144,10 @@ enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
     const dr_wall_ms at = dr_queue_now(q);
     struct redaction r = {.queue = q};
     int64_t op_id = 0;
+    bool has_totals = false;
     DR_TRY(dr_queue_next_to_redact(q, 0, &op_id, err));
-    if (op_id == 0) {
+    DR_TRY(dr_queue_has_totals_to_redact(q, &has_totals, err));
+    if (op_id == 0 && !has_totals) {
         return DR_OK;
     }
     r.words = json_object();

@@ -66,7 +66,7 @@ static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_er
 enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out, struct dr_err *err)
 {
     *at_out = 0;
-    return dr_each_op(q, note_archive, at_out, err);
+    return dr_each_op_of(q, DR_OPS_KEPT, note_archive, at_out, err);
 }
 
 static enum dr_code note_update(void *names, const struct dr_op *op, struct dr_err *err)
@@ -539,7 +539,7 @@ static enum dr_code trace_unless_fresh(struct dr_queue *q, bool may_rest, struct
     static _Atomic dr_mono_ms rests_until;
     const dr_mono_ms begin = dr_mono_now();
     struct tracing t = {.queue = q, .work = DR_FNV_START};
-    enum dr_code rc = dr_queue_each_erasure(q, 0, add_untraced, &t, err);
+    enum dr_code rc = dr_queue_each_unsettled_erasure(q, add_untraced, &t, err);
     if (rc == DR_OK && !(may_rest && t.work == last_work && begin < rests_until)) {
         rc = trace(&t, err);
         rests_until = rc == DR_OK ? dr_mono_now() + (dr_mono_now() - begin) * REST_FACTOR : 0;
@@ -588,7 +588,7 @@ enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasu
     struct census c = {.queue = q};
     enum dr_code rc = tombstones_add(q, e, false, &c.tombstones, err);
     if (rc == DR_OK) {
-        rc = dr_each_op(q, count_archive, &c, err);
+        rc = dr_each_op_of(q, DR_OPS_KEPT, count_archive, &c, err);
     }
     tombstones_destroy(c.tombstones);
     *count_out = c.count;

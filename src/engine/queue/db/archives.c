@@ -79,8 +79,7 @@ enum dr_code dr_queue_find_manifest_due(struct dr_queue *q, int64_t from, int64_
                                         int64_t *op_id_out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT id FROM operations WHERE id>=? AND id<? AND ? IN (0, owner) AND archive_days>0 AND"
-        " archive_expired=0 AND started_at>0 AND manifest_ended_at IS DISTINCT FROM ended_at"
+        "SELECT id FROM operations WHERE id>=? AND id<? AND ? IN (0, owner) AND " QUEUE_MANIFEST_DUE
         " ORDER BY id LIMIT 1";
     return dr_q_int(&q->r, op_id_out, 0, err, sql, "iii", from, upto, (int64_t)q->owner);
 }

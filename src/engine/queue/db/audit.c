@@ -95,6 +95,16 @@ enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after, s
                      op_id == 0 ? all : own, "iii", after, op_id, (int64_t)max);
 }
 
+enum dr_code dr_queue_audit_range(struct dr_queue *q, dr_wall_ms from, dr_wall_ms upto,
+                                  int64_t *after_out, int64_t *last_out, struct dr_err *err)
+{
+    static const char first[] = "SELECT min(id+0)-1 FROM audit WHERE at>=? AND at<?";
+    static const char last[] = "SELECT max(id+0) FROM audit WHERE at>=? AND at<?";
+    const dr_wall_ms end = upto != 0 ? upto : INT64_MAX;
+    DR_TRY(dr_q_int(&q->r, after_out, 0, err, first, "ii", from, end));
+    return dr_q_int(&q->r, last_out, 0, err, last, "ii", from, end);
+}
+
 enum dr_code dr_queue_last_audited(struct dr_queue *q, int64_t op_id, dr_wall_ms *at_out,
                                    struct dr_err *err)
 {

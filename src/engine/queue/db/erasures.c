@@ -142,7 +142,19 @@ enum dr_code dr_queue_each_erasure(struct dr_queue *q, dr_wall_ms since, dr_eras
 {
     static const char sql[] = "SELECT " ERASURE_COLUMNS " FROM erasures WHERE id<?1 AND"
                               " (closed_at=0 OR closed_at>=?2) ORDER BY id DESC LIMIT ?3";
-    return visit_records(q, sql, since, visit, arg, err);
+    static const char unclosed[] = "SELECT " ERASURE_COLUMNS " FROM erasures WHERE id<?1 AND"
+                                   " closed_at=0 AND ?2>0 ORDER BY id DESC LIMIT ?3";
+    const char *chosen = since == INT64_MAX ? unclosed : sql;
+    return visit_records(q, chosen, since, visit, arg, err);
+}
+
+enum dr_code dr_queue_each_unsettled_erasure(struct dr_queue *q, dr_erasure_visit visit, void *arg,
+                                             struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT " ERASURE_COLUMNS " FROM erasures WHERE id<?1 AND ?2=0 AND (closed_at=0 OR"
+        " has_held=1 OR verdict={unverified} OR traced+rolled_back=0) ORDER BY id DESC LIMIT ?3";
+    return visit_records(q, sql, 0, visit, arg, err);
 }
 
 enum dr_code dr_queue_each_final_erasure(struct dr_queue *q, dr_wall_ms since,
@@ -384,7 +396,7 @@ static enum dr_code expire_family(struct dr_queue *q, int64_t op_id, struct dr_e
         "UPDATE operations SET archive_expired=1, plan_hash=0, wish_reason='', waiting=''"
         " WHERE id IN " FAMILY_OF_1,
         "UPDATE steps SET cursor=NULL, last_error='' WHERE id IN (SELECT s.id FROM operations o"
-        " JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps WHERE o.id "
+        " JOIN {steps_of_o} WHERE o.id "
         "IN " FAMILY_OF_1 ")",
         "UPDATE rollbacks SET reason='', first_error='' WHERE op_id IN " FAMILY_OF_1,
         "DELETE FROM notes WHERE op_id IN " FAMILY_OF_1,
@@ -396,6 +408,7 @@ static enum dr_code expire_family(struct dr_queue *q, int64_t op_id, struct dr_e
     }
     for (int64_t id = op_id; id != 0;) {
         DR_TRY(dr_q_drop_lists(q, id, err));
+        DR_TRY(dr_q_revise_texts(q, id, err));
         DR_TRY(dr_q_int(&q->w, &id, 0, err, next, "ii", op_id, id));
     }
     return DR_OK;
@@ -433,7 +446,9 @@ enum dr_code dr_queue_begin_closing(struct dr_queue *q, int64_t op_id, const cha
 static enum dr_code run_end_closing(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] =
-        "UPDATE erasures SET closed_at=?1, final_at=?1 WHERE op_id=?2 AND closed_at=0";
+        "UPDATE erasures SET closed_at=?1, final_at=?1, has_held=CASE WHEN EXISTS(SELECT 1 FROM "
+        "audit"
+        " WHERE op_id=?2 AND event='held_items') THEN 1 ELSE 0 END WHERE op_id=?2 AND closed_at=0";
     return dr_q_run(&q->w, err, sql, "ii", dr_queue_now(q), *(const int64_t *)job->arg);
 }
 

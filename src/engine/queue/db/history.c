@@ -8,19 +8,26 @@
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { SEGMENTS_PER_PAGE = 10000 };
-
-static void take_details(struct queue_statement *st, void *all)
+/* Runs a statement about the list ?1, whose rows `take` puts into a new object. */
+static enum dr_code read_by_id(struct dr_queue *q, const char *sql, const struct dr_id_list *ids,
+                               void (*take)(struct queue_statement *st, void *by_id), json_t **out,
+                               struct dr_err *err)
 {
-    char id[24];
-    (void)snprintf(id, sizeof id, "%lld", (long long)dr_q_number(st, 0));
-    dr_json_put(all, id,
-                json_pack("{s:I, s:I, s:b, s:o*}", "late", (json_int_t)dr_q_number(st, 1), "held",
-                          (json_int_t)dr_q_number(st, 2), "empties", dr_q_number(st, 4) != 0, "job",
-                          json_loads(dr_q_text(st, 3), 0, NULL)));
+    DR_AUTO(free) char *list = dr_id_list_json(ids);
+    *out = json_object();
+    return dr_q_each(&q->r, take, *out, err, sql, "s", list);
 }
 
-enum dr_code dr_queue_details(struct dr_queue *q, int64_t op_id, uint32_t max, json_t **out,
+static void take_details(struct queue_statement *st, void *by_id)
+{
+    json_t *details =
+        json_pack("{s:I, s:I, s:b, s:o*}", "late", (json_int_t)dr_q_number(st, 1), "held",
+                  (json_int_t)dr_q_number(st, 2), "empties", dr_q_number(st, 4) != 0, "job",
+                  json_loads(dr_q_text(st, 3), 0, NULL));
+    (void)json_object_update_new(dr_q_member_of_row(by_id, st, json_object), details);
+}
+
+enum dr_code dr_queue_details(struct dr_queue *q, const struct dr_id_list *ids, json_t **out,
                               struct dr_err *err)
 {
     static const char sql[] =
@@ -29,9 +36,8 @@ enum dr_code dr_queue_details(struct dr_queue *q, int64_t op_id, uint32_t max, j
         " (SELECT sum(items) FROM audit WHERE id IN (SELECT max(id) FROM audit"
         " WHERE op_id=t.op_id AND event='held_items' GROUP BY step_id)),"
         " request_json, CASE WHEN summary_json LIKE '%\"emptied\":%' THEN 1 ELSE 0 END"
-        " FROM texts t WHERE op_id<=? ORDER BY op_id DESC LIMIT ?";
-    *out = json_object();
-    return dr_q_each(&q->r, take_details, out, err, sql, "ii", op_id, (int64_t)max);
+        " FROM texts t WHERE op_id IN {list_1}";
+    return read_by_id(q, sql, ids, take_details, out, err);
 }
 
 json_t *dr_queue_member(const json_t *by_id, int64_t op_id)
@@ -41,8 +47,7 @@ json_t *dr_queue_member(const json_t *by_id, int64_t op_id)
     return json_object_get(by_id, id);
 }
 
-/* The member for the id in the first column; `make` creates a missing one. */
-static json_t *member_of_row(json_t *by_id, struct queue_statement *st, json_t *(*make)(void))
+json_t *dr_q_member_of_row(json_t *by_id, struct queue_statement *st, json_t *(*make)(void))
 {
     char id[24];
     (void)snprintf(id, sizeof id, "%lld", (long long)dr_q_number(st, 0));
@@ -52,105 +57,118 @@ static json_t *member_of_row(json_t *by_id, struct queue_statement *st, json_t *
     return json_object_get(by_id, id);
 }
 
+static void take_facts(struct queue_statement *st, void *by_id)
+{
+    json_t *facts = json_pack("{s:s, s:s, s:I}", "policy", dr_q_text(st, 1), "job_hash",
+                              dr_q_text(st, 2), "archive_bytes", (json_int_t)dr_q_number(st, 3));
+    (void)json_object_update_new(dr_q_member_of_row(by_id, st, json_object), facts);
+}
+
+enum dr_code dr_queue_summary_facts(struct dr_queue *q, const struct dr_id_list *ids, json_t **out,
+                                    struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT o.id, (SELECT r.policy FROM policy_runs r WHERE"
+        " r.op_id=coalesce(nullif(o.parent_id, 0), o.id) LIMIT 1),"
+        " (SELECT CASE WHEN json_valid(summary_json) THEN json_extract(summary_json,"
+        " '$." DR_ASKED_KEY "') END FROM texts WHERE op_id=o.id),"
+        " (SELECT sum(s.archive_bytes) FROM steps s WHERE " QUEUE_STEPS_OF_O ")"
+        " FROM operations o WHERE o.id IN {list_1}";
+    return read_by_id(q, sql, ids, take_facts, out, err);
+}
+
 static void take_table(struct queue_statement *st, void *by_id)
 {
-    (void)json_object_set_new(member_of_row(by_id, st, json_object), dr_q_text(st, 1),
+    (void)json_object_set_new(dr_q_member_of_row(by_id, st, json_object), dr_q_text(st, 1),
                               json_pack("{s:I, s:I}", "items", (json_int_t)dr_q_number(st, 2),
                                         "put_back", (json_int_t)dr_q_number(st, 3)));
 }
 
-enum dr_code dr_queue_erased_by_table(struct dr_queue *q, int64_t op_id, dr_wall_ms from,
+enum dr_code dr_queue_erased_by_table(struct dr_queue *q, const struct dr_id_list *ids,
                                       json_t **out, struct dr_err *err)
 {
     static const char sql[] =
         "SELECT o.id, coalesce(CASE WHEN json_valid(s.query) THEN"
         " json_extract(s.query, '$.range.collection') END, o.target), sum(" QUEUE_DONE_OF_S "),"
-        " sum(s.undone) FROM operations o JOIN steps s ON s.id>=o.first_step AND "
-        "s.id<o.first_step+o.steps"
-        " WHERE o.id BETWEEN ?1 AND ?2 AND (o.ended_at=0 OR o.ended_at>=?3)"
-        " AND s.kind={kind_erase} AND " QUEUE_DONE_OF_S ">0 GROUP BY 1, 2";
-    *out = json_object();
-    return dr_q_each(&q->r, take_table, *out, err, sql, "iii", op_id,
-                     op_id != 0 ? op_id : INT64_MAX, from);
+        " sum(s.undone) FROM operations o JOIN {steps_of_o}"
+        " WHERE o.id IN {list_1} AND s.kind={kind_erase} AND " QUEUE_DONE_OF_S ">0 GROUP BY 1, 2";
+    return read_by_id(q, sql, ids, take_table, out, err);
 }
 
 static void take_restore(struct queue_statement *st, void *by_id)
 {
-    (void)json_array_append_new(member_of_row(by_id, st, json_array),
+    (void)json_array_append_new(dr_q_member_of_row(by_id, st, json_array),
                                 json_integer(dr_q_number(st, 1)));
 }
 
-enum dr_code dr_queue_restores(struct dr_queue *q, json_t **out, struct dr_err *err)
+enum dr_code dr_queue_restores(struct dr_queue *q, const struct dr_id_list *ids, json_t **out,
+                               struct dr_err *err)
 {
-    static const char sql[] =
-        "SELECT source_op, id FROM operations WHERE source_op>0 AND started_at>0 ORDER BY id";
+#define RESTORES "SELECT source_op, id FROM operations WHERE source_op>0 AND started_at>0"
+    static const char all[] = RESTORES " ORDER BY source_op, id";
+    static const char listed[] = RESTORES " AND source_op IN {list_1} ORDER BY source_op, id";
+#undef RESTORES
+    if (ids != NULL) {
+        return read_by_id(q, listed, ids, take_restore, out, err);
+    }
     *out = json_object();
-    return dr_q_each(&q->r, take_restore, *out, err, sql, "");
+    return dr_q_each(&q->r, take_restore, *out, err, all, "");
 }
 
-static void take_sizes(struct queue_statement *st, void *out)
-{
-    *(json_t **)out =
-        json_pack("{s:I, s:I, s:o}", "count", (json_int_t)dr_q_number(st, 0), "bytes",
-                  (json_int_t)dr_q_number(st, 1), "first_expiry", dr_json_time(dr_q_number(st, 2)));
-}
-
-enum dr_code dr_queue_archive_sizes(struct dr_queue *q, json_t **out, struct dr_err *err)
+enum dr_code dr_queue_first_expiry(struct dr_queue *q, dr_wall_ms *out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT count(DISTINCT o.id), sum(s.archive_bytes), min(nullif(o.archive_until, 0))"
-        " FROM operations o JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps"
-        " WHERE o.archive_days>0 AND o.archive_expired=0 AND s.archive_bytes>0";
-    *out = NULL;
-    return dr_q_each(&q->r, take_sizes, (void *)out, err, sql, "");
+        "SELECT archive_until FROM operations o WHERE " QUEUE_KEPT " AND archive_until>0 AND"
+        " (SELECT max(s.archive_bytes) FROM steps s WHERE " QUEUE_STEPS_OF_O ")>0"
+        " ORDER BY archive_until LIMIT 1";
+    return dr_q_int(&q->r, out, 0, err, sql, "");
 }
 
-struct walk {
-    const struct dr_kept_visitor *visitor;
-    int64_t after, rows;
-};
-
-static void take_archive(struct queue_statement *st, void *arg)
+static void take_uid(struct queue_statement *st, void *uids)
 {
-    struct walk *w = arg;
+    (void)dr_set_add_text(uids, dr_q_text(st, 0));
+}
+
+enum dr_code dr_queue_uids_with_files(struct dr_queue *q, struct dr_set *uids, struct dr_err *err)
+{
+    static const char sql[] = "SELECT uid FROM operations WHERE " QUEUE_KEPT
+                              " UNION ALL SELECT uid FROM operations WHERE " QUEUE_LEFT_IN_BUCKET;
+    return dr_q_each(&q->r, take_uid, uids, err, sql, "");
+}
+
+static void take_archive(struct queue_statement *st, void *visitor)
+{
+    const struct dr_kept_visitor *v = visitor;
     struct dr_op op = {.id = dr_q_number(st, 0)};
     dr_copy_text(op.uid, sizeof op.uid, dr_q_text(st, 1));
     dr_q_fill_origin(st, 3, &op.origin);
-    w->rows++;
-    w->visitor->archive(w->visitor->arg, &op, dr_q_number(st, 2) != 0);
+    v->archive(v->arg, &op, dr_q_number(st, 2) != 0);
 }
 
-static void take_segment(struct queue_statement *st, void *arg)
+static void take_segment(struct queue_statement *st, void *visitor)
 {
-    struct walk *w = arg;
+    const struct dr_kept_visitor *v = visitor;
     const struct dr_kept_segment segment = {.op_id = dr_q_number(st, 0),
                                             .step_id = dr_q_number(st, 1),
                                             .bytes = (uint64_t)dr_q_number(st, 2),
                                             .frames = (uint64_t)dr_q_number(st, 3),
                                             .items = (uint64_t)dr_q_number(st, 4)};
-    w->after = segment.step_id;
-    w->rows++;
-    w->visitor->segment(w->visitor->arg, &segment);
+    v->segment(v->arg, &segment);
 }
 
-enum dr_code dr_queue_kept_in_buckets(struct dr_queue *q, const struct dr_kept_visitor *v,
-                                      struct dr_err *err)
+enum dr_code dr_queue_kept_in_buckets(struct dr_queue *q, const struct dr_id_list *ids,
+                                      const struct dr_kept_visitor *v, struct dr_err *err)
 {
+#define IS_IN_BUCKET                                                                               \
+    "o.id IN {list_1} AND archive_url<>'' AND archive_days+0>0 AND archive_expired=0"
     static const char archives[] =
-        "SELECT id, " QUEUE_UID ", CAST(manifest_ended_at=ended_at AS INTEGER),"
-        " origin_installation, origin_op, step_shift, archive_url FROM operations WHERE"
-        " archive_url<>'' AND archive_days>0 AND archive_expired=0 AND started_at>0 ORDER BY id";
+        "SELECT id, " QUEUE_UID ", CAST(manifest_ended_at=ended_at AS INTEGER), " QUEUE_ORIGIN
+        " FROM operations o WHERE " IS_IN_BUCKET " AND started_at>0 ORDER BY id";
     static const char segments[] =
-        "SELECT s.op_id, s.id, s.archive_bytes, s.archive_frames, s.done FROM steps s"
-        " JOIN operations o ON o.id=s.op_id WHERE s.id>? AND s.archive_bytes>0 AND"
-        " o.archive_url<>'' AND o.archive_expired=0 ORDER BY s.id LIMIT ?";
-    struct walk w = {.visitor = v};
-    DR_TRY(dr_q_each(&q->r, take_archive, &w, err, archives, ""));
-    for (bool has_more = w.rows > 0; has_more;) {
-        w.rows = 0;
-        DR_TRY(dr_q_each(&q->r, take_segment, &w, err, segments, "ii", w.after,
-                         (int64_t)SEGMENTS_PER_PAGE));
-        has_more = w.rows == SEGMENTS_PER_PAGE;
-    }
-    return DR_OK;
+        "SELECT s.op_id, s.id, s.archive_bytes, s.archive_frames, s.done FROM operations o"
+        " JOIN {steps_of_o} WHERE " IS_IN_BUCKET " AND s.archive_bytes>0 ORDER BY s.id+0";
+#undef IS_IN_BUCKET
+    DR_AUTO(free) char *list = dr_id_list_json(ids);
+    DR_TRY(dr_q_each(&q->r, take_archive, (void *)v, err, archives, "s", list));
+    return dr_q_each(&q->r, take_segment, (void *)v, err, segments, "s", list);
 }

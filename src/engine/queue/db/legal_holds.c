@@ -13,8 +13,8 @@ struct hold_work {
 };
 
 #define DELETING_STEPS                                                                             \
-    " FROM operations o JOIN steps s ON s.id>=o.first_step AND s.id<o.first_step+o.steps WHERE"    \
-    " o.steps_leased>0 AND s.status={leased} AND s.kind<>{kind_verify}"
+    " FROM operations o JOIN {steps_of_o} WHERE"                                                   \
+    " o.ended_at=0 AND o.steps_leased>0 AND s.status={leased} AND s.kind<>{kind_verify}"
 
 /* A later lease reads the hold, so only those that exist in this transaction can lack it. */
 static enum dr_code note_leases(struct dr_queue *q, const struct dr_legal_row *r,

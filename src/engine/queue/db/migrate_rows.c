@@ -20,6 +20,7 @@ static const struct {
     {"operations", "id", OP("id")},
     {"steps", "id", STEP("id")},
     {NULL, "id", NULL},
+    {"operations", "summary_stamp", "0"}, /* terms and figures go by numbers, and are made again */
     {NULL, "op_id", OP("op_id")},
     {NULL, "source_op", OP("source_op")},
     {NULL, "covered_by", OP("covered_by")},
@@ -179,7 +180,8 @@ enum dr_code dr_q_copy_rows(const struct queue_copy *copy, struct dr_err *err)
 {
     static const char next[] =
         "SELECT min(name) FROM sqlite_master WHERE type='table' AND name>? AND name NOT GLOB"
-        " 'sqlite_*' AND name NOT IN ('installation', 'heartbeats', 'removals', 'migration')";
+        " 'sqlite_*' AND name NOT IN ('installation', 'heartbeats', 'removals', 'migration',"
+        " 'terms', 'term_blocks', 'op_figures')";
     char table[DR_NAME_BYTES] = "";
     for (;;) {
         char after[DR_NAME_BYTES];

@@ -102,8 +102,10 @@ bool dr_queue_is_attended(struct dr_queue *q, int64_t op_id, char *holder, size_
 /* An operation whose process has ended, or 0. Owner 0 had the folder alone. */
 static enum dr_code find_orphan(struct queue_conn *c, int64_t *op_id_out, struct dr_err *err)
 {
-    static const char next[] = "SELECT min(id) FROM operations WHERE id>? AND owner<>? AND"
-                               " (owner<>0 OR steps_leased>0)";
+    static const char next[] =
+        "SELECT min(id) FROM (SELECT id, owner FROM operations WHERE owner>0 UNION ALL"
+        " SELECT id, owner FROM operations WHERE ended_at=0 AND steps_leased>0) AS owned"
+        " WHERE id+0>? AND owner<>?";
     int64_t owner = 0;
     *op_id_out = 0;
     do {
@@ -149,9 +151,9 @@ enum dr_code dr_queue_take(struct dr_queue *q, int64_t op_id, struct dr_err *err
 
 /* The clean-up of an atomic operation may need the catalog. */
 #define HAS_CLEANUP_TASKS                                                                          \
-    " WHERE owner=0 AND ended_at>0 AND ((atomic=0 AND id IN (SELECT op_id FROM cleanups WHERE"     \
-    " is_done=0)) OR (archive_days>0 AND archive_expired=0 AND started_at>0 AND"                   \
-    " manifest_ended_at IS DISTINCT FROM ended_at))"
+    " WHERE owner=0 AND ended_at<>0 AND id IN (SELECT id FROM operations "                         \
+    "WHERE " QUEUE_MANIFEST_DUE " UNION ALL SELECT op_id FROM cleanups c WHERE is_done=0 AND"      \
+    " (SELECT atomic FROM operations WHERE id=c.op_id)=0)"
 
 static enum dr_code run_take_cleanup_tasks(struct dr_queue *q, struct queue_job *job,
                                            struct dr_err *err)
@@ -181,7 +183,7 @@ static enum dr_code run_give_up(struct dr_queue *q, struct queue_job *job, struc
 enum dr_code dr_queue_give_up(struct dr_queue *q, bool (*keeps)(void *arg, int64_t op_id),
                               void *arg, struct dr_err *err)
 {
-    static const char next[] = "SELECT min(id) FROM operations WHERE id>? AND owner=?";
+    static const char next[] = "SELECT min(id) FROM operations WHERE id>? AND owner=? AND owner>0";
     for (int64_t op_id = 0;;) {
         DR_TRY(dr_q_int(&q->r, &op_id, 0, err, next, "ii", op_id, (int64_t)q->owner));
         if (op_id == 0) {
@@ -197,7 +199,7 @@ static enum dr_code run_join(struct dr_queue *q, struct queue_job *job, struct d
 {
     int64_t owned = 0;
     DR_TRY(run_free_orphans(q, job, err));
-    DR_TRY(dr_q_int(&q->w, &owned, 0, err, "SELECT count(*) FROM operations WHERE owner<>0", ""));
+    DR_TRY(dr_q_int(&q->w, &owned, 0, err, "SELECT count(*) FROM operations WHERE owner>0", ""));
     return owned == 0 ? dr_q_take_over(q, job, err) : DR_OK;
 }
 

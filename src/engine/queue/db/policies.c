@@ -131,13 +131,20 @@ enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run
                                   struct dr_arena *a, struct dr_policy_run_list *out,
                                   struct dr_err *err)
 {
-#define REST " AND id<?2 AND started_at>=?3 ORDER BY id DESC LIMIT ?4"
+#define REST " AND id>=?5 AND id<?2 AND started_at>=?3 ORDER BY id DESC LIMIT ?4"
     static const char of_one[] = SELECT_RUN "WHERE lineage=?1" REST;
     static const char of_all[] = SELECT_RUN "WHERE ?1=0" REST;
 #undef REST
+    static const char first[] = "SELECT min(id+0) FROM policy_runs WHERE started_at>=?";
+    const char *sql = f->lineage != 0 ? of_one : of_all;
+    const int64_t before = f->before != 0 ? f->before : INT64_MAX;
     struct reading r = {.arena = a, .runs = out};
-    return dr_q_each(&q->r, take_run, &r, err, f->lineage != 0 ? of_one : of_all, "iiii",
-                     f->lineage, f->before != 0 ? f->before : INT64_MAX, f->since, f->limit);
+    int64_t first_id = 0;
+    if (f->since > 0) {
+        DR_TRY(dr_q_int(&q->r, &first_id, INT64_MAX, err, first, "i", f->since));
+    }
+    return dr_q_each(&q->r, take_run, &r, err, sql, "iiiii", f->lineage, before, f->since, f->limit,
+                     first_id);
 }
 
 enum dr_code dr_queue_policy_run_of_op(struct dr_queue *q, int64_t op_id, struct dr_arena *a,
@@ -216,6 +223,14 @@ static enum dr_code write_run(struct dr_queue *q, const struct dr_policy_run *n,
         "INSERT INTO policy_runs(" RUN_COLUMNS ") SELECT " RUN_PARAMS " WHERE ?26=0";
     static const char set[] =
         "UPDATE policy_runs SET (" RUN_COLUMNS ")=(" RUN_PARAMS ") WHERE id=?26";
+    static const char linked[] = "SELECT 1 FROM policy_runs WHERE op_id=?";
+    int64_t is_linked = 1;
+    if (n->op_id != 0) {
+        DR_TRY(dr_q_int(&q->w, &is_linked, 0, err, linked, "i", n->op_id));
+    }
+    if (is_linked == 0) { /* after a crash, the operation may have ended without its policy */
+        DR_TRY(dr_q_revise(q, n->op_id, err));
+    }
     return dr_q_run(&q->w, err, n->id == 0 ? add : set, "ssssssssssiiiiiiiiiiiiiiii",
                     status_names[n->status], n->policy, dr_or_empty(n->by), dr_or_empty(n->text),
                     dr_or_empty(n->job), dr_or_empty(n->cause), dr_or_empty(n->code),
@@ -229,12 +244,15 @@ static enum dr_code add_run(struct dr_queue *q, struct dr_policy_changes *w,
                             const struct dr_policy_run *n, struct dr_err *err)
 {
     static const char newest[] = "SELECT max(id) FROM policy_runs WHERE lineage=?";
-    /* The last run that was too large stays, because it limits the runs after it. */
+    /* The last run that was too large stays, because it limits the runs after it. Very many may
+     * stay for their operations, so only those at both ends of the surplus are looked at. */
     static const char trim[] =
-        "DELETE FROM policy_runs WHERE lineage=?1 AND ended_at>0 AND id<=(SELECT id FROM"
-        " policy_runs WHERE lineage=?1 ORDER BY id DESC LIMIT 1 OFFSET ?2) AND NOT EXISTS(SELECT 1"
-        " FROM operations o WHERE o.id=policy_runs.op_id) AND id NOT IN (SELECT max(id) FROM"
-        " policy_runs WHERE lineage=?1 AND cause='larger' GROUP BY status)";
+        "DELETE FROM policy_runs WHERE id IN (SELECT id FROM (SELECT id FROM policy_runs WHERE"
+        " lineage=?1 ORDER BY id DESC LIMIT 64 OFFSET ?2) AS newer UNION ALL SELECT id FROM (SELECT"
+        " id FROM policy_runs WHERE lineage=?1 AND id<=(SELECT id FROM policy_runs WHERE lineage=?1"
+        " ORDER BY id DESC LIMIT 1 OFFSET ?2) ORDER BY id LIMIT 64) AS oldest) AND ended_at<>0"
+        " AND NOT EXISTS(SELECT 1 FROM operations o WHERE o.id=policy_runs.op_id) AND id NOT IN"
+        " (SELECT max(id) FROM policy_runs WHERE lineage=?1 AND cause='larger' GROUP BY status)";
     DR_TRY(write_run(q, n, err));
     DR_TRY(dr_q_run(&q->w, err, trim, "ii", n->lineage, w->runs_kept));
     return dr_q_int(&q->w, &w->new_run_id, 0, err, newest, "i", n->lineage);
@@ -245,8 +263,9 @@ static enum dr_code read_change(struct dr_queue *q, const struct dr_policy_chang
 {
     static const char run[] =
         SELECT_RUN "WHERE lineage=?1 AND ?2 IN (0, id) ORDER BY id DESC LIMIT 1";
-    static const char busy[] = "SELECT 1 FROM policy_runs r JOIN operations o ON o.id=r.op_id"
-                               " WHERE r.lineage=? AND o.ended_at=0 LIMIT 1";
+    static const char busy[] =
+        "SELECT 1 FROM operations o WHERE ended_at=0 AND (SELECT max(CASE WHEN lineage=? THEN 1"
+        " END) FROM policy_runs WHERE op_id=o.id)=1 LIMIT 1";
     struct dr_policy_rows rows = {0};
     struct dr_policy_run_list runs = {0};
     struct reading r = {.arena = c->arena, .rows = &rows, .runs = &runs};

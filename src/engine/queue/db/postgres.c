@@ -452,6 +452,10 @@ static const struct queue_word words[] = {
     {"WITHOUT ROWID", ""},
     {"IS DISTINCT FROM", "IS DISTINCT FROM"}, /* no table follows this FROM */
     {"instr", "strpos"},
+    /* In these forms the planner takes the indexes, whatever it guesses of the tables. */
+    {"IN {list_1}", "= ANY(translate($1::text, '[]', '{}')::bigint[])"},
+    {"JOIN {steps_of_o}",
+     "CROSS JOIN LATERAL (SELECT * FROM @.steps s WHERE " QUEUE_STEPS_OF_O " OFFSET 0) s"},
     {"json_valid", "@.json_valid"},
     {"json_extract", "@.json_extract"},
     {"read_timeline", "@.read_timeline"},

@@ -69,24 +69,22 @@ enum dr_code dr_q_list_nodes(struct dr_queue *q, int64_t op_id, struct dr_err *e
 enum dr_code dr_q_choose_number(struct dr_queue *q, bool has_archive, int64_t *op_id_out,
                                 struct dr_err *err)
 {
-    const struct dr_repository repository = dr_repository_folder(q->dir);
-    struct dr_archive_objects folders = {0};
-    enum dr_code rc = dr_q_last_id(q, "operations", op_id_out, err);
+    DR_TRY(dr_q_last_id(q, "operations", op_id_out, err));
+    ++*op_id_out;
     if (dr_queue_is_shared(q)) { /* its archives and certificates are not in this folder */
-        ++*op_id_out;
-        return rc;
+        return DR_OK;
     }
-    if (rc == DR_OK && has_archive) {
-        rc = dr_archive_list_folders(&repository, &folders, err);
-    } else if (rc == DR_OK && dr_archive_list_folders(&repository, &folders, NULL) == DR_NOMEM) {
-        rc = dr_fail_nomem(err); /* work without an archive does not depend on that folder */
+    for (;; ++*op_id_out) {
+        bool has_folder = false;
+        const enum dr_code rc = dr_archive_has_folder(q->dir, *op_id_out, &has_folder, err);
+        if (rc != DR_OK && has_archive) {
+            return rc;
+        }
+        dr_err_clear(err); /* work without an archive does not depend on that folder */
+        if (!has_folder && !dr_q_has_certificate(q, *op_id_out)) {
+            return DR_OK;
+        }
     }
-    do {
-        ++*op_id_out;
-    } while (dr_archive_objects_find(&folders, *op_id_out) != NULL ||
-             dr_q_has_certificate(q, *op_id_out));
-    dr_free(folders.at);
-    return rc;
 }
 
 enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, int64_t op_id,
@@ -95,8 +93,8 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
     static const char add[] =
         "INSERT INTO operations(id, operation_group, kind, target, store_url, priority, per_node,"
         " lanes, wish, wish_by, irreversible, plan_hash, archive_days, archive_until,"
-        " idempotency_key, created_at, atomic, give_up_s, archive_url)"
-        " VALUES(?, 'new', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
+        " idempotency_key, created_at, atomic, give_up_s, archive_url, has_password)"
+        " VALUES(?, 'new', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
     static const char name[] =
         "UPDATE operations SET operation_group=?, uid=coalesce(?, {random_uid})"
         " WHERE id=?";
@@ -104,13 +102,14 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
         "INSERT INTO texts(op_id, request_json, summary_json, tuning_json, store_identity,"
         " store_hosts) VALUES(?,?,?,?,?,?)";
     char group[DR_NAME_BYTES + 32];
+    const bool has_url = strstr(dr_or_empty(p->request_json), "://") != NULL;
     int64_t until = p->archive_days > 0 ? now + (int64_t)p->archive_days * 86400000 : 0;
-    DR_TRY(dr_q_run(&q->w, err, add, "isssiiiisiiiisiiis", op_id, p->kind, p->target, p->store_url,
+    DR_TRY(dr_q_run(&q->w, err, add, "isssiiiisiiiisiiisi", op_id, p->kind, p->target, p->store_url,
                     (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
                     number_of(p->tuning_json, "lanes"), (int64_t)p->desired_state,
                     dr_or_empty(p->by), (int64_t)p->is_irreversible, (int64_t)p->plan_hash,
                     (int64_t)p->archive_days, until, p->idempotency_key, now, (int64_t)p->is_atomic,
-                    (int64_t)p->give_up_s, dr_or_empty(p->archive_url)));
+                    (int64_t)p->give_up_s, dr_or_empty(p->archive_url), (int64_t)has_url));
     (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, op_id);
     DR_TRY(dr_q_run(&q->w, err, name, "ssi", group, p->uid, op_id));
     DR_TRY(dr_q_run(&q->w, err, texts, "isssss", op_id, dr_or_empty(p->request_json),
@@ -133,7 +132,8 @@ static enum dr_code pin_source(struct dr_queue *q, const struct put_work *w, str
     if (!w->put->spares_policy) {
         DR_TRY(dr_q_suspend_policy(q, w->put->source_op, w->put->by, "restore", err));
     }
-    return dr_q_run(&q->w, err, pin_sql, "ii", w->put->source_op, w->op_id);
+    DR_TRY(dr_q_run(&q->w, err, pin_sql, "ii", w->put->source_op, w->op_id));
+    return dr_q_revise(q, w->op_id, err);
 }
 
 static enum dr_code check_step(struct put_work *w, const struct dr_plan_step *s, struct dr_err *err)

@@ -12,6 +12,7 @@
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/moves.h"
 #include "engine/queue/queue.h"
+#include "engine/queue/summaries.h"
 
 enum {
     QUEUE_APPLICATION_ID = 0x44525651, /* "DRVQ" */
@@ -191,6 +192,8 @@ void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *
     "id >= (SELECT first_step FROM operations WHERE id=?1) AND"                                    \
     " id < (SELECT first_step + steps FROM operations WHERE id=?1)"
 
+#define QUEUE_STEPS_OF_O "s.id>=o.first_step AND s.id<o.first_step+o.steps"
+
 /* The steps of the operation ?1 with an id above ?2. There is only one lower bound: given two,
  * SQLite seeks to the first and scans from there. */
 #define QUEUE_STEPS_OF_1_AFTER_2                                                                   \
@@ -207,6 +210,16 @@ void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *
  */
 #define QUEUE_LEASED "status IN ({leased},{waiting},{unknown})"
 #define QUEUE_STUCK "status IN ({failed},{undo_failed})"
+
+/* The conditions of the partial indexes on operations with these names. */
+#define QUEUE_UNSETTLED                                                                            \
+    "(ended_at=0 OR least(items_misfit+items_damaged+steps_failed+steps_undo_failed, 1)=1 OR"      \
+    " (wish={wish_stop} AND archive_expired=0))"
+#define QUEUE_KEPT "archive_days>0 AND archive_expired=0"
+#define QUEUE_LEFT_IN_BUCKET "archive_url<>'' AND (archive_days=0 OR archive_expired=1)"
+#define QUEUE_MANIFEST_DUE                                                                         \
+    QUEUE_KEPT " AND started_at>0 AND manifest_ended_at IS DISTINCT FROM ended_at"
+#define QUEUE_UNSUMMARIZED "CAST(summary_stamp=id+ended_at+revision AS INTEGER)=0"
 
 /* The columns of operations that count steps by status. */
 #define QUEUE_COUNTS                                                                               \
@@ -261,6 +274,25 @@ struct queue_copy {
 DR_MUST enum dr_code dr_q_copy_rows(const struct queue_copy *copy, struct dr_err *err);
 /* DR_REFUSED, naming where the operations are now. */
 DR_MUST enum dr_code dr_q_refuse_closed(struct dr_queue *q, struct dr_err *err);
+
+/* ---- summaries.c, terms.c ---- */
+
+/* Outdates the summaries of an operation, its parent, its children and the source of a restore. */
+DR_MUST enum dr_code dr_q_revise(struct dr_queue *q, int64_t op_id, struct dr_err *err);
+/* The same, and removes their terms at once, for when those quote a text that is erased. */
+DR_MUST enum dr_code dr_q_revise_texts(struct dr_queue *q, int64_t op_id, struct dr_err *err);
+/* Removes the summaries of operations that are being pruned, and keeps their totals. */
+DR_MUST enum dr_code dr_q_prune_summaries(struct dr_queue *q, const struct dr_id_list *ids,
+                                          struct dr_err *err);
+DR_MUST enum dr_code dr_q_drop_terms(struct dr_queue *q, const struct dr_id_list *ids,
+                                     struct dr_err *err);
+DR_MUST enum dr_code dr_q_add_terms(struct dr_queue *q, const struct dr_summary *const *summary,
+                                    uint32_t count, struct dr_err *err);
+/* Callbacks for dr_q_each, which take the first column. */
+void dr_q_take_into_set(struct queue_statement *st, void *id_set);
+void dr_q_take_into_list(struct queue_statement *st, void *id_list);
+/* history.c: the member of {"ID": ...} for the first column. `make` creates a missing one. */
+json_t *dr_q_member_of_row(json_t *by_id, struct queue_statement *st, json_t *(*make)(void));
 
 /* ---- put.c ---- */
 

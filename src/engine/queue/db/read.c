@@ -44,8 +44,9 @@ void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *
     dr_copy_text(out->archive_url, sizeof out->archive_url, dr_q_text(st, column + 3));
 }
 
-static void fill_op(struct queue_statement *st, struct dr_op *op)
+static void fill_op(struct queue_statement *st, void *row)
 {
+    struct dr_op *op = row;
     *op = (struct dr_op){.id = dr_q_number(st, 0)};
     dr_copy_text(op->group, sizeof op->group, dr_q_text(st, 1));
     dr_copy_text(op->kind, sizeof op->kind, dr_q_text(st, 2));
@@ -95,6 +96,8 @@ static void fill_op(struct queue_statement *st, struct dr_op *op)
     op->has_children = dr_q_number(st, ORIGIN_AT + 9) != 0;
     op->items_left_out = get_u64(st, ORIGIN_AT + 10);
     op->items_skipped = get_u64(st, ORIGIN_AT + 11);
+    op->stamp = dr_q_number(st, ORIGIN_AT + 12);
+    op->is_summarized = op->stamp == dr_q_number(st, ORIGIN_AT + 13);
     op->status = dr_op_status_of(op->desired_state, op->count);
     if (dr_op_is_incomplete(op)) {
         op->status = op->status == DR_O_DONE ? DR_O_BLOCKED : DR_O_ROLLBACK_BLOCKED;
@@ -124,31 +127,29 @@ static enum dr_code refine_status(struct queue_conn *c, struct dr_op *op, struct
     return DR_OK;
 }
 
-static void take_op(struct queue_statement *st, void *arg)
+static enum dr_code refine_statuses(struct queue_conn *c, struct dr_op *op, uint32_t count,
+                                    struct dr_err *err)
 {
-    struct dr_op **next = arg;
-    fill_op(st, (*next)++);
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(refine_status(c, &op[i], err));
+    }
+    return DR_OK;
 }
 
-static enum dr_code read_ops(struct queue_conn *c, int64_t first, int64_t last, bool skips_settled,
-                             struct dr_op *op, uint32_t max, uint32_t *count_out,
-                             struct dr_err *err)
+static enum dr_code read_ops(struct queue_conn *c, int64_t first, int64_t last, struct dr_op *op,
+                             uint32_t max, uint32_t *count_out, struct dr_err *err)
 {
-    struct dr_op *end = op;
-    enum dr_code rc = dr_q_each(c, take_op, &end, err, operations_sql, "iiii", first, last,
-                                (int64_t)max, (int64_t)skips_settled);
-    *count_out = (uint32_t)(end - op);
-    for (; rc == DR_OK && op < end; op++) {
-        DR_TRY(refine_status(c, op, err));
-    }
-    return rc;
+    static const char sql[] = OPERATIONS_SQL " WHERE id BETWEEN ? AND ? ORDER BY id DESC LIMIT ?";
+    const struct queue_page page = {fill_op, op, sizeof *op, max, count_out};
+    DR_TRY(dr_q_page(c, page, err, sql, "iii", first, last, (int64_t)max));
+    return refine_statuses(c, op, *count_out, err);
 }
 
 enum dr_code dr_q_read_op(struct queue_conn *c, int64_t op_id, struct dr_op *out,
                           struct dr_err *err)
 {
     uint32_t count = 0;
-    DR_TRY(read_ops(c, op_id, op_id, false, out, 1, &count, err));
+    DR_TRY(read_ops(c, op_id, op_id, out, 1, &count, err));
     if (count == 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "there is no operation %" PRId64 "; drover status lists them", op_id);
@@ -164,13 +165,17 @@ enum dr_code dr_queue_op(struct dr_queue *q, int64_t op_id, struct dr_op *out, s
 enum dr_code dr_queue_ops(struct dr_queue *q, int64_t before, struct dr_op *op, uint32_t max,
                           uint32_t *count_out, struct dr_err *err)
 {
-    return read_ops(&q->r, 0, before > 0 ? before - 1 : INT64_MAX, false, op, max, count_out, err);
+    return read_ops(&q->r, 0, before > 0 ? before - 1 : INT64_MAX, op, max, count_out, err);
 }
 
-enum dr_code dr_queue_unsettled_ops(struct dr_queue *q, int64_t before, struct dr_op *op,
-                                    uint32_t max, uint32_t *count_out, struct dr_err *err)
+enum dr_code dr_queue_listed_ops(struct dr_queue *q, const struct dr_id_list *ids, struct dr_op *op,
+                                 uint32_t *count_out, struct dr_err *err)
 {
-    return read_ops(&q->r, 0, before > 0 ? before - 1 : INT64_MAX, true, op, max, count_out, err);
+    static const char sql[] = OPERATIONS_SQL " WHERE id IN {list_1} ORDER BY id DESC";
+    const struct queue_page page = {fill_op, op, sizeof *op, ids->count, count_out};
+    DR_AUTO(free) char *list = dr_id_list_json(ids);
+    DR_TRY(dr_q_page(&q->r, page, err, sql, "s", list));
+    return refine_statuses(&q->r, op, *count_out, err);
 }
 
 enum dr_code dr_queue_find_key(struct dr_queue *q, const char *key, int64_t *op_id_out,

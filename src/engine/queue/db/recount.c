@@ -27,9 +27,10 @@ enum dr_code dr_queue_next_interrupted(struct dr_queue *q, const struct dr_op *o
                                        int64_t *op_id_out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT min(id) FROM operations o WHERE id>?1 AND steps_unknown+steps_cancelled>0 AND"
+        "SELECT min(id+0) FROM operations o WHERE " QUEUE_UNSETTLED " AND id+0>?1 AND"
+        " steps_unknown+steps_cancelled>0 AND"
         " id<>?2 AND (parent_id=0 OR parent_id NOT IN (?2, ?3)) AND"
-        " store_url=?4 AND archive_days>0 AND archive_expired=0 AND"
+        " store_url=?4 AND archive_days+0>0 AND archive_expired=0 AND"
         " is_rolling_back=0 AND NOT " IS_OVERTAKEN;
     return dr_q_int(&q->r, op_id_out, 0, err, sql, "iiis", after, op->id, op->parent_id,
                     op->store_url);
@@ -84,6 +85,7 @@ static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct d
         " 'an interrupted batch was counted', 'recount', id, ?3-done, CAST(lease_token AS TEXT)"
         " FROM steps WHERE id=?4 AND lease_token=?5 AND " IS_AT_REST " AND " IS_UNCOUNTED;
     const struct dr_lease *l = job->arg;
+    DR_TRY(dr_q_revise(q, l->op_id, err));
     return dr_q_run(&q->w, err, note, "isiii", dr_queue_now(q), DR_BY_GUARD,
                     (int64_t)l->checkpoint.done, l->step_id, (int64_t)l->token - 1);
 }

@@ -6,11 +6,15 @@
 enum dr_code dr_queue_next_to_redact(struct dr_queue *q, int64_t after, int64_t *op_id_out,
                                      struct dr_err *err)
 {
-    static const char sql[] =
-        "SELECT min(id) FROM operations WHERE id>?1 AND ended_at>0 AND atomic=0 AND"
-        " (archive_expired=1 OR (archive_days=0 AND wish<>{wish_stop})) AND"
-        " redacted_at<(SELECT max(closed_at) FROM erasures WHERE rolled_back=0) AND"
-        " created_at<=(SELECT max(closed_at) FROM erasures WHERE rolled_back=0)";
+#define TO_REDACT                                                                                  \
+    " FROM operations WHERE atomic=0 AND (archive_expired=1 OR (archive_days=0 AND"                \
+    " wish<>{wish_stop})) AND ended_at<>0 AND greatest(redacted_at+1, created_at)<="               \
+    "(SELECT max(closed_at) FROM erasures WHERE rolled_back=0)"
+    /* The first call usually finds nothing, which the index operations_to_redact shows at once. */
+    static const char first[] = "SELECT min(id+0)" TO_REDACT " AND ?=0";
+    static const char next[] = "SELECT min(id)" TO_REDACT " AND id>?";
+#undef TO_REDACT
+    const char *sql = after == 0 ? first : next;
     return dr_q_int(&q->r, op_id_out, 0, err, sql, "i", after);
 }
 
@@ -84,6 +88,9 @@ static enum dr_code run_redact(struct dr_queue *q, struct queue_job *job, struct
     DR_TRY(dr_q_run(&q->w, err, cursors, "i", w->op_id));
     DR_JSON_MEMBERS (word, unused, w->words) {
         DR_TRY(replace_word(q, w->op_id, word, err));
+    }
+    if (json_object_size(w->words) > 0) {
+        DR_TRY(dr_q_revise_texts(q, w->op_id, err));
     }
     return dr_q_run(&q->w, err, done, "ii", w->at, w->op_id);
 }

@@ -301,6 +301,8 @@ static const struct queue_word words[] = {
     {"steps_undo_failed", "c9"},
 
     {"counters", "sqlite_sequence"},
+    {"IN {list_1}", "IN (SELECT value FROM json_each(?1))"},
+    {"JOIN {steps_of_o}", "JOIN steps s ON " QUEUE_STEPS_OF_O},
     {"greatest", "max"},
     {"least", "min"},
     {"IS DISTINCT FROM", "IS NOT"},

@@ -166,6 +166,9 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     }
     enum dr_op_status status = dr_op_status_of(desired_state, count);
     bool is_final = dr_op_status_is_final(status);
+    if (is_final || has_ended) {
+        DR_TRY(dr_q_revise(q, op_id, err));
+    }
     if (is_final == has_ended) {
         return DR_OK;
     }

@@ -13,9 +13,8 @@
 enum dr_code dr_queue_next_finished(struct dr_queue *q, dr_wall_ms since, int64_t after,
                                     int64_t *op_id_out, struct dr_err *err)
 {
-    static const char sql[] = "SELECT id FROM operations o WHERE id>? AND parent_id=0 AND"
-                              " ended_at>=? AND (" HAS_FINISHED " OR " IS_TAKEN_BACK ")"
-                              " ORDER BY id LIMIT 1";
+    static const char sql[] = "SELECT min(id+0) FROM operations o WHERE id+0>? AND parent_id=0 AND"
+                              " ended_at>=? AND (" HAS_FINISHED " OR " IS_TAKEN_BACK ")";
     return dr_q_int(&q->r, op_id_out, 0, err, sql, "ii", after, since);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/erasures.h"
 
 static const struct {
     const char *name;
@@ -22,6 +23,7 @@ static const struct {
     {"{wish_rollback}", DR_DESIRED_ROLLBACK},
     {"{kind_erase}", DR_STEP_ERASE},
     {"{kind_verify}", DR_STEP_VERIFY},
+    {"{unverified}", DR_ERASURE_UNVERIFIED},
     {"{format}", DROVER_FORMAT},
 };
 

@@ -15,11 +15,12 @@ enum dr_code dr_queue_latest(struct dr_queue *q, bool with_parts, int64_t offset
                              struct dr_op_ids *out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT id FROM operations"
-        " WHERE ?1=1 OR parent_id=0"
-        " ORDER BY CASE WHEN ended_at<>0 THEN 2 WHEN started_at=0 THEN 1 ELSE 0 END, ended_at "
-        "DESC, id DESC"
-        " LIMIT ?2 OFFSET ?3";
+        "SELECT id FROM ("
+        "SELECT id, CASE WHEN started_at=0 THEN 1 ELSE 0 END AS place, ended_at FROM operations"
+        " WHERE ended_at=0 AND (?1=1 OR parent_id=0) UNION ALL SELECT * FROM ("
+        "SELECT id, 2, ended_at FROM operations WHERE ended_at>0 AND (?1=1 OR parent_id=0)"
+        " ORDER BY ended_at DESC, id DESC LIMIT ?2+?3) AS ended) AS latest"
+        " ORDER BY place, ended_at DESC, id DESC LIMIT ?2 OFFSET ?3";
     out->count = 0;
     return dr_q_each(&q->r, take_id, out, err, sql, "iii", (int64_t)with_parts,
                      (int64_t)DR_WATCH_OPS, offset);
@@ -29,9 +30,9 @@ enum dr_code dr_queue_resting(struct dr_queue *q, dr_wall_ms since, int64_t afte
                               struct dr_op_ids *out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT id FROM operations WHERE id>? AND CASE WHEN ended_at<>0 THEN ended_at>=?"
-        " ELSE wish IN ({wish_hold},{wish_pause}) OR steps_failed+steps_undo_failed>0 END"
-        " ORDER BY id LIMIT ?";
+        "SELECT id FROM (SELECT id FROM operations WHERE ended_at>=greatest(?2, 1) UNION ALL"
+        " SELECT id FROM operations WHERE ended_at=0 AND (wish IN ({wish_hold},{wish_pause}) OR"
+        " steps_failed+steps_undo_failed>0)) AS resting WHERE id+0>?1 ORDER BY id+0 LIMIT ?3";
     out->count = 0;
     return dr_q_each(&q->r, take_id, out, err, sql, "iii", after, since, (int64_t)DR_WATCH_OPS);
 }

@@ -35,11 +35,9 @@ ALTER TABLE operations
     ADD COLUMN home_folder text NOT NULL DEFAULT '',
     ADD COLUMN drift_limit bigint NOT NULL DEFAULT 0,
     ADD COLUMN drift_since bigint NOT NULL DEFAULT -1; -- the wanted_since that it was made for
-CREATE INDEX operations_owned ON operations(owner) WHERE owner > 0;
 CREATE INDEX operations_unrecorded ON operations(id)
     WHERE ended_at > 0 AND started_at > 0 AND archive_days > 0 AND archive_expired = 0
       AND coalesce(manifest_ended_at, 0) <> ended_at;
-CREATE INDEX cleanups_open ON cleanups(op_id) WHERE is_done = 0;
 
 CREATE TABLE documents(name text PRIMARY KEY, content text NOT NULL);
 CREATE TABLE conflicts(op_id bigint NOT NULL, round bigint NOT NULL, step_id bigint NOT NULL,

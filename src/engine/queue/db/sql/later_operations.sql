@@ -3,7 +3,10 @@
 -- and have begun or made progress since the time of --undo-later: ?3, or that of ?1's parent.
 SELECT o.id, CASE WHEN o.steps_leased > 0 THEN -1 ELSE o.progress_at END, o.ended_at
 FROM operations o
-WHERE o.id <> ?1 AND o.started_at > 0 AND o.source_op = 0 AND o.atomic = 0
+WHERE o.id IN (SELECT id FROM operations WHERE id > ?1
+               UNION ALL SELECT id FROM operations WHERE ended_at = 0
+               UNION ALL SELECT id FROM operations WHERE ended_at >= ?2)
+  AND o.id <> ?1 AND o.started_at > 0 AND o.source_op = 0 AND o.atomic = 0
   AND (o.irreversible = 1 OR o.archive_days > 0)
   AND (o.parent_id = 0 OR o.parent_id <> (SELECT parent_id FROM operations WHERE id = ?1))
   AND NOT (o.is_rolling_back = 1 AND

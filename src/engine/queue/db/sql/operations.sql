@@ -1,6 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- Up to ?3 operations with ids from ?1 to ?2, newest first. With ?4 = 1, not those that have
--- been done or undone completely.
+-- The columns of struct dr_op. read.c adds the conditions.
 SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason, priority,
        irreversible, created_at, started_at, ended_at, progress_at, archive_until, archive_expired,
        plan_hash, steps, items_estimated,
@@ -49,11 +48,6 @@ SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason,
            WHERE (f.id = o.id OR (f.parent_id = o.id AND f.parent_id > 0))
              AND a.event = 'skipped_items'
              AND NOT EXISTS(SELECT 1 FROM audit b WHERE b.op_id = a.op_id AND b.id > a.id
-                            AND b.event = a.event AND b.step_id = a.step_id)) END
+                            AND b.event = a.event AND b.step_id = a.step_id)) END,
+       id + ended_at + revision, summary_stamp
 FROM operations o
-WHERE id BETWEEN ?1 AND ?2
-  AND (?4 = 0 OR ended_at = 0 OR items_misfit + items_damaged > 0
-       OR o.steps <> CASE wish WHEN {wish_run} THEN steps_processed
-                               WHEN {wish_rollback} THEN steps_undone + steps_cancelled ELSE -1 END)
-ORDER BY id DESC
-LIMIT ?3
