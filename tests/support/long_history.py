@@ -9,11 +9,14 @@ import os
 import sqlite3
 import time
 
-from harness import run_command
+from harness import listening, run_command, start_command
+from ports import reserve_port
 
 DAY_MS = 86_400_000
 ROWS_PER_RUN = 3
 RARE_TABLE = "mails"  # purged once, in the first night
+OVERVIEW = ["/events?folded=1", "/history?since=30d", "/policies", "/erasures", "/health"]  # what that page asks
+ROUTES = [*OVERVIEW, "/metrics", "/operations", f"/operations?table={RARE_TABLE}"]
 
 # The columns of a copy that differ from the first night's. `n` is the number of its night.
 LATER = "CASE WHEN {0} > 0 THEN {0} + n * {day} ELSE {0} END"
@@ -81,8 +84,7 @@ class LongHistory:
             database, bucket = shared
             self.env.update(bucket, DROVER_STATE=database.url)
             self.state = PostgresState(database)
-        config = {"stores": {"shop": f"sqlite:{self.shop.path}"}, "maintenance": {"daily_at": "off"}}
-        (self.data / "drover.json").write_text(json.dumps(config))
+        self.configure(maintenance={"daily_at": "off", "weekly_at": "off", "expire_archives": True})
         rules = {f"old-{table}": {"store": "shop", "table": table, "where": "is_old = 1", "allow_scan": True,
                                   "schedule": "0 3 1 1 *"} for table in self.tables}
         (self.data / "policies.yaml").write_text(json.dumps({"policies": rules}))
@@ -90,11 +92,26 @@ class LongHistory:
             self.shop.query(f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, is_old INTEGER)")
             self.shop.query(f"INSERT INTO {table} (is_old) VALUES " + ", ".join(["(0)"] * 50))
 
+    def configure(self, **sections):
+        config = {"stores": {"shop": f"sqlite:{self.shop.path}"}, **sections}
+        (self.data / "drover.json").write_text(json.dumps(config))
+
     def drover(self, *words, **how):
         return run_command([self.program, *words], env=self.env, **how)
 
+    def start(self, *words, **how):
+        return start_command([self.program, *words], env=self.env, **how)
+
     def answer(self, *words, **how):
         return json.loads(self.drover("--json", *words, **how).stdout)
+
+    @contextlib.contextmanager
+    def serving(self):
+        port = reserve_port()
+        with listening([self.program, "serve", "--listen", f"127.0.0.1:{port}", "--no-catalog"], port,
+                       env=self.env) as daemon:
+            daemon.port = port
+            yield daemon
 
     def age_rows(self, table):
         self.shop.query(f"INSERT INTO {table} (is_old) VALUES " + ", ".join(["(1)"] * ROWS_PER_RUN))
@@ -121,7 +138,8 @@ class LongHistory:
         [(steps,)] = self.state.query("SELECT count(*) FROM steps WHERE op_id > 1")
         shift = {"ops": len(self.tables), "steps": int(steps), "day": f"CAST({DAY_MS} AS bigint)"}
         series = f"WITH RECURSIVE nights(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM nights WHERE n < {nights - 1})"
-        self.state.query("UPDATE operations SET summary_stamp = 0")
+        if "summary_stamp" in self.state.columns("operations"):  # older releases have none
+            self.state.query("UPDATE operations SET summary_stamp = 0")
         for table, changes in COPIES.items():
             for column in (column for column, change in changes.items() if change == LATER):
                 self.state.query(f"UPDATE {table} SET {column} = {column} - {nights * DAY_MS} WHERE {column} > 0")
@@ -132,17 +150,14 @@ class LongHistory:
                              f"FROM nights CROSS JOIN {table} WHERE {number} > 1 ORDER BY n, {number}) AS copies")
         self.state.count_ids()
 
-    def questions(self):
-        """Everyday commands and routes, whose answers do not grow with the history."""
+    def commands(self):
+        """Everyday commands whose answers do not grow with the history."""
         day = time.strftime("%Y-%m-%d", time.gmtime(time.time() - 10 * DAY_MS / 1000))
-        filters = ["", "--since 3d", "--since 20y", f"--until {day}", f"--since {day} --until {day}", "--store shop",
-                   "--status done", "--search events"]
-        narrow = [f"--table {self.tables[0]}", f"--policy old-{self.tables[0]}"]
-        rare = [f"--table {RARE_TABLE}", "--table unknown", "--status blocked", "--search ops-4711", "--totals"]
-        commands = [*(f"status {option} --limit 100" for option in filters),
-                    *(f"status {option} --limit 20" for option in narrow), *(f"status {option}" for option in rare),
-                    "health", "archive list", f"archive list --table {self.tables[0]}", "policy list",
-                    f"audit --since {day} --until {day}", "quarantine list", "policy run --due --quiet"]
-        routes = ["/metrics", "/health", "/policies", "/erasures", "/history?since=30d", "/events?folded=1",
-                  "/operations", f"/operations?table={RARE_TABLE}"]
-        return [" ".join(command.split()) for command in commands] + routes
+        table = self.tables[0]
+        many = ["--since 3d", "--since 20y", f"--until {day}", "--store shop", "--status done", "--search events"]
+        few = [f"--since {day} --until {day}", f"--table {RARE_TABLE}", "--table unknown", "--status blocked",
+               "--search ops-4711", "--totals"]
+        return ["status --limit 100", *(f"status {option} --limit 100" for option in many),
+                f"status --table {table} --limit 40", f"status --policy old-{table} --limit 40",
+                *(f"status {option}" for option in few), "health", "archive list", f"archive list --table {table}",
+                "policy list", f"audit --since {day} --until {day}", "quarantine list", "policy run --due --quiet"]
