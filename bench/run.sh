@@ -45,6 +45,9 @@ python3 bench/bench_sql_move.py build/bench/drover "$dir/move" "${BENCH_SQL_ROWS
 python3 bench/bench_partitions.py build/bench/drover "$dir/partitions" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_hypertable.py build/bench/drover "$dir/hypertable" "${BENCH_SQL_ROWS:-2000000}"
 python3 bench/bench_bucket.py build/bench/drover "$dir/bucket" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
+echo "== an installation's age"
+cmake --build build/bench --target installed >/dev/null
+python3 bench/bench_age.py build/bench/installed/bin/drover "$dir"
 echo "== a long history"
 python3 bench/bench_history.py build/bench/drover "$dir" --operations "${BENCH_HISTORY_OPERATIONS:-1000}"
 echo "== several daemons"
