@@ -79,9 +79,14 @@ class Installation:
         return (used_ms() - before) / IDLE_SECONDS, self.daemon_mib()
 
 
+def median_of(costs: list[Cost]) -> Cost:
+    return statistics.median(ms for ms, _ in costs), statistics.median(mib for _, mib in costs)
+
+
 def compare(name: str, sites: list[Installation], rounds: int, measure: Callable[[Installation], Cost]) -> None:
-    costs = zip(*([measure(site) for site in sites] for _ in range(rounds)))
-    (young_ms, young_mib), (old_ms, old_mib) = (map(statistics.median, zip(*own)) for own in costs)
+    costs = [[measure(site) for site in sites] for _ in range(rounds)]
+    young_ms, young_mib = median_of([young for young, _ in costs])
+    old_ms, old_mib = median_of([old for _, old in costs])
     print(f"{name:52} {young_ms:7.1f} {old_ms:7.1f} {old_ms / young_ms:6.2f} "
           f"{young_mib:7.1f} {old_mib:7.1f} {old_mib / young_mib:6.2f}", flush=True)
 

@@ -82,7 +82,7 @@ static const struct dr_metric_family changed_items = {
 };
 static const struct dr_metric_family put_back_items = {
     .name = "drover_put_back_items",
-    .help = "How many of those items a rollback or restore has put back.",
+    .help = "How many of those items were put back.",
     .type = DR_METRIC_GAUGE,
     .label_count = 1,
     .label = {"action"},

@@ -163,7 +163,7 @@ static enum dr_code conclude_list(struct dr_cli *c, const struct dr_op_filter *f
     }
     if (!c->is_json && filter->search != NULL && listed->cut_at != 0) {
         (void)fflush(stdout);
-        dr_cli_say(c, "the totals leave out the matches that are not listed; --totals counts all");
+        dr_cli_say(c, "the totals cover only these matches; --totals counts all");
     }
     if (!dr_cli_say_pruned(c, totals) && listed->count == 0) {
         dr_cli_say_no_match(c, filter);

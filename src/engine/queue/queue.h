@@ -128,6 +128,7 @@ struct dr_op {
     int64_t needed_by;
     int64_t parent_id, parent_step; /* what started it (children.h), or 0 */
     bool has_children;
+    bool is_summarized; /* its stored summary has its stamp */
     uint64_t plan_hash;
     uint64_t steps;             /* in all */
     uint64_t count[DR_S_COUNT]; /* steps by status */
@@ -142,7 +143,6 @@ struct dr_op {
     char waiting_brake[DR_BRAKE_NAME_BYTES]; /* with DR_CAUSE_BRAKE: its name (store/brake.h) */
     uint64_t tuning_version;                 /* goes up with each change */
     int64_t stamp;                           /* changes when its summary must (summaries.h) */
-    bool is_summarized;                      /* its stored summary has this stamp */
 };
 
 /* The requested_by of an operation that paused itself at a limit. */

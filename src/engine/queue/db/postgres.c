@@ -318,6 +318,9 @@ static enum dr_code run_migrations(struct dr_queue *q, const struct site *site, 
         "ALTER TABLE steps SET (autovacuum_vacuum_scale_factor=0, "
         "autovacuum_vacuum_threshold=5000);"
         "ALTER TABLE operations SET (fillfactor=50)";
+    /* Certificates pile up among the documents, which are also looked up with LIKE. */
+    static const char index_by_prefix[] =
+        "CREATE INDEX IF NOT EXISTS documents_prefix ON documents(name text_pattern_ops)";
     DR_TRY(site->has_schema ? DR_OK : dr_q_script(&q->w, "CREATE SCHEMA {schema}", err));
     DR_TRY(dr_q_script(&q->w, "SET LOCAL search_path={schema}", err));
     if (!site->is_ours) {
@@ -329,6 +332,7 @@ static enum dr_code run_migrations(struct dr_queue *q, const struct site *site, 
     if (!site->is_ours) {
         DR_TRY(dr_q_script(&q->w, daemons_schema_sql, err));
     }
+    DR_TRY(dr_q_script(&q->w, index_by_prefix, err));
     DR_TRY(dr_q_script(&q->w, daemon_offers_sql, err));
     DR_TRY(dr_q_script(&q->w, postgres_fence_sql, err));
     if (!site->is_ours) {

@@ -40,9 +40,9 @@ struct retain_work {
 static enum dr_code forget_operations(struct dr_queue *q, const struct dr_id_list *ids,
                                       struct dr_err *err)
 {
+    static const char note[] = "INSERT INTO removals SELECT id, first_step, first_step + steps FROM"
+                               " operations WHERE id IN {list_1}";
     static const char *const statements[] = {
-        "INSERT INTO removals SELECT id, first_step, first_step + steps FROM operations WHERE"
-        " id IN {list_1}",
         "DELETE FROM stages WHERE op_id IN {list_1}",
         "DELETE FROM lanes WHERE op_id IN {list_1}",
         "DELETE FROM notes WHERE op_id IN {list_1}",
@@ -55,6 +55,7 @@ static enum dr_code forget_operations(struct dr_queue *q, const struct dr_id_lis
     };
     DR_AUTO(free) char *list = dr_id_list_json(ids);
     DR_TRY(dr_q_prune_summaries(q, ids, err));
+    DR_TRY(dr_q_run(&q->w, err, note, "s", list));
     for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
         DR_TRY(dr_q_run(&q->w, err, statements[i], "s", list));
     }
