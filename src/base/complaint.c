@@ -56,9 +56,9 @@ static void hide_pieces(char *text, const char *secrets, const char *separators)
 /* Whether the name that ends at `end` is that of a secret, as VAULT_TOKEN and --password are. */
 static bool ends_like_secret(const char *begin, const char *end)
 {
-    static const char *const endings[] = {"password", "passwd", "pass",       "pwd",
-                                          "phrase",   "secret", "secret_id",  "token",
-                                          "key",      "auth",   "credential", "signature"};
+    static const char *const endings[] = {"password",   "passwd",    "pass",  "pwd", "phrase",
+                                          "secret",     "secret_id", "token", "key", "auth",
+                                          "credential", "signature", "pw"};
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
         const size_t bytes = strlen(endings[i]);
         if ((size_t)(end - begin) >= bytes && strncasecmp(end - bytes, endings[i], bytes) == 0) {
@@ -73,11 +73,21 @@ static bool is_secret_option(const char *word, size_t bytes)
     return word[0] == '-' && ends_like_secret(word, word + bytes);
 }
 
-/* The value of NAME=VALUE if the name is that of a secret, or else "". */
+/* The value of NAME=VALUE if the name is that of a secret, as DB_PASSWORD_PROD is too; or else "".
+ */
 static const char *secret_value(const char *setting)
 {
+    static const char *const words[] = {"passw", "secret", "token"};
     const char *equals = strchr(setting, '=');
-    return equals != NULL && ends_like_secret(setting, equals) ? equals + 1 : "";
+    if (equals == NULL) {
+        return "";
+    }
+    bool is_secret = ends_like_secret(setting, equals);
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        const char *found = strcasestr(setting, words[i]);
+        is_secret |= found != NULL && found < equals && equals[1] != '/';
+    }
+    return is_secret ? equals + 1 : "";
 }
 
 static void hide_given(char *text, const json_t *arguments, char *const *variables)
@@ -85,7 +95,7 @@ static void hide_given(char *text, const json_t *arguments, char *const *variabl
     const char *previous = "";
     DR_JSON_EACH (item, arguments) {
         const char *argument = json_string_value(item);
-        if (is_secret_option(previous, strlen(previous))) {
+        if (is_secret_option(previous, strlen(previous)) || strcmp(previous, "-p") == 0) {
             dr_complaint_hide(text, argument);
         }
         dr_complaint_hide(text, secret_value(argument));
@@ -192,6 +202,24 @@ static void remove_colours(char *text)
     }
 }
 
+/* A shell's `set -x` prints each command with its values, in lines that begin with "+ " or "++ ".
+ */
+static void remove_traces(char *text)
+{
+    char *kept = text;
+    for (const char *line = text; *line != '\0';) {
+        const size_t depth = strspn(line, "+");
+        size_t bytes = strcspn(line, "\n");
+        bytes += line[bytes] == '\n';
+        if (depth == 0 || line[depth] != ' ') {
+            memmove(kept, line, bytes);
+            kept += bytes;
+        }
+        line += bytes;
+    }
+    explicit_bzero(kept, strlen(kept));
+}
+
 /* Single blanks between the words, and only valid UTF-8. */
 static char *join_words(const char *text)
 {
@@ -234,6 +262,7 @@ char *dr_complaint_clean(const char *text, const char *output, const json_t *arg
 {
     DR_AUTO(secret) char *copy = dr_strdup(text);
     remove_colours(copy);
+    remove_traces(copy);
     hide_pieces(copy, output, "\r\n");
     hide_given(copy, arguments, variables);
     hide_announced(copy);

@@ -10,6 +10,7 @@
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "cli/served.h"
+#include "engine/queue/reserve.h"
 
 static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *argv,
                                 struct dr_args *args, int *exit_out, struct dr_err *err)
@@ -26,6 +27,9 @@ static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *a
         dr_cli_aim_hints(c);
     }
     dr_cli_print_unit_warnings(c);
+    if (c->command->frees_space && c->server == NULL && !c->is_dry_run) {
+        dr_queue_use_reserve_in(c->data_dir);
+    }
     DR_TRY(dr_cli_find_last(c, err));
     const bool is_sent = c->server != NULL && c->command->reach.way == DR_WAY_SENT;
     return is_sent ? dr_cli_forward(c, NULL, exit_out, err) : c->command->action(c, exit_out, err);

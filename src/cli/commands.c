@@ -523,8 +523,8 @@ static const struct dr_command other_commands[] = {
      "operations whose archives are gone. It names each expired archive that stays. Options such "
      "as --archives choose other parts "
      "(docs/operating/troubleshooting.md). It removes only what drover has recorded as its own.",
-     cleanup_options, .action = dr_cli_cleanup, .prints_advice = true, .owns_briefly = true,
-     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
+     cleanup_options, .action = dr_cli_cleanup, .frees_space = true, .prints_advice = true,
+     .owns_briefly = true, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"archive list", "[OP]", 0, 1, "list the archives",
      "Shows how many items each operation has deleted or changed, when it started, and its "
      "archive's size and expiry date.",
@@ -580,8 +580,8 @@ static const struct dr_command other_commands[] = {
     {"archive expire", "[OP]", 0, 1, "delete archives, which rules out their rollback",
      "Deletes the archive of OP, or with --due all expired ones. The operation must have ended. "
      "Deleting an archive early needs confirmation.",
-     expire_options, .action = dr_cli_archive_expire, .last = {DR_USES_KEPT_ARCHIVE},
-     .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
+     expire_options, .action = dr_cli_archive_expire, .frees_space = true,
+     .last = {DR_USES_KEPT_ARCHIVE}, .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"subject list", "[IDENTITY=VALUE]", 0, 1, "list erasures, or those of one person",
      "Shows when each request was received, is due, was done and becomes final. With an identity, "
      "answers whether that person was erased, by a keyed hash (docs/guides/erasure.md).",

@@ -76,6 +76,7 @@ struct dr_command {
     bool is_about_program; /* it needs no data folder or daemon */
     bool logs_warnings;    /* programs read its standard error, so it puts warnings in its log */
     bool is_hidden;        /* still works, but no list shows it */
+    bool frees_space;      /* on a full disk, it may use the last of the reserve */
     bool owns_briefly;     /* other commands wait for it to give up the data folder */
 };
 

@@ -118,9 +118,14 @@ static enum dr_code run_stored(struct dr_cli *c, int64_t op_id, int *exit_out, s
         DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
         DR_TRY(dr_cli_take_or_follow(c, &op, err));
     }
-    DR_TRY(work_on(c, op_id, exit_out, err));
-    dr_cli_expire_archives_after_pool(c);
-    return DR_OK;
+    return work_on(c, op_id, exit_out, err);
+}
+
+/* A restore may read an archive that is overdue, and its user may want to try again. */
+static bool may_expire_archives(const json_t *job)
+{
+    const struct dr_kind *kind = dr_kinds_find(dr_json_get_string(job, "kind"));
+    return kind != NULL && !kind->reads_archive;
 }
 
 enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
@@ -136,8 +141,9 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
     if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
         return dr_cli_try_job(c, job, name, exit_out, err);
     }
+    const bool expires_archives = may_expire_archives(job);
     const enum dr_code rc = enqueue(c, job, name, true, &op_id, err);
-    if (rc != DR_OK && c->is_yes) { /* a cron line may fail night after night */
+    if (rc != DR_OK && c->is_yes && expires_archives) { /* a cron line may fail night after night */
         dr_cli_expire_archives(c);
     }
     DR_TRY(rc);
@@ -145,6 +151,9 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
         dr_cli_maintain_archives(c);
     } else {
         DR_TRY(run_stored(c, op_id, exit_out, err));
+    }
+    if (op_id != 0 && expires_archives) {
+        dr_cli_expire_archives_after_pool(c);
     }
     dr_cli_remove_old_records(c);
     return DR_OK;

@@ -56,6 +56,7 @@ struct dr_kind {
     bool has_own_database;        /* `parse` sets r->database; otherwise the job names it */
     bool needs_spec;      /* the store surveys by the job's JSON, not by database and filter */
     bool is_update;       /* it computes new values, and archives only some columns */
+    bool reads_archive;   /* its items come from the archive of another operation */
     bool keeps_order;     /* the order of keys in the job's JSON has a meaning */
     unsigned per_node;    /* the default of tuning.per_node; 0: the general one */
     size_t details_bytes; /* size of r->details, which `parse` receives zeroed */

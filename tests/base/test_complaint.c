@@ -16,9 +16,11 @@
 static void expect(const char *text, const char *expected)
 {
     static char *const variables[] = {(char *)"VAULT_TOKEN=from-env", (char *)"PWD=/home/ann",
-                                      (char *)"VAULT_ADDR=vault.internal", NULL};
+                                      (char *)"VAULT_ADDR=vault.internal",
+                                      (char *)"DB_PASSWORD_PROD=Winter2027", NULL};
     DR_AUTO(json)
-    json_t *arguments = json_pack("[s, s, s, s]", "get", "--password", "arg one", "-token=arg2");
+    json_t *arguments = json_pack("[s, s, s, s, s, s]", "get", "-p", "Summer2027", "--password",
+                                  "arg one", "-token=arg2");
     DR_AUTO(free)
     char *line = dr_complaint_clean(text, "two words\n{\"k\":\"printed\"", arguments, variables);
     assert_string_equal(line, expected);
@@ -40,10 +42,12 @@ static void reasons_stay(void **state)
 
 static void secrets_go(void **state)
 {
-    expect("+ echo two words; printed", "+ echo ***; ***");
+    expect("echo two words; printed", "echo ***; ***");
     expect("bad from-env, arg one, arg2", "bad ***, ***, ***");
-    expect("+ PGPASSWORD='a b' psql --token abcd", "+ PGPASSWORD=*** psql --token ***");
+    expect("PGPASSWORD='a b' psql --token abcd", "PGPASSWORD=*** psql --token ***");
     expect("{\"password\": \"a b c\"} secret: hunter\nok", "{\"password\": ***} secret: *** ok");
+    expect("+ mysql -pS3cr3t\n++ curl -u bob:hunter\ndenied\n+ exit 1", "denied");
+    expect("bad Winter2027, Summer2027, DB_PW=abcd", "bad ***, ***, DB_PW=***");
     expect("Authorization: Bearer abcdef", "Authorization: Bearer ***");
     expect("at postgres://ann:hunter@db/shop", "at postgres://ann:***@db/shop");
     expect("hvs.CAESIJ9x2kQp7LmN4vB8cZ1aW is bad", "hvs.*** is bad");

@@ -2,6 +2,7 @@
 /* Decides when an archive expires, and removes it. Any thread. */
 #include "engine/expiry/expiry.h"
 
+#include <string.h>
 #include <unistd.h>
 
 #include "archive/keys/keys.h"
@@ -17,6 +18,7 @@
 #include "engine/operation/steer.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/queue/neighbours.h"
+#include "engine/queue/policies.h"
 #include "engine/queue/reserve.h"
 
 enum { LISTED_FOLDERS_MAX = 1000, RECENT_AUDIT_LINES = 256 };
@@ -293,21 +295,41 @@ static enum dr_code sweep_child(void *arg, const struct dr_op *listed, struct dr
                                                                  : DR_OK;
 }
 
-/* A crash during an expiry leaves a folder, and so does an operation that has only a key. Among
- * very many folders, an automatic sweep looks only for those of the latest events. `health` reports
- * any other. */
+/* Sets *is_out, and notes the day if that is why. */
+static enum dr_code is_listing_due(const struct sweep *s, bool *is_out, struct dr_err *err)
+{
+    static const char fact[] = "folders_listed_on";
+    const struct dr_op_range many = {DR_OPS_KEPT, INT64_MAX, LISTED_FOLDERS_MAX};
+    char listed_on[DR_ERR_BYTES];
+    DR_AUTO(id_set) struct dr_id_set kept = {0};
+    *is_out = true;
+    if (!s->expiry->is_automatic || dr_queue_is_shared(s->queue)) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_find_ops(s->queue, many, &kept, err));
+    if (dr_id_set_size(&kept) < LISTED_FOLDERS_MAX) {
+        return DR_OK;
+    }
+    DR_AUTO(free) char *today = dr_asprintf("%" PRId64, s->expiry->now / DR_DAY_MS);
+    DR_TRY(dr_queue_policy_fact(s->queue, fact, listed_on, err));
+    *is_out = strcmp(listed_on, today) != 0;
+    const enum dr_code ignored = dr_queue_set_policy_fact(s->queue, fact, today, NULL);
+    (void)ignored; /* the next sweep lists them again */
+    return DR_OK;
+}
+
+/* A crash or a failure during an expiry leaves a folder, and so does an operation that has only a
+ * key. Among very many folders, an automatic sweep lists all once a day, and otherwise looks for
+ * those of the latest events. */
 static enum dr_code find_remains(const struct sweep *s, struct dr_id_set *ids, struct dr_err *err)
 {
-    const struct dr_op_range many = {DR_OPS_KEPT, INT64_MAX, LISTED_FOLDERS_MAX};
-    DR_AUTO(id_set) struct dr_id_set kept = {0};
+    bool lists_all = false;
     DR_TRY(dr_queue_find_ops(s->queue, DR_WHOLE_CLASS(DR_OPS_LEFT_IN_BUCKET), ids, err));
-    if (s->expiry->is_automatic) {
-        DR_TRY(dr_queue_find_ops(s->queue, many, &kept, err));
+    DR_TRY(is_listing_due(s, &lists_all, err));
+    if (lists_all) {
+        return dr_registry_find_spare_folders(s->queue, ids, err);
     }
-    if (dr_id_set_size(&kept) == LISTED_FOLDERS_MAX) {
-        return dr_queue_find_recent(s->queue, RECENT_AUDIT_LINES, ids, err);
-    }
-    return dr_registry_find_spare_folders(s->queue, ids, err);
+    return dr_queue_find_recent(s->queue, RECENT_AUDIT_LINES, ids, err);
 }
 
 static enum dr_code sweep_all(struct sweep *s, struct dr_err *err)

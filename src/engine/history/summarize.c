@@ -42,8 +42,8 @@ static enum dr_code make_summary(struct dr_history_page *page, const struct dr_o
     return DR_OK;
 }
 
-/* One operation that cannot be read, such as one with a damaged certificate, must not hold up the
- * others. It stays unsummarized, and is not pruned. */
+/* One operation that cannot be read, for example because of a file's permissions, must not hold up
+ * the others. It stays unsummarized, and is not pruned. */
 static enum dr_code add_op(void *summaries, struct dr_history_page *page, const struct dr_op *op,
                            struct dr_err *err)
 {

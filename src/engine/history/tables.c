@@ -146,6 +146,18 @@ static enum dr_code add_restore(struct dr_queue *q, int64_t id, struct dr_set *s
     return DR_OK;
 }
 
+/* A damaged one counts as missing, so that the plan's estimate takes its place. */
+static enum dr_code read_certificate(struct dr_queue *q, int64_t op_id, json_t **out,
+                                     struct dr_err *err)
+{
+    const enum dr_code rc = dr_certificate_read(q, op_id, out, err);
+    if (rc != DR_INPUT && rc != DR_CORRUPT) {
+        return rc;
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
 /* Without restores. */
 static enum dr_code count_tables(struct dr_history_page *page, const struct dr_op *op,
                                  json_t *tables, struct dr_err *err)
@@ -160,7 +172,7 @@ static enum dr_code count_tables(struct dr_history_page *page, const struct dr_o
         if (dr_job_read_summary(q, op->id, &plan, NULL) == DR_OK) {
             tree = json_object_get(json_object_get(plan, "layout"), "tree");
         }
-        DR_TRY(dr_certificate_read(q, op->id, &certificate, err));
+        DR_TRY(read_certificate(q, op->id, &certificate, err));
     }
     if (tree != NULL || json_object_get(certificate, "tables") != NULL) {
         divide(q, op, tree, certificate, tables);
@@ -215,7 +227,8 @@ enum dr_code dr_history_tables(struct dr_history_page *page, const struct dr_op 
     if (op->source_op != 0 || op->has_children || op->items_done == 0) {
         return DR_OK;
     }
-    if (op->is_summarized || op->is_archive_expired) {
+    const bool is_imported = op->origin.op_id != 0; /* then its tallies may lack the items */
+    if ((op->is_summarized || op->is_archive_expired) && !is_imported) {
         DR_TRY(history_read(page, HISTORY_STORED, op->id, &stored, err));
     }
     if (stored != NULL && op->is_summarized) {
@@ -256,6 +269,8 @@ enum dr_code history_add_tallies(struct dr_history_page *page, const struct dr_o
     if (json_object_size(tables) == 0) {
         return DR_OK;
     }
+    bool is_counted_already = false;
+    DR_TRY(dr_queue_was_pruned(page->queue, &op->origin, &is_counted_already, err));
     DR_TRY(history_policy(page, op->id, &policy, err));
     struct dr_tally_key key = {.store_url = history_store_url(op, arena),
                                .target = "",
@@ -267,11 +282,12 @@ enum dr_code history_add_tallies(struct dr_history_page *page, const struct dr_o
         key.target = history_valid_text(op->target, arena);
     }
     DR_JSON_MEMBERS (name, counts, tables) {
+        const json_int_t items = is_counted_already ? 0 : dr_json_get_integer(counts, "items");
         key.table = dr_arena_strdup(arena, name);
         DR_ARRAY_GROW_IN(arena, summary->tally, summary->tally_count, summary->tally_room);
         summary->tally[summary->tally_count++] =
             (struct dr_table_tally){.key = key,
-                                    .items = dr_json_get_integer(counts, "items"),
+                                    .items = items,
                                     .put_back = dr_json_get_integer(counts, "put_back"),
                                     .operations = 1,
                                     .estimated = dr_json_get_flag(counts, "estimated"),

@@ -10,3 +10,5 @@ uint64_t dr_queue_fill_reserve(struct dr_queue *q);
 /* If the disk is full, frees enough for a few small writes, even the last of the reserve. Call it
  * only before work that gives space back. */
 void dr_queue_use_reserve(struct dr_queue *q);
+/* The same before the queue is opened, which other commands may have left no room for. */
+void dr_queue_use_reserve_in(const char *data_dir);

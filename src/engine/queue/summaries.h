@@ -99,6 +99,9 @@ DR_MUST enum dr_code dr_queue_totals(struct dr_queue *q, const struct dr_totals_
 /* Older versions have pruned operations from before this time without keeping their sums; or 0. */
 DR_MUST enum dr_code dr_queue_totals_complete_from(struct dr_queue *q, dr_wall_ms *out,
                                                    struct dr_err *err);
+/* Whether an imported operation has run here and was pruned, so that the totals have its items. */
+DR_MUST enum dr_code dr_queue_was_pruned(struct dr_queue *q, const struct dr_origin *origin,
+                                         bool *was_out, struct dr_err *err);
 /* {"ID": {TABLE: {"items", "put_back", "estimated"}}} from the tallies that were stored since the
  * operations last ended, even if their summaries are outdated. Release *out in any case. */
 DR_MUST enum dr_code dr_queue_stored_tables(struct dr_queue *q, const struct dr_id_list *ids,

@@ -69,6 +69,7 @@ static const struct dr_form form = {
 
 const struct dr_kind dr_archive_restore_kind = {
     .name = "archive.restore",
+    .reads_archive = true,
     .schema = schema_yaml,
     .summary = "Restore chosen items from the archive of another operation",
     .say = {"restore", "restores", "restored", "items"},

@@ -12,6 +12,7 @@ import pathlib
 import pty
 import random
 import re
+import shutil
 import sys
 import time
 
@@ -138,6 +139,19 @@ def a_name_is_known_after_its_operations_are_gone(folder):
         must("warning" in site.drover(*command, "--table", "mail").stderr, "the name is wrong")
 
 
+def an_archive_from_a_backup_does_not_count_again(folder):
+    site = LongHistory(DROVER, folder, policies=1)
+    purge(site, "mails", "id <= 37")
+    shutil.copytree(site.data / "archive", folder / "backup")
+    prune_all(site)
+    site.drover("archive", "import", folder / "backup", "--yes")
+    same(sums(site), {("main.mails", "deleted"): (37, 0)})
+    site.drover("rollback", "last", "--yes")
+    same(sums(site), {("main.mails", "deleted"): (37, 37)})
+    prune_all(site)
+    same(sums(site), {("main.mails", "deleted"): (37, 37)})
+
+
 def an_erased_person_leaves_terms_and_totals(folder):
     site = LongHistory(DROVER, folder, policies=1)
     address = "ann@example.com"
@@ -195,5 +209,5 @@ def open_folder(_):
 
 sys.exit(run_each([any_period_has_the_same_sums_after_pruning, a_search_finds_parts_of_numbers_and_long_texts,
                    deleted_updated_masked_and_put_back_are_the_same_everywhere,
-                   a_name_is_known_after_its_operations_are_gone, an_erased_person_leaves_terms_and_totals,
-                   only_a_terminal_gets_a_short_list], open_folder))
+                   a_name_is_known_after_its_operations_are_gone, an_archive_from_a_backup_does_not_count_again,
+                   an_erased_person_leaves_terms_and_totals, only_a_terminal_gets_a_short_list], open_folder))

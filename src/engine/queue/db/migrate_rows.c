@@ -181,7 +181,7 @@ enum dr_code dr_q_copy_rows(const struct queue_copy *copy, struct dr_err *err)
     static const char next[] =
         "SELECT min(name) FROM sqlite_master WHERE type='table' AND name>? AND name NOT GLOB"
         " 'sqlite_*' AND name NOT IN ('installation', 'heartbeats', 'removals', 'migration',"
-        " 'terms', 'term_blocks', 'op_figures')";
+        " 'terms', 'term_blocks', 'op_figures', 'pruned_numbers')";
     char table[DR_NAME_BYTES] = "";
     for (;;) {
         char after[DR_NAME_BYTES];

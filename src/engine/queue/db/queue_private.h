@@ -163,6 +163,7 @@ DR_MUST enum dr_code dr_q_fail_in_use(const struct dr_queue *q, struct dr_err *e
  * second, outside a transaction. */
 bool dr_q_make_room(struct dr_queue *q);
 bool dr_q_make_room_for_commit(struct dr_queue *q, bool is_first_try);
+void dr_q_make_room_to_open(struct dr_queue *q);
 /* Call it when the connections are closed, which frees their files. */
 void dr_q_return_reserve(struct dr_queue *q);
 /* neighbours.c: whether the command with this number (0: any) is alive. `holder` may be NULL. */

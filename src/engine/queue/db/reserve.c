@@ -4,8 +4,8 @@
  * Freeing space takes space: SQLite needs its -shm file even to read, and an archive goes only
  * after the queue has recorded that. So on a full disk the reserve is shortened. It goes in slices,
  * because whatever has filled the disk may take what is freed. Ordinary writes get only the first
- * half; the second is for opening the queue and for removing archives. A process that closes the
- * queue puts back what it has taken, and a pool completes the reserve once there is room. */
+ * half, opening the queue another quarter, and the last is for freeing space. A process that closes
+ * the queue puts back what it has taken, and a pool completes the reserve once there is room. */
 #include "engine/queue/reserve.h"
 
 #include <fcntl.h>
@@ -25,16 +25,16 @@ enum {
     SPARED_BYTES = 4 * SLICE_BYTES, /* a pool leaves these free for those who have taken a slice */
 };
 
-static char *reserve_path(const struct dr_queue *q)
+static char *reserve_path(const char *dir)
 {
-    return dr_asprintf("%s/reserve", q->dir);
+    return dr_asprintf("%s/reserve", dir);
 }
 
 /* Returns the file, which no other process resizes until it is closed, or -1. */
-static int open_reserve(const struct dr_queue *q, int flags, uint64_t *bytes_out)
+static int open_reserve(const char *dir, int flags, uint64_t *bytes_out)
 {
     struct stat info;
-    DR_AUTO(free) char *path = reserve_path(q);
+    DR_AUTO(free) char *path = reserve_path(dir);
     const int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
     if (fd < 0) {
         return -1;
@@ -48,10 +48,10 @@ static int open_reserve(const struct dr_queue *q, int flags, uint64_t *bytes_out
 }
 
 /* UINT64_MAX if that is unknown. */
-static uint64_t free_bytes(const struct dr_queue *q)
+static uint64_t free_bytes(const char *dir)
 {
     struct statvfs info;
-    if (statvfs(q->dir, &info) != 0 || info.f_blocks == 0) {
+    if (statvfs(dir, &info) != 0 || info.f_blocks == 0) {
         return UINT64_MAX;
     }
     return (uint64_t)info.f_bavail * info.f_frsize;
@@ -59,30 +59,37 @@ static uint64_t free_bytes(const struct dr_queue *q)
 
 static bool is_disk_full(const struct dr_queue *q)
 {
-    return !dr_queue_is_shared(q) && free_bytes(q) < FULL_BELOW_BYTES;
+    return !dr_queue_is_shared(q) && free_bytes(q->dir) < FULL_BELOW_BYTES;
+}
+
+/* Returns the bytes that it has freed. */
+static uint64_t shorten(const char *dir, uint64_t slice_max, uint64_t kept_bytes)
+{
+    uint64_t bytes = 0;
+    const int fd = open_reserve(dir, 0, &bytes);
+    if (fd < 0) {
+        return 0;
+    }
+    const uint64_t slice = bytes > kept_bytes ? MIN(bytes - kept_bytes, slice_max) : 0;
+    const bool is_shortened = slice > 0 && ftruncate(fd, (off_t)(bytes - slice)) == 0;
+    if (is_shortened) {
+        (void)fsync(fd); /* a journal frees the blocks only when it commits */
+    }
+    (void)close(fd);
+    return is_shortened ? slice : 0;
 }
 
 static bool release_slice(struct dr_queue *q, uint64_t slice_max, uint64_t kept_bytes)
 {
-    uint64_t bytes = 0;
-    const int fd = open_reserve(q, 0, &bytes);
-    if (fd < 0) {
-        return false;
-    }
-    const uint64_t slice = bytes > kept_bytes ? MIN(bytes - kept_bytes, slice_max) : 0;
-    const bool is_released = slice > 0 && ftruncate(fd, (off_t)(bytes - slice)) == 0;
-    if (is_released) {
-        (void)fsync(fd); /* a journal frees the blocks only when it commits */
-        (void)atomic_fetch_add(&q->reserve_taken_bytes, slice);
-    }
-    (void)close(fd);
-    return is_released;
+    const uint64_t slice = shorten(q->dir, slice_max, kept_bytes);
+    (void)atomic_fetch_add(&q->reserve_taken_bytes, slice);
+    return slice > 0;
 }
 
 static void grow(const struct dr_queue *q, uint64_t bytes_max, int flags)
 {
     uint64_t bytes = 0;
-    const int fd = bytes_max > 0 ? open_reserve(q, flags, &bytes) : -1;
+    const int fd = bytes_max > 0 ? open_reserve(q->dir, flags, &bytes) : -1;
     if (fd < 0) {
         return;
     }
@@ -95,7 +102,7 @@ static void grow(const struct dr_queue *q, uint64_t bytes_max, int flags)
 static uint64_t reserve_bytes(const struct dr_queue *q)
 {
     struct stat info;
-    DR_AUTO(free) char *path = reserve_path(q);
+    DR_AUTO(free) char *path = reserve_path(q->dir);
     return stat(path, &info) == 0 ? (uint64_t)info.st_size : 0;
 }
 
@@ -104,7 +111,7 @@ uint64_t dr_queue_fill_reserve(struct dr_queue *q)
     if (dr_queue_is_shared(q)) {
         return 0;
     }
-    const uint64_t room = free_bytes(q);
+    const uint64_t room = free_bytes(q->dir);
     if (reserve_bytes(q) < RESERVE_BYTES && room > SPARED_BYTES) {
         grow(q, room - SPARED_BYTES, O_CREAT);
     }
@@ -115,6 +122,20 @@ void dr_queue_use_reserve(struct dr_queue *q)
 {
     if (is_disk_full(q)) {
         (void)release_slice(q, SLICE_BYTES, 0);
+    }
+}
+
+void dr_queue_use_reserve_in(const char *data_dir)
+{
+    if (free_bytes(data_dir) < FULL_BELOW_BYTES) {
+        (void)shorten(data_dir, SLICE_BYTES, 0);
+    }
+}
+
+void dr_q_make_room_to_open(struct dr_queue *q)
+{
+    if (is_disk_full(q)) {
+        (void)release_slice(q, SLICE_BYTES, RESERVE_BYTES / 4);
     }
 }
 
@@ -146,7 +167,7 @@ void dr_q_return_reserve(struct dr_queue *q)
 {
     const uint64_t taken = atomic_load(&q->reserve_taken_bytes);
     if (taken > 0) {
-        const uint64_t room = free_bytes(q);
+        const uint64_t room = free_bytes(q->dir);
         grow(q, MIN(taken, room), 0);
     }
 }

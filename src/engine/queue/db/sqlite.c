@@ -13,7 +13,6 @@
 #include "base/file.h"
 #include "base/words.h"
 #include "engine/queue/db/queue_private.h"
-#include "engine/queue/reserve.h"
 
 /* The last version that kept facts in sentences. */
 enum { SCHEMA_WITH_SENTENCES = 4 };
@@ -155,7 +154,7 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
     if (!is_there) {
         DR_TRY(dr_dir_make(q->dir, err));
     }
-    dr_queue_use_reserve(q);
+    dr_q_make_room_to_open(q);
     DR_TRY(dr_sqlite_open(&q->w.file, q->db_path, DR_SQLITE_CREATE, QUEUE_BUSY_MS, err));
     DR_TRY(
         check_identity(q, &version, err)); /* before anything is changed in somebody else's file */

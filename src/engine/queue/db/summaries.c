@@ -2,6 +2,7 @@
 /* Stores, outdates and removes summaries (engine/queue/summaries.h). Runs in the committer. */
 #include <string.h>
 #include <text/engine/queue/db/sql/add_totals.sql.h>
+#include <text/engine/queue/db/sql/note_pruned.sql.h>
 
 #include "base/backoff.h"
 #include "base/fault.h"

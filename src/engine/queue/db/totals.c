@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the totals and figures that summaries have left (engine/queue/summaries.h), and takes the
  * names of erased people out of them. Any thread. */
-#include <stdlib.h>
 #include <string.h>
 #include <text/engine/queue/db/sql/totals.sql.h>
 
@@ -9,7 +8,6 @@
 #include "base/units.h"
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/history.h"
-#include "engine/queue/policies.h"
 
 enum { SHORT_SPAN_DAYS = 32, LONG_SPAN_DAYS = 1024 }; /* as in sql/add_totals.sql */
 
@@ -82,9 +80,22 @@ enum dr_code dr_queue_totals(struct dr_queue *q, const struct dr_totals_query *q
 
 enum dr_code dr_queue_totals_complete_from(struct dr_queue *q, dr_wall_ms *out, struct dr_err *err)
 {
-    char text[DR_ERR_BYTES];
-    DR_TRY(dr_queue_policy_fact(q, "totals_complete_from", text, err));
-    *out = strtoll(text, NULL, 10);
+    /* Each data folder that has moved to shared state may have brought one. */
+    static const char sql[] = "SELECT max(CAST(value AS BIGINT)) FROM policy_facts WHERE"
+                              " name BETWEEN 'totals_complete_from ' AND 'totals_complete_from g'";
+    return dr_q_int(&q->r, out, 0, err, sql, "");
+}
+
+enum dr_code dr_queue_was_pruned(struct dr_queue *q, const struct dr_origin *origin, bool *was_out,
+                                 struct dr_err *err)
+{
+    enum { BLOCK = 32 }; /* as in sql/note_pruned.sql */
+    int64_t bits = 0;
+    if (strcmp(origin->installation, q->installation) == 0) {
+        DR_TRY(dr_q_int(&q->r, &bits, 0, err, "SELECT bits FROM pruned_numbers WHERE block=?", "i",
+                        origin->op_id / BLOCK));
+    }
+    *was_out = ((uint64_t)bits >> (origin->op_id % BLOCK) & 1) != 0;
     return DR_OK;
 }
 
@@ -102,9 +113,11 @@ enum dr_code dr_queue_stored_tables(struct dr_queue *q, const struct dr_id_list 
                                     struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT t.op_id, k.table_name, t.items, t.put_back, t.estimated FROM op_tallies t"
+        "SELECT t.op_id, k.table_name, sum(t.items), sum(t.put_back), max(t.estimated)"
+        " FROM op_tallies t"
         " JOIN tally_keys k ON k.tally_key=t.tally_key WHERE t.op_id IN {list_1}"
-        " AND t.ended_at=(SELECT ended_at FROM operations WHERE id=t.op_id) ORDER BY 1, 2";
+        " AND t.ended_at=(SELECT ended_at FROM operations WHERE id=t.op_id) GROUP BY 1, 2 ORDER BY "
+        "1, 2";
     DR_AUTO(free) char *list = dr_id_list_json(ids);
     *out = json_object();
     return dr_q_each(&q->r, take_table, *out, err, sql, "s", list);

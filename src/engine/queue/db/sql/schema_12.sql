@@ -101,9 +101,12 @@ CREATE TABLE totals(
     last_at INTEGER NOT NULL,
     PRIMARY KEY(days, day, tally_key, is_pruned)
 ) WITHOUT ROWID;
+-- The numbers of this installation's pruned operations, so that an import of their archive does not
+-- count their items again. Bit n stands for the number 32 * block + n.
+CREATE TABLE pruned_numbers(block INTEGER NOT NULL PRIMARY KEY, bits INTEGER NOT NULL);
 -- Older versions removed operations without keeping their sums. A missing number shows until when.
 INSERT INTO policy_facts(name, value)
-SELECT 'totals_complete_from', CAST(max(gap_at) AS TEXT) FROM (
+SELECT 'totals_complete_from ' || (SELECT id FROM installation), CAST(max(gap_at) AS TEXT) FROM (
     SELECT o.created_at AS gap_at FROM operations o
     WHERE o.id > 1 AND NOT EXISTS(SELECT 1 FROM operations p WHERE p.id = o.id - 1)
     UNION ALL
