@@ -49,6 +49,7 @@ SLICES = {
     "archives": ("long e2e/(archive|s3)/", "long forms: archives and buckets"),
     "stores": ("long " + suites("mongodb|redis|qdrant"), "long forms: MongoDB, Redis and Qdrant"),
     "search": ("long e2e/opensearch/", "long forms: OpenSearch 3 and 2, Elasticsearch, and nodes that die"),
+    "years": ("long " + suites("three_years"), "three years of nights on a false clock: totals, disk use and alerts"),
     "nights": ("long e2e/(policies|legal_holds)/", "long forms: policies and legal holds"),
     "distribute": ("long " + suites("table_distribute"), "long form: sharding a table in use"),
     "reshard": ("long " + suites("table_(reshard|purge)"), "long forms: resharding, and purges of sharded tables"),
