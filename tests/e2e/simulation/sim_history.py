@@ -22,6 +22,7 @@ AT_WORK = ("queued", "running", "pausing", "stopping", "rolling back")
 class History:
     def __init__(self, site, violate, places):
         self.clock, self.violate, self.places = site.clock, violate, places
+        self.shared_state = site.shared_state  # to which it moves at its end, or None
         self.clock.set(datetime.datetime.now())
         site.renew()
         self.terminal = Terminal(f"{site.folder}-terminal")
@@ -151,6 +152,8 @@ class History:
         earlier, operation.shown = operation.shown, shown
         if has_worked and (shown.get("status") != earlier.get("status") or operation.is_unfinished()):
             operation.stopped_at = self.model.now()
+        if (has_worked or shown.get("status") != earlier.get("status")) and shown and not operation.is_rolling_back:
+            operation.work_days.add(self.model.now().date())
         if shown.get("archive_expired", True) and not operation.is_expired:
             operation.is_expired = True
             if operation.certain_changes():
@@ -173,6 +176,7 @@ class History:
         self.reports.check_count(operation, shown["items"]["done"], ("status", operation.number))
 
     def judge_undo(self, operation, undo):
+        undo.note_rows_in_place(self.model.rows)
         if operation.is_unfinished() or operation.is_expired and not operation.source:
             return
         if missing := undo.missing(self.model.rows):

@@ -4,7 +4,7 @@
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
 from sim_jobs import ERASURES, HOLDS, PURGES
-from sim_steps import KILLS, add_hold, clean_up, days_pass, erase, finalize, purge, roll_back
+from sim_steps import KILLS, add_hold, erase, purge, roll_back
 
 KILL_BEFORE_THE_DELETE = next(kill for kill in KILLS if "erase.begun" in kill)
 
@@ -20,16 +20,4 @@ KNOWN_FAULTS = {
         (purge, {"job": PURGES[0], "way": KILL_BEFORE_THE_DELETE}),
         (purge, {"job": PURGES[0], "way": None}),
         (roll_back, {"which": 1, "way": None})]),
-
-    "totals forget operations whose records are removed": ("sqlite", [
-        (purge, {"job": PURGES[0], "way": None}),
-        (days_pass, {"days": 35}),
-        (clean_up, {"options": ("--all",)}),
-        (clean_up, {"options": ("--all",)})]),
-
-    # They are in its plan, which is sealed with its key, and in its certificate, which the rollback withdraws.
-    "totals forget the tables of an erasure that is rolled back and final": ("sqlite", [
-        (erase, {"job": ERASURES[0], "way": None}),
-        (roll_back, {"which": 0, "way": None}),
-        (finalize, {"which": 0})]),
 }

@@ -20,6 +20,7 @@ class Change:
     after: dict  # None if the row was deleted
     is_doubtful: bool = False  # perhaps it is archived without having happened, or a failover has lost it
     is_undone: bool = False
+    was_in_place: bool = False  # an undo has found the row as it was before, whoever made it so
     first_attempt: dict = None  # the row as it was archived before a kill or a failover, if it has changed since
     order: int = dataclasses.field(default_factory=sequence.__next__)
 
@@ -45,6 +46,7 @@ class Operation:
         self.undo_line, self.undo_until = None, None
         self.planned_at = now
         self.stopped_at = now  # when it last worked
+        self.work_days = {now.date()}  # from its plan to its end, without its rollback
         self.is_expired = False
         self.took_most = False  # of its table
         self.is_verified = None  # of an erasure that is done. It outlasts the operation's records.

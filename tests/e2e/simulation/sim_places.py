@@ -4,6 +4,7 @@
 To the model, each is one more table, with the columns id and person_id. The printed script expects empty servers at
 $REDIS, $MONGO and $SEARCH."""
 import contextlib
+import itertools
 import json
 import os
 import shutil
@@ -13,6 +14,8 @@ import mongo_set
 import opensearch_server
 import redis_site
 from harness import DROVER, Skipped
+from s3_client import s3_server, why_no_bucket
+from sql_database import Database, why_missing
 
 FIND = "[{person_id: {from: person_id, as: integer}}, {person_id: {from: people.id, as: integer}}]"
 
@@ -132,6 +135,32 @@ class Visits:
 
     def hold_words(self, person):
         return "--url", "visits", "--index", self.PATTERN, "--query", self.query(person)
+
+
+class SharedState:
+    """PostgreSQL and a bucket, to which a data folder can move."""
+
+    def __init__(self, stack, folder):
+        self.database = Database("postgres", f"{folder}/state")
+        stack.callback(self.database.stop)
+        with unittest.mock.patch.dict(os.environ, LD_PRELOAD=""):
+            self.variables = stack.enter_context(s3_server(f"{folder}/s3"))
+        self.prefixes = itertools.count()
+
+    def renew(self):
+        """Returns the variables that lead to an empty state."""
+        self.database.renew()
+        return self.variables | {"DROVER_STATE": self.database.url,
+                                 "DROVER_ARCHIVE": f"s3://drover/{next(self.prefixes)}"}
+
+
+@contextlib.contextmanager
+def with_shared_state(site):
+    if reason := why_missing("postgres") or why_no_bucket():
+        raise Skipped(reason)
+    with contextlib.ExitStack() as stack:
+        with unittest.mock.patch.object(site, "shared_state", SharedState(stack, os.path.dirname(site.folder))):
+            yield
 
 
 @contextlib.contextmanager

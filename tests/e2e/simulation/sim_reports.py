@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The judge of what drover says: status, reports, totals, exports and health. These are invariants 4 to 6."""
-import collections
+"""The judge of what drover says: status, reports, exports and health. These are invariants 4 to 6."""
 import datetime
 import json
 import pathlib
@@ -22,11 +21,6 @@ def table_of(name):
     """The model's name for a table, a collection, an index, or Redis's keys."""
     table = re.sub(r"-\d+$", "", name.rpartition(".")[2])
     return "sessions" if table == "keys" else table
-
-
-def deleted_by(operations):
-    return collections.Counter(change.key[0] for operation in operations
-                               for change in operation.counted_changes() if change.after is None)
 
 
 def must_settle(repeat, erasure):
@@ -118,32 +112,6 @@ class Reports:
             self.fail(words, 5, "the count of an operation that is done is in doubt", report)
         if (report["status"], report["put_back"]) != (operation.status, put_back):
             self.fail(words, 5, "the report differs from the status", f"{report} and {operation.shown}")
-
-    def check_totals(self):
-        """What went this year, on the command line and in the overview."""
-        operations = [operation for operation in self.model.operations if operation.job]
-        if not operations or not all(each.is_exact and not each.is_unfinished() for each in operations):
-            return
-        expected = deleted_by(operations)
-        if self.terminal.has_daemon():
-            lines = [(line["table"], line["estimated"], line["items"])
-                     for line in self.terminal.get("/history?since=5y")["tables"] if line["action"] == "deleted"]
-        else:  # wording: the totals are printed only as a table
-            text = self.terminal.ask("status", "--since", "5y").out
-            lines = re.findall(r"(?m)^(\S+) +(about )?(\d+) +deleted ", text)
-        found = collections.Counter()
-        for name, _, count in lines:
-            found[table_of(name)] += int(count)
-        if found != expected and not any(is_estimated for _, is_estimated, _ in lines):
-            recorded = [operation for operation in operations if operation.shown]
-            with_tables = [each for each in recorded
-                           if not (each.subjects and each.is_rolling_back and each.is_expired)]
-            name = "the totals are wrong"
-            if found == deleted_by(recorded):
-                name = "totals forget operations whose records are removed"
-            elif deleted_by(with_tables) <= found and found.total() == deleted_by(recorded).total():
-                name = "totals forget the tables of an erasure that is rolled back and final"
-            self.fail(("status", "--since", "5y"), 5, name, f"{dict(found)}, not {dict(expected)}")
 
     # Archives
 

@@ -18,6 +18,7 @@ from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, LINKED_PURGES, MASK
 from sim_operation import Operation, sequence
 from sim_rows import ADDED_COLUMNS, keys_of, mentioning, with_descendants
 from sim_subject import Subject
+from sim_totals import check_totals
 
 STEPS = []
 DAYS_MAX = 250  # the policy's schedule comes later
@@ -35,6 +36,9 @@ MOMENTS = [
     (["worker.finished", "subject.certified"], 2),
 ]
 KILLS = [",".join(f"{point}@{n}=kill" for point in points) for points, count in MOMENTS for n in range(1, count + 1)]
+PRUNE_KILLS = ["queue.prune.uncommitted=kill", "queue.summaries.uncommitted=kill",
+               *(f"queue.commit.after@{n}=kill" for n in range(1, 5))]
+MOVE_KILLS = ["migrate.closed=kill", "migrate.copied=kill"]
 CTRL_C, HTTP = "Ctrl-C", "HTTP"
 WAYS = [None] * 40 + KILLS + [HTTP] * 15 + [CTRL_C] * 5  # in which a command is given
 BACK = [0, 0, 0, 0, 1, 1, 2, 3]  # how far an operation is from the newest that fits
@@ -418,7 +422,20 @@ def clean_up(history, options):
     is_needed = history.model.holds or any(each.is_unfinished() for each in known(history))
     if (left := [operation for operation in due if not operation.is_expired]) and not is_needed:
         history.violate(5, "a cleanup keeps an expired archive in silence", left)
-    history.reports.check_totals()
+    check_totals(history)
+
+
+@step(7, back=[None, *BACK], way=[None] * 6 + PRUNE_KILLS)
+def prune(history, back, way):
+    """Removes the records of every operation whose archive is gone, perhaps after one more archive."""
+    if not known(history):
+        return
+    if back is not None:
+        expire(history, back)
+    answer = history.terminal.run("cleanup", "--older-than", "0s", fault=None if history.terminal.has_daemon() else way)
+    history.conclude(answer)
+    expect(history, answer, [DONE, KILLED], "drover cleanup --older-than")
+    check_totals(history)
 
 
 # Legal holds
@@ -595,8 +612,9 @@ def migrate(history, what, is_reviewed):
 
 @step(6, days=[1, 20, 35])
 def days_pass(history, days):
+    """A bucket keeps the real clock, and refuses requests from another day."""
     model = history.model
-    if model.days + days <= DAYS_MAX and not history.terminal.has_daemon():
+    if model.days + days <= DAYS_MAX and not history.terminal.has_daemon() and not history.shared_state:
         model.days += days
         history.clock.set(datetime.datetime.now() + datetime.timedelta(model.days))
         history.terminal.record(f"echo +{model.days}d >clock")
@@ -642,13 +660,33 @@ def look_back(history, back):
     if operation := choose(known(history), back):
         history.reports.check_report(operation)
         history.reports.check_archive(operation)
-        history.reports.check_totals()
+        check_totals(history)
+
+
+def move_the_state(history):
+    """Only ever at the end, because the work of a killed process would wait for its lease on shared state."""
+    stop_daemon(history, signal.SIGTERM)
+    stop(history)
+    history.terminal.export(history.shared_state.renew())
+    way = choose([None, *MOVE_KILLS], len(history.model.operations))
+    answer = history.terminal.run("state", "migrate", "--yes", fault=way)
+    if answer.code == KILLED:
+        answer = history.terminal.run("state", "migrate", "--yes")
+    expect(history, answer, [DONE], "drover state migrate")
+    policies = history.reports.ask("policy", "list")["policies"]
+    history.model.is_policy_suspended = any(policy["state"] == "suspended" for policy in policies)
+    history.conclude(answer)
+    check_totals(history)
 
 
 def end(history):
     """Every history ends with all the undos that are still promised, newest first."""
-    history.reports.check_totals()
+    check_totals(history)
+    if history.shared_state and history.model.operations:
+        move_the_state(history)
     for operation in reversed(known(history)):
         if operation.certain_changes() and not operation.is_expired and operation.status != "rolled back":
             roll_back_operation(history, operation, operation.number, None)
             history.check_answers()
+    check_totals(history)
+    prune(history, 0, None)

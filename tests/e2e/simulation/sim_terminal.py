@@ -54,6 +54,11 @@ class Terminal:
         with open(f"{self.folder}/{name}", "w") as file:
             file.write(text)
 
+    def export(self, variables):
+        """The script expects them under the same names, after SHARED_."""
+        self.record(*(f"export {name}=$SHARED_{name}" for name in variables))
+        self.variables |= variables
+
     def read(self, name):
         with open(f"{self.folder}/{name}") as file:
             return file.read()

@@ -129,6 +129,11 @@ class Undo:
                 break
         return True
 
+    def note_rows_in_place(self, rows):
+        for change in self.source.changes:
+            if change.key in self.outcomes:
+                change.was_in_place |= is_back(change, with_mention(self.model, change.before, rows.get(change.key)))
+
     @staticmethod
     def fits(form, row):
         """A row may come back without a mention of somebody who has not."""

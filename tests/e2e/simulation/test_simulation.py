@@ -29,12 +29,13 @@ import sim_steps  # noqa: E402
 from fake_clock import Clock  # noqa: E402
 from harness import BUILD, IS_LONG, Failed, case, must, run_cases, run_command, same  # noqa: E402
 from sim_game import Game, draw, shrink  # noqa: E402
-from sim_jobs import ERASURES, FILES, HOLDS, MASKS, Purge, Selection  # noqa: E402
+from sim_jobs import ERASURES, FAMILY_PURGES, FILES, HOLDS, MASKS, PURGES, Purge, Selection  # noqa: E402
 from sim_known_faults import KNOWN_FAULTS  # noqa: E402
-from sim_places import open_places  # noqa: E402
+from sim_places import open_places, with_shared_state  # noqa: E402
 from sql_site import Site  # noqa: E402
 
 HISTORIES = {"sqlite": 24, "postgres": 10}  # of the short form
+HISTORIES_THAT_MOVE = 2
 LONG_SECONDS = 20 * 60
 FOLDER = pathlib.Path(__file__).resolve().parents[3] / "build" / "reports"
 
@@ -44,6 +45,10 @@ def seeds(site, seconds):
     if OPTIONS.histories:
         return range(OPTIONS.seed, OPTIONS.seed + OPTIONS.histories)
     first = OPTIONS.seed + 100_000 * ["sqlite", "postgres", "mariadb"].index(site.kind)
+    if site.shared_state:
+        first += 50_000
+    if not IS_LONG and site.shared_state:
+        return range(first, first + HISTORIES_THAT_MOVE)
     if not IS_LONG:
         return range(first, first + HISTORIES[site.kind])
     deadline = time.monotonic() + seconds
@@ -81,7 +86,13 @@ def simulate(site, seconds, places=()):
 
 @case("sqlite", "postgres", long=("mariadb",))
 def histories_keep_the_invariants(site):
-    simulate(site, LONG_SECONDS / 2 if site.kind == "postgres" else LONG_SECONDS)
+    simulate(site, LONG_SECONDS * {"postgres": 0.5, "sqlite": 0.8}.get(site.kind, 1))
+
+
+@case("sqlite")
+def histories_that_move_to_shared_state_keep_them(site):
+    with with_shared_state(site):
+        simulate(site, LONG_SECONDS * 0.2)
 
 
 @case(long=("postgres",))
@@ -123,6 +134,22 @@ def blocked_rows_are_erased_after_the_decision(site):
         same(wanted - game.met, set(), game.script)
 
 
+@case("sqlite", long=("postgres", "mariadb"))
+def totals_outlast_the_records(site):
+    """Few seeds prune after a rollback or a restore, or are killed while they do."""
+    def run(step, **choices):
+        return step, {**choices, "way": None}
+
+    purge, family = run(sim_steps.purge, job=PURGES[0]), run(sim_steps.purge_with_children, job=FAMILY_PURGES[1])
+    erase, back = run(sim_steps.erase, job=ERASURES[0]), run(sim_steps.roll_back, which=0)
+    restore, finalize = run(sim_steps.restore_a_row, which=0, row=0), (sim_steps.finalize, {"which": 0})
+    prunes = [(sim_steps.prune, {"back": 0, "way": way}) for way in (sim_steps.PRUNE_KILLS[0], None)]
+    for moves in [purge, restore], [family, restore], [family, back], [erase, finalize], [erase, back, finalize]:
+        game = Game(site, moves + prunes, lambda name: name in KNOWN_FAULTS)
+        same(game.violation, None, game.script)
+        must("totals are judged after records are pruned" in game.met, game.script)
+
+
 @case("sqlite")
 def the_model_notices_a_wrong_meaning_of_a_link(site):
     """drover is handed a map that differs in one link from the one that the model knows."""
@@ -162,7 +189,7 @@ def open_site(kind, folder):
     time.tzset()
     clock = Clock(pathlib.Path(folder))  # before the server starts, which shares it
     site = Site(kind, os.path.join(folder, kind))
-    site.clock = clock
+    site.clock, site.shared_state = clock, None
     return site
 
 
