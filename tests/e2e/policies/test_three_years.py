@@ -109,6 +109,7 @@ class Installation:
         self.day, self.daemon, self.has_store = FIRST_DAY - DAY, None, True
         self.archives = {}  # by folder: the day on which it appeared, and its table
         self.sizes, self.kills, self.hold_day = [], collections.Counter(), None
+        self.alerts = collections.Counter()
         self.data.mkdir()
         self.write_files()
 
@@ -166,6 +167,7 @@ class Installation:
         expected = self.model.take_alerts(self.day)
         said = self.drover("alerts", "check", code=(DONE, UNHEALTHY)).stdout
         heard, self.receiver.heard = self.receiver.heard, []
+        self.alerts.update(alert for alert, state in heard if state == "resolved")
         same(sorted(heard), expected, f"alerts {[line for line in said.splitlines() if not line.startswith('ok')]}")
 
     def check_archives(self):
@@ -179,7 +181,7 @@ class Installation:
             must((self.day - day).days <= ARCHIVE_DAYS + 1 or may_be_held, f"{path} of {day} is still there")
         for run in self.model.runs_of((self.day - (ARCHIVE_DAYS - 1) * DAY, self.day)) + self.held_runs():
             is_needed = run.policy and not run.is_rolled_back
-            must(not is_needed or (run.day, run.table) in found.values(), f"the archive of {run} is gone")
+            must(not is_needed or (run.day, run.table) in found.values(), f"{run} has lost its archive")
         return True
 
     @staticmethod
@@ -371,6 +373,8 @@ def every_night_equals_the_model(installation):
     installation.play()
     print(f"{len(installation.sizes)} nights, {len(installation.model.runs)} runs, kills {dict(installation.kills)}")
     same([point for point in KILLS_IN_A_CLEANUP if not installation.kills[point]], [], "fault points not reached")
+    print(f"resolved alerts {dict(installation.alerts)}")
+    same(set(installation.alerts), {"failed_policies", "silent_policies", "suspended_policies"}, "alerts that were met")
 
 
 def totals_outlast_the_records(installation):

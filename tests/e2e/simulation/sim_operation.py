@@ -20,6 +20,7 @@ class Change:
     after: dict  # None if the row was deleted
     is_doubtful: bool = False  # perhaps it is archived without having happened, or a failover has lost it
     is_undone: bool = False
+    has_new_stamp: bool = False  # its undo has fired a trigger, so it may count as a conflict
     was_in_place: bool = False  # an undo has found the row as it was before, whoever made it so
     first_attempt: dict = None  # the row as it was archived before a kill or a failover, if it has changed since
     order: int = dataclasses.field(default_factory=sequence.__next__)

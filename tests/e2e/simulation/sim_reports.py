@@ -214,7 +214,8 @@ class Reports:
                 is_abandoned = operation.is_wanted and age_days >= 1
                 yield INTERRUPTED, is_abandoned and "an interrupted operation"
             if operation.status == "blocked":
-                yield BLOCKED, "a blocked operation"
+                is_incomplete_restore = operation.source and operation.shown["items"]["misfits"]  # it never recovers
+                yield BLOCKED, not is_incomplete_restore and "a blocked operation"
             if operation.status == "rollback blocked":
                 yield ROLLBACK_BLOCKED, not operation.is_expired and "a blocked rollback"
             if not operation.is_expired and self.is_past_its_date(operation):

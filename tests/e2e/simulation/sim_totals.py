@@ -17,11 +17,11 @@ def sum_of(operation, change):
 
 class Expected:
     """The least and the most of each count, by (table, action, "items" or "put_back"). They differ only where an undo
-    has found a row in place. `unknown` has the tables whose counts the model cannot know."""
+    has found a row in place, or has fired a trigger. `unknown` has the tables whose counts the model cannot know."""
 
     def __init__(self, model, query, places):
         self.least, self.most, self.unknown = collections.Counter(), collections.Counter(), set()
-        self.query, self.places = query, places
+        self.query, self.places, self.today = query, places, model.now().date()
         is_restoring = {each.source for each in model.operations if each.source and each.is_unfinished()}
         for operation in model.operations:
             if operation.job:
@@ -35,6 +35,8 @@ class Expected:
 
     def add(self, operation, is_at_work):
         days = {self.has_day(day) for day in operation.work_days}
+        if not operation.is_rolling_back and operation.status in ("queued", "running", "paused", "blocked"):
+            days.add(self.has_day(self.today))
         if days == {False} or ("policy" in self.query and not isinstance(operation.job, PolicyRun)):
             return
         if is_at_work or not operation.is_exact or len(days) > 1:
@@ -42,7 +44,7 @@ class Expected:
         for change in operation.counted_changes():
             if self.has_table(change.key[0]):
                 items, put_back = ((*sum_of(operation, change), count) for count in ("items", "put_back"))
-                self.least.update({items: 1, put_back: int(change.is_undone)})
+                self.least.update({items: 1, put_back: int(change.is_undone and not change.has_new_stamp)})
                 self.most.update({items: 1, put_back: int(change.is_undone or change.was_in_place)})
 
 

@@ -125,6 +125,7 @@ class Undo:
             return False
         for change, form in outcome.undone:
             change.is_undone = True
+            change.has_new_stamp = row.get(STAMP) != change.before.get(STAMP)
             if self.fits(form, row):
                 break
         return True
