@@ -86,7 +86,7 @@ class Model:
             is_explained = (any(worker.explain(ways.get(key, []), row) for worker, ways in paths.items())
                             or any(undo.explain(key, row) for undo in undos.values()))
             if key in held:
-                self.violate(1, f"{'a rollback or restore' if undos else 'a job'} changes a held row", detail)
+                self.violate(1, f"{'an undo' if undos else 'a job'} changes a held row", detail)
             elif not is_explained:
                 self.violate(*self.name_of_stray_change(key, workers, undos), f"{detail}; at work: {workers}")
         self.accept_writes(rows, workers)
