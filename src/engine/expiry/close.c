@@ -12,6 +12,7 @@
 #include "engine/archive_registry/generation.h"
 #include "engine/archive_registry/registry.h"
 #include "engine/expiry/expiry_private.h"
+#include "engine/history/history.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
@@ -178,6 +179,7 @@ static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *
     DR_TRY(each_of_family(q, e->op_id, guard_expiry, NULL, err));
     if (!e->is_closing) {
         DR_TRY(erasure_trace_now(q, err)); /* needs the erasure's own archives */
+        dr_history_summarize(q, e->op_id);
         const enum dr_code rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
         dr_registry_write_generation(q);
         DR_TRY(rc);

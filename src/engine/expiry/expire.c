@@ -13,6 +13,7 @@
 #include "engine/archive_registry/inventory.h"
 #include "engine/expiry/expiry_private.h"
 #include "engine/expiry/keys.h"
+#include "engine/history/history.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
@@ -72,6 +73,7 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
     if (!op->is_archive_expired) {
         dr_queue_use_reserve(q);
         DR_TRY(dr_erasure_trace(q, err));
+        dr_history_summarize(q, op->id);
         DR_TRY(dr_queue_archive_expire(q, op->id, by, err));
         dr_registry_write_generation(q);
     }

@@ -130,6 +130,9 @@ struct dr_catch_up {
  * any time, and a kill loses one transaction at most. */
 DR_MUST enum dr_code dr_history_catch_up(struct dr_queue *q, struct dr_catch_up *c,
                                          struct dr_err *err);
+/* Does that for one operation and its parts, before their archives go: the counts by table need
+ * what goes with those. After a failure, a later summary counts all items under the target. */
+void dr_history_summarize(struct dr_queue *q, int64_t op_id);
 /* Catches up, and then calls dr_queue_retain. */
 DR_MUST enum dr_code dr_history_prune(struct dr_queue *q, struct dr_retention *r,
                                       struct dr_err *err);

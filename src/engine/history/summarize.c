@@ -69,16 +69,14 @@ static enum dr_code summarize_page(struct dr_history_page *page, struct dr_err *
     return b.count > 0 ? dr_queue_store_summaries(page->queue, b.summary, b.count, err) : DR_OK;
 }
 
-enum dr_code dr_history_catch_up(struct dr_queue *q, struct dr_catch_up *c, struct dr_err *err)
+static enum dr_code summarize_set(struct dr_queue *q, struct dr_id_set *ids,
+                                  const struct dr_catch_up *c, struct dr_err *err)
 {
-    const struct dr_op_range range = {DR_OPS_TO_SUMMARIZE, INT64_MAX, c->max};
-    DR_AUTO(id_set) struct dr_id_set ids = {0};
-    DR_TRY(dr_queue_find_ops(q, range, &ids, err));
-    const uint64_t total = dr_id_set_size(&ids);
+    const uint64_t total = dr_id_set_size(ids);
     int64_t before = INT64_MAX;
     for (uint64_t done = 0; done < total;) {
         DR_AUTO(history_page) struct dr_history_page page = {.queue = q};
-        dr_id_set_page(&ids, before, &page.ids);
+        dr_id_set_page(ids, before, &page.ids);
         DR_TRY(summarize_page(&page, err));
         before = page.ids.id[page.ids.count - 1];
         done += page.ids.count;
@@ -86,8 +84,27 @@ enum dr_code dr_history_catch_up(struct dr_queue *q, struct dr_catch_up *c, stru
             c->progress(c->arg, done, total);
         }
     }
-    c->has_more = total == (uint64_t)c->max;
     return DR_OK;
+}
+
+enum dr_code dr_history_catch_up(struct dr_queue *q, struct dr_catch_up *c, struct dr_err *err)
+{
+    const struct dr_op_range range = {DR_OPS_TO_SUMMARIZE, INT64_MAX, c->max};
+    DR_AUTO(id_set) struct dr_id_set ids = {0};
+    DR_TRY(dr_queue_find_ops(q, range, &ids, err));
+    c->has_more = dr_id_set_size(&ids) == (uint64_t)c->max;
+    return summarize_set(q, &ids, c, err);
+}
+
+void dr_history_summarize(struct dr_queue *q, int64_t op_id)
+{
+    const struct dr_id_list own = {.count = 1, .id = {op_id}};
+    struct dr_err ignored = {0};
+    DR_AUTO(id_set) struct dr_id_set family = {0};
+    dr_id_set_add(&family, op_id);
+    if (dr_queue_find_children(q, &own, &family, &ignored) == DR_OK) {
+        (void)summarize_set(q, &family, &(struct dr_catch_up){0}, &ignored);
+    }
 }
 
 /* A full disk may have no room for summaries until the operations that have one are gone. */

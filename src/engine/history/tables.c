@@ -44,6 +44,9 @@ static void add_table(json_t *tables, const struct dr_op *op, const char *name, 
 
 static void subtract_line(void *tables, const json_t *line)
 {
+    if (dr_json_get_flag(line, "reference")) { /* a column of a row that was never deleted */
+        return;
+    }
     dr_json_increase(counts_of(tables, dr_json_get_string(line, "table")), "put_back",
                      -dr_json_get_integer(line, "items"));
 }
@@ -198,17 +201,10 @@ static enum dr_code count_restores(struct dr_history_page *page, const struct dr
     return DR_OK;
 }
 
-/* Plans and lists of conflicts go with the archive, and restores are pruned after it. So the stored
- * counts hold from then on. Only a restore that they lack, because of a crash, can raise them. */
-static enum dr_code keep_stored(struct dr_history_page *page, const struct dr_op *op,
-                                const json_t *stored, json_t *tables, struct dr_err *err)
+/* What was back once stays counted. A repeated rollback calls a row a conflict if it has changed
+ * since the first, and restores are pruned. */
+static void keep_put_back(const json_t *stored, json_t *tables)
 {
-    DR_JSON_MEMBERS (name, counts, stored) {
-        json_t *copy = json_copy(counts);
-        dr_json_put(&copy, "put_back", json_integer(0));
-        (void)json_object_set_new(tables, name, copy);
-    }
-    DR_TRY(count_restores(page, op, tables, err));
     DR_JSON_MEMBERS (name, counts, tables) {
         json_t *put_back = json_object_get(counts, "put_back");
         const json_int_t before = dr_json_get_integer(json_object_get(stored, name), "put_back");
@@ -216,7 +212,16 @@ static enum dr_code keep_stored(struct dr_history_page *page, const struct dr_op
             (void)json_integer_set(put_back, before);
         }
     }
-    return DR_OK;
+}
+
+/* Plans and lists of conflicts go with the archive, so the stored items hold from then on. */
+static void take_stored_items(const json_t *stored, json_t *tables)
+{
+    DR_JSON_MEMBERS (name, counts, stored) {
+        json_t *copy = json_copy(counts);
+        dr_json_put(&copy, "put_back", json_integer(0));
+        (void)json_object_set_new(tables, name, copy);
+    }
 }
 
 enum dr_code dr_history_tables(struct dr_history_page *page, const struct dr_op *op, json_t **out,
@@ -228,18 +233,21 @@ enum dr_code dr_history_tables(struct dr_history_page *page, const struct dr_op 
         return DR_OK;
     }
     const bool is_imported = op->origin.op_id != 0; /* then its tallies may lack the items */
-    if ((op->is_summarized || op->is_archive_expired) && !is_imported) {
+    if ((op->is_summarized || op->is_archive_expired || op->undo_round > 0) && !is_imported) {
         DR_TRY(history_read(page, HISTORY_STORED, op->id, &stored, err));
     }
     if (stored != NULL && op->is_summarized) {
         (void)json_object_update_new(*out, json_deep_copy(stored));
         return DR_OK;
     }
-    if (stored != NULL) {
-        return keep_stored(page, op, stored, *out, err);
+    if (stored != NULL && op->is_archive_expired) {
+        take_stored_items(stored, *out);
+    } else {
+        DR_TRY(count_tables(page, op, *out, err));
     }
-    DR_TRY(count_tables(page, op, *out, err));
-    return count_restores(page, op, *out, err);
+    DR_TRY(count_restores(page, op, *out, err));
+    keep_put_back(stored, *out);
+    return DR_OK;
 }
 
 /* ---- tallies ---- */

@@ -103,7 +103,8 @@ DR_MUST enum dr_code dr_queue_totals_complete_from(struct dr_queue *q, dr_wall_m
 DR_MUST enum dr_code dr_queue_was_pruned(struct dr_queue *q, const struct dr_origin *origin,
                                          bool *was_out, struct dr_err *err);
 /* {"ID": {TABLE: {"items", "put_back", "estimated"}}} from the tallies that were stored since the
- * operations last ended, even if their summaries are outdated. Release *out in any case. */
+ * operations last ended, or before a repeated rollback, even if their summaries are outdated.
+ * Release *out in any case. */
 DR_MUST enum dr_code dr_queue_stored_tables(struct dr_queue *q, const struct dr_id_list *ids,
                                             json_t **out, struct dr_err *err);
 

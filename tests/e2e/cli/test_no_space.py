@@ -125,6 +125,18 @@ def choosing_and_removing_archives_works(host):
     same(host.json("archive", "expire", "--due", variables=later(31))["archives"], 1)
 
 
+def a_growing_log_leaves_room_to_remove_archives(host):
+    host.run(*host.purge())
+    for _ in range(20):  # the log takes whatever a monitor's command frees
+        host.fill()
+        with running(DROVER, "--data", host.data, "health") as monitor:
+            while monitor.poll() is None:
+                host.fill()
+    host.fill()
+    host.run("archive", "expire", "1", "--yes")
+    same(host.has_archive(1), False)
+
+
 def an_encrypted_erasure_can_be_made_final(host):
     key = "--key-file", host.folder / "key"
     host.run("key", "create", key[1])
@@ -257,7 +269,8 @@ def on_disk(kind, function):
         function(Host(pathlib.Path(folder)))
 
 
-CASES = [choosing_and_removing_archives_works, an_encrypted_erasure_can_be_made_final,
+CASES = [choosing_and_removing_archives_works, a_growing_log_leaves_room_to_remove_archives,
+         an_encrypted_erasure_can_be_made_final,
          a_cron_line_makes_room_by_itself,
          a_purge_ends_and_goes_on, a_purge_in_postgres_commits_nothing_without_its_archive,
          a_rollback_ends_and_goes_on, an_erasure_ends_and_goes_on,

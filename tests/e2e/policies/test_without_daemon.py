@@ -9,7 +9,8 @@ import sys
 import paths  # noqa: F401
 import daemons_site
 from fake_clock import later
-from harness import DONE, DROVER, REFUSED, case, cases, must, run_cases, run_drover, running, same, serving, skip, until
+from harness import (DONE, DROVER, INPUT, REFUSED, case, cases, must, run_cases, run_drover, running, same, serving,
+                     skip, until)
 from s3_client import why_no_bucket
 from sql_site import Site
 
@@ -65,6 +66,14 @@ def every_kind_of_cron_line_expires_archives(site):
     for number, (words, code) in enumerate(lines, 1):
         site.run(number + 0.5, *words, code=code)
         same([each for each in site.archives() if each <= 4], list(range(number + 1, 5)), words)
+
+
+@case("sqlite")
+def a_restore_that_fails_keeps_its_overdue_archive(site):
+    site.night(0)
+    site.run(31, "restore", "1", "idd=1", "--yes", code=INPUT)
+    site.run(31, "restore", "1", "id=1", "--yes")
+    same(site.rows("events", "id = 1", "id"), ["1"])
 
 
 @case("sqlite")

@@ -11,7 +11,8 @@ enum { IDS_PER_SLICE = 512, OPS_PER_SLICE = 128, STEPS_PER_SLICE = 10000 };
  * an archive's restores, and what ran after its items came back (later.h), so those stay too.
  * So does an operation of which expiry has still to remove something from a bucket. */
 #define RETAIN_DUE                                                                                 \
-    "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR (items_done=0 AND "    \
+    "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR "                      \
+    "(items_done+items_conflict+items_misfit+items_damaged=0 AND "                                 \
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
     "s.id<first_step+operations.steps AND s.kind={kind_erase} AND s.lease_token>0))))"             \
     " AND NOT EXISTS(SELECT 1 FROM operations p WHERE p.id=operations.parent_id)"                  \

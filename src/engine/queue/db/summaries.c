@@ -83,6 +83,7 @@ enum dr_code dr_q_prune_summaries(struct dr_queue *q, const struct dr_id_list *i
     DR_AUTO(free) char *list = dr_id_list_json(ids);
     DR_AUTO(json) json_t *sums = json_object();
     DR_TRY(dr_q_run(&q->w, err, add_totals_sql, "sii", list, (int64_t)1, (int64_t) true));
+    DR_TRY(dr_q_run(&q->w, err, note_pruned_sql, "s", list));
     DR_TRY(withdraw(q, ids, sums, err));
     return put_figures(q, 0, sums, err);
 }

@@ -116,7 +116,8 @@ enum dr_code dr_queue_stored_tables(struct dr_queue *q, const struct dr_id_list 
         "SELECT t.op_id, k.table_name, sum(t.items), sum(t.put_back), max(t.estimated)"
         " FROM op_tallies t"
         " JOIN tally_keys k ON k.tally_key=t.tally_key WHERE t.op_id IN {list_1}"
-        " AND t.ended_at=(SELECT ended_at FROM operations WHERE id=t.op_id) GROUP BY 1, 2 ORDER BY "
+        " AND (SELECT ended_at=t.ended_at OR undo_round>0 FROM operations WHERE id=t.op_id) GROUP "
+        "BY 1, 2 ORDER BY "
         "1, 2";
     DR_AUTO(free) char *list = dr_id_list_json(ids);
     *out = json_object();
