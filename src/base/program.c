@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>
@@ -18,11 +19,12 @@
 #include "base/file.h"
 #include "base/text.h"
 
-enum { KILL_WAIT_MS = 10000, WHILE_STOPPING_MS = 5000, ASKED_MAX = 64 };
+enum { KILL_WAIT_MS = 10000, WHILE_STOPPING_MS = 5000, START_WAIT_MS = 2000, ASKED_MAX = 64 };
 enum { ERRORS_KEPT_BYTES = 8000 };
 
 static const atomic_bool *is_stop_asked;
 static _Atomic pid_t asked[ASKED_MAX]; /* the programs that print secrets; 0 is a free place */
+static atomic_int starting;            /* how many of those may run, but are not listed yet */
 
 void dr_program_watch_stop(const atomic_bool *is_asked)
 {
@@ -31,6 +33,9 @@ void dr_program_watch_stop(const atomic_bool *is_asked)
 
 void dr_program_kill_asked(void)
 {
+    for (int ms = 0; starting > 0 && ms < START_WAIT_MS; ms++) {
+        (void)poll(NULL, 0, 1);
+    }
     for (size_t i = 0; i < ASKED_MAX; i++) {
         const pid_t pid = asked[i];
         if (pid != 0) {
@@ -221,6 +226,24 @@ static int start_program(char *const *word, struct child *c)
     return failed;
 }
 
+/* A signal that ends drover must find the program in the list. So this thread takes none meanwhile,
+ * and the handler waits in any other. */
+static int start_asked(char *const *word, struct child *c)
+{
+    sigset_t all;
+    sigset_t before;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_BLOCK, &all, &before);
+    starting++;
+    const int failed = start_program(word, c);
+    if (failed == 0) {
+        replace_asked(0, c->pid);
+    }
+    starting--;
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return failed;
+}
+
 static enum dr_code read_output(int fd, const char *name, char **out, struct dr_err *err)
 {
     char data[DR_PROGRAM_OUTPUT_BYTES_MAX];
@@ -261,7 +284,6 @@ static enum dr_code await_secret(const struct child *c, uint64_t ms, const char 
                                  struct dr_err *err)
 {
     DR_AUTO(secret) char *output = NULL;
-    replace_asked(0, c->pid);
     const enum dr_code rc = await(*c, ms, name, err);
     replace_asked(c->pid, 0);
     DR_TRY(rc);
@@ -292,7 +314,7 @@ enum dr_code dr_program_run(const json_t *words, const char *input, uint64_t tim
     c.input = make_file(input);
     c.output = open_sink(c.prints_secret);
     c.errors = open_sink(c.prints_secret);
-    const int failed = start_program(word, &c);
+    const int failed = c.prints_secret ? start_asked(word, &c) : start_program(word, &c);
     enum dr_code rc = DR_OK;
     if (failed != 0) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s: %s", word[0], strerrordesc_np(failed));
