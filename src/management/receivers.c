@@ -67,7 +67,12 @@ enum dr_code dr_receivers_read(struct dr_jr *r, const char *section, struct dr_r
                                struct dr_err *err)
 {
     const char *format = format_names[DR_WEBHOOK_DROVER];
-    (void)dr_jr_any(r, "webhook", false, &out->webhook);
+    const char *url = NULL;
+    const json_t *source = NULL;
+    if (dr_jr_string(r, "webhook", false, &url)) {
+        (void)dr_jr_any(r, "webhook", false, &out->webhook);
+    }
+    (void)dr_jr_object(r, "webhook_from", false, &source);
     (void)dr_jr_string(r, "format", false, &format);
     if (strcmp(section, "alerts") == 0) {
         (void)dr_jr_any(r, "routing_key", false, &out->routing_key);
@@ -75,17 +80,23 @@ enum dr_code dr_receivers_read(struct dr_jr *r, const char *section, struct dr_r
     (void)dr_jr_object(r, "headers", false, &out->headers);
     (void)dr_jr_string(r, "command", false, &out->command);
     DR_TRY(dr_jr_finish(r));
+    if (source != NULL && url != NULL) {
+        return dr_fail(err, DR_INPUT, "%s.webhook_from: cannot stand beside webhook", section);
+    }
+    if (source != NULL) {
+        out->webhook = source;
+    }
     DR_TRY(parse_format(section, format, &out->format, err));
     DR_TRY(check_format(section, out, err));
-    DR_TRY(check_secret(section, "webhook", out->webhook, err));
+    DR_TRY(check_secret(section, "webhook_from", source, err));
     DR_TRY(check_secret(section, "routing_key", out->routing_key, err));
-    return dr_hook_check(section, json_string_value(out->webhook), out->command, err);
+    return dr_hook_check(section, url, out->command, err);
 }
 
 enum dr_code dr_receivers_resolve(json_t *j, const char *section, const char *config_path,
                                   struct dr_err *err)
 {
-    DR_TRY(dr_hook_resolve_secret(json_object_get(j, "webhook"), config_path, err));
+    DR_TRY(dr_hook_resolve_secret(json_object_get(j, "webhook_from"), config_path, err));
     DR_TRY(dr_hook_resolve_secret(json_object_get(j, "routing_key"), config_path, err));
     return dr_hook_check_headers(section, config_path, json_object_get(j, "headers"), err);
 }

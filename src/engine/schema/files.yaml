@@ -44,7 +44,8 @@ config:
       <<: *closed
       description: where to send notifications
       properties: &hooks
-        webhook: {type: [string, object], description: "the URL that receives a POST request; a text, or an object with env or file"}
+        webhook: {<<: *text, description: the URL that receives a POST request}
+        webhook_from: {<<: *object, description: "where a secret URL is kept instead: env or file"}
         format: {<<: *text, enum: [drover, slack, teams], description: "what the webhook receives: drover's own JSON, or a message for an incoming webhook of Slack or a Workflows webhook of Teams (default drover)"}
         headers: &headers {<<: *object, description: "the webhook's headers; each is a text, or an object with env or file and an optional prefix"}
         command: {<<: *text, description: receives the JSON on standard input; it is split at spaces and run without a shell}

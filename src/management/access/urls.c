@@ -267,7 +267,7 @@ static void note_secret_variable(struct comparison *x, const json_t *secret)
 static void note_webhook_variables(struct comparison *x, const json_t *sections)
 {
     DR_JSON_MEMBERS (name, section, sections) {
-        note_secret_variable(x, json_object_get(section, "webhook"));
+        note_secret_variable(x, json_object_get(section, "webhook_from"));
         note_secret_variable(x, json_object_get(section, "routing_key"));
         DR_JSON_MEMBERS (header, value, json_object_get(section, "headers")) {
             note_secret_variable(x, value);

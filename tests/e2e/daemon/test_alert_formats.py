@@ -138,7 +138,7 @@ def what_users_wrote_stays_text_in_a_chat(site):
 def pagerduty_resolves_what_it_has_opened_and_no_file_has_its_key(site):
     with receiver() as server:
         pathlib.Path(f"{site.folder}-key").write_text(ROUTING_KEY + "\n")
-        configure(site, alerts={"webhook": {"env": "HOOK"}, "format": "pagerduty", "stuck": "1ms", "repeat": "1ms",
+        configure(site, alerts={"webhook_from": {"env": "HOOK"}, "format": "pagerduty", "stuck": "1ms", "repeat": "1ms",
                                 "routing_key": {"file": "../sqlite-key"}, "command": f"tee {site.folder}-heard"})
 
         def check(data, code):
@@ -259,7 +259,7 @@ def a_test_alert_that_is_not_accepted_fails_and_shows_no_secret(site):
         said = site.drover("alerts", "test", code=UNHEALTHY) + json.dumps(result)
         assert "404: no_service" in said
     for hook in ({"webhook": server.url}, {"webhook": f"http://127.0.0.1:port/{URL_SECRET}"},
-                 {"webhook": {"env": "NOT_SET"}}, {"command": "false"}):
+                 {"webhook_from": {"env": "NOT_SET"}}, {"command": "false"}):
         configure(site, alerts=hook)
         same(outline(send_test(site, code=UNHEALTHY))[0][2:], (False, None))
         said += site.drover("alerts", "test", code=UNHEALTHY)
@@ -274,7 +274,7 @@ def a_daemon_sends_the_test_with_its_own_configuration(site):
     tokens.touch(0o600)
     tokens.write_text(f"read:rob:{'r' * 20}\noperate:olga:{'o' * 20}\n")
     with receiver() as server:
-        configure(site, alerts={"webhook": {"env": "HOOK"}, "format": "slack"})
+        configure(site, alerts={"webhook_from": {"env": "HOOK"}, "format": "slack"})
         with serving("--data", site.data, "--no-catalog", "--tokens", tokens, variables={"HOOK": server.url}) as daemon:
             def command(token, code):
                 return run_command([DROVER, "--server", daemon.url, "alerts", "test", "--json"], code=code,
@@ -300,7 +300,9 @@ def a_format_that_could_not_work_is_refused(site):
             ("alerts", {"webhook": url, "format": "pagerduty"}, "routing_key"),
             ("alerts", {"webhook": url, "routing_key": ROUTING_KEY}, "routing_key"),
             ("alerts", {"webhook": url, "format": "irc"}, "format"),
-            ("alerts", {"webhook": {"url": url}}, "webhook"),
+            ("alerts", {"webhook_from": {"url": url}}, "webhook_from"),
+            ("alerts", {"webhook": {"env": "HOOK"}}, "webhook"),
+            ("alerts", {"webhook": url, "webhook_from": {"env": "HOOK"}}, "webhook_from"),
             ("alerts", {"command": "true", "format": "slack"}, "webhook")):
         configure(site, **{section: hook})
         said = site.drover("alerts", "rules", code=INPUT)
