@@ -168,12 +168,16 @@ static void look_at_disk(struct pool *p)
     uint64_t bytes = 0;
     char reason[DR_REASON_BYTES] = "";
     char have[32];
+    char need[32];
     const char *dir = dr_queue_data_dir(p->config->queue);
     const uint64_t reserve_bytes = dr_queue_fill_reserve(p->config->queue);
     if (dr_disk_free(dir, &bytes, NULL) == DR_OK &&
         bytes + reserve_bytes < DR_REGISTRY_FREE_BYTES_MIN) {
-        (void)snprintf(reason, sizeof reason, "no space for the archive: %s free under %.300s",
-                       dr_human_bytes(bytes, have, sizeof have), dir);
+        (void)snprintf(
+            reason, sizeof reason,
+            "no space for the archive: %s free of the %s needed under %.300s",
+            dr_human_bytes(bytes, have, sizeof have),
+            dr_human_bytes(DR_REGISTRY_FREE_BYTES_MIN - reserve_bytes, need, sizeof need), dir);
         wait_for_room(p, reason);
     } else if (p->disk_full_since != 0) {
         p->disk_full_since = 0;

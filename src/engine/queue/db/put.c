@@ -270,14 +270,26 @@ enum dr_code dr_queue_put_slices(struct dr_queue *q, const struct dr_lease *l, u
     return dr_q_commit(q, run_put_slices, &w, err);
 }
 
+/* The committer repeats a job after a lost connection, and on a full disk. */
+static enum dr_code refuse_repeat(const struct dr_queue *q, struct dr_err *err)
+{
+    if (dr_queue_is_shared(q)) {
+        return dr_fail(err, DR_UNREACHABLE,
+                       "the connection to the shared state was lost, and the operation was not "
+                       "stored; run the command again");
+    }
+    return dr_fail(err, DR_FULL,
+                   "no space left under %.300s, and the operation was not stored; free some, and "
+                   "run the command again",
+                   q->dir);
+}
+
 static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char same[] = "SELECT id FROM operations WHERE idempotency_key=?";
     struct put_work *w = job->arg;
     if (w->steps > 0) { /* the plan can be read only once */
-        return dr_fail(err, DR_UNREACHABLE,
-                       "the connection to the shared state was lost, and the operation was not "
-                       "stored; run the command again");
+        return refuse_repeat(q, err);
     }
     DR_TRY(dr_fault_pass("queue.put.begun", err));
     if (w->put->idempotency_key != NULL) {
