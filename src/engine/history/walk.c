@@ -4,7 +4,7 @@
 #include "engine/history/history_private.h"
 #include "engine/queue/history.h"
 
-enum { RECENT_OPS = 4096 };
+enum { RECENT_OPS = 4096, FIRST_PAGE_OPS = 64 };
 
 struct candidates {
     struct dr_id_set ids;
@@ -65,27 +65,34 @@ static void drop_below(struct dr_id_list *ids, int64_t from_id)
     }
 }
 
-/* Walks the ids from `from_id` up to `before`, downwards. */
+/* Walks the ids from `from_id` up to `before`, downwards. Pages grow, since most walks are short.
+ */
 static enum dr_code walk_range(struct dr_queue *q, struct dr_history_walk *w, int64_t from_id,
                                int64_t before, struct dr_err *err)
 {
     const struct history_search search = {w->filter, w->needs_archive, from_id};
-    struct dr_op_range range = {DR_OPS_ALL, before, DR_ID_LIST_MAX};
+    struct dr_op_range range = {DR_OPS_ALL, before, FIRST_PAGE_OPS};
     DR_AUTO(candidates) struct candidates c = {0};
     DR_TRY(find_candidates(q, &search, &c, err));
     while (!w->is_over) {
         DR_AUTO(history_page) struct dr_history_page page = {.queue = q};
         if (c.is_narrowed) {
             dr_id_set_page(&c.ids, range.before, &page.ids);
+            if (page.ids.count > range.max) {
+                page.ids.count = (uint32_t)range.max;
+            }
         } else {
             DR_TRY(dr_queue_find_page(q, range, &page.ids, err));
         }
         drop_below(&page.ids, from_id);
         DR_TRY(history_visit_page(&page, visit_if_matching, w, err));
-        if (page.ids.count < DR_ID_LIST_MAX) {
+        if (page.ids.count < range.max) {
             break;
         }
         range.before = page.ids.id[page.ids.count - 1];
+        if (2 * range.max <= DR_ID_LIST_MAX) {
+            range.max *= 2;
+        }
     }
     return DR_OK;
 }
