@@ -225,6 +225,20 @@ static enum dr_code add_match(struct dr_history_walk *w, const struct dr_op *op,
     return add_op(w->arg, op, err);
 }
 
+static enum dr_code add_matches(struct choice *x, struct dr_err *err)
+{
+    char count[32];
+    uint64_t pruned = 0;
+    struct dr_history_walk walk = {.filter = x->filter, .each = add_match, .arg = x};
+    DR_TRY(dr_history_each(x->c->queue, &walk, err));
+    DR_TRY(dr_history_pruned_items(x->c->queue, x->filter, &pruned, err));
+    if (pruned > 0) {
+        warn(x, "operations that the cleanup has removed are left out; they changed %s item%s",
+             dr_human_count(pruned, count, sizeof count), pruned == 1 ? "" : "s");
+    }
+    return DR_OK;
+}
+
 static enum dr_code add_named(struct choice *x, struct dr_err *err)
 {
     DR_AUTO(set) struct dr_set seen = {0};
@@ -245,9 +259,8 @@ enum dr_code dr_cli_export_choose(struct dr_cli *c, const struct dr_op_filter *f
                                   struct dr_err *err)
 {
     struct choice x = {c, filter, options, .archives = *out = json_array()};
-    struct dr_history_walk walk = {.filter = filter, .each = add_match, .arg = &x};
     DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(c->word_count > 0 ? add_named(&x, err) : dr_history_each(c->queue, &walk, err));
+    DR_TRY(c->word_count > 0 ? add_named(&x, err) : add_matches(&x, err));
     c->error_source = DR_AT_NOTHING;
     if (json_array_size(*out) == 0 && x.misfit.code != DR_OK) {
         *err = x.misfit;

@@ -88,9 +88,14 @@ void dr_cli_catch_up_history(const struct dr_cli *c)
 void dr_cli_say_no_match(const struct dr_cli *c, const struct dr_op_filter *f)
 {
     struct dr_err why = {0};
+    uint64_t pruned = 0;
     (void)fflush(stdout);
     if (c->queue != NULL && dr_history_check_names(c->queue, f, &why) == DR_NOT_FOUND) {
         dr_cli_warn("%s; drover status --totals lists the tables and stores", why.msg);
+    } else if (c->queue != NULL && dr_history_pruned_items(c->queue, f, &pruned, &why) == DR_OK &&
+               pruned > 0) {
+        dr_cli_say(c, "the cleanup has removed operations that matched; drover status --totals "
+                      "still counts them");
     } else {
         dr_cli_say(c, "nothing matches");
     }

@@ -358,6 +358,7 @@ static void print_hits(const json_t *result)
     const json_t *found = json_object_get(result, "found");
     const json_int_t searched = dr_json_get_integer(result, "searched");
     const json_int_t others = dr_json_get_integer(result, "without_archive");
+    const json_int_t pruned = dr_json_get_integer(result, "pruned_items");
     struct dr_str out = {0};
     for (size_t i = 0; i < json_array_size(found); i++) {
         add_hit(json_array_get(found, i), &out);
@@ -371,6 +372,10 @@ static void print_hits(const json_t *result)
         if (others > 0) {
             dr_str_addf(&out, "; operations whose archive has expired or was never kept: %lld",
                         (long long)others);
+        }
+        if (pruned > 0) {
+            dr_str_addf(&out, "; items of operations that the cleanup has removed: %lld",
+                        (long long)pruned);
         }
         dr_str_addc(&out, '\n');
     }

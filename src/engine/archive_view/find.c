@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "engine/archive_registry/inventory.h"
 #include "engine/archive_view/returns.h"
+#include "engine/history/history.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/history.h"
@@ -16,7 +17,7 @@ struct search {
     const struct dr_archive_view *look;
     json_t *filter, *restores;
     json_t *found, *gaps;
-    uint64_t limit, searched, without_archive, bytes;
+    uint64_t limit, searched, without_archive, pruned_items, bytes;
     bool has_more;
     struct dr_err misfit; /* why a table could not be asked */
 };
@@ -252,13 +253,14 @@ static void dr_auto_search(struct search *s)
 static enum dr_code end_search(struct search *s, json_t **out, struct dr_err *err)
 {
     const enum dr_code rc = check_searched(s, err);
-    if (rc != DR_OK && s->without_archive > 0) {
+    if (rc != DR_OK && s->without_archive + s->pruned_items > 0) {
         dr_wrap(err, "leaving out operations whose archive has expired or was never written");
     }
     DR_TRY(rc);
-    *out = json_pack("{s:O, s:b, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
+    *out = json_pack("{s:O, s:b, s:I, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
                      "searched", (json_int_t)s->searched, "without_archive",
-                     (json_int_t)s->without_archive, "gaps", s->gaps);
+                     (json_int_t)s->without_archive, "pruned_items", (json_int_t)s->pruned_items,
+                     "gaps", s->gaps);
     if (*out == NULL) {
         return dr_fail_text(err);
     }
@@ -274,6 +276,8 @@ enum dr_code dr_archive_view_find(struct dr_queue *q, const struct dr_archive_vi
     s.queue = q;
     DR_TRY(dr_queue_restores(q, NULL, &s.restores, err));
     DR_TRY(dr_each_op(q, search_op, &s, err));
+    const struct dr_op_filter place = {.table = look->table};
+    DR_TRY(dr_history_pruned_items(q, &place, &s.pruned_items, err));
     return end_search(&s, out, err);
 }
 

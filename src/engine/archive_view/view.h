@@ -67,8 +67,8 @@ json_t *dr_archive_view_gaps(const struct dr_rows *rows);
 
 /* Searches every archive that has the table, or without one, every table whose key has that type:
  *   {"found": [ROW with the members of dr_archive_view_about, and with cells also "columns"],
- * "more": BOOL, "searched": ARCHIVES, "without_archive": OPERATIONS, "gaps": [{"operation", "code",
- *    "message"}]}
+ *    "more": BOOL, "searched": ARCHIVES, "without_archive": OPERATIONS, "pruned_items": ITEMS,
+ *    "gaps": [{"operation", "code", "message"}]}
  * With a queue, each ROW also has "started_by" and "returned" (returns.h).
  * An archive whose table has other columns gives the gap "not_searched". The newest operation comes
  * first. DR_NOT_FOUND if no archive has the table. */

@@ -98,6 +98,9 @@ DR_MUST enum dr_code dr_history_each_tally(struct dr_queue *q, const struct dr_t
  *                "put_back", "estimated", "operations", "pruned_operations", "last_at"}]} */
 DR_MUST enum dr_code dr_history_totals(struct dr_queue *q, const struct dr_op_filter *f,
                                        int64_t search_from, json_t **out, struct dr_err *err);
+/* The items that pruned operations have changed. No list or archive shows them any more. */
+DR_MUST enum dr_code dr_history_pruned_items(struct dr_queue *q, const struct dr_op_filter *f,
+                                             uint64_t *out, struct dr_err *err);
 /* Those "actions". They begin with "deleted", "updated" and "masked" at zero. */
 json_t *dr_history_new_actions(void);
 void dr_history_add_to_action(json_t *actions, const char *action, int64_t items, int64_t put_back);

@@ -252,6 +252,21 @@ enum dr_code dr_history_totals(struct dr_queue *q, const struct dr_op_filter *f,
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
+static void add_pruned_items(void *items, const struct dr_table_tally *tally)
+{
+    if (tally->pruned > 0) {
+        *(uint64_t *)items += (uint64_t)tally->items;
+    }
+}
+
+enum dr_code dr_history_pruned_items(struct dr_queue *q, const struct dr_op_filter *f,
+                                     uint64_t *out, struct dr_err *err)
+{
+    const struct dr_tally_walk w = {f, INT64_MAX, add_pruned_items, out};
+    *out = 0;
+    return dr_history_each_tally(q, &w, err);
+}
+
 /* ---- names ---- */
 
 static enum dr_code end_walk(struct dr_history_walk *w, const struct dr_op *op, struct dr_err *err)

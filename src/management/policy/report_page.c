@@ -342,13 +342,14 @@ static void add_verdict(struct dr_str *out, const json_t *report)
     for (size_t i = 0; i < json_array_size(policies); i++) {
         concerns += find_concern(json_array_get(policies, i)) != NULL;
     }
-    dr_str_addf(out,
-                "<p class=verdict><b>Policies that need attention: %zu of %zu.</b> Complete runs: "
-                "%s of %s. "
-                "Items removed or changed: %s. Items held: %s.</p>\n",
-                concerns, json_array_size(policies), count_text(totals, "succeeded", a),
-                count_text(totals, "runs", b), count_text(totals, "items", c),
-                count_text(totals, "held", d));
+    dr_str_addf(
+        out,
+        "<p class=verdict><b>Policies that need attention: %zu of %zu.</b> Complete runs: "
+        "%s of %s. "
+        "Items removed or changed by runs that were not rolled back: %s. Items held: %s.</p>\n",
+        concerns, json_array_size(policies), count_text(totals, "succeeded", a),
+        count_text(totals, "runs", b), count_text(totals, "items", c),
+        count_text(totals, "held", d));
     add_actions(out, json_object_get(totals, "actions"));
     if (dr_json_get_integer(totals, "missed") > 0) {
         dr_str_addf(out, "<p class=bad>Runs that were missed: %s.</p>\n",

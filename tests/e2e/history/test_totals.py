@@ -139,6 +139,23 @@ def a_name_is_known_after_its_operations_are_gone(folder):
         must("warning" in site.drover(*command, "--table", "mail").stderr, "the name is wrong")
 
 
+def an_empty_answer_tells_of_what_was_pruned(folder):
+    site = LongHistory(DROVER, folder, policies=1)
+    purge(site, "mails", "id <= 37")
+    prune_all(site)
+    purge(site, "mails", "id = 40")
+    find = "archive", "find", "--table", "mails", "id=3"
+    same(site.answer(*find)["pruned_items"], 37)
+    must("the cleanup has removed: 37" in site.drover(*find).stdout, "a search says what it could not see")
+    export = site.answer("archive", "export", "--since", "1d", "--table", "mails", "--output", str(folder / "out"))
+    same((export["rows"], export["warnings"]),
+         (1, ["operations that the cleanup has removed are left out; they changed 37 items"]))
+    site.drover("archive", "expire", str(listed(site)[0]), "--yes")
+    for command in ["audit", "--until", "1y"], ["archive", "list", "--until", "1y"]:
+        must("cleanup" not in site.drover(*command).stderr, "nothing was pruned in that period")
+    must("the cleanup has removed" in site.drover("archive", "list", "--since", "1d").stderr, "the list is not complete")
+
+
 def an_archive_from_a_backup_does_not_count_again(folder):
     site = LongHistory(DROVER, folder, policies=1)
     purge(site, "mails", "id <= 37")
@@ -209,5 +226,6 @@ def open_folder(_):
 
 sys.exit(run_each([any_period_has_the_same_sums_after_pruning, a_search_finds_parts_of_numbers_and_long_texts,
                    deleted_updated_masked_and_put_back_are_the_same_everywhere,
-                   a_name_is_known_after_its_operations_are_gone, an_archive_from_a_backup_does_not_count_again,
+                   a_name_is_known_after_its_operations_are_gone, an_empty_answer_tells_of_what_was_pruned,
+                   an_archive_from_a_backup_does_not_count_again,
                    an_erased_person_leaves_terms_and_totals, only_a_terminal_gets_a_short_list], open_folder))

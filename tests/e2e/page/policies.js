@@ -138,7 +138,9 @@ await travel({
 
   async 'the report has the period’s runs, approvals, edits and holds'() {
     const report = JSON.parse(drover('policy', 'report', '--json'));
-    assert.deepEqual(report.totals, {runs: 4, missed: 0, succeeded: 3, failed: 1, unfinished: 0, rolled_back: 0, items: 860, held: 20});
+    const {actions, ...totals} = report.totals;
+    assert.equal(Object.values(actions).reduce((sum, action) => sum + action.items, 0), 860);
+    assert.deepEqual(totals, {runs: 4, missed: 0, succeeded: 3, failed: 1, unfinished: 0, rolled_back: 0, items: 860, held: 20});
     assert.deepEqual([report.exceptions[0].policy, report.approvals[0].approved_by, report.legal_holds[0].name], [ODD, 'api:kim-admin', 'case-17']);
     assert.deepEqual(report.changes[0].changed.older_than.after, {column: 'at', age: '30d'});
     const earlier = await daemon.json('/policies/report?from=2020-01-01&to=2020-01-31T10%3A00%2B01%3A00');

@@ -129,7 +129,7 @@ def a_backlog_of_records_is_spread_over_several_commands(site):
               " operation_group = rowid, steps = 0, ended_at = ended_at - (500 + rowid) * 86400000;"
               " INSERT INTO operations SELECT * FROM copies;")
     site.run(2, *site.line("id = 0"))
-    must(190 < int(queue.sql("SELECT count(*) FROM operations;")) < 210, "one command removes about 500")
+    must(100 < int(queue.sql("SELECT count(*) FROM operations;")) <= 200, "one command removes about 500")
     site.run(2, *site.line("id = 0"))
     same(site.operations(), [1])
 

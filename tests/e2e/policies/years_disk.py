@@ -10,8 +10,9 @@ GROWTH_MAX = {"rows": 0.4, "files": 0.1, "bytes": 40}
 RUNS_KEPT = 1000  # of each policy
 # The bytes of queue.db grow with its totals, and the catalog's log with each start of a daemon.
 ALWAYS_SHOWN = ("queue.db totals", "queue.db", "cluster")
-# People add to these, not nights: the proof of an erasure or a legal hold is kept for good.
-PROOFS = ("queue.db erasures", "queue.db erasure_keys", "queue.db legal_holds")
+# The proof of an erasure or a legal hold is kept for good.
+# So is the certificate of a purge with children, and one bit for each pruned operation.
+PROOFS = ("queue.db erasures", "queue.db erasure_keys", "queue.db legal_holds", "certificates", "queue.db pruned_numbers")
 
 
 def measure(data):

@@ -9,14 +9,17 @@ enum { IDS_PER_SLICE = 512, OPS_PER_SLICE = 128, STEPS_PER_SLICE = 10000 };
  * step that has begun may have erased more than it has counted. */
 /* An atomic operation that was stopped half way still holds what it has begun. A rollback must know
  * an archive's restores, and what ran after its items came back (later.h), so those stay too.
- * So does an operation of which expiry has still to remove something from a bucket. */
+ * So does an operation of which expiry has still to remove something from a bucket. An erasure
+ * that is not verified stays until it is settled or repeated, because its report names the cause.
+ */
 #define RETAIN_DUE                                                                                 \
     "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR "                      \
     "(items_done+items_conflict+items_misfit+items_damaged=0 AND "                                 \
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
     "s.id<first_step+operations.steps AND s.kind={kind_erase} AND s.lease_token>0))))"             \
     " AND NOT EXISTS(SELECT 1 FROM operations p WHERE p.id=operations.parent_id)"                  \
-    " AND NOT EXISTS(SELECT 1 FROM erasures e WHERE e.op_id=operations.id AND e.closed_at=0)"      \
+    " AND NOT EXISTS(SELECT 1 FROM erasures e WHERE e.op_id=operations.id AND (e.closed_at=0 OR"   \
+    " (e.verdict={unverified} AND e.covered_by=0)))"                                               \
     " AND (atomic=1 OR is_rolling_back=1 OR ended_at<coalesce((SELECT min(r.started_at) FROM"      \
     " (SELECT op_id, started_at FROM rollbacks UNION ALL SELECT source_op, started_at FROM"        \
     " operations WHERE source_op>0 AND started_at>0) r JOIN operations a ON a.id=r.op_id WHERE"    \

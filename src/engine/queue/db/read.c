@@ -152,7 +152,9 @@ enum dr_code dr_q_read_op(struct queue_conn *c, int64_t op_id, struct dr_op *out
     DR_TRY(read_ops(c, op_id, op_id, out, 1, &count, err));
     if (count == 0) {
         return dr_fail(err, DR_NOT_FOUND,
-                       "there is no operation %" PRId64 "; drover status lists them", op_id);
+                       "there is no operation %" PRId64
+                       "; drover status lists those that the cleanup has not removed",
+                       op_id);
     }
     return DR_OK;
 }
