@@ -20,7 +20,7 @@ from harness import ask  # type: ignore[import]  # noqa: E402
 from long_history import OVERVIEW, LongHistory  # type: ignore[import]  # noqa: E402
 from sql_database import Database  # type: ignore[import]  # noqa: E402
 
-POLICIES, NIGHTS_TODAY, IDLE_SECONDS = 20, 10, 10
+POLICIES, NIGHTS_TODAY, IDLE_SECONDS, IDLE_ROUNDS = 20, 10, 5, 3
 Cost = tuple[float, float]  # milliseconds, MiB
 
 
@@ -71,12 +71,10 @@ class Installation:
 
     def idle(self) -> Cost:
         """The daemon's processor time in one second."""
-        def used_ms() -> float:
-            tasks = pathlib.Path(f"/proc/{self.pid}/task").glob("*/schedstat")
-            return sum(int(task.read_text().split()[0]) for task in tasks) / 1e6
-        before = used_ms()
+        clock = ~self.pid << 3 | 2  # as clock_getcpuclockid(3) gives it; it counts threads that have ended
+        before = time.clock_gettime(clock)
         time.sleep(IDLE_SECONDS)
-        return (used_ms() - before) / IDLE_SECONDS, self.daemon_mib()
+        return (time.clock_gettime(clock) - before) * 1000 / IDLE_SECONDS, self.daemon_mib()
 
 
 def median_of(costs: list[Cost]) -> Cost:
@@ -100,7 +98,7 @@ def measure_all(sites: list[Installation], rounds: int, stack: contextlib.ExitSt
         site.serve(stack)
     compare("/metrics", sites, rounds, lambda site: site.get(["/metrics"]))
     compare("the overview", sites, rounds, lambda site: site.get(OVERVIEW))
-    compare("an idle daemon's second", sites, 1, Installation.idle)
+    compare("an idle daemon's second", sites, IDLE_ROUNDS, Installation.idle)
 
 
 def main() -> None:
