@@ -160,4 +160,5 @@ class LongHistory:
         return ["status --limit 100", *(f"status {option} --limit 100" for option in many),
                 f"status --table {table} --limit 40", f"status --policy old-{table} --limit 40",
                 *(f"status {option}" for option in few), "health", "archive list", f"archive list --table {table}",
-                "policy list", f"audit --since {day} --until {day}", "quarantine list", "policy run --due --quiet"]
+                "archive find id=1", "policy list",
+                f"audit --since {day} --until {day}", "quarantine list", "policy run --due --quiet"]

@@ -17,7 +17,7 @@ struct search {
     const struct dr_archive_view *look;
     json_t *filter, *restores;
     json_t *found, *gaps;
-    uint64_t limit, searched, without_archive, pruned_items, bytes;
+    uint64_t limit, searched, with_archive, without_archive, pruned_items, bytes;
     bool has_more;
     struct dr_err misfit; /* why a table could not be asked */
 };
@@ -178,10 +178,10 @@ static enum dr_code add_author(struct dr_queue *q, const struct dr_op *op, json_
 static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct search *s = arg;
-    if (op->is_irreversible || op->is_archive_expired) {
-        s->without_archive++;
+    if (op->is_archive_expired) { /* a moment ago */
         return DR_OK;
     }
+    s->with_archive++;
     if (s->has_more || op->has_children) { /* its parts have the archives */
         return DR_OK;
     }
@@ -267,6 +267,21 @@ static enum dr_code end_search(struct search *s, json_t **out, struct dr_err *er
     return DR_OK;
 }
 
+/* Takes their number from the sums, because they are most of a long history. */
+static enum dr_code count_without_archive(struct search *s, struct dr_err *err)
+{
+    struct dr_history_figures figures;
+    uint64_t all = 0;
+    DR_TRY(dr_history_figures(s->queue, &figures, err));
+    for (int status = 0; status < DR_O_COUNT; status++) {
+        all += figures.ops[status];
+    }
+    if (all > s->with_archive) {
+        s->without_archive = all - s->with_archive;
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_archive_view_find(struct dr_queue *q, const struct dr_archive_view *look,
                                   json_t **out, struct dr_err *err)
 {
@@ -275,7 +290,8 @@ enum dr_code dr_archive_view_find(struct dr_queue *q, const struct dr_archive_vi
     DR_TRY(begin_search(look, &s, err));
     s.queue = q;
     DR_TRY(dr_queue_restores(q, NULL, &s.restores, err));
-    DR_TRY(dr_each_op(q, search_op, &s, err));
+    DR_TRY(dr_each_op_of(q, DR_OPS_KEPT, search_op, &s, err));
+    DR_TRY(count_without_archive(&s, err));
     const struct dr_op_filter place = {.table = look->table};
     DR_TRY(dr_history_pruned_items(q, &place, &s.pruned_items, err));
     return end_search(&s, out, err);

@@ -94,7 +94,7 @@ static enum dr_code guard_evidence(struct dr_queue *q, const struct dr_erasure *
         return DR_OK;
     }
     DR_TRY(tombstones_add(q, e, false, &tombstones, err));
-    return dr_each_op(q, guard_older, &(struct evidence){q, tombstones}, err);
+    return dr_each_op_of(q, DR_OPS_KEPT, guard_older, &(struct evidence){q, tombstones}, err);
 }
 
 enum dr_code erasure_check_holds(struct dr_queue *q, const struct dr_erasure *e, json_t *ignored,

@@ -183,8 +183,7 @@ static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_er
 {
     struct archives *a = arg;
     DR_AUTO(json) json_t *summary = NULL;
-    if (op->is_archive_expired || op->is_irreversible ||
-        !legal_is_same_kind(a->url, op->store_url) ||
+    if (!legal_is_same_kind(a->url, op->store_url) ||
         dr_job_read_summary(a->queue, op->id, &summary, NULL) != DR_OK) {
         return DR_OK;
     }
@@ -196,7 +195,7 @@ static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_er
 enum dr_code legal_list_archived(struct dr_queue *q, const char *url, struct dr_set *out,
                                  struct dr_err *err)
 {
-    return dr_each_op(q, note_archive, &(struct archives){q, url, out}, err);
+    return dr_each_op_of(q, DR_OPS_KEPT, note_archive, &(struct archives){q, url, out}, err);
 }
 
 enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct dr_op *op,

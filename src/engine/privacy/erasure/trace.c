@@ -460,7 +460,7 @@ static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *e
     }
     t->pass = pass;
     t->has_added = false;
-    return is_needed ? dr_each_op(t->queue, follow_op, t, err) : DR_OK;
+    return is_needed ? dr_each_op_of(t->queue, DR_OPS_KEPT, follow_op, t, err) : DR_OK;
 }
 
 static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
