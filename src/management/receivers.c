@@ -78,6 +78,7 @@ enum dr_code dr_receivers_read(struct dr_jr *r, const char *section, struct dr_r
         (void)dr_jr_any(r, "routing_key", false, &out->routing_key);
     }
     (void)dr_jr_object(r, "headers", false, &out->headers);
+    (void)dr_jr_bool(r, "proxy_from_environment", false, &out->uses_proxy_variables);
     (void)dr_jr_string(r, "command", false, &out->command);
     DR_TRY(dr_jr_finish(r));
     if (source != NULL && url != NULL) {
@@ -137,7 +138,8 @@ static enum dr_code send_to_webhook(const struct dr_receivers *receivers,
     const struct dr_hook hook = {.webhook = url,
                                  .headers = receivers->headers,
                                  .body_secret = routing_key,
-                                 .timeout_ms = DR_HOOK_MS};
+                                 .timeout_ms = DR_HOOK_MS,
+                                 .uses_proxy_variables = receivers->uses_proxy_variables};
     DR_AUTO(json)
     json_t *body = dr_webhook_body(receivers->format, message, routing_key, dr_wall_now());
     return send_json(&hook, body, reply_out, err);

@@ -18,6 +18,7 @@ enum dr_webhook_format {
 struct dr_receivers {
     const json_t *webhook, *routing_key; /* secrets, as in hook.h */
     const json_t *headers;
+    bool uses_proxy_variables;
     enum dr_webhook_format format; /* the command always gets drover's own */
     const char *command;
 };

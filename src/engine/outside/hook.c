@@ -147,7 +147,8 @@ static enum dr_code post(const struct dr_hook *hook, const char *text,
     struct dr_http *h = NULL;
     struct dr_http_answer answer = {0};
     bool has = false;
-    const struct dr_http_config config = {.connect_timeout_ms = DR_HOOK_MS / 2};
+    const struct dr_http_config config = {.connect_timeout_ms = DR_HOOK_MS / 2,
+                                          .uses_proxy_variables = hook->uses_proxy_variables};
     const struct dr_http_request r = {.method = "POST",
                                       .url = hook->webhook,
                                       .headers = headers,

@@ -15,6 +15,7 @@ struct dr_hook {
     const char *body_secret;     /* a part of the body that no message may show, or NULL */
     uint64_t timeout_ms;
     bool hides_reply; /* from messages */
+    bool uses_proxy_variables;
 };
 struct dr_hook_reply {
     uint32_t status;                /* of HTTP; 0 without an answer, and for a program */

@@ -269,6 +269,18 @@ def a_test_alert_that_is_not_accepted_fails_and_shows_no_secret(site):
 
 
 @case("sqlite")
+def a_webhook_takes_the_proxy_only_if_it_is_asked_to(site):
+    with receiver() as server, receiver() as proxy:
+        variables = {"http_proxy": f"http://127.0.0.1:{proxy.server_port}", "no_proxy": "", "NO_PROXY": ""}
+        for key, more, wanted in (({}, {}, server), ({"proxy_from_environment": True}, {}, proxy),
+                                  ({"proxy_from_environment": True}, {"no_proxy": "127.0.0.1"}, server)):
+            configure(site, alerts={"webhook": server.url, "format": "slack"} | key)
+            send_test(site, variables=variables | more)
+            same((len(wanted.bodies), len(server.bodies + proxy.bodies)), (1, 1), (key, more))
+            wanted.bodies.clear()
+
+
+@case("sqlite")
 def a_daemon_sends_the_test_with_its_own_configuration(site):
     tokens = pathlib.Path(f"{site.folder}-tokens")
     tokens.touch(0o600)
