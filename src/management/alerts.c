@@ -30,75 +30,95 @@ static const struct check {
     enum measure measure;
     bool needs_tables; /* a quiet alert is unknown while the catalog cannot be read */
     bool is_mild, is_of_host;
-    size_t limit_offset;   /* of a count in the rules; 0: the limit is 1 */
-    const char *key;       /* of the details that the text names */
-    const char *metric;    /* that the rule reads; NULL: drover_alert_firing */
-    const char *hidden_by; /* while this is found, a quiet alert is unknown */
+    size_t limit_offset;     /* of a count in the rules; 0: the limit is 1 */
+    const char *text_of_one; /* follows the count 1; NULL for a rate */
+    const char *key;         /* of the details that the text names */
+    const char *metric;      /* that the rule reads; NULL: drover_alert_firing */
+    const char *hidden_by;   /* while this is found, a quiet alert is unknown */
 } checks[] = {
     {NULL, "rollback_failure_rate", "RollbackFailureRate",
      "of the last day's rollbacks met a step that could not be undone at once",
      .measure = FAILURE_RATE},
     {"stuck_operations", "stuck_operations", "StuckOperations",
-     "seconds without progress in an operation", IDLE_SECONDS, .metric = "drover_stuck_operations"},
+     "seconds without progress in an operation", IDLE_SECONDS, .metric = "drover_stuck_operations",
+     .text_of_one = "second without progress in an operation"},
     {"orphaned_resources", "orphaned_resources", "OrphanedResources", "resources are left over",
-     ORPHANS, LIMIT(orphans), .metric = "drover_orphans", .needs_tables = true, .is_mild = true},
+     ORPHANS, LIMIT(orphans), .metric = "drover_orphans", .needs_tables = true, .is_mild = true,
+     .text_of_one = "resource is left over"},
     {"high_queue_depth", "queue_depth", "QueueDepth", "steps are waiting or running", DEPTH,
-     LIMIT(queue_depth), .metric = "drover_queue_depth", .is_mild = true},
+     LIMIT(queue_depth), .metric = "drover_queue_depth", .is_mild = true,
+     .text_of_one = "step is waiting or running"},
     {NULL, "failed_operations", "FailedOperations", "operations failed within the last hour",
-     FAILED_LAST_HOUR, LIMIT(failed_last_hour), .metric = "drover_failed_last_hour"},
+     FAILED_LAST_HOUR, LIMIT(failed_last_hour), .metric = "drover_failed_last_hour",
+     .text_of_one = "operation failed within the last hour"},
     {"unreachable_nodes", "dead_nodes", "DeadNodes", "nodes of sharded tables do not answer",
-     FINDINGS, LIMIT(dead_nodes)},
+     FINDINGS, LIMIT(dead_nodes), .text_of_one = "node of a sharded table does not answer"},
     {"under_replicated", "lost_copies", "LostCopies", "shards have fewer copies than they should",
-     FINDINGS, LIMIT(lost_copies), .needs_tables = true},
+     FINDINGS, LIMIT(lost_copies), .needs_tables = true,
+     .text_of_one = "shard has fewer copies than it should"},
     {"damaged_archives", "lost_archives", "LostArchives",
      "operations have a damaged or missing archive", LIMIT(lost_archives),
-     .hidden_by = "unreachable_archives"},
+     .hidden_by = "unreachable_archives",
+     .text_of_one = "operation has a damaged or missing archive"},
     {"wrong_policy_file", "wrong_policy_file", "WrongPolicyFile", "policy files cannot be used",
-     LIMIT(policy_files), .key = "error", .metric = "drover_policy_file_wrong"},
+     LIMIT(policy_files), .key = "error", .metric = "drover_policy_file_wrong",
+     .text_of_one = "policy file cannot be used"},
     {"failed_policies", "failed_policies", "FailedPolicy", "policies could not be planned",
-     POLICIES("drover_policy_failed"), .is_mild = true},
+     POLICIES("drover_policy_failed"), .is_mild = true,
+     .text_of_one = "policy could not be planned"},
     {"silent_policies", "silent_policies", "SilentPolicy",
-     "policies have had no success for too long", POLICIES("drover_policy_silent")},
+     "policies have had no success for too long", POLICIES("drover_policy_silent"),
+     .text_of_one = "policy has had no success for too long"},
     {"overdue_policies", "overdue_policies", "OverduePolicy",
-     "policies have items that are long overdue", POLICIES("drover_policy_overdue")},
+     "policies have items that are long overdue", POLICIES("drover_policy_overdue"),
+     .text_of_one = "policy has items that are long overdue"},
     {"waiting_policies", "waiting_policies", "WaitingPolicy", "policies are waiting for approval",
-     POLICIES("drover_policy_waiting"), .is_mild = true},
+     POLICIES("drover_policy_waiting"), .is_mild = true,
+     .text_of_one = "policy is waiting for approval"},
     {"suspended_policies", "suspended_policies", "SuspendedPolicy", "policies are suspended",
-     POLICIES("drover_policy_suspended"), .is_mild = true},
+     POLICIES("drover_policy_suspended"), .is_mild = true, .text_of_one = "policy is suspended"},
     {"lagging_policies", "lagging_policies", "LaggingPolicy", "policies are falling behind",
-     POLICIES("drover_policy_lagging"), .is_mild = true},
+     POLICIES("drover_policy_lagging"), .is_mild = true, .text_of_one = "policy is falling behind"},
     {"shrunken_holds", "shrunken_holds", "ShrunkenHolds", "legal holds have lost items",
-     .key = "hold", .metric = "drover_shrunken_holds", .hidden_by = "uncounted_holds"},
+     .key = "hold", .metric = "drover_shrunken_holds", .hidden_by = "uncounted_holds",
+     .text_of_one = "legal hold has lost items"},
     {"overdue_erasures", "overdue_erasures", "OverdueErasures",
-     .text = "erasures are overdue, or have an outside party that is late"},
+     .text = "erasures are overdue, or have an outside party that is late",
+     .text_of_one = "erasure is overdue, or has an outside party that is late"},
     {"unreachable_state", "unreachable_state", "UnreachableState", "hosts cannot use the state",
-     .key = "error", .is_of_host = true},
+     .key = "error", .is_of_host = true, .text_of_one = "host cannot use the state"},
     {"low_disk_space", "low_disk_space", "LowDiskSpace", "data folders are full", .key = "path",
-     .is_of_host = true},
+     .is_of_host = true, .text_of_one = "data folder is full"},
     {"failed_operations", "blocked_operations", "BlockedOperations", "operations are blocked",
-     .key = "target"},
+     .key = "target", .text_of_one = "operation is blocked"},
     {"rollback_failures", "rollback_failures", "RollbackFailures", "rollbacks are blocked",
-     .key = "target"},
+     .key = "target", .text_of_one = "rollback is blocked"},
     {"incomplete_rollbacks", "incomplete_rollbacks", "IncompleteRollbacks",
-     "rollbacks did not put everything back", .key = "target"},
+     "rollbacks did not put everything back", .key = "target",
+     .text_of_one = "rollback did not put everything back"},
     {"owner_missing", "owner_missing", "OwnerMissing", "operations have no process to run them",
-     LIMIT(ownerless), .key = "target"},
+     LIMIT(ownerless), .key = "target", .text_of_one = "operation has no process to run it"},
     {"dead_workers", "dead_workers", "DeadWorkers", "workers or daemons have died and left work",
-     .key = "worker"},
+     .key = "worker", .text_of_one = "worker or daemon has died and left work"},
     {"unreachable_archives", "unreachable_archives", "UnreachableArchives",
-     .text = "buckets with archives cannot be read"},
+     .text = "buckets with archives cannot be read",
+     .text_of_one = "bucket with archives cannot be read"},
     {"restored_state", "restored_state", "RestoredState",
-     .text = "restored states have lost erasures"},
+     .text = "restored states have lost erasures",
+     .text_of_one = "restored state has lost erasures"},
     {"locked_tables", "locked_tables", "LockedTables", "tables are locked by a stopped operation",
-     .key = "table", .needs_tables = true},
+     .key = "table", .needs_tables = true, .text_of_one = "table is locked by a stopped operation"},
     {"table_mismatch", "table_mismatch", "TableMismatch", "shards differ from the catalog",
-     .hidden_by = "unreachable_nodes"},
+     .hidden_by = "unreachable_nodes", .text_of_one = "shard differs from the catalog"},
     {"non_primary_clusters", "non_primary_clusters", "NonPrimaryClusters",
-     "clusters of sharded tables need repair", .hidden_by = "unreachable_nodes"},
+     "clusters of sharded tables need repair", .hidden_by = "unreachable_nodes",
+     .text_of_one = "cluster of a sharded table needs repair"},
     {"unverified_erasures", "unverified_erasures", "UnverifiedErasures",
-     "erasures are not verified, and nobody has settled them", FINDINGS, .is_mild = true},
+     "erasures are not verified, and nobody has settled them", FINDINGS, .is_mild = true,
+     .text_of_one = "erasure is not verified, and nobody has settled it"},
     {"failed_reload", "failed_reload", "FailedReload", "files could not be reloaded by a daemon",
-     .key = "file", .metric = "drover_reload_failed_files"},
+     .key = "file", .metric = "drover_reload_failed_files",
+     .text_of_one = "file could not be reloaded by a daemon"},
     /* These are only warnings. */
     {.finding = "quarantine"},
     {.finding = "cleanup_failing"},
@@ -250,6 +270,12 @@ static double limit_of(const struct check *c, const struct dr_alert_rules *rules
     return (double)count;
 }
 
+static const char *text_after(const struct check *c, double value)
+{
+    const bool is_one = c->text_of_one != NULL && value > 0.5 && value < 1.5;
+    return is_one ? c->text_of_one : c->text;
+}
+
 /* Appends the `key` of as many details as fit. */
 static void add_names(struct dr_alert *alert, const struct dr_health_report *r, const char *type,
                       const char *key)
@@ -300,11 +326,12 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
             (void)snprintf(a->text, sizeof a->text, "not checked, because of %s", obstacle);
             add_names(a, r, obstacle, c->key);
         } else if (c->measure <= FINDINGS) {
-            (void)snprintf(a->text, sizeof a->text, "%.0f %s", a->value, c->text);
+            (void)snprintf(a->text, sizeof a->text, "%.0f %s", a->value, text_after(c, a->value));
             add_names(a, r, c->finding, a->value > 0 ? c->key : NULL);
         } else {
             (void)snprintf(a->text, sizeof a->text, "%.*f %s (limit %.10g)",
-                           c->measure == FAILURE_RATE ? 2 : 0, a->value, c->text, a->limit);
+                           c->measure == FAILURE_RATE ? 2 : 0, a->value, text_after(c, a->value),
+                           a->limit);
         }
     }
 }
