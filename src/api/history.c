@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "base/json_build.h"
 #include "base/words.h"
+#include "engine/operation/show.h"
 #include "engine/queue/history.h"
 
 enum { TEXT_BYTES_MAX = 1023 };
@@ -39,6 +41,22 @@ void dr_api_filter_fini(struct dr_api_filter *f)
     json_decref(f->texts);
 }
 
+/* A mistyped name must not look like a period in which nothing was deleted. */
+static enum dr_code add_warnings(struct dr_queue *q, const struct dr_op_filter *filter,
+                                 json_t *totals, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *warnings = json_array();
+    const bool is_empty = json_array_size(json_object_get(totals, "tables")) == 0;
+    enum dr_code rc = is_empty ? dr_history_check_names(q, filter, err) : DR_OK;
+    if (rc == DR_NOT_FOUND) {
+        dr_json_push(&warnings, dr_show_text_json(err->msg));
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    DR_TRY(rc);
+    return dr_json_set(totals, "warnings", json_incref(warnings), err);
+}
+
 enum dr_code dr_api_history(struct dr_call *c, struct dr_err *err)
 {
     struct dr_queue *q = c->api->serve->queue;
@@ -49,6 +67,7 @@ enum dr_code dr_api_history(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_api_filter_read(c, &f, err));
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_history_totals(q, &f.filter, 0, &totals, err));
+    DR_TRY(add_warnings(q, &f.filter, totals, err));
     DR_TRY(dr_history_figures(q, &figures, err));
     DR_TRY(dr_queue_first_expiry(q, &first_expiry, err));
     DR_TRY(dr_json_set(totals, "archives",

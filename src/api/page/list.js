@@ -107,11 +107,12 @@ export function listView({query, signal}) {
         operations.length === limit && pageLink('Next', offset + limit)));
   }
   async function loadTotals() {
-    const {tables, complete_from: completeFrom} = await get(`history?${new URLSearchParams(filter)}`);
+    const {tables, warnings, complete_from: completeFrom} = await get(`history?${new URLSearchParams(filter)}`);
     const hasPruned = tables.some(sum => sum.pruned_operations > 0);
     return [
       tables.length > 0 && h('section.card', {'data-key': 'totals'}, h('h2', 'In all'), totalsTable(tables, filter),
         hasPruned && h('p.muted', 'These sums include older operations that the cleanup has removed from the list.')),
+      warnings.length > 0 && h('p.note', `${capital(warnings.join('; '))}.`),
       completeFrom && h('p.note', `The sums may be incomplete until ${completeFrom.slice(0, 10)}: an older drover removed operations without keeping them.`),
     ];
   }

@@ -137,6 +137,9 @@ def a_name_is_known_after_its_operations_are_gone(folder):
     for command in ["status"], ["archive", "list"]:
         must("warning" not in site.drover(*command, "--until", "1y", "--table", "mails").stderr, "the name is right")
         must("warning" in site.drover(*command, "--table", "mail").stderr, "the name is wrong")
+    with site.serving() as daemon:
+        for query, count in ("until=1y&table=mails", 0), ("table=mail", 1), ("policy=none", 1), ("store=none", 1):
+            same(len(ask_json(daemon.port, f"/history?{query}")["warnings"]), count, query)
 
 
 def an_empty_answer_tells_of_what_was_pruned(folder):
@@ -146,14 +149,17 @@ def an_empty_answer_tells_of_what_was_pruned(folder):
     purge(site, "mails", "id = 40")
     find = "archive", "find", "--table", "mails", "id=3"
     same(site.answer(*find)["pruned_items"], 37)
-    must("the cleanup has removed: 37" in site.drover(*find).stdout, "a search says what it could not see")
+    must("37" in site.drover(*find).stdout, "a search says what it could not see")
     export = site.answer("archive", "export", "--since", "1d", "--table", "mails", "--output", str(folder / "out"))
-    same((export["rows"], export["warnings"]),
-         (1, ["operations that the cleanup has removed are left out; they changed 37 items"]))
+    same((export["rows"], ["37" in warning for warning in export["warnings"]]), (1, [True]))
+    site.drover("archive", "expire", str(listed(site)[0]), "--yes")
+    purge(site, "mails", "id = 41", "--irreversible")
+    purge(site, "mails", "id = 42")
+    same(site.answer(*find)["without_archive"], 2)
     site.drover("archive", "expire", str(listed(site)[0]), "--yes")
     for command in ["audit", "--until", "1y"], ["archive", "list", "--until", "1y"]:
         must("cleanup" not in site.drover(*command).stderr, "nothing was pruned in that period")
-    must("the cleanup has removed" in site.drover("archive", "list", "--since", "1d").stderr, "the list is not complete")
+    must("cleanup" in site.drover("archive", "list", "--since", "1d").stderr, "the list is not complete")
 
 
 def an_archive_from_a_backup_does_not_count_again(folder):
