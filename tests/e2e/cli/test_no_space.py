@@ -11,6 +11,7 @@ import json
 import os
 import pathlib
 import signal
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -154,6 +155,19 @@ def a_cron_line_makes_room_by_itself(host):
     same((host.has_archive(1), host.db.rows("people")), (False, host.kept))
 
 
+def a_plan_that_cannot_be_stored_changes_nothing(host):
+    with running(DROVER, "--data", host.data, *host.purge(), fault="queue.put.begun=stop",
+                 stderr=subprocess.DEVNULL) as process:
+        until(lambda: is_frozen(process))
+        host.fill()
+        process.send_signal(signal.SIGCONT)
+        same(process.wait(180), FULL)
+    host.free()
+    same((host.json("status"), host.db.rows("people")), ([], host.whole))
+    host.run(*host.purge())
+    same(host.db.rows("people"), host.kept)
+
+
 def a_purge_ends_and_goes_on(host):
     host.meet_full_disk(host.purge(), "archive.put.begun@5=stop", "run 1")
     host.run("run", "1", "--yes")
@@ -271,7 +285,7 @@ def on_disk(kind, function):
 
 CASES = [choosing_and_removing_archives_works, a_growing_log_leaves_room_to_remove_archives,
          an_encrypted_erasure_can_be_made_final,
-         a_cron_line_makes_room_by_itself,
+         a_cron_line_makes_room_by_itself, a_plan_that_cannot_be_stored_changes_nothing,
          a_purge_ends_and_goes_on, a_purge_in_postgres_commits_nothing_without_its_archive,
          a_rollback_ends_and_goes_on, an_erasure_ends_and_goes_on,
          a_policy_run_ends_and_goes_on, a_daemon_frees_space_and_goes_on_by_itself,

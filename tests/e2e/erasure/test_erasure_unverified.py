@@ -102,13 +102,14 @@ def a_job_and_a_replay_can_require_it_too(site):
 
 
 @case("sqlite")
-def the_alert_outlasts_the_operation_until_a_person_settles_it(site):
+def the_alert_and_the_operation_last_until_a_person_settles_it(site):
     shop = Leaky(site)
     op = shop.erase(who=ANN)
     assert shop.unsettled() == [op]
     shop.json("subject", "finalize", op, "--yes")
     shop.json("cleanup", **later(100))
-    assert shop.json("status") == [] and shop.unsettled() == [op] and shop.record(op)["caveat"]
+    assert shop.json("status", op)["verdict"]["verified"] is False
+    assert shop.unsettled() == [op] and shop.record(op)["caveat"]
 
     shop.json("subject", "settle", op, code=USAGE)
     for note in " ", f"asked <{ANN.upper()}>", f"It was {ANN}.", "x" * 500:
@@ -123,6 +124,8 @@ def the_alert_outlasts_the_operation_until_a_person_settles_it(site):
     assert shop.vault.run("audit").stdout.count("ticket 4711") == 1
     assert "ticket 4711" in shop.vault.run("subject", "list").stdout
     assert "ticket 4711" in (shop.vault.data / f"certificates/op-{op}.html").read_text()
+    shop.json("cleanup", **later(100))
+    assert shop.json("status") == [] and shop.record(op)["settled_note"] == "ticket 4711"
 
 
 @case("sqlite")
