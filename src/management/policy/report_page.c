@@ -346,7 +346,7 @@ static void add_verdict(struct dr_str *out, const json_t *report)
         out,
         "<p class=verdict><b>Policies that need attention: %zu of %zu.</b> Complete runs: "
         "%s of %s. "
-        "Items removed or changed by runs that were not rolled back: %s. Items held: %s.</p>\n",
+        "Items removed or changed by runs, without those rolled back: %s. Items held: %s.</p>\n",
         concerns, json_array_size(policies), count_text(totals, "succeeded", a),
         count_text(totals, "runs", b), count_text(totals, "items", c),
         count_text(totals, "held", d));

@@ -331,8 +331,9 @@ def every_url_parameter(folder):
 def header_variables(folder):
     nowhere = f"127.0.0.1:{reserve_port()}"
     hook = {name: {"webhook": f"http://{nowhere}", "headers": {"Key": {"env": name}}} for name in "ABC"}
-    pagerduty = {"webhook_from": {"env": "E"}, "format": "pagerduty", "routing_key": {"env": "F"}}
-    with daemon(folder, env=dict.fromkeys("ABCDEF", "invented"), alerts=hook["A"] | pagerduty, notify=hook["B"],
+    pagerduty = {"webhook_from": {"env": "E"}, "format": "pagerduty", "routing_key": {"env": "F"},
+                 "headers": hook["A"]["headers"]}
+    with daemon(folder, env=dict.fromkeys("ABCDEF", "invented"), alerts=pagerduty, notify=hook["B"],
                 outside={"crm": hook["C"]}) as caller:
         same({name for name in "ABCDEF" if caller.denies_hold(f"postgres://a@{nowhere}/d?password_env={name}")},
              set("ABCEF"))

@@ -189,7 +189,7 @@ def undo_migration(site, version):
             site.ask(match.expand(r"ALTER TABLE \1 RENAME COLUMN \3 TO \2"))
         elif match := re.match(r"ALTER TABLE (\w+) ADD COLUMN (\w+)", line):
             site.ask(match.expand(r"ALTER TABLE \1 DROP COLUMN \2 CASCADE"))
-        elif match := re.match(r"CREATE (?:UNIQUE )?(\w+ \w+)", line):
+        elif match := re.match(r"CREATE (?:UNIQUE )?(\w+ (?!IF )\w+)", line):  # with IF, the older state has it
             site.ask(match.expand(r"DROP \1"))
 
 

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Everyday work costs what its answer costs, not what the history holds.
 
-Two installations differ only in their age. The cost is what drover reads from SQLite and from archives, or the statements
-and pages that PostgreSQL counts. test_long_history.py BUILD [NAME...]"""
+Two installations differ only in their age. The cost is what drover reads from SQLite and from archives, or the
+statements and pages that PostgreSQL counts. test_long_history.py BUILD [NAME...]"""
 import contextlib
 import ctypes
 import json
@@ -104,7 +104,8 @@ def postgres_is_asked_no_more_with_age(folder):
         return skip("a long history in shared state", why_no_bucket())
 
     def costs(nights, bucket):
-        state = Database("postgres", str(folder / f"state-{nights}"), ("-c", "shared_preload_libraries=pg_stat_statements"))
+        options = "-c", "shared_preload_libraries=pg_stat_statements"
+        state = Database("postgres", str(folder / f"state-{nights}"), options)
         stack.callback(state.stop)
         subprocess.run([*state.shell, "-Upostgres", "-cCREATE EXTENSION pg_stat_statements"], env=state.env, check=True)
         site = grown(folder / str(nights), nights, (state, {**bucket, "DROVER_ARCHIVE": f"s3://drover/{nights}"}))

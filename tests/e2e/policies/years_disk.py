@@ -12,7 +12,8 @@ RUNS_KEPT = 1000  # of each policy
 ALWAYS_SHOWN = ("queue.db totals", "queue.db", "cluster")
 # The proof of an erasure or a legal hold is kept for good.
 # So is the certificate of a purge with children, and one bit for each pruned operation.
-PROOFS = ("queue.db erasures", "queue.db erasure_keys", "queue.db legal_holds", "certificates", "queue.db pruned_numbers")
+PROOFS = ("queue.db erasures", "queue.db erasure_keys", "queue.db legal_holds", "certificates",
+          "queue.db pruned_numbers")
 
 
 def measure(data):
