@@ -48,7 +48,7 @@ config:
         webhook_from: {<<: *object, description: "where a secret URL is kept instead: env or file"}
         format: {<<: *text, enum: [drover, slack, teams], description: "what the webhook receives: drover's own JSON, or a message for an incoming webhook of Slack or a Workflows webhook of Teams (default drover)"}
         headers: &headers {<<: *object, description: "the webhook's headers; each is a text, or an object with env or file and an optional prefix"}
-        proxy_from_environment: {<<: *flag, description: "reach the webhook as HTTPS_PROXY, HTTP_PROXY and NO_PROXY say (default false)"}
+        proxy_from_environment: {<<: *flag, description: "reach the webhook as HTTPS_PROXY, HTTP_PROXY and NO_PROXY say"}
         command: {<<: *text, description: receives the JSON on standard input; it is split at spaces and run without a shell}
     outside:
       <<: *object

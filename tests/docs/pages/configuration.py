@@ -22,7 +22,8 @@ def check(host):
 
     alerts = host.json("schema config")["properties"]["alerts"]
     defaults = schemas.defaults(alerts)
-    same(set(alerts["properties"]) - set(defaults), {"webhook", "webhook_from", "routing_key", "headers", "command"})
+    same(set(alerts["properties"]) - set(defaults),
+         {"webhook", "webhook_from", "routing_key", "headers", "proxy_from_environment", "command"})
     host.write("defaults.json", json.dumps({"alerts": defaults}))
     same(host.run("drover alerts rules --config defaults.json"), host.default_rules)
 
