@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "base/yaml_private.h"
@@ -193,6 +194,20 @@ void dr_json_append(struct dr_str *out, const json_t *j)
 char *dr_json_text(const json_t *j)
 {
     return write_text(j, JSON_SORT_KEYS);
+}
+
+static int hash_piece(const char *piece, size_t bytes, void *arg)
+{
+    uint64_t *hash = arg;
+    *hash = dr_fnv1a(*hash, piece, bytes);
+    return 0;
+}
+
+bool dr_json_hash(const json_t *j, uint64_t *hash_out)
+{
+    *hash_out = DR_FNV_START;
+    return json_dump_callback(j, hash_piece, hash_out,
+                              JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS) == 0;
 }
 
 char *dr_json_text_in_order(const json_t *j)

@@ -34,6 +34,8 @@ DR_MUST enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err 
 char *dr_json_text(const json_t *j);
 /* The same with the keys in their original order, which matters inside an adapter's documents. */
 char *dr_json_text_in_order(const json_t *j);
+/* The FNV-1a hash of dr_json_text, without holding that text. False where it would be NULL. */
+bool dr_json_hash(const json_t *j, uint64_t *hash_out);
 
 /* Appends dr_json_text_in_order. `j` must not be NULL, and its strings must be valid UTF-8. */
 void dr_json_append(struct dr_str *out, const json_t *j);

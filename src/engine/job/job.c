@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "base/hash.h"
 #include "base/json_build.h"
 #include "base/json_scan.h"
 #include "base/mem.h"
@@ -144,11 +143,10 @@ static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, ch
     DR_AUTO(json) json_t *copy = json_copy((json_t *)asked);
     (void)json_object_del(copy, "clock_us"); /* a file's statement is the same job in each run */
     const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
-    DR_AUTO(free) char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
-    if (text == NULL) {
+    uint64_t hash = 0;
+    if (!is_ready || !dr_json_hash(copy, &hash)) {
         return dr_fail_text(err);
     }
-    uint64_t hash = dr_fnv1a(DR_FNV_START, text, strlen(text));
     (void)snprintf(buf, buf_bytes, "%016llx", (unsigned long long)hash);
     return DR_OK;
 }

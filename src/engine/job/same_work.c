@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "archive/keys/keys.h"
-#include "base/hash.h"
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
@@ -50,12 +49,11 @@ enum dr_code dr_work_hash(const struct dr_prepared *p, char out[DR_WORK_HASH_BYT
 {
     DR_AUTO(json) json_t *work = NULL;
     DR_TRY(pick_work(p->job, NULL, &work, err));
-    DR_AUTO(free) char *text = dr_json_text(work);
-    if (text == NULL) {
+    uint64_t hash = 0;
+    if (!dr_json_hash(work, &hash)) {
         return dr_fail_text(err);
     }
-    (void)snprintf(out, DR_WORK_HASH_BYTES, "%016llx",
-                   (unsigned long long)dr_fnv1a(DR_FNV_START, text, strlen(text)));
+    (void)snprintf(out, DR_WORK_HASH_BYTES, "%016llx", (unsigned long long)hash);
     return DR_OK;
 }
 
