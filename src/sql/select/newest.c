@@ -6,6 +6,7 @@
  * The key breaks ties. Rows with NULL in a parent's column or in `by` are neither counted nor
  * selected. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/words.h"
 #include "data/consent.h"
@@ -283,6 +284,31 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
     dr_str_add(out, ")) IS TRUE");
 }
 
+/* Whether the rows can be sorted by what is read of this part of the key. */
+static bool is_read_plainly(const struct dr_sql_column *c)
+{
+    return c->logical == DR_LOGICAL_INTEGER && strcmp(c->read, c->quoted) == 0;
+}
+
+/* The server sorts every row with these columns, often on disk, so none is there twice. Writes the
+ * order of the result to `order`: by parent, and then by key. */
+static void add_sorted_columns(const struct selection_ranking *r, struct dr_str *order,
+                               struct dr_str *out)
+{
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (i == r->by) {
+            continue;
+        }
+        dr_str_add(order, order->len > 0 ? ", " : "");
+        if (i > r->by && is_read_plainly(r->part[i])) {
+            dr_str_addf(order, "drover_read_%" PRIu32, i - r->by - 1);
+        } else {
+            dr_str_addf(out, "%s AS drover_%" PRIu32 ", ", r->part[i]->quoted, i);
+            add_aliases("", i, i + 1, order);
+        }
+    }
+}
+
 void selection_add_ranked_query(const struct selection_ranking *r, const char *reads,
                                 const char *names, const char *due, struct dr_str *out)
 {
@@ -300,17 +326,19 @@ void selection_add_ranked_query(const struct selection_ranking *r, const char *r
         add_parts(r, 1, r->count, "", out);
         return;
     }
-    dr_str_addf(out, "SELECT %s FROM ", names);
-    add_columns(r, false, out);
-    dr_str_addf(out, ", %s, (%s) IS TRUE AS drover_due, row_number() OVER (%s", reads, due,
-                r->by > 0 ? "PARTITION BY " : "");
+    DR_AUTO(str) struct dr_str order = {0};
+    const bool are_all_due = strcmp(due, "(" DR_SQL_EVERY_ROW ")") == 0;
+    dr_str_addf(out, "SELECT %s FROM (SELECT ", names);
+    add_sorted_columns(r, &order, out);
+    if (!are_all_due) {
+        dr_str_addf(out, "(%s) IS TRUE AS drover_due, ", due);
+    }
+    dr_str_addf(out, "%s, row_number() OVER (%s", reads, r->by > 0 ? "PARTITION BY " : "");
     add_comparable(r, 0, r->by, "", out);
     dr_str_add(out, " ORDER BY ");
     add_comparable(r, r->by, r->count, " DESC", out);
     dr_str_add(out, ") AS drover_rank");
     add_source(&sent, out);
-    dr_str_addf(out, "drover_rank > %" PRIu64 " AND drover_due ORDER BY ", r->kept);
-    add_aliases("", 0, r->by, out);
-    dr_str_add(out, r->by > 0 ? ", " : "");
-    add_aliases("", r->by + 1, r->count, out);
+    dr_str_addf(out, "drover_rank > %" PRIu64 "%s ORDER BY %s", r->kept,
+                are_all_due ? "" : " AND drover_due", order.data);
 }
