@@ -3,6 +3,7 @@
 #include "base/mem.h"
 
 #include <assert.h>
+#include <malloc.h>
 #include <stdalign.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -189,6 +190,13 @@ char *dr_asprintf(const char *fmt, ...)
 void dr_free(void *p)
 {
     free(p);
+}
+
+void dr_mem_trim(void)
+{
+#ifdef __GLIBC__
+    (void)malloc_trim(0);
+#endif
 }
 
 static struct arena_block *make_block(size_t room)

@@ -24,6 +24,8 @@ void *dr_memdup(const void *data, size_t bytes); /* bytes 0 gives a valid 1-byte
 char *dr_asprintf(const char *fmt, ...) DR_PRINTF(1, 2);
 char *dr_vasprintf(const char *fmt, va_list args) DR_PRINTF(1, 0);
 void dr_free(void *p);
+/* Gives freed memory back to the system. A heap otherwise keeps the most that it ever needed. */
+void dr_mem_trim(void);
 
 DR_MUST void *dr_try_malloc(size_t bytes);
 DR_MUST void *dr_try_calloc(size_t count, size_t bytes_each);

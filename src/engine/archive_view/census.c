@@ -3,7 +3,6 @@
  */
 #include "engine/archive_view/census.h"
 
-#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,11 +31,9 @@ void dr_census_fini(struct dr_census *c)
     }
     dr_free(c->at);
     json_decref(c->unreachable);
-#ifdef __GLIBC__
     if (c->count > 0) { /* or the heap of each thread would keep a listing's worth of memory */
-        (void)malloc_trim(0);
+        dr_mem_trim();
     }
-#endif
 }
 
 static int compare_id(const void *id, const void *entry)

@@ -30,6 +30,8 @@ struct selection_list {
     const char *heading[DR_KEY_PARTS_MAX]; /* or a position */
     const char **literal;                  /* `parts` for each key; dr_free */
     size_t literal_count, room;
+    char *block; /* the free part of the arena's block in which literals are packed */
+    size_t block_bytes;
     uint64_t long_count, round_count; /* integers of over 15 digits; those with only zeros there */
     struct dr_warnings *warnings;
     bool has_empty_keys;

@@ -44,6 +44,7 @@ struct fixing {
     uint32_t read_count;
     uint64_t last_row;
     bool is_last_new;
+    bool counts_first; /* no part of the list has lacked a row so far */
 };
 
 static enum dr_code query(struct fixing *x, dr_sqldb_row_fn row, void *arg, struct dr_err *err)
@@ -434,12 +435,48 @@ static enum dr_code count_found(struct fixing *x, const char *condition, struct 
     return query(x, add_count, &x->fixed->found, err);
 }
 
+/* Whether a part of the list is the very slice that its rows would give, if each key has one. */
+static bool is_list_of_slices(const struct fixing *x)
+{
+    const struct dr_sql_selection *s = x->selection;
+    const bool selects_alone =
+        s->where == NULL && s->unmasked == NULL && s->kept == NULL && s->pinned_max == 0;
+    const bool reads_only_key = x->read_count == 1 && x->kept.value_count == 0;
+    /* A key may repeat in the tables that inherit from this one. */
+    const bool is_key_unique = x->lookup != SELECTION_JOINS && !may_repeat(&x->list);
+    return lists_key(x) && selects_alone && reads_only_key && is_key_unique;
+}
+
+/* Stores a part of the list as a slice if each of its keys has a row, which spares reading them.
+ * Otherwise clears counts_first. */
+static enum dr_code keep_if_complete(struct fixing *x, const char *condition, uint64_t keys,
+                                     struct dr_err *err)
+{
+    uint64_t rows = 0;
+    add_select(x, "count(*)", condition);
+    DR_TRY(query(x, add_count, &rows, err));
+    if (rows != keys) {
+        x->counts_first = false;
+        return DR_OK;
+    }
+    x->fixed->rows += rows;
+    x->fixed->found += rows;
+    return dr_spool_add(x->slices, condition, err);
+}
+
 static enum dr_code collect_some(struct fixing *x, struct selection_slice *some, struct dr_err *err)
 {
     const char *condition = NULL;
+    const uint64_t keys = some->count;
     const bool is_counted =
         !lists_key(x) && x->selection->where == NULL && x->selection->unmasked == NULL;
     DR_TRY(take_condition(x, some, dr_or_empty(x->selection->where), &condition, err));
+    if (x->counts_first) {
+        DR_TRY(keep_if_complete(x, condition, keys, err));
+        if (x->counts_first) {
+            return DR_OK;
+        }
+    }
     DR_TRY(is_counted ? count_found(x, condition, err) : DR_OK);
     tell_nulls(x, condition);
     DR_TRY(collect(x, condition, err)); /* this frees the condition */
@@ -454,6 +491,8 @@ static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
     enum dr_code rc = DR_OK;
     const bool is_key = x->slice.parts == 1 && l->column[0] == x->slice.column[0];
     some.lookup = x->lookup == SELECTION_PROBES && !is_key ? SELECTION_JOINS : x->lookup;
+    /* A list that fits into one slice gains nothing. */
+    x->counts_first = l->literal_count > DR_PURGE_SLICE_KEYS_MAX && is_list_of_slices(x);
     for (uint32_t k = 0; k < l->parts; k++) {
         some.name[k] = l->column[k]->quoted;
         some.column[k] = l->column[k];
@@ -471,8 +510,9 @@ static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
 static enum dr_code read_list(struct fixing *x, struct dr_err *err)
 {
     struct selection_list *l = &x->list;
-    *l = (struct selection_list){
-        .table = x->table, .arena = x->arena, .warnings = x->selection->warnings};
+    *l = (struct selection_list){.table = x->table,
+                                 .arena = dr_arena_create(BLOCK_BYTES),
+                                 .warnings = x->selection->warnings};
     DR_TRY(selection_list_read(l, x->selection, err));
     bool is_indexed = x->selection->allows_scan;
     const char *names = "";
@@ -689,8 +729,12 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
     dr_spool_destroy(x.keys);
     dr_set_fini(&x.seen);
     dr_free(x.list.literal);
+    dr_arena_destroy(x.list.arena);
     dr_free(x.verdict.is_watched);
     dr_sql_table_destroy(x.table);
     dr_arena_destroy(x.scratch);
+    if (x.list.literal_count > DR_PURGE_SLICE_KEYS_MAX) {
+        dr_mem_trim(); /* the workers have heaps of their own */
+    }
     return rc;
 }

@@ -12,6 +12,7 @@
 #include "sql/select/select_private.h"
 
 enum { KEY_BYTES_MAX = 4096, SPREADSHEET_DIGITS = 15, ROUND_IDS_MIN = 3, UUID_DIGITS = 32 };
+enum { BLOCK_BYTES = 16 * 1024 };
 
 static const char digits[] = "0123456789";
 
@@ -100,6 +101,24 @@ const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_c
     return NULL;
 }
 
+/* An allocation of its own would double the size of a short literal. */
+static const char *pack(struct selection_list *l, const char *sign, const char *text, size_t len)
+{
+    const size_t sign_len = strlen(sign);
+    const size_t bytes = sign_len + len + 1;
+    if (bytes > l->block_bytes) {
+        l->block_bytes = bytes > BLOCK_BYTES ? bytes : BLOCK_BYTES;
+        l->block = dr_arena_alloc(l->arena, l->block_bytes);
+    }
+    char *literal = l->block;
+    memcpy(literal, sign, sign_len + 1);
+    memcpy(literal + sign_len, text, len);
+    literal[bytes - 1] = '\0';
+    l->block += bytes;
+    l->block_bytes -= bytes;
+    return literal;
+}
+
 static const char *integer_literal(struct selection_list *l, const char *cell)
 {
     const char *at = cell + (*cell == '-' || *cell == '+');
@@ -110,10 +129,8 @@ static const char *integer_literal(struct selection_list *l, const char *cell)
     l->long_count += len > SPREADSHEET_DIGITS;
     l->round_count += len > SPREADSHEET_DIGITS &&
                       strspn(at + SPREADSHEET_DIGITS, "0") == len - SPREADSHEET_DIGITS;
-    if (at == cell && at[len] == '\0') {
-        return dr_arena_strdup(l->arena, cell);
-    }
-    return dr_arena_printf(l->arena, "%s%.*s", *cell == '-' && *at != '0' ? "-" : "", (int)len, at);
+    const bool is_negative = *cell == '-' && *at != '0';
+    return pack(l, is_negative ? "-" : "", at, len);
 }
 
 void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
@@ -143,7 +160,7 @@ static const char *literal_of(struct selection_list *l, uint32_t part, const cha
         return integer_literal(l, cell);
     }
     dr_sql_key_add_literal(l->table, l->column[part], cell, &sql);
-    return dr_arena_strdup(l->arena, sql.data);
+    return pack(l, "", sql.data, sql.len);
 }
 
 enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,
@@ -241,6 +258,32 @@ static int compare_keys(const void *a, const void *b, void *parts)
     return order;
 }
 
+/* Most lists are exports in the order of the key. */
+static bool is_ascending(struct selection_list *l)
+{
+    for (size_t i = l->parts; i < l->literal_count; i += l->parts) {
+        if (compare_keys(&l->literal[i - l->parts], &l->literal[i], &l->parts) >= 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void sort_without_repetitions(struct selection_list *l)
+{
+    const size_t key_bytes = l->parts * sizeof *l->literal;
+    size_t kept = l->parts;
+    dr_mem_trim(); /* the sort needs as much room as the copy of the text that was just freed */
+    qsort_r(l->literal, l->literal_count / l->parts, key_bytes, compare_keys, &l->parts);
+    for (size_t i = l->parts; i < l->literal_count; i += l->parts) {
+        if (compare_keys(&l->literal[kept - l->parts], &l->literal[i], &l->parts) != 0) {
+            memmove(&l->literal[kept], &l->literal[i], key_bytes);
+            kept += l->parts;
+        }
+    }
+    l->literal_count = kept;
+}
+
 enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,
                                  struct dr_err *err)
 {
@@ -250,16 +293,9 @@ enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_s
     if (l->literal_count == 0 || l->parts == 0) {
         return DR_OK;
     }
-    const size_t key_bytes = l->parts * sizeof *l->literal;
-    size_t kept = l->parts;
-    qsort_r(l->literal, l->literal_count / l->parts, key_bytes, compare_keys, &l->parts);
-    for (size_t i = l->parts; i < l->literal_count; i += l->parts) {
-        if (compare_keys(&l->literal[kept - l->parts], &l->literal[i], &l->parts) != 0) {
-            memmove(&l->literal[kept], &l->literal[i], key_bytes);
-            kept += l->parts;
-        }
+    if (!is_ascending(l)) {
+        sort_without_repetitions(l);
     }
-    l->literal_count = kept;
     if (l->long_count >= ROUND_IDS_MIN && l->round_count == l->long_count) {
         dr_warn(l->warnings, DR_WARN_AMBIGUOUS_INPUT,
                 "all listed ids have only zeros after their 15th digit; a spreadsheet may "
