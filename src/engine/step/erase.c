@@ -52,6 +52,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     dr_passes_init(&run->passes, &l->checkpoint,
                    run->spec.range.is_live && dr_step_is_key_store(run));
     run->passes.is_fixed = run->slices.count > 0;
+    DR_TRY(dr_proof_begin(run, err));
     return dr_step_resume_slice(run, err);
 }
 
@@ -276,6 +277,9 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
     if (report->is_done && run->spec.with_archive) {
         dr_survivors_count_gone(run);
         dr_step_seal(run);
+    }
+    if (report->is_done) {
+        dr_proof_end(run);
     }
     return rc;
 }

@@ -13,6 +13,9 @@ static const char note_read_again[] = "verified by reading the keys again";
 static const char note_acknowledged[] =
     "verified by the servers' acknowledgements, with no restart, failover or slot move since the "
     "plan; only a sample was read again, so keys written during the run may be left uncounted";
+static const char note_all_deleted[] =
+    "verified by the count of deleted rows, with no restart or failover meanwhile; a row that was "
+    "written again under a deleted key is not counted";
 
 static enum dr_code begin_verify(struct dr_step_run *run, struct dr_err *err)
 {
@@ -21,7 +24,8 @@ static enum dr_code begin_verify(struct dr_step_run *run, struct dr_err *err)
         memcpy(run->cursor.data, m->cursor, m->cursor_len);
         run->cursor.len = (uint32_t)m->cursor_len;
     }
-    return dr_step_parse(run, err);
+    DR_TRY(dr_step_parse(run, err));
+    return dr_proof_check(run, err);
 }
 
 /* The count is not saved, so a new holder begins with the first slice. */
@@ -71,8 +75,9 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
     bool is_end = true;
     DR_TRY(
         dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err));
-    /* Updated rows may still match. */
-    DR_TRY(run->is_update ? DR_OK : count_some(run, budget, &rows, &is_end, err));
+    if (!run->is_update && !run->is_proven) { /* updated rows may still match */
+        DR_TRY(count_some(run, budget, &rows, &is_end, err));
+    }
     if (!is_end) {
         return DR_OK;
     }
@@ -89,6 +94,8 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
     DR_TRY(dr_step_note_held(run, err));
     if (dr_step_is_key_store(run)) {
         report->note = run->env->batch->is_proven ? note_acknowledged : note_read_again;
+    } else if (run->is_proven) {
+        report->note = note_all_deleted;
     }
     report->is_done = true;
     return DR_OK;

@@ -75,6 +75,13 @@ void dr_survivors_note_erased(struct survivors *s, const struct dr_batch *b, uin
 /* Call once, at the end of the step. Leaves out batches with attached items. */
 void dr_survivors_count_gone(struct dr_step_run *run);
 
+/* What changes when a node may have lost commits (store/store.h, proof.c). */
+struct server_history {
+    bool is_known;
+    uint64_t hash;
+    uint64_t writes;
+};
+
 struct open_frame {
     uint64_t number;
     uint64_t upto;   /* the segment's length with it */
@@ -99,6 +106,7 @@ struct dr_step_run {
     struct passes passes;
     struct slices slices;
     struct survivors survivors;
+    struct server_history history; /* before the first batch, if the step can prove its work */
     bool is_update, has_new_server;
     bool has_open_frame;        /* archived, outcome not known */
     bool is_commit_put_off;     /* until the bucket knows that the frame is partial */
@@ -109,6 +117,8 @@ struct dr_step_run {
     struct relay *relay;        /* NULL until takes may overlap */
     uint64_t item_bytes;        /* of the last batch; 0: not known */
     uint64_t group_items; /* an item and those attached to it, in the last batch; 0: none are */
+    /* verify */
+    bool is_proven; /* the range need not be read */
     /* update */
     const char *server; /* the run of the server that has all earlier batches, or NULL */
     uint64_t items_max; /* after a batch has met an obstacle; 0: no limit */
@@ -193,6 +203,15 @@ DR_MUST enum dr_code dr_step_slice_spec(const struct dr_step_run *run, uint64_t 
 DR_MUST enum dr_code dr_step_resume_slice(struct dr_step_run *run, struct dr_err *err);
 /* Goes on to the next slice. After the last one it goes to the first, and returns true. */
 bool dr_step_leave_slice(struct dr_step_run *run);
+
+/* --- proof.c: fixed keys that need no verification --- */
+
+/* Call before the first batch of an erase step. May set run->history. */
+DR_MUST enum dr_code dr_proof_begin(struct dr_step_run *run, struct dr_err *err);
+/* Call when it is done. Leaves a proof in this process if all fixed rows were deleted. */
+void dr_proof_end(const struct dr_step_run *run);
+/* For a verification. Uses the proof up, and sets run->is_proven if it still holds. */
+DR_MUST enum dr_code dr_proof_check(struct dr_step_run *run, struct dr_err *err);
 
 /* --- partition.c: a range that is a whole partition --- */
 
