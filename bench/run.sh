@@ -43,7 +43,7 @@ python3 bench/bench_export.py build/bench/drover "$dir/export" "${BENCH_SQL_ROWS
 python3 bench/bench_policies.py build/bench/drover "$dir/policies" "${BENCH_POLICIES:-1000}"
 python3 bench/bench_sql_move.py build/bench/drover "$dir/move" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_partitions.py build/bench/drover "$dir/partitions" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
-python3 bench/bench_hypertable.py build/bench/drover "$dir/hypertable" "${BENCH_SQL_ROWS:-2000000}"
+python3 bench/bench_hypertable.py build/bench/drover "$dir/hypertable" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_bucket.py build/bench/drover "$dir/bucket" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 echo "== an installation's age"
 cmake --build build/bench --target installed >/dev/null
