@@ -94,6 +94,15 @@ static void derive_column(struct sql_store_table *t, const struct dr_sql_column 
 
 /* ---- indexes ---- */
 
+/* TimescaleDB's default index, which the server reads backwards just as well. */
+static bool is_backward_time(const struct sql_store_table *t, const struct dr_sql_index *from)
+{
+    const struct dr_sql_index_part *part = from->part;
+    return t->time != NULL && from->part_count == 1 && !from->is_unique &&
+           strcmp(from->method, "btree") == 0 && part->column == t->time - t->column &&
+           part->is_descending && !part->has_own_order;
+}
+
 /* An index whose order is not that of plain comparisons of its columns cannot be followed. */
 static struct sql_store_index derive_index(const struct sql_store_table *t,
                                            const struct dr_sql_index *from)
@@ -119,6 +128,7 @@ static struct sql_store_index derive_index(const struct sql_store_table *t,
         is_key = is_key && !c->is_nullable;
     }
     x.shown.is_partial = !is_whole || !is_ordered;
+    x.is_backward = is_whole && is_backward_time(t, from);
     x.is_strict = is_key && !x.shown.is_partial;
     x.is_loose_key = is_key && is_whole && !is_ordered;
     return x;

@@ -3,9 +3,15 @@
  *
  * The server leaves out a chunk only if constants rule it out. A statement that names rows by a
  * list therefore also names the span of their times. Otherwise it would search and lock every
- * chunk, and fail on a compressed one. */
+ * chunk, and fail on a compressed one.
+ *
+ * A walk without a key can still follow the time. Identical rows have the same time, so a batch
+ * that is a span of times has all of them or none. */
+#include <inttypes.h>
+
 #include "adapters/postgres_mysql/sql_private.h"
 #include "data/warning.h"
+#include "sql/text/sqltext.h"
 
 void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *t,
                          const struct dr_sql_times *times, bool *is_first)
@@ -17,6 +23,80 @@ void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *
         dr_sql_bind(q, &times->first);
         dr_sql_bind(q, &times->last);
     }
+}
+
+bool sql_store_needs_time_index(const struct sql_store_walk *w, const struct sql_store_index *x)
+{
+    return x->is_backward && !w->is_listed && sql_store_ref(w, 0) != w->table->time;
+}
+
+const struct sql_store_index *sql_store_find_time_index(const struct sql_store_table *t)
+{
+    for (const struct sql_store_index *x = t->index; x < t->index + t->index_count; x++) {
+        const bool is_ordered = !x->shown.is_partial || x->is_backward;
+        if (is_ordered && &t->column[x->column[0]] == t->time) {
+            return x;
+        }
+    }
+    return NULL;
+}
+
+/* Beside compressed chunks, rows are deleted by their positions, which the server refuses there. */
+bool sql_store_follow_time(struct sql_store_walk *w, const struct dr_range *r)
+{
+    const struct sql_store_table *t = w->table;
+    if (t->time == NULL || r->mask != NULL || w->spec.is_slice || w->spec.where == NULL) {
+        return false;
+    }
+    const bool is_plain_time = t->time->class == SQL_STORE_TIME || t->time->class == SQL_STORE_INT;
+    const bool has_plain_chunks =
+        !t->described->hypertable.has_compressed_chunks && !t->described->has_foreign_partition;
+    const struct sql_store_index *x = sql_store_find_time_index(t);
+    if (x == NULL || !is_plain_time || t->time->is_nullable || !has_plain_chunks ||
+        !dr_sql_has_name(w->spec.where, t->time->name)) {
+        return false;
+    }
+    w->index = x;
+    w->ref[0] = x->column[0];
+    w->ref_count = 1;
+    return true;
+}
+
+struct window_reading {
+    struct dr_arena *arena;
+    struct sql_store_window *window;
+};
+
+static enum dr_code take_window(void *arg, const struct dr_value *value, uint32_t count,
+                                struct dr_err *err)
+{
+    const struct window_reading *r = arg;
+    r->window->rows = dr_sql_int(&value[0]);
+    r->window->times.is_bounded = r->window->rows > 0;
+    sql_store_copy_value(r->arena, &value[1], &r->window->times.first);
+    sql_store_copy_value(r->arena, &value[2], &r->window->times.last);
+    return DR_OK;
+}
+
+enum dr_code sql_store_find_window(struct sql_store *s, const struct sql_store_walk *w,
+                                   const struct dr_cursor *from, uint64_t rows, struct dr_arena *a,
+                                   struct sql_store_window *out, struct dr_err *err)
+{
+    const char *time = w->table->time->quoted;
+    struct sql_store_position position;
+    bool is_first = true;
+    *out = (struct sql_store_window){0};
+    if (sql_store_position_read(w, from, &position, NULL) != DR_OK) {
+        position = (struct sql_store_position){0};
+    }
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
+    dr_str_addf(&q.text, "SELECT count(*), min(%s), max(%s) FROM (SELECT %s", time, time, time);
+    sql_store_add_from(&q, w);
+    (void)sql_store_add_behind(&q, w, &position, 0, &is_first);
+    sql_store_add_selection(&q, w, &is_first);
+    return dr_sql_each(&q, take_window, &(struct window_reading){a, out},
+                       " ORDER BY %s FETCH FIRST %" PRIu64 " ROWS WITH TIES) drover_window", time,
+                       rows);
 }
 
 /* A compression policy also takes the chunks that earlier purges have emptied. The time is not

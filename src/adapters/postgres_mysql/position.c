@@ -16,7 +16,7 @@ enum dr_code sql_store_position_read(const struct sql_store_walk *w, const struc
                                      struct sql_store_position *out, struct dr_err *err)
 {
     *out = (struct sql_store_position){0};
-    if (from == NULL || from->len == 0 || w->table->key_count == 0) {
+    if (from == NULL || from->len == 0 || w->ref_count == 0) {
         return DR_OK;
     }
     bool is_good = dr_values_decode(from->data, from->len, out->at, w->ref_count + 1, &out->count,

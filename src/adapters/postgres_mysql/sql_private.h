@@ -64,6 +64,7 @@ struct sql_store_index {
     int column[DR_KEY_PARTS_MAX];
     bool is_primary;
     bool has_enum;     /* or SET or BIT */
+    bool is_backward;  /* on a hypertable's time, descending: a walk may follow it all the same */
     bool is_strict;    /* unique, complete and NOT NULL, so it identifies rows */
     bool is_loose_key; /* it identifies rows, but cannot be walked: prefixes, descending parts */
 };
@@ -607,6 +608,24 @@ void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings
 /* Adds a term that limits t->time to `times`, or nothing. */
 void sql_store_add_times(struct dr_sql_script *q, const struct sql_store_table *t,
                          const struct dr_sql_times *times, bool *is_first);
+/* An index of a hypertable that gives the order of its time, or NULL. */
+const struct sql_store_index *sql_store_find_time_index(const struct sql_store_table *t);
+/* Whether `x` gives the order of the time to a walk whose key does not. Along such a key, each
+ * batch would search every selected chunk. */
+bool sql_store_needs_time_index(const struct sql_store_walk *w, const struct sql_store_index *x);
+/* Orders a walk without a key by the time alone, where an index and the expression allow it.
+ * Returns whether it has. */
+bool sql_store_follow_time(struct sql_store_walk *w, const struct dr_range *r);
+/* The times of the next selected rows of such a walk, and the number of selected rows that have
+ * those times. That is at least `rows`, unless fewer are left. */
+struct sql_store_window {
+    struct dr_sql_times times;
+    int64_t rows;
+};
+/* The values go into `a`. A cursor that is not a position stands for the start. */
+enum dr_code sql_store_find_window(struct sql_store *s, const struct sql_store_walk *w,
+                                   const struct dr_cursor *from, uint64_t rows, struct dr_arena *a,
+                                   struct sql_store_window *out, struct dr_err *err);
 /* Sets w->earliest. */
 enum dr_code sql_store_skip_emptied_chunks(struct sql_store *s, struct sql_store_walk *w,
                                            struct dr_arena *a, struct dr_err *err);

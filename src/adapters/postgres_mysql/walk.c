@@ -72,8 +72,8 @@ static void follow_index(struct sql_store_walk *w, const struct sql_store_index 
     w->index = x;
     w->ref_count = 0;
     /* Rows that are equal in the index follow the key, so that must have an order too. */
-    w->is_listed =
-        x->shown.is_partial || (!x->is_strict && find_index(t, t->key_index)->shown.is_partial);
+    w->is_listed = (x->shown.is_partial && !x->is_backward) ||
+                   (!x->is_strict && find_index(t, t->key_index)->shown.is_partial);
     for (uint32_t i = 0; i < x->shown.field_count; i++) {
         if (find_ref(w, x->column[i]) == w->ref_count) {
             w->ref[w->ref_count++] = x->column[i];

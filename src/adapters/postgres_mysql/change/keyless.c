@@ -6,7 +6,8 @@
  * the number of its twins outside the batch, if it has any. Otherwise a rollback would take those
  * for this batch's rows, and restore too few.
  *
- * There is no order to continue in, so one query reads the rows of many batches ahead. */
+ * There is no order to continue in, so one query reads the rows of many batches ahead. A hypertable
+ * has the order of its time (hypertable.c), and is read in windows of about one batch. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -21,6 +22,7 @@ struct sql_store_ahead {
     uint64_t from, upto;   /* the rows that were handed out last */
     uint64_t token;        /* of the scan that may go on with these rows */
     uint64_t epoch;
+    bool has_window;
     bool has_twins;
     bool is_erased; /* all of the last batch, so `later` still holds */
 };
@@ -346,18 +348,21 @@ enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *
 struct reading {
     struct sql_store_change change; /* of the rows, once they are read */
     const struct sql_store_walk *walk;
+    const struct dr_sql_times *window;
     struct sql_store_ahead *ahead;
     struct dr_str text;
 };
 
-static void add_select(struct dr_sql_script *q, const struct sql_store_walk *w)
+static void add_select(struct dr_sql_script *q, const struct reading *r)
 {
+    const struct sql_store_walk *w = r->walk;
     bool is_first = true;
     dr_str_add(&q->text, "SELECT ");
     sql_store_add_archived(q, w->table);
     dr_str_add(&q->text, q->is_pg ? ", tableoid::text || ctid::text AS drover_position" : "");
     sql_store_add_from(q, w);
     sql_store_add_selection(q, w, &is_first);
+    sql_store_add_times(q, w->table, r->window, &is_first);
     dr_str_add(&q->text, is_first ? " WHERE TRUE" : "");
 }
 
@@ -398,7 +403,7 @@ static enum dr_code count_twins(struct dr_sql_script *q, struct reading *r)
     a->later = dr_calloc(a->rows->count + 1, sizeof *a->later);
     sql_store_change_sort(&r->change, a->rows);
     if (!a->rows->is_end) {
-        add_select(q, r->walk);
+        add_select(q, r);
         add_batch_times(q, c);
         DR_TRY(dr_sql_send(q, count_twin, r));
     }
@@ -414,20 +419,27 @@ static enum dr_code count_twins(struct dr_sql_script *q, struct reading *r)
     return DR_OK;
 }
 
-static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk *w,
-                               const struct dr_budget *budget, struct dr_err *err)
+/* A rehearsal needs no twins, and counting them reads all selected rows. */
+static bool is_brief_scan(const struct dr_budget *budget)
 {
-    /* A rehearsal needs no twins, and counting them reads all selected rows. */
-    const bool is_brief = budget->is_check || budget->is_sample;
+    return budget->is_check || budget->is_sample;
+}
+
+static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk *w,
+                               const struct dr_sql_times *window, const struct dr_budget *budget,
+                               struct dr_err *err)
+{
+    const bool is_brief = is_brief_scan(budget);
     const uint64_t rows_max = is_brief ? budget->items_max : AHEAD_ROWS_MAX;
     sql_store_forget_lists(s);
     struct sql_store_ahead *a = s->ahead = dr_calloc(1, sizeof *a);
-    struct reading r = {.change.table = w->table, .walk = w, .ahead = a};
+    struct reading r = {.change.table = w->table, .walk = w, .window = window, .ahead = a};
     DR_TRY(dr_batch_create(&a->rows, err));
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
-    add_select(&q, w);
+    add_select(&q, &r);
     dr_sql_each(&q, take_ahead, &r, " LIMIT %" PRIu64, rows_max);
     a->epoch = w->table->epoch;
+    a->has_window = window->is_bounded;
     a->rows->is_end = dr_sql_ok(&q) && a->rows->count < rows_max;
     if (a->rows->bytes >= AHEAD_BYTES_MAX) {
         dr_sql_ignore_error(&q, DR_STOPPED);
@@ -477,56 +489,127 @@ static enum dr_code hand_out(struct sql_store_ahead *a, const struct dr_budget *
     return DR_OK;
 }
 
-/* The cursor holds the number of rows returned, and of those selected at the start, so that the
- * walk ends even if they are not erased. */
-static enum dr_code read_cursor(struct sql_store *s, const struct sql_store_walk *w,
-                                const struct dr_cursor *from, struct dr_value *at,
+/* ---- scanning ---- */
+
+/* A cursor holds the number of rows returned, and of those selected at the start, so that the walk
+ * ends even if they are not erased. Inside a window these count its rows, and its times follow.
+ * Between two windows the cursor is a position (position.c), from which a take can go on. */
+enum { RETURNED, SELECTED, FIRST_TIME, LAST_TIME, WINDOW_FIELDS, COUNT_FIELDS = FIRST_TIME };
+
+struct progress {
+    struct dr_value field[WINDOW_FIELDS];
+    bool has_window;
+    bool is_last_window;
+};
+
+static bool decode_cursor(const struct dr_cursor *from, uint32_t fields, struct progress *out)
+{
+    struct dr_value v[WINDOW_FIELDS];
+    uint32_t count = 0;
+    const bool is_good =
+        from != NULL && from->len > 0 &&
+        dr_values_decode(from->data, from->len, v, fields, &count, NULL) == DR_OK &&
+        count == fields && v[RETURNED].type == DR_V_INT && v[SELECTED].type == DR_V_INT &&
+        v[RETURNED].i >= 0 && v[SELECTED].i >= 0;
+    if (is_good) {
+        memcpy(out->field, v, fields * sizeof *v);
+    }
+    return is_good;
+}
+
+/* A hypertable may have lost the index that its walk followed. The pass then starts again. */
+static enum dr_code enter_table(struct sql_store *s, const struct sql_store_walk *w,
+                                const struct dr_cursor *from, struct progress *p,
                                 struct dr_err *err)
 {
     bool is_first = true;
-    uint32_t count = 0;
-    if (from != NULL && from->len > 0) {
-        bool is_good = dr_values_decode(from->data, from->len, at, 2, &count, err) == DR_OK &&
-                       count == 2 && at[0].type == DR_V_INT && at[1].type == DR_V_INT &&
-                       at[0].i >= 0 && at[1].i >= 0;
-        return is_good ? DR_OK
-                       : dr_fail(err, DR_CORRUPT,
-                                 "%s: the cursor is damaged or belongs to another walk",
-                                 w->table->shown);
+    if (decode_cursor(from, COUNT_FIELDS, p)) {
+        return DR_OK;
+    }
+    if (from != NULL && from->len > 0 && w->table->time == NULL) {
+        return dr_fail(err, DR_CORRUPT, "%s: the cursor is damaged or belongs to another walk",
+                       w->table->shown);
     }
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     dr_str_add(&q.text, "SELECT count(*)");
     sql_store_add_from(&q, w);
     sql_store_add_selection(&q, w, &is_first);
-    at[1].i = dr_sql_send_number(&q);
+    p->field[SELECTED].i = dr_sql_send_number(&q);
     return q.rc;
+}
+
+static enum dr_code enter_window(struct sql_store *s, const struct sql_store_walk *w,
+                                 const struct dr_budget *budget, const struct dr_cursor *from,
+                                 struct dr_arena *a, struct progress *p, struct dr_err *err)
+{
+    struct sql_store_window window;
+    const uint64_t rows = budget->items_max < AHEAD_ROWS_MAX ? budget->items_max : AHEAD_ROWS_MAX;
+    p->has_window = true;
+    if (decode_cursor(from, WINDOW_FIELDS, p)) {
+        return DR_OK;
+    }
+    sql_store_forget_lists(s);
+    DR_TRY(sql_store_find_window(s, w, from, rows, a, &window, err));
+    p->field[SELECTED].i = window.rows;
+    p->field[FIRST_TIME] = window.times.first;
+    p->field[LAST_TIME] = window.times.last;
+    p->is_last_window = (uint64_t)window.rows < rows;
+    return DR_OK;
+}
+
+/* Sets the batch's cursor, and whether it is the last. */
+static void leave_batch(const struct sql_store_ahead *a, struct progress *p, struct dr_batch *batch)
+{
+    DR_AUTO(str) struct dr_str text = {0};
+    p->field[RETURNED].i += (int64_t)batch->count;
+    const bool is_over = (a->rows->is_end && a->upto == a->rows->count) ||
+                         p->field[RETURNED].i >= p->field[SELECTED].i;
+    if (!p->has_window) {
+        dr_values_encode(p->field, COUNT_FIELDS, &text);
+    } else if (is_over) {
+        dr_values_encode(&p->field[LAST_TIME], 1, &text);
+    } else {
+        dr_values_encode(p->field, WINDOW_FIELDS, &text);
+    }
+    batch->is_end = is_over && (!p->has_window || p->is_last_window);
+    if (batch->count == 0 && !batch->is_end) { /* others have just deleted the window's rows */
+        batch->looked = (uint64_t)p->field[SELECTED].i;
+    }
+    batch->after.len = (uint32_t)text.len;
+    memcpy(batch->after.data, text.data, text.len);
 }
 
 static enum dr_code scan(struct sql_store *s, const struct dr_range *r,
                          const struct sql_store_walk *w, const struct dr_budget *budget,
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
-    struct dr_value at[2] = {{.type = DR_V_INT}, {.type = DR_V_INT}};
-    DR_AUTO(str) struct dr_str text = {0};
+    struct progress p = {.field = {{.type = DR_V_INT}, {.type = DR_V_INT}}};
+    struct sql_store_walk by_time = *w;
+    if (!is_brief_scan(budget) && sql_store_follow_time(&by_time, r)) {
+        DR_TRY(enter_window(s, &by_time, budget, from, batch->arena, &p, err));
+    } else {
+        DR_TRY(enter_table(s, w, from, &p, err));
+    }
+    if (p.has_window && p.field[SELECTED].i == 0) {
+        batch->is_end = true;
+        batch->after.len = 0;
+        return DR_OK;
+    }
+    const struct dr_sql_times window = {
+        .first = p.field[FIRST_TIME], .last = p.field[LAST_TIME], .is_bounded = p.has_window};
     const struct sql_store_ahead *old = s->ahead;
-    DR_TRY(read_cursor(s, w, from, at, err));
     bool is_fresh = old != NULL && old->token != 0 && old->token == dr_key_list_token(r, from) &&
-                    old->epoch == w->table->epoch && old->upto < old->rows->count &&
-                    (!budget->with_values || old->later != NULL) &&
+                    old->has_window == p.has_window && old->epoch == w->table->epoch &&
+                    old->upto < old->rows->count && (!budget->with_values || old->later != NULL) &&
                     (old->is_erased || !old->has_twins);
     if (!is_fresh) {
-        DR_TRY(read_ahead(s, w, budget, err));
+        DR_TRY(read_ahead(s, w, &window, budget, err));
     }
     DR_TRY(hand_out(s->ahead, budget, batch, err));
     if (s->ahead->has_twins && budget->with_values) {
         DR_TRY(note_twins(s->ahead, w->table, batch, err));
     }
-    at[0].i += (int64_t)batch->count;
-    dr_values_encode(at, 2, &text);
-    const struct dr_batch *rows = s->ahead->rows;
-    batch->is_end = (rows->is_end && s->ahead->upto == rows->count) || at[0].i >= at[1].i;
-    batch->after.len = (uint32_t)text.len;
-    memcpy(batch->after.data, text.data, text.len);
+    leave_batch(s->ahead, &p, batch);
     s->ahead->token = dr_key_list_token(r, &batch->after);
     return DR_OK;
 }

@@ -36,6 +36,7 @@ struct taking {
     bool is_inside;                     /* the span has all values of the place, and divides them */
     struct dr_value end;                /* the first value after the span */
     bool has_end;
+    bool is_announced; /* the batch's cursor is final, and another thread may read it */
 };
 
 /* With a subquery other than in a slice, InnoDB may lock many more rows on its way. Under row
@@ -45,7 +46,7 @@ static bool is_plain(const struct sql_store_change *c)
     const struct sql_store *s = c->store;
     const struct sql_store_table *t = c->table;
     const bool is_mask = c->range->mask != NULL;
-    return c->walk.index != NULL && !c->walk.is_listed && t->key_count > 0 && t->is_transactional &&
+    return c->walk.index != NULL && !c->walk.is_listed && t->is_transactional &&
            (sql_store_can_delete_first(s, t) || (s->info->is_mysql && s->info->version >= 80001)) &&
            t->epoch == c->range->epoch &&
            !dr_sql_table_fires(t->described, is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE) &&
@@ -61,6 +62,9 @@ static bool plan_take(struct taking *x)
 {
     const struct sql_store_change *c = &x->change;
     const struct sql_store_table *t = c->table;
+    if (t->key_count == 0 && !sql_store_follow_time(&x->change.walk, c->range)) {
+        return false;
+    }
     if (!is_plain(c) || (x->take->from->len == 0 && !c->walk.spec.is_slice) ||
         sql_store_position_read(&c->walk, x->take->from, &x->position, NULL) != DR_OK) {
         return false;
@@ -71,7 +75,7 @@ static bool plan_take(struct taking *x)
     x->locks_first = c->range->mask != NULL || !sql_store_can_delete_first(c->store, t) ||
                      (!c->store->is_pg && sql_store_has_subquery(&c->walk));
     x->returns_rows = true;
-    x->returns_key = !c->has_values;
+    x->returns_key = !c->has_values && t->key_count > 0;
     for (uint32_t k = 0; k < t->key_count; k++) {
         x->returns_key |= !sql_store_is_archived_plainly(&t->column[t->key[k]]);
     }
@@ -152,7 +156,11 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t c
     for (uint32_t k = 0; k < c->table->key_count; k++) {
         key[k] = value[x->key_at[k]];
     }
-    dr_values_encode(key, c->table->key_count, &c->key_text);
+    if (c->table->key_count > 0) {
+        dr_values_encode(key, c->table->key_count, &c->key_text);
+    } else {
+        dr_values_encode(value, count, &c->key_text);
+    }
     if (c->has_values) {
         dr_values_encode(value + (x->returns_key ? c->table->key_count : 0),
                          c->table->archived_count, &c->text);
@@ -258,6 +266,24 @@ static enum dr_code take_witnesses(struct taking *x, struct dr_err *err)
     return DR_OK;
 }
 
+/* Lets the take of the next span begin beside this one's DELETE. On a hypertable the server spends
+ * much of a batch on planning. */
+static void announce_end(struct taking *x)
+{
+    const bool is_wanted = x->take->after_reading != NULL && x->change.table->time != NULL;
+    if (!is_wanted || x->locks_first || !x->has_end || x->is_inside ||
+        dr_value_compare(&x->position.at[level_of(x)], &x->end) == 0) {
+        return;
+    }
+    struct taking left = *x;
+    leave_span(&left);
+    x->is_announced =
+        sql_store_position_write(&x->change.walk, &left.position, &x->take->batch->after);
+    if (x->is_announced) {
+        x->take->after_reading(x->take->arg);
+    }
+}
+
 /* Ends with the first span that has rows. DR_BUSY if they lie far apart. */
 static enum dr_code take_next(struct taking *x, struct dr_err *err)
 {
@@ -271,8 +297,12 @@ static enum dr_code take_next(struct taking *x, struct dr_err *err)
         if (!is_bounded(x)) {
             break;
         }
+        announce_end(x);
         DR_TRY(take_witnesses(x, err));
         DR_TRY(take_span(x, err));
+        if (x->is_announced) {
+            break;
+        }
         leave_span(x);
         batch->is_end = x->position.count == 0;
     }
@@ -310,7 +340,7 @@ static enum dr_code delete_batch(void *arg, struct dr_err *err)
     DR_TRY(c->has_values ? sql_store_set_schema(c->store, c->table, batch, err) : DR_OK);
     dr_mask_note_schema(c->range, batch);
     batch->may_read_on = !c->store->info->is_pooled; /* a pool may keep a connection waiting */
-    if (!sql_store_position_write(&c->walk, &x->position, &batch->after)) {
+    if (!x->is_announced && !sql_store_position_write(&c->walk, &x->position, &batch->after)) {
         return DR_UNSUPPORTED;
     }
     DR_TRY(x->locks_first ? change_locked(x, err) : DR_OK);

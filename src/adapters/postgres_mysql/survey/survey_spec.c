@@ -341,7 +341,8 @@ static enum dr_code find_serving(struct sql_store *s, const struct sql_store_wal
     for (uint32_t i = 0; i < w->table->index_count; i++) {
         const struct sql_store_index *x = &w->table->index[i];
         struct sql_store_explained tried;
-        if (x->shown.is_partial || !dr_sql_has_name(w->spec.where, x->shown.field[0]) ||
+        const bool is_walkable = !x->shown.is_partial || sql_store_needs_time_index(w, x);
+        if (!is_walkable || !dr_sql_has_name(w->spec.where, x->shown.field[0]) ||
             (x != w->index &&
              (is_key_given || x->shown.field_count + w->table->key_count > DR_KEY_PARTS_MAX))) {
             continue;
@@ -487,7 +488,7 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     if (w->index == NULL && w->table->time != NULL && w->spec.where != NULL &&
         dr_sql_has_name(w->spec.where, w->table->time->name)) {
         f->serves = true; /* the server reads only the chunks of those times */
-        return count_rows(s, f, NULL, c, err);
+        return count_rows(s, f, sql_store_find_time_index(w->table), c, err);
     }
     if (f->moment != NULL && w->index != NULL) {
         DR_TRY(find_serving(s, w, is_key_given, &other, err));
