@@ -286,7 +286,6 @@ static enum dr_code delete_by_positions(struct sql_store_change *c, bool *is_don
     *is_done_out = dr_sql_ok(&q) && q.count == c->batch->count && d.matched == q.count;
     dr_set_fini(&d.awaited);
     dr_str_fini(&d.text);
-    dr_sql_ignore_error(&q, DR_BUSY);
     dr_sql_command(&q, *is_done_out ? NULL : "ROLLBACK TO drover_batch");
     return dr_sql_command(&q, "RELEASE drover_batch");
 }
