@@ -226,6 +226,16 @@ static void tell_limits(struct telling *t)
     }
 }
 
+static enum dr_code tell_overhead(struct telling *t, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *overhead = NULL;
+    DR_TRY(dr_queue_batch_overhead(t->q, t->op->id, &overhead, err));
+    if (overhead != NULL) {
+        dr_str_addf(t->out, "%s\n", dr_json_get_text(overhead, "message"));
+    }
+    return DR_OK;
+}
+
 /* A nearly full disk is reported even if the process that ran into it has ended. */
 static void tell_disk(struct telling *t)
 {
@@ -332,6 +342,7 @@ enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, struct dr
         tell_disk(&t);
         DR_TRY(dr_each_unsettled_op(q, tell_if_goes_first, &t, err));
     }
+    DR_TRY(tell_overhead(&t, err));
     DR_TRY(tell_trouble(&t, err));
     if (!is_over && op->desired_state != DR_DESIRED_ROLLBACK) {
         DR_TRY(tell_steps(&t, DR_S_CREATED, "Next:", NEXT_SHOWN, false, err));
@@ -354,17 +365,17 @@ static json_t *lines_of(const struct dr_str *text)
 }
 
 static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
-                                const struct dr_str *text)
+                                const struct dr_str *text, const json_t *overhead)
 {
     char holder[HOLDER_BYTES];
     const bool can_undo =
         op->desired_state != DR_DESIRED_ROLLBACK && dr_show_is_undo_possible(q, op);
-    return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b, s:b, s:s?}", "operation", (json_int_t)op->id,
-                     "status", dr_op_status_name(op->status), "waiting",
+    return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b, s:b, s:s?, s:s?}", "operation",
+                     (json_int_t)op->id, "status", dr_op_status_name(op->status), "waiting",
                      dr_show_text_json(op->waiting), "explanation", lines_of(text), "has_worker",
                      (int)dr_queue_is_attended(q, op->id, holder, sizeof holder), "can_undo",
                      (int)can_undo, "interrupted", (int)dr_show_is_interrupted(q, op), "yielding",
-                     dr_show_yielding(q, op));
+                     dr_show_yielding(q, op), "batch_overhead", dr_json_get_text(overhead, "code"));
 }
 
 enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,
@@ -373,7 +384,9 @@ enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json
     DR_AUTO(str) struct dr_str text = {0};
     *out = NULL;
     DR_TRY(dr_explain_op(q, op, &text, err));
-    DR_AUTO(json) json_t *explanation = explanation_json(q, op, &text);
+    DR_AUTO(json) json_t *overhead = NULL;
+    DR_TRY(dr_queue_batch_overhead(q, op->id, &overhead, err));
+    DR_AUTO(json) json_t *explanation = explanation_json(q, op, &text, overhead);
     DR_TRY(explanation == NULL ? dr_fail_text(err) : dr_cause_add_json(q, op, explanation, err));
     *out = json_incref(explanation);
     return DR_OK;

@@ -10,6 +10,6 @@
 DR_MUST enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out,
                                    struct dr_err *err);
 /* The same as an object {"operation", "status", "waiting", "explanation": [lines], "has_worker",
- * "can_undo"}, with the fields of cause.h. */
+ * "can_undo", "batch_overhead"}, with the fields of cause.h. */
 DR_MUST enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,
                                         struct dr_err *err);

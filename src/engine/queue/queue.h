@@ -556,13 +556,21 @@ enum dr_note_code {
     DR_NOTE_KEYS_REWRITTEN, /* verification must not rely on acknowledgements */
     DR_NOTE_WARNING,        /* also shown when the command ends */
     DR_NOTE_LASTING,        /* a warning that a repeated rollback would not find again */
+    /* Why smaller batches are not quicker. These are for `explain`, and not in the report. */
+    DR_NOTE_FIXED_COST,
+    DR_NOTE_MISSING_INDEX,
+    DR_NOTE_ROUND_TRIPS,
 };
 /* Adds a sentence to the operation's report, unless it is there already. Durable. */
 DR_MUST enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
                                    const char *text, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
                                        bool *has_out, struct dr_err *err);
-/* Appends the newest hundred of them to a JSON array. */
+/* Sets *out to {"code", "message"} of the newest note on why smaller batches are not quicker, or to
+ * NULL. Release it with json_decref. */
+DR_MUST enum dr_code dr_queue_batch_overhead(struct dr_queue *q, int64_t op_id, json_t **out,
+                                             struct dr_err *err);
+/* Appends the newest hundred of the others to a JSON array. */
 DR_MUST enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list,
                                     struct dr_err *err);
 /* Appends the first hundred warnings of the operation and its parts, or only of their rollbacks. */

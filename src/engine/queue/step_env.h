@@ -42,10 +42,11 @@ struct dr_step_report {
     uint64_t items;     /* erased or put back by this batch */
     uint64_t read;      /* items looked at */
     uint64_t bytes;
-    uint64_t trips;              /* a batch of any size may need so many round trips; 0: a few */
-    uint64_t late;               /* verify: matches written behind the walk, left to the next run */
-    uint32_t pass;               /* erase: the pass that this batch belongs to */
-    bool is_swept_later;         /* erase: another pass will follow this one */
-    const char *note;            /* static text for the operation's report, or NULL */
+    uint64_t trips;        /* a batch of any size may need so many round trips; 0: a few */
+    const char *unindexed; /* the columns that it may have searched without an index, or NULL */
+    uint64_t late;         /* verify: matches written behind the walk, left to the next run */
+    uint32_t pass;         /* erase: the pass that this batch belongs to */
+    bool is_swept_later;   /* erase: another pass will follow this one */
+    const char *note;      /* static text for the operation's report, or NULL */
     enum dr_note_code note_code; /* what later steps may learn from the note */
 };

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/str.h"
 #include "base/text.h"
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_trips.h"
@@ -46,6 +47,33 @@ struct dr_budget dr_governor_begin(struct worker *w, const struct worker_store *
     return dr_pace_budget(&w->pace, &o->tuning, o->max_items > 0);
 }
 
+/* Tells `explain` why batches are not made smaller. If that fails, the next batch tries again. */
+static void note_overhead(struct worker *w, const struct dr_lease *l, const struct dr_tuning *t,
+                          const struct dr_step_report *report)
+{
+    const enum dr_overhead_kind kind = dr_pace_overhead(&w->pace, t);
+    if (kind == DR_OVERHEAD_SMALL || kind == w->pace.noted || report->read == 0) {
+        return;
+    }
+    DR_AUTO(str) struct dr_str text = {0};
+    enum dr_note_code code = DR_NOTE_FIXED_COST;
+    dr_str_add(&text, "Smaller batches were not quicker, so drover has kept them large. ");
+    if (kind == DR_OVERHEAD_NETWORK) {
+        code = DR_NOTE_ROUND_TRIPS;
+        dr_str_add(&text, "Round trips take the time; run drover closer to the server.");
+    } else if (report->unindexed != NULL) {
+        code = DR_NOTE_MISSING_INDEX;
+        dr_str_addf(&text, "The likely cause is a missing index on %s.", report->unindexed);
+    } else {
+        dr_str_add(&text, "Each has a fixed cost; look for a missing index, a slow trigger, or "
+                          "slow commits.");
+    }
+    struct dr_err ignored = {0};
+    if (dr_queue_note(w->pool->config->queue, l->op_id, code, text.data, &ignored) == DR_OK) {
+        w->pace.noted = kind;
+    }
+}
+
 struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
                                      const struct dr_tuning *t, const struct dr_step_report *report,
                                      double ms)
@@ -69,6 +97,7 @@ struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
         step = dr_yield_next(&w->pace.yield, t, &batch);
         w->pace.items = step.items;
     }
+    note_overhead(w, l, t, report);
     const double rated_ms =
         t->rate_items_s > 0 ? 1000 * (double)batch.items / (double)t->rate_items_s : 0;
     if (step.is_slowed && step.rest_ms >= fmax(rated_ms, ms * t->sleep_ratio)) {

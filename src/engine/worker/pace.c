@@ -6,17 +6,21 @@
  * grows twofold, or fourfold if it is still far below the target then, and shrinks at most
  * fourfold. So one odd measurement does little.
  *
- * If even one item misses the target, round trips take the time and small batches gain nothing. The
- * target then applies on top of that overhead, which a batch of one item measures now and then. It
- * is at least half of the overhead, whose noise would otherwise keep the batches tiny.
+ * Shrinking cannot avoid a batch's overhead, such as the scan of a table without an index. If that
+ * is near the target or above it, batches would shrink to nothing and be no quicker. So the
+ * overhead is measured: it is where the line through a batch and a much smaller one after it meets
+ * zero items. Now and then a batch has a quarter of the size for that purpose. The median of three
+ * measurements counts, so a single stall does not. A batch then works as long as the overhead
+ * takes, up to the target. It works at least half as long, or noise would keep it tiny.
  *
- * On an SQL server the round trips are also counted. A batch then works at least as long as they
- * take. */
+ * On an SQL server the round trips are counted instead of measured. A batch works at least as long
+ * as they take. */
 #include <math.h>
 
 #include "engine/worker/worker_private.h"
 
-enum { ITEMS_FIRST = 500, PROBE_EVERY = 32, FAR_TOO_QUICK = 16, RATE_SLICES_S = 4 };
+enum { ITEMS_FIRST = 500, FAR_TOO_QUICK = 16, RATE_SLICES_S = 4 };
+enum { PROBE_EVERY = 16, PROBE_DIVISOR = 4, NOTABLE_OVERHEAD_MS = 100 };
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
 {
@@ -26,14 +30,19 @@ static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
     return n < min ? min : n > max ? max : n;
 }
 
-static bool is_probing(const struct dr_pace *p)
+static uint64_t usual_items(const struct dr_pace *p, const struct dr_tuning *t)
 {
-    return p->overhead_ms > 0 && p->batches_since_probe >= PROBE_EVERY && !p->is_yielding;
+    return clamp_items(p->items == 0 ? ITEMS_FIRST : p->items, t);
 }
 
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t)
 {
-    return clamp_items(is_probing(p) ? 1 : p->items == 0 ? ITEMS_FIRST : p->items, t);
+    const uint64_t usual = usual_items(p, t);
+    if (!p->is_probing || p->is_yielding) {
+        return usual;
+    }
+    /* No batch is smaller than one item, so that one has to follow a larger one. */
+    return clamp_items(usual == 1 ? 2 : usual / PROBE_DIVISOR, t);
 }
 
 void dr_pace_yield(struct dr_pace *p, const struct dr_tuning *t, bool is_on)
@@ -63,29 +72,102 @@ struct dr_budget dr_pace_budget(const struct dr_pace *p, const struct dr_tuning 
     return b;
 }
 
+static double overhead_ms(const struct dr_overhead *o)
+{
+    const double *ms = o->seen_ms;
+    return fmax(fmin(ms[0], ms[1]), fmin(fmax(ms[0], ms[1]), ms[2]));
+}
+
+/* Whether the overhead makes batches longer than the target. */
+static bool exceeds_target(const struct dr_pace *p, const struct dr_tuning *t)
+{
+    return 2 * overhead_ms(&p->overhead) > fmax((double)t->batch_target_ms - p->network_ms, 0);
+}
+
+/* Takes a full batch. Returns whether it was small enough to measure the overhead. */
+static bool measure_overhead(struct dr_overhead *o, uint64_t read, double busy_ms)
+{
+    const bool is_small = 2 * read <= o->last_read;
+    if (is_small) {
+        const double share = (double)read / (double)o->last_read;
+        const double at_zero_ms = (busy_ms - share * o->last_busy_ms) / (1 - share);
+        o->seen_ms[2] = o->seen_ms[1];
+        o->seen_ms[1] = o->seen_ms[0];
+        o->seen_ms[0] = fmin(fmax(at_zero_ms, 0), busy_ms);
+        o->batches_since = 0;
+        o->largest_since = 0;
+    } else {
+        o->batches_since++;
+        o->largest_since = read > o->largest_since ? read : o->largest_since;
+    }
+    for (size_t i = 0; i < sizeof o->seen_ms / sizeof o->seen_ms[0]; i++) {
+        if (o->seen_ms[i] > 2 * busy_ms) { /* that was a stall, or the overhead has ended */
+            o->seen_ms[i] = 0;
+        }
+    }
+    o->last_read = read;
+    o->last_busy_ms = busy_ms;
+    return is_small;
+}
+
+/* It is due sooner while batches shrink, and after a measurement that another has to confirm. */
+static bool is_probe_due(const struct dr_pace *p, const struct dr_tuning *t)
+{
+    const struct dr_overhead *o = &p->overhead;
+    const double known_ms = overhead_ms(o);
+    if (p->items >= t->batch_items_max && !exceeds_target(p, t)) {
+        return false;
+    }
+    const bool is_shrinking = 3 * o->last_read < 2 * o->largest_since;
+    const bool is_in_doubt =
+        fabs(o->seen_ms[0] - known_ms) > fmax((double)t->batch_target_ms / 4, known_ms / 2);
+    return o->batches_since >= PROBE_EVERY ||
+           (o->batches_since > 0 && (is_shrinking || is_in_doubt));
+}
+
+/* How long a batch should take, without its round trips. */
+static double wanted_busy_ms(const struct dr_pace *p, const struct dr_tuning *t)
+{
+    const double target_ms = (double)t->batch_target_ms;
+    const double fixed_ms = overhead_ms(&p->overhead);
+    const double least_work_ms = fmax(fmin(fixed_ms, target_ms), fixed_ms / 2);
+    return fmax(target_ms - p->network_ms, fixed_ms + fmax(least_work_ms, p->network_ms));
+}
+
+static void resize(struct dr_pace *p, const struct dr_tuning *t, double ratio)
+{
+    const double factor = ratio > FAR_TOO_QUICK ? 4 : fmin(fmax(ratio, 0.25), 2);
+    const double next = (double)usual_items(p, t) * factor;
+    /* The overhead keeps the factor below two, so one item would never grow if rounded down. */
+    p->items = clamp_items((uint64_t)(exceeds_target(p, t) ? ceil(next) : next), t);
+    dr_yield_shrink(&p->yield, p->items);
+}
+
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
                   bool was_full)
 {
-    const uint64_t now = dr_pace_items(p, t);
-    const double target_ms = (double)t->batch_target_ms;
-    const bool was_probe = is_probing(p);
+    const double busy_ms = fmax(ms - p->network_ms, 0.1);
+    bool may_grow = was_full && !p->is_probing; /* a short batch was quick because it was short */
     if (read == 0) {
         return;
     }
-    p->batches_since_probe++;
-    if (now == 1 || was_probe || ms <= target_ms) {
-        p->overhead_ms = now == 1 && ms > target_ms ? ms : 0;
-        p->batches_since_probe = 0;
+    /* The small batch comes late from a step that reads ahead. */
+    if (was_full && measure_overhead(&p->overhead, read, busy_ms)) {
+        may_grow = may_grow && 2 * read > usual_items(p, t);
     }
-    const double work_ms = ms - fmax(p->overhead_ms, p->network_ms);
-    const double wanted_ms =
-        fmax(fmax(target_ms - p->network_ms, p->network_ms), p->overhead_ms / 2);
-    double ratio = wanted_ms / (work_ms > 0.1 ? work_ms : 0.1);
-    if (was_probe || (!was_full && ratio > 1.0)) {
-        return; /* a short batch was quick because it was short */
+    const double ratio = wanted_busy_ms(p, t) / busy_ms;
+    if (ratio <= 1 || may_grow) {
+        resize(p, t, ratio);
     }
-    ratio = ratio > FAR_TOO_QUICK ? 4.0 : ratio > 2.0 ? 2.0 : ratio < 0.25 ? 0.25 : ratio;
-    double next = (double)now * ratio;
-    p->items = clamp_items(next < 1.0 ? 1 : (uint64_t)next, t);
-    dr_yield_shrink(&p->yield, p->items);
+    p->is_probing = was_full && !p->is_probing && is_probe_due(p, t);
+}
+
+enum dr_overhead_kind dr_pace_overhead(const struct dr_pace *p, const struct dr_tuning *t)
+{
+    const double fixed_ms = p->is_yielding ? p->yield.overhead_ms : overhead_ms(&p->overhead);
+    const double half_target_ms = p->is_yielding ? 0 : (double)t->batch_target_ms / 2;
+    if (fmax(fixed_ms, p->network_ms) <= fmax(half_target_ms, NOTABLE_OVERHEAD_MS)) {
+        return DR_OVERHEAD_SMALL;
+    }
+    return fixed_ms > p->network_ms ? DR_OVERHEAD_WORK : DR_OVERHEAD_NETWORK;
 }

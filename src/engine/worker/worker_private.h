@@ -32,15 +32,25 @@ enum {
 /* --- pace: pure ----------------------------------------------------------------------------------
  */
 
+/* What a batch of any size takes, without its round trips. Only full batches count. */
+struct dr_overhead {
+    double seen_ms[3]; /* the latest measurement is first */
+    uint64_t last_read;
+    double last_busy_ms;
+    uint64_t batches_since, largest_since; /* the latest measurement */
+};
+enum dr_overhead_kind { DR_OVERHEAD_SMALL, DR_OVERHEAD_WORK, DR_OVERHEAD_NETWORK };
+
 /* How many items the next batch takes: steered by the time of the last ones. */
 struct dr_pace {
-    uint64_t items;     /* 0: nothing measured yet */
-    double overhead_ms; /* what a batch of one item takes, where that matters; else 0 */
-    double network_ms;  /* of the last batch, as in dr_batch_timing; the caller sets it */
-    bool is_yielding;   /* then `yield` chooses the items */
+    uint64_t items; /* 0: nothing measured yet */
+    struct dr_overhead overhead;
+    bool is_probing;   /* the next batch has another size, to measure the overhead */
+    double network_ms; /* of the last batch, as in dr_batch_timing; the caller sets it */
+    bool is_yielding;  /* then `yield` chooses the items */
     struct dr_yield yield;
-    uint32_t batches_since_probe;
-    int64_t op_id; /* on which it was measured */
+    enum dr_overhead_kind noted; /* for `explain` */
+    int64_t op_id;               /* on which it was measured */
 };
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t);
 void dr_pace_yield(struct dr_pace *p, const struct dr_tuning *t, bool is_on);
@@ -49,6 +59,8 @@ struct dr_budget dr_pace_budget(const struct dr_pace *p, const struct dr_tuning 
 /* A batch of `read` items took `ms`; `was_full` when it ended at its item limit. */
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
                   bool was_full);
+/* Which overhead, if any, makes batches longer than they should be. */
+enum dr_overhead_kind dr_pace_overhead(const struct dr_pace *p, const struct dr_tuning *t);
 
 /* --- what a scan finds out on its way (scan.c) --- */
 

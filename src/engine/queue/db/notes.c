@@ -8,7 +8,11 @@ static const char *const code_names[] = {
     [DR_NOTE_KEYS_REWRITTEN] = "keys_rewritten",
     [DR_NOTE_WARNING] = "loss",
     [DR_NOTE_LASTING] = "loss",
+    [DR_NOTE_FIXED_COST] = "fixed_cost",
+    [DR_NOTE_MISSING_INDEX] = "missing_index",
+    [DR_NOTE_ROUND_TRIPS] = "round_trips",
 };
+#define OVERHEAD_CODES "('fixed_cost', 'missing_index', 'round_trips')"
 static const char undo_warning[] = "undo_loss";
 static const char undo_lasting[] = "undo_lasting";
 
@@ -74,8 +78,26 @@ static void take_text(struct queue_statement *st, void *list)
 
 enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list, struct dr_err *err)
 {
-    static const char sql[] = "SELECT text FROM notes WHERE op_id=? ORDER BY id DESC LIMIT 100";
+    static const char sql[] = "SELECT text FROM notes WHERE op_id=? AND code NOT IN " OVERHEAD_CODES
+                              " ORDER BY id DESC LIMIT 100";
     return dr_q_each(&q->r, take_text, list, err, sql, "i", op_id);
+}
+
+static void take_overhead(struct queue_statement *st, void *arg)
+{
+    json_t **out = arg;
+    json_decref(*out);
+    *out = json_pack("{s:s, s:s}", "code", dr_q_text(st, 0), "message", dr_q_text(st, 1));
+}
+
+enum dr_code dr_queue_batch_overhead(struct dr_queue *q, int64_t op_id, json_t **out,
+                                     struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT code, text FROM notes WHERE op_id=? AND code IN " OVERHEAD_CODES
+        " ORDER BY id DESC LIMIT 1";
+    *out = NULL;
+    return dr_q_each(&q->r, take_overhead, out, err, sql, "i", op_id);
 }
 
 enum dr_code dr_queue_warnings(struct dr_queue *q, int64_t op_id, bool is_only_undo, json_t *list,
