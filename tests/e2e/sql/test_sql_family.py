@@ -15,7 +15,8 @@ import sys
 import time
 
 import paths  # noqa: F401
-import rollbacks  # noqa: F401 (it registers its cases)
+import batches  # noqa: F401 (it registers its cases)
+import rollbacks  # noqa: F401
 import tenants  # noqa: F401
 from checks import DENIED, GO_ON, LEFT, ROLLBACK, check_purged, check_restored, roll_back
 from drawn import Drawn

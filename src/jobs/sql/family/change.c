@@ -166,18 +166,13 @@ static bool must_prevent_cascades(struct family_run *r, const struct family_tabl
     return true;
 }
 
-/* PostgreSQL looks for the children of each deleted parent once more, which takes as long as
- * CASCADE. That can be left out unless a trigger may have written a child, or the foreign key may
- * find one where a comparison with a literal does not. */
-static bool can_skip_checks(const struct family_model *m, const struct family_table *t)
+/* Around a DELETE from the table or its cycle. */
+static void switch_checks(struct family_run *r, const struct family_table *t, bool is_on)
 {
-    bool can_skip = t->described->child_count > 0 && !family_has_triggers(m);
-    for (const struct family_link *l = t->links; can_skip && l != NULL; l = l->next) {
-        for (size_t i = 0; can_skip && l->is_declared && i < l->to.count; i++) {
-            can_skip = l->to.at[i]->is_number || l->to.at[i]->described->logical == DR_LOGICAL_UUID;
-        }
+    if (family_checks_of(r->model, t) == FAMILY_CHECKS_SKIPPED) {
+        dr_sql_exec(&r->db.x, "SET LOCAL session_replication_role = %s",
+                    is_on ? "DEFAULT" : "replica");
     }
-    return can_skip && family_may_skip_checks(m->db);
 }
 
 static uint64_t send_delete(struct family_db *db, const char *verb, const struct family_table *t,
@@ -216,8 +211,7 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
     const bool is_zoned =
         dr_sql_table_zone_for(db->server, t->described, DR_SQL_ON_DELETE, condition) != NULL &&
         t->key.count > 0;
-    bool is_muted = can_skip_checks(r->model, t);
-    family_set(db, is_muted ? "SET LOCAL session_replication_role = replica" : NULL);
+    switch_checks(r, t, false);
     if (db->has_returning && !is_zoned) {
         dr_sql_each(&db->x, record, &what, "%s FROM %s WHERE %s RETURNING %s", verb, t->quoted,
                     condition, what.layout->reads);
@@ -226,7 +220,7 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
         count = record_where(&what, condition);
         delete_recorded(db, verb, t, condition, count);
     }
-    family_set(db, is_muted ? "SET LOCAL session_replication_role = DEFAULT" : NULL);
+    switch_checks(r, t, true);
     family_set(db, needs_setting ? db->x.syntax->checks_on : NULL);
     add_section(&what, count, false, NULL);
     return count;
@@ -351,10 +345,12 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
             deleted += send_delete(db, "DELETE", t, condition);
         }
     }
-    if (db->x.is_pg) {
+    if (db->x.is_pg && groups != NULL) {
         dr_sql_enter_zone(&db->x, zone);
+        switch_checks(r, groups->table, false);
         deleted = dr_sql_count(&db->x, "%s SELECT 0%s", dr_sql_keep(&db->x, &deletes),
                                dr_sql_keep(&db->x, &sum));
+        switch_checks(r, groups->table, true);
         dr_sql_leave_zone(&db->x, zone);
     }
     family_set(db, db->x.syntax->checks_on);
@@ -417,10 +413,7 @@ bool family_reset(struct family_run *r, const struct family_link *l, const char 
     struct family_table *t = l->child;
     struct recording what = {r, t, family_layout_of(r->model, t, l, !family_has_own_key(t)),
                              r->with_archive};
-    struct family_rows rows = {.table = t};
-    for (size_t i = 0; i < t->key.count; i++) { /* the key comes first, as in a handle */
-        t->key.at[i]->slot = i;
-    }
+    struct family_rows rows = family_rows_of_keys(t);
     family_rows_read(db, &rows,
                      dr_sql_format(&db->x, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s",
                                    t->key.text, what.layout->reads, t->quoted, condition,

@@ -9,7 +9,7 @@
 #include "sql/table/table.h"
 
 enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
-enum { POSTGRES_GRANTS_SETTINGS = 150000, LONG_LIST_ITEMS = 10 };
+enum { LONG_LIST_ITEMS = 10 };
 enum { UNSHARED_TURN_MS = 150, WAKE_UP_MS = 2 };
 
 /* MariaDB and MySQL should not look up each key of a long list. Without the setting, the connection
@@ -73,19 +73,6 @@ void family_db_open(struct family_db *db, const char *url)
     family_set(db, "PRAGMA cache_size = -32000");
     family_set(db, "PRAGMA wal_autocheckpoint = 0"); /* see let_writers_in */
     db->data_version = dr_sql_count(&db->x, "PRAGMA data_version");
-}
-
-bool family_may_skip_checks(struct family_db *db)
-{
-    if (db->x.is_pg && !db->knows_privilege) {
-        db->may_skip_checks =
-            dr_sql_count(&db->x, "SELECT %s",
-                         dr_sqldb_info(db->server)->version >= POSTGRES_GRANTS_SETTINGS
-                             ? "has_parameter_privilege('session_replication_role', 'SET')"
-                             : "current_setting('is_superuser')::bool") > 0;
-        db->knows_privilege = family_ok(db);
-    }
-    return db->may_skip_checks;
 }
 
 void family_db_close(struct family_db *db)

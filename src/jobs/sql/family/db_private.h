@@ -13,12 +13,11 @@ struct family_db {
     struct dr_sqldb *server; /* or the SQLite file */
     bool has_returning, has_skip_locked, needs_tuning;
     const char *unchecked_delete; /* the verb DELETE with foreign keys off, or NULL */
-    bool knows_privilege, may_skip_checks;
-    bool is_preview;           /* it is only a part of its parent's plan */
-    bool is_dry_run;           /* so it makes do with the right to read */
-    bool commits_nothing;      /* so its model needs no stamps */
-    const json_t *changing;    /* if not NULL, only these tables get stamps: [[schema, name]] */
-    bool names_temporary_once; /* MySQL: a statement cannot name a temporary table twice */
+    bool is_preview;              /* it is only a part of its parent's plan */
+    bool is_dry_run;              /* so it makes do with the right to read */
+    bool commits_nothing;         /* so its model needs no stamps */
+    const json_t *changing;       /* if not NULL, only these tables get stamps: [[schema, name]] */
+    bool names_temporary_once;    /* MySQL: a statement cannot name a temporary table twice */
     const struct dr_legal_holds *holds; /* of its store, for a model; or NULL */
 
     /* SQLite: since when other writers have had no turn, and when the write lock was released */
@@ -32,8 +31,6 @@ struct family_db {
 
 void family_db_open(struct family_db *db, const char *url);
 void family_db_close(struct family_db *db); /* accepts a zeroed one */
-/* Whether this login may switch PostgreSQL's foreign keys off. The first call asks the server. */
-bool family_may_skip_checks(struct family_db *db);
 
 static inline bool family_ok(const struct family_db *db)
 {

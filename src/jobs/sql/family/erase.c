@@ -204,6 +204,7 @@ static enum dr_code archive_batch(void *run, struct dr_err *err)
     r->report->items = count_frame(r);
     r->report->read = f->rows;
     r->report->trips = TRIPS_PER_TABLE * r->model->table_count;
+    r->report->unindexed = family_indexes_missing(r->model);
     r->report->bytes = f->bytes;
     r->report->is_full = 2 * f->rows >= r->rows_max;
     const enum dr_code rc = family_journal_sync(r, err);

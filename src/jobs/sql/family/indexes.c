@@ -4,6 +4,8 @@
 
 #include "sql/walk/lookup.h"
 
+enum { MISSING_SHOWN = 5 };
+
 static struct dr_sql_lookup lookup_of(struct family_db *db, const struct family_link *l)
 {
     const char **names = family_alloc(db, l->from.count, sizeof *names);
@@ -45,4 +47,20 @@ void family_indexes_find(struct family_model *m)
     for (size_t i = 0; i < count; i++) {
         doubtful[i]->index = lookup[i].index;
     }
+}
+
+const char *family_indexes_missing(const struct family_model *m)
+{
+    struct dr_str text = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < m->order_count; i++) {
+        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (count < MISSING_SHOWN && !l->is_guard && family_link_index(l) == NULL) {
+                dr_str_addf(&text, "%s%s (%s)", count > 0 ? " or " : "", l->child->shown,
+                            family_names(m->db, &l->from, ", "));
+                count++;
+            }
+        }
+    }
+    return count > 0 ? dr_sql_keep(&m->db->x, &text) : NULL;
 }

@@ -146,6 +146,11 @@ struct family_model {
     uint64_t inline_bytes; /* of all their texts so far */
     bool has_holds;        /* legal holds concern one of its tables */
     bool may_miss_links;   /* the server may hide foreign keys from this user */
+    struct {
+        bool is_known;
+        bool may_switch;     /* this login may switch them off */
+        bool compares_bytes; /* texts are equal only if their bytes are */
+    } checks;                /* of PostgreSQL's foreign keys; see checks.c */
 };
 
 static inline bool family_has_own_key(const struct family_table *t)
@@ -192,6 +197,19 @@ const char *family_link_index(const struct family_link *l);
 
 /* Sets `index` in all links, and asks the server where in doubt. Call it before the census. */
 void family_indexes_find(struct family_model *m);
+/* "TABLE (COLUMNS)" of the first few links without an index in the catalog, or NULL. */
+const char *family_indexes_missing(const struct family_model *m);
+
+/* ---- checks.c ---- */
+
+enum family_checks {
+    FAMILY_CHECKS_NONE,   /* no foreign key refers to the table, or this is not PostgreSQL */
+    FAMILY_CHECKS_NEEDED, /* they may find a child that drover does not */
+    FAMILY_CHECKS_FORCED, /* they are needless, but the login may not switch them off */
+    FAMILY_CHECKS_SKIPPED,
+};
+/* For a DELETE from a purged table, or from its cycle. The first call asks the server. */
+enum family_checks family_checks_of(struct family_model *m, const struct family_table *t);
 
 /* ---- probe.c ---- */
 
@@ -356,6 +374,8 @@ void family_rows_read(struct family_db *db, struct family_rows *rows, const char
 /* The handles of the rows that meet a condition; `tail` follows it in the statement. */
 struct family_rows family_handles(struct family_db *db, struct family_table *t,
                                   const char *condition, const char *tail);
+/* An empty list for rows that begin with the key, as a handle does. Sets the key's slots. */
+struct family_rows family_rows_of_keys(struct family_table *t);
 struct family_rows family_rows_slice(const struct family_rows *rows, size_t from, size_t count_max);
 /* The number 7 and the text "7" have the same hash: a link may join such columns. */
 uint64_t family_value_hash(uint64_t hash, const struct dr_value *v);

@@ -34,6 +34,24 @@ static bool fill_line(void *tree, uint64_t row, struct dr_str *cell)
     return true;
 }
 
+static void warn_of_index(struct dr_plan *p, const json_t *line)
+{
+    const char *table = dr_json_get_text(line, "table");
+    const char *advice = dr_json_get_text(line, "advice");
+    const char *why = dr_json_get_text(line, "scan_per_row");
+    if (why == NULL) {
+        dr_warn(p->warnings, DR_WARN_CHILD_NEEDS_INDEX,
+                "each batch may read all of %s; this index would help: %s;", table, advice);
+        return;
+    }
+    const char *unless = strcmp(why, "missing_privilege") == 0
+                             ? ", unless the login may set session_replication_role"
+                             : "";
+    dr_warn(p->warnings, DR_WARN_CHILD_NEEDS_INDEX,
+            "each deleted row of %s reads all of %s%s; first create this index: %s;",
+            dr_json_get_text(line, "parent"), table, unless, advice);
+}
+
 static void add_tree(struct dr_plan *p, json_t *tree)
 {
     static const struct dr_column columns[] = {{"TABLE", false, 0},
@@ -48,9 +66,7 @@ static void add_tree(struct dr_plan *p, json_t *tree)
     p->is_described_by_scope = true;
     DR_JSON_EACH (line, tree) {
         if (dr_json_get_text(line, "advice") != NULL) {
-            dr_warn(p->warnings, DR_WARN_CHILD_NEEDS_INDEX,
-                    "each batch may read all of %s; this index would help: %s;",
-                    dr_json_get_text(line, "table"), dr_json_get_text(line, "advice"));
+            warn_of_index(p, line);
         }
     }
 }

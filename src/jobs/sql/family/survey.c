@@ -16,6 +16,7 @@
 enum { BLOCK_BYTES = 4096 };
 
 struct tree {
+    struct family_model *model;
     struct family_db *db;
     json_t *lines;
     json_t *tables;   /* [schema, name, rows that go] */
@@ -72,6 +73,24 @@ static const struct family_link *main_link(const struct family_table *t)
     return l;
 }
 
+/* Why PostgreSQL reads all of the link's child for each deleted parent, or NULL if it does not. */
+static const char *scan_per_row_of(struct family_model *m, const struct family_link *l)
+{
+    if (l->index != NULL || !l->is_declared || l->is_guard || l->is_boundary) {
+        return NULL;
+    }
+    switch (family_checks_of(m, l->parent)) {
+    case FAMILY_CHECKS_NEEDED:
+        return "checks_needed";
+    case FAMILY_CHECKS_FORCED:
+        return "missing_privilege";
+    case FAMILY_CHECKS_NONE:
+    case FAMILY_CHECKS_SKIPPED:
+        break;
+    }
+    return NULL;
+}
+
 /* The children of a table are listed once, so this is at most FAMILY_TABLES_MAX calls deep. */
 static void add_children(struct tree *tree, const struct family_table *t, int depth)
 {
@@ -88,11 +107,12 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
                                         : l->is_boundary ? ", other tenants"
                                                          : l->when);
         dr_json_push(&tree->lines,
-                     json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:I, s:s?, s:s*}", "depth", depth,
-                               "table", l->child->shown, "parent", t->shown, "via", via, "declared",
-                               l->is_declared, "action", actions[l->action], "rows",
+                     json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:I, s:s?, s:s*, s:s*}", "depth",
+                               depth, "table", l->child->shown, "parent", t->shown, "via", via,
+                               "declared", l->is_declared, "action", actions[l->action], "rows",
                                (json_int_t)l->rows, "index", l->index, "advice",
-                               l->index == NULL ? advice_of(db, l) : NULL));
+                               l->index == NULL ? advice_of(db, l) : NULL, "scan_per_row",
+                               scan_per_row_of(tree->model, l)));
         if (l->action == FAMILY_DELETE && l->is_optional && l->rows > 0) {
             const char *column = family_unlink_name(db, l);
             dr_json_push(&tree->optional, column != NULL
@@ -147,9 +167,10 @@ static json_t *changing_json(const struct family_model *m)
 }
 
 /* Takes the reference of `undo_check`. */
-static json_t *describe(const struct family_model *m, const json_t *job, json_t *undo_check)
+static json_t *describe(struct family_model *m, const json_t *job, json_t *undo_check)
 {
-    struct tree tree = {.db = m->db,
+    struct tree tree = {.model = m,
+                        .db = m->db,
                         .lines = json_array(),
                         .tables = json_array(),
                         .names = json_array(),
