@@ -225,6 +225,9 @@ static enum dr_code run_batch(struct dr_sqldb *db, const struct dr_value *query,
     }
     DR_AUTO(str) struct dr_str sql = {0};
     add_statement(query, count, b, &sql);
+    if (b->form == LATERAL && dr_sqldb_in_transaction(db)) { /* each batch will ask it again */
+        return dr_sqldb_catalog_ask(db, sql.data, b->param, b->param_count, keep_row, b, err);
+    }
     return dr_sqldb_query(db, sql.data, b->param, b->param_count, keep_row, b, err);
 }
 

@@ -13,6 +13,7 @@ enum {
     ER_PREPARED_TOO_MANY = 1461,
     PARAMS_MAX = 65535, /* of the protocol */
     PIECE_BYTES = 8192,
+    LIST_BYTES = 1024,
     PARAM_HEAD_BYTES = 5, /* its type and length */
 };
 
@@ -44,17 +45,32 @@ static struct mariadb_link_statement *find_statement(struct mariadb_link_conn *c
     return NULL;
 }
 
-/* Frees the slot of the least recently used statement. */
+/* A long statement without parameters lists values, and so will hardly come again. */
+static bool is_single_use(const struct mariadb_link_statement *s)
+{
+    return mysql_stmt_param_count(s->stmt) == 0 && strnlen(s->sql, LIST_BYTES) == LIST_BYTES;
+}
+
+/* The statement with the lowest rank is the first to give up its slot. */
+static uint64_t rank_of(const struct mariadb_link_statement *s)
+{
+    if (s->stmt == NULL) {
+        return 0;
+    }
+    return is_single_use(s) ? 1 : 1 + s->used_at;
+}
+
+/* Frees the slot of a single-use statement, or else of the least recently used one. */
 static struct mariadb_link_statement *acquire_slot(struct mariadb_link_conn *c)
 {
-    struct mariadb_link_statement *oldest = &c->statement[0];
+    struct mariadb_link_statement *lowest = &c->statement[0];
     for (size_t i = 0; i < MARIADB_LINK_STATEMENTS_MAX; i++) {
-        if (c->statement[i].used_at < oldest->used_at) {
-            oldest = &c->statement[i];
+        if (rank_of(&c->statement[i]) < rank_of(lowest)) {
+            lowest = &c->statement[i];
         }
     }
-    forget_statement(oldest);
-    return oldest;
+    forget_statement(lowest);
+    return lowest;
 }
 
 static enum dr_code prepare(struct mariadb_link_conn *c, const char *sql,
