@@ -168,7 +168,8 @@ def measure(site: Any, options: argparse.Namespace) -> None:
     contestants: list[Callable[[Any], str | None]] = [no_purge, cascade, level_by_level, level_with_copy]
     if site.kind == "postgres":
         contestants.append(drover_granted)
-    contestants = [one for one in (*contestants, drover_yielding, drover) if re.search(options.only, one.__name__)]
+    contestants += [drover_yielding, drover]
+    contestants = [one for one in contestants if re.search(options.only, one.__name__)]
     results: dict[str, list[Result]] = {one.__name__: [] for one in contestants}
     for _ in range(options.rounds):
         for one in contestants:
