@@ -28,6 +28,7 @@ struct run {
     struct dr_tuning tuning;
     unsigned short seed[3];
     uint64_t items_ahead;
+    uint64_t spread; /* as in dr_batch_timing */
     /* of the last call of `work`; the times are without noise */
     double mean_items, mean_ms, longest_ms;
     unsigned named; /* batches after which an overhead was named */
@@ -46,7 +47,8 @@ static struct run start(unsigned seed, bool is_yielding)
 static void note(struct run *r, uint64_t items, double ms)
 {
     if (r->pace.is_yielding) {
-        const struct dr_batch_timing batch = {.items = items, .was_full = true, .ms = ms};
+        const struct dr_batch_timing batch = {
+            .items = items, .spread = r->spread, .was_full = true, .ms = ms};
         r->pace.items = dr_yield_next(&r->pace.yield, &r->tuning, &batch).items;
     } else {
         dr_pace_note(&r->pace, &r->tuning, items, ms, true);
@@ -235,6 +237,22 @@ static void test_yielding_batches_shrink_again_when_the_fixed_cost_ends(void **s
     assert_int_equal(r.named, 0);
 }
 
+static void test_yielding_families_leave_their_smallest_size_for_a_fixed_cost(void **state)
+{
+    for (unsigned seed = 0; seed < SEEDS; seed++) {
+        const struct curve linear = {.item_ms = 0.1, .noise = 0.2};
+        const struct curve fixed = {.fixed_ms = 5, .item_ms = 0.01, .noise = 0.2};
+        struct run r = start(seed, true);
+        r.spread = 48;
+        settle(&r, linear);
+        settle(&r, linear);
+        assert_in_range(lround(r.mean_items), r.spread, r.spread * 3 / 2);
+        settle(&r, fixed);
+        settle(&r, fixed);
+        assert_in_range(useful(&r, fixed), 25, 55);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -251,6 +269,7 @@ int main(void)
         cmocka_unit_test(test_slow_round_trips_are_named_as_such),
         cmocka_unit_test(test_yielding_batches_do_not_collapse_either),
         cmocka_unit_test(test_yielding_batches_shrink_again_when_the_fixed_cost_ends),
+        cmocka_unit_test(test_yielding_families_leave_their_smallest_size_for_a_fixed_cost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -116,7 +116,8 @@ def count_commits(site, *options):
 def test_relations_without_an_index_leave_the_batches_large(site):
     create_posts(site)
     before = site.content()
-    commits = count_commits(site, *RELATION, "--relation", "posts.repost_of=posts", "--relation", "posts.reply_to=posts")
+    to_itself = ["--relation", "posts.repost_of=posts", "--relation", "posts.reply_to=posts"]
+    commits = count_commits(site, *RELATION, *to_itself)
     assert 0 < commits < 10, commits
     same(site.numbers("SELECT count(*) FROM posts"), [POSTS * 8 // 10])
     same(site.numbers("SELECT id FROM marks WHERE post NOT IN (SELECT id FROM posts)"), [])

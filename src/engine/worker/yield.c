@@ -4,7 +4,8 @@
  * bursts get shorter rests. Even the shortest works a share of the time, so nothing starves.
  *
  * A batch also has an overhead of checks and syncs. Shrinking cannot avoid it, so a batch
- * works at least half as long. Now and then one of a quarter of the size shows how long it is.
+ * works at least half as long. Now and then one of a quarter of the size shows how long it is, or
+ * one of twice the size where batches cannot be smaller.
  */
 #include "engine/worker/yield.h"
 
@@ -137,12 +138,14 @@ static void end_window(struct dr_yield *y, const struct dr_tuning *t)
     y->windows++;
 }
 
-/* Draws a line through this small batch and the usual one. */
+/* Draws a line through this small or large batch and the usual one. */
 static void note_overhead(struct dr_yield *y, double share, double busy_ms)
 {
     const double seen_ms = clamp((busy_ms - share * y->busy_ms) / (1 - share), 0, 3 * y->busy_ms);
-    y->overhead_ms += (seen_ms - y->overhead_ms) *
-                      clamp(y->busy_ms / SMOOTHING_MS / 4, fmax(2 / (double)y->batches, 0.03), 0.5);
+    /* Large batches are rare, and come only when the estimate may be far too low. */
+    const double least_weight = fmax(2 / (double)y->batches, share > 1 ? 0.25 : 0.03);
+    const double weight = clamp(y->busy_ms / SMOOTHING_MS / 4, least_weight, 0.5);
+    y->overhead_ms += (seen_ms - y->overhead_ms) * weight;
 }
 
 /* If the work is spread over many statements, each of them may get a few rows. */
@@ -181,13 +184,18 @@ static void resize(struct dr_yield *y, const struct dr_tuning *t, const struct d
 
 /* Small ones come often at first, and after batches have shrunk much: their overhead may have
  * grown. */
-static uint64_t choose_items(struct dr_yield *y, double items_min)
+static uint64_t choose_items(struct dr_yield *y, const struct dr_tuning *t, double items_min)
 {
     const uint64_t n = y->batches;
     y->is_small =
         !y->is_small && n > COLD_BATCHES &&
         ((n & (n - 1)) == 0 || n % SMALL_EVERY == 0 || y->size < y->size_at_small * 2 / 3);
     y->size_at_small = y->is_small ? fmax(y->size, 0.95 * y->size_at_small) : y->size_at_small;
+    y->is_large =
+        y->is_small && 2 * items_min > (double)y->items && 2 * y->items <= t->batch_items_max;
+    if (y->is_large) {
+        return 2 * y->items;
+    }
     return y->is_small ? (uint64_t)fmax(ceil((double)y->items / 4), items_min) : y->items;
 }
 
@@ -217,9 +225,12 @@ struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t
     }
     if (batch->items > 0) {
         const double share = (double)batch->items / fmax((double)y->last_items, 1);
+        const bool is_large = y->is_large && share >= 1.5;
+        /* A small one comes late from a step that reads ahead. */
+        const bool is_small = share <= (y->is_small ? 0.5 : 0.3);
         y->last_items = batch->items;
         y->batches++;
-        if (share <= (y->is_small ? 0.5 : 0.3)) { /* it comes late from a step that reads ahead */
+        if (is_small || is_large) {
             note_overhead(y, share, busy_ms);
         } else {
             resize(y, t, batch, busy_ms);
@@ -229,7 +240,7 @@ struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t
      */
     const double rested_ms = fdim(batch->network_ms, NEAR_NETWORK_MS);
     struct dr_yield_step step = {
-        .items = choose_items(y, fewest_items(t, batch)),
+        .items = choose_items(y, t, fewest_items(t, batch)),
         .rest_ms = clamp(felt_of(busy_ms) * rest_ratio(y) - rested_ms, 0, REST_MS_MAX),
         .is_slowed = y->burst_ms < restless_burst_ms / 2 || y->is_blind};
     y->window_busy_ms += busy_ms;

@@ -43,6 +43,7 @@ struct dr_yield {
     double size, size_at_small;  /* the ideal of `items`, now and at recent small batches */
     uint64_t items, last_items, batches, windows;
     bool is_small;           /* the next batch measures the overhead */
+    bool is_large;           /* and is larger than usual for that */
     struct dr_times commits; /* of this window */
     double quick_commit_ms;  /* of the best window */
     double window_ms, window_busy_ms;
