@@ -38,19 +38,6 @@ static bool is_plain_text(const struct family_column *c)
     return strcmp(type, "text") == 0 || strcmp(type, "varchar") == 0;
 }
 
-static bool matches_literals(const struct family_model *m, const struct family_link *l)
-{
-    for (size_t i = 0; i < l->to.count; i++) {
-        const struct family_column *to = l->to.at[i];
-        const bool is_exact_text =
-            m->checks.compares_bytes && is_plain_text(to) && is_plain_text(l->from.at[i]);
-        if (!to->is_number && to->described->logical != DR_LOGICAL_UUID && !is_exact_text) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Also counts those that fire only while the checks are off. */
 static bool has_trigger_on(const struct family_table *t, unsigned event)
 {
@@ -78,22 +65,38 @@ static bool may_fire_trigger(const struct family_model *m)
     return false;
 }
 
-/* The links to the table, and to the others of its cycle, which share its DELETE. */
-struct links_summary {
-    bool lacks_index, needs_checks;
+/* The foreign keys to a table, and to the others of its cycle, which share its DELETE. */
+struct keys_summary {
+    bool has_any, lacks_index;
+    bool has_text, has_other_type; /* than numbers and UUIDs, which match their literals exactly */
 };
 
-static struct links_summary summarize(const struct family_model *m, const struct family_table *t)
+static void add_key(const struct family_link *l, struct keys_summary *s)
 {
-    struct links_summary s = {0};
+    s->lacks_index |= family_link_index(l) == NULL;
+    for (size_t i = 0; i < l->to.count; i++) {
+        const struct family_column *to = l->to.at[i];
+        if (is_plain_text(to) && is_plain_text(l->from.at[i])) {
+            s->has_text = true;
+        } else if (!to->is_number && to->described->logical != DR_LOGICAL_UUID) {
+            s->has_other_type = true;
+        }
+    }
+}
+
+static struct keys_summary summarize(const struct family_model *m, const struct family_table *t)
+{
+    struct keys_summary s = {0};
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *member = m->order[i];
         if (member->component != t->component) {
             continue;
         }
+        s.has_any |= member->described->child_count > 0;
         for (const struct family_link *l = member->links; l != NULL; l = l->next) {
-            s.lacks_index |= l->is_declared && family_link_index(l) == NULL;
-            s.needs_checks |= l->is_declared && !matches_literals(m, l);
+            if (l->is_declared) {
+                add_key(l, &s);
+            }
         }
     }
     return s;
@@ -101,14 +104,20 @@ static struct links_summary summarize(const struct family_model *m, const struct
 
 enum family_checks family_checks_of(struct family_model *m, const struct family_table *t)
 {
-    if (!m->db->x.is_pg || (t->described->child_count == 0 && !t->is_cyclic)) {
+    if (!m->db->x.is_pg) {
         return FAMILY_CHECKS_NONE;
     }
-    ask_server(m);
-    const struct links_summary s = summarize(m, t);
+    const struct keys_summary s = summarize(m, t);
+    if (!s.has_any) {
+        return FAMILY_CHECKS_NONE;
+    }
     /* Where the checks are cheap, any trigger is reason enough to keep them. */
     const bool has_trigger = s.lacks_index ? may_fire_trigger(m) : family_has_triggers(m);
-    if (has_trigger || s.needs_checks) {
+    if (has_trigger || s.has_other_type) {
+        return FAMILY_CHECKS_NEEDED;
+    }
+    ask_server(m);
+    if (s.has_text && !m->checks.compares_bytes) {
         return FAMILY_CHECKS_NEEDED;
     }
     return m->checks.may_switch ? FAMILY_CHECKS_SKIPPED : FAMILY_CHECKS_FORCED;
