@@ -116,19 +116,27 @@ static bool find_keyless(struct sql_target *t)
     return is_plain;
 }
 
-/* PostgreSQL's own types read their output back exactly, and nothing else can touch the row. */
-static bool is_certain(const struct sql_run *r, const struct sql_target *t)
+static bool is_certain_pair(const struct sql_run *r, const struct sql_target *t, uint32_t pair)
 {
-    bool is_sure = r->x.is_pg && !t->table->has_row_security;
+    bool is_sure = sql_rows_is_plain_pair(r, &t->pair[pair]);
+    for (const struct sql_item *item = t->item; is_sure && item < t->item + t->item_count; item++) {
+        is_sure =
+            item->state != SQL_TODO || !sql_rows_may_replace(r, &t->pair[pair], &item->value[pair]);
+    }
+    return is_sure;
+}
+
+/* The server reads its own output back exactly, and nothing else can touch the row. */
+static bool is_certain(struct sql_run *r, const struct sql_target *t)
+{
+    bool is_sure = !r->checks_itself && (r->x.is_pg || sql_rows_zone_of(r, t) == NULL);
     for (struct sql_target *other = r->target; is_target(r, other); other++) {
         is_sure = is_sure && !other->fires && other->switches.count == 0;
     }
     for (uint32_t k = 0; is_sure && k < t->compared.count; k++) {
-        const struct sql_pair *p = &t->pair[t->compared.at[k]];
-        is_sure = p->is_written && !p->is_loose && !p->to->is_domain &&
-                  p->to->logical != DR_LOGICAL_OTHER;
+        is_sure = is_certain_pair(r, t, t->compared.at[k]);
     }
-    return is_sure && !r->checks_itself;
+    return is_sure && sql_rows_is_plain_table(r, t, DR_SQL_ON_INSERT, t->item_count);
 }
 
 static void prepare_items(struct sql_run *r)

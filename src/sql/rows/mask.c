@@ -691,6 +691,9 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
         return undo_keyless(b, err);
     }
     const struct sql_list items = begin(&m, b, true);
+    if (sql_mask_undo_unread(&m, items)) {
+        return finish(&m, err);
+    }
     struct sql_list masked = {sql_rows_alloc(&m.run, items.count, sizeof(struct sql_item *)), 0};
     sql_mask_read(&m, items, true);
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
@@ -705,6 +708,8 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
     write_back(&m, sql_mask_assume_inserted(&m, spare_held(&m, items, masked)));
     if (m.is_update && dr_sql_batch_mode(b) == DR_RESTORE_DRY_RUN) {
         sql_mask_note_tried(&m, items);
+    } else {
+        sql_mask_note_other_rows(&m, items);
     }
     for (uint64_t i = 0; sql_rows_ok(&m.run) && m.row != NULL && i < b->batch->count; i++) {
         struct masked_row *row = &m.row[i];

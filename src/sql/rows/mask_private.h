@@ -63,6 +63,7 @@ struct masking {
     uint32_t rowid;         /* the pair that stands in for SQLite's missing key */
     bool is_update, is_undo, has_same_key;
     bool skips_triggers; /* some of them may have been off while the undo wrote */
+    bool is_unread;      /* `now` is only assumed, so the UPDATE must check it */
     struct dr_charsets charsets;
     struct dr_str text, key, token;
 };
@@ -80,8 +81,22 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
 /* Writes `wanted`, and reads it back. The items become WRITTEN or REJECTED. Masking ends at the
  * first reject. */
 void sql_mask_write(struct masking *m, struct sql_list items);
+/* On PostgreSQL, with a lookup: writes all items if their rows have `now`. Otherwise it changes
+ * nothing, and returns false. */
+bool sql_mask_write_unread(struct masking *m, struct sql_list items);
 /* Appends the UPDATE that writes `wanted`, up to its WHERE. */
 void sql_mask_add_update(struct masking *m, struct sql_list items);
+void sql_mask_add_stamps(struct masking *m); /* the end of its assignments */
+
+/* ---- mask_lookup.c: the items of an update come with the last key first ---- */
+
+bool sql_mask_can_look_up(const struct masking *m);
+/* Whether the order of the items matters to a unique index. */
+bool sql_mask_must_go_backwards(const struct masking *m);
+/* The first items that fit into one statement; on MariaDB perhaps none. */
+struct sql_list sql_mask_first_to_look_up(const struct masking *m, struct sql_list items);
+/* Appends the UPDATE that writes `wanted` to those items, with its WHERE. */
+void sql_mask_add_lookup(struct masking *m, struct sql_list items);
 
 /* ---- updates ---- */
 
@@ -100,6 +115,11 @@ enum { SQL_SESSION_SERVER, SQL_SESSION_TRANSACTION, SQL_SESSION_MODE };
 enum sql_update_state sql_mask_judge_update(struct masking *m, struct sql_item *item);
 /* Returns whether the undo has something to write: all values of the row, or none. */
 bool sql_mask_plan_update_undo(struct masking *m, struct sql_item *item);
+/* Tries the undo without reading the rows first, which succeeds only if all of them still have the
+ * update's values. If it returns false, the items are still to do. */
+bool sql_mask_undo_unread(struct masking *m, struct sql_list items);
+/* After an undo that has read its rows: notes whether the next batch should try that. */
+void sql_mask_note_other_rows(struct masking *m, struct sql_list items);
 /* Around the write of a dry run. The first settles the rows that only the undo of a later statement
  * would insert, and returns the rest of `due`. The second notes what would be written. */
 struct sql_list sql_mask_assume_inserted(struct masking *m, struct sql_list due);

@@ -175,7 +175,7 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
         (void)find_key(&x, NULL, items.at[i]);
     }
     while (sql_rows_ok(r) && items.count > 0) {
-        const struct sql_list some = sql_rows_first_keys(items);
+        const struct sql_list some = sql_rows_first_keys_or_run(items, false);
         add_select(m, is_for_undo);
         sql_rows_add_keys(r, some);
         dr_str_add(&r->x.text, is_for_undo && r->x.dialect != DR_SQL_SQLITE ? " FOR UPDATE" : "");
@@ -223,7 +223,7 @@ static void add_assignment(struct masking *m, struct sql_list items, uint32_t co
 }
 
 /* A column with ON UPDATE CURRENT_TIMESTAMP keeps its value if it is assigned to. */
-static void add_stamps(struct masking *m)
+void sql_mask_add_stamps(struct masking *m)
 {
     const struct sql_target *t = &m->target;
     for (const struct dr_sql_column *c = t->table->column;
@@ -246,7 +246,7 @@ void sql_mask_add_update(struct masking *m, struct sql_list items)
     for (uint32_t i = 0; i < m->count; i++) {
         add_assignment(m, items, i);
     }
-    add_stamps(m);
+    sql_mask_add_stamps(m);
 }
 
 /* The first items that fit into one statement. */
@@ -282,19 +282,50 @@ static struct dr_sql_columns pairs_in_update(struct masking *m)
     return all;
 }
 
+/* PostgreSQL has no such clause. */
+static void add_order(struct masking *m)
+{
+    const struct sql_target *t = &m->target;
+    if (m->run.x.dialect != DR_SQL_MARIADB || !sql_mask_must_go_backwards(m)) {
+        return;
+    }
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        dr_str_addf(&m->run.x.text, "%s%s DESC", k == 0 ? " ORDER BY " : ", ",
+                    t->pair[t->key.at[k]].to->quoted);
+    }
+}
+
+/* Whether a lookup of the first items is better than the CASE, or the constants, for `plain`. */
+static bool prefers_lookup(const struct masking *m, struct sql_list lookup, struct sql_list plain)
+{
+    if (m->is_unread || (m->run.x.is_pg && lookup.count > 1 && sql_mask_must_go_backwards(m))) {
+        return true;
+    }
+    return lookup.count > plain.count && plain.count <= UPDATE_ROWS_MAX;
+}
+
 /* Returns the number of rows that it has changed. */
 static uint64_t update(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
     const char *zone = dr_sql_table_zone(r->x.db, m->target.table, DR_SQL_ON_UPDATE);
     const struct dr_sql_columns pairs = zone != NULL ? pairs_in_update(m) : m->target.key;
+    const bool can_look_up = sql_mask_can_look_up(m);
     uint64_t affected = 0;
     while (sql_rows_ok(r) && items.count > 0) {
-        struct sql_list some = first_items(m, items);
+        const struct sql_list plain = first_items(m, items);
+        const struct sql_list lookup = can_look_up ? sql_mask_first_to_look_up(m, items) : plain;
+        const bool is_lookup = can_look_up && prefers_lookup(m, lookup, plain);
+        struct sql_list some = is_lookup ? lookup : plain;
         some.count = sql_rows_enter_zone(r, zone, some, &pairs);
-        sql_mask_add_update(m, some);
-        dr_str_add(&r->x.text, " WHERE ");
-        sql_rows_add_keys(r, some);
+        if (is_lookup) {
+            sql_mask_add_lookup(m, some);
+        } else {
+            sql_mask_add_update(m, some);
+            dr_str_add(&r->x.text, " WHERE ");
+            sql_rows_add_keys(r, some);
+        }
+        add_order(m);
         dr_sql_send(&r->x, NULL, NULL);
         affected += r->x.count;
         sql_rows_use_zone(r, false);
@@ -303,17 +334,27 @@ static uint64_t update(struct masking *m, struct sql_list items)
     return affected;
 }
 
-/* PostgreSQL's own types store exactly what they are sent, or refuse it. */
-static bool is_certain(const struct masking *m)
+static bool is_certain_column(const struct masking *m, struct sql_list items, uint32_t column)
 {
-    const struct sql_target *t = &m->target;
-    bool is_sure = m->run.x.is_pg && !t->fires && !t->table->has_row_security;
-    for (uint32_t i = 0; is_sure && i < m->count; i++) {
-        const struct sql_pair *p = &t->pair[m->column[i].pair];
-        is_sure = !p->is_loose && !p->to->is_domain && p->to->logical != DR_LOGICAL_OTHER &&
-                  m->column[i].mask->path == NULL;
+    const struct sql_pair *p = &m->target.pair[m->column[column].pair];
+    bool is_sure = sql_rows_is_plain_pair(&m->run, p) && m->column[column].mask->path == NULL;
+    for (size_t n = 0; is_sure && n < items.count; n++) {
+        is_sure = !sql_rows_may_replace(&m->run, p, wanted(items.at[n], column));
     }
     return is_sure;
+}
+
+/* MariaDB stores exactly only what came from the column, and a time only in UTC. */
+static bool is_certain(struct masking *m, struct sql_list items)
+{
+    struct sql_run *r = &m->run;
+    const struct sql_target *t = &m->target;
+    const bool is_utc = dr_sql_table_zone(r->x.db, t->table, DR_SQL_ON_UPDATE) == NULL;
+    bool is_sure = !t->fires && (r->x.is_pg || (m->is_undo && is_utc));
+    for (uint32_t i = 0; is_sure && i < m->count; i++) {
+        is_sure = is_certain_column(m, items, i);
+    }
+    return is_sure && sql_rows_is_plain_table(r, t, DR_SQL_ON_UPDATE, items.count);
 }
 
 /* The first column that does not hold what was written, or NULL. */
@@ -361,21 +402,24 @@ static struct sql_list choose_witnesses(struct masking *m, struct sql_list items
 static bool write_some(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
+    const bool is_sure = is_certain(m, items);
     sql_rows_try(r);
     const struct sql_pair *altered = NULL;
     const bool is_counted = update(m, items) == items.count;
-    if (!is_counted || !is_certain(m)) {
+    const bool is_as_assumed = is_counted || !m->is_unread;
+    if (is_as_assumed && !(is_counted && is_sure)) {
         const struct sql_list read = is_counted ? choose_witnesses(m, items) : items;
         sql_mask_read(m, read, false);
         altered = sql_rows_ok(r) ? find_altered(m, read) : NULL;
     }
     const struct dr_sqldb_refusal refusal = r->x.refusal;
-    const bool is_written = sql_rows_end_try(r, altered == NULL) && altered == NULL;
+    const bool is_wanted = is_as_assumed && altered == NULL;
+    const bool is_written = sql_rows_end_try(r, is_wanted) && is_wanted;
     r->x.refusal = refusal;
     for (size_t i = 0; is_written && i < items.count; i++) {
         items.at[i]->state = SQL_WRITTEN;
     }
-    if (is_written || items.count > 1 || !sql_rows_ok(r)) {
+    if (is_written || items.count > 1 || m->is_unread || !sql_rows_ok(r)) {
         return is_written;
     }
     if (altered == NULL) {
@@ -426,6 +470,25 @@ static struct sql_list refuse_lost(struct masking *m, struct sql_list items)
     return left;
 }
 
+static void prepare_write(struct masking *m)
+{
+    if (m->is_undo) {
+        sql_rows_watch_held(&m->run, m->target.table);
+    }
+    if (m->target.table->has_deferrable) {
+        dr_sql_command(&m->run.x, "SET CONSTRAINTS ALL IMMEDIATE");
+    }
+}
+
+bool sql_mask_write_unread(struct masking *m, struct sql_list items)
+{
+    prepare_write(m);
+    m->is_unread = true;
+    const bool is_written = write_some(m, items);
+    m->is_unread = false;
+    return is_written;
+}
+
 void sql_mask_write(struct masking *m, struct sql_list items)
 {
     if (m->is_undo) {
@@ -433,11 +496,8 @@ void sql_mask_write(struct masking *m, struct sql_list items)
         if (items.count == 0) {
             return;
         }
-        sql_rows_watch_held(&m->run, m->target.table);
     }
-    if (m->target.table->has_deferrable) {
-        dr_sql_command(&m->run.x, "SET CONSTRAINTS ALL IMMEDIATE");
-    }
+    prepare_write(m);
     if (m->target.key.count == 0) {
         sql_mask_write_keyless(m, items);
         return;

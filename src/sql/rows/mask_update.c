@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares the rows of an update with its archive, and decides which ones its undo writes. The
  * other statements of a file have a say in that (versions.h). */
+#include <string.h>
+
 #include "sql/rows/mask_private.h"
 
 static bool is_there(struct masking *m, struct sql_item *item)
@@ -94,6 +96,69 @@ bool sql_mask_plan_update_undo(struct masking *m, struct sql_item *item)
     }
     return state == SQL_HAS_NEW ||
            (state == SQL_WAS_EQUAL && m->target.fires && m->count > 0 && row->has_other_changes);
+}
+
+/* ---- without reading ---- */
+
+/* Whether only the updated columns decide about a row, and the server can compare those exactly. On
+ * MariaDB the check would cost as much as the read. */
+static bool may_skip_reading(struct masking *m)
+{
+    const struct sql_target *t = &m->target;
+    const struct dr_restore *restore = m->batch->range->restore;
+    bool may = m->run.x.is_pg && dr_sql_batch_mode(m->batch) == DR_RESTORE_WRITE &&
+               restore != NULL && json_object_size(restore->lost) == 0 && !t->fires &&
+               !t->known->has_other_rows && sql_mask_can_look_up(m) &&
+               !(restore->is_repeat && json_object_get(m->batch->schema, "witnesses") != NULL);
+    for (uint32_t i = 0; may && i < m->count; i++) {
+        const struct sql_pair *p = &t->pair[m->column[i].pair];
+        const bool is_enum = p->to->labels != NULL && !p->to->is_domain;
+        may = is_enum || sql_rows_is_plain_pair(&m->run, p);
+    }
+    return may && sql_rows_read_held(&m->run, t->table).name == NULL;
+}
+
+static void assume_updated(struct masking *m, struct sql_item *item)
+{
+    item->found = 1;
+    for (uint32_t i = 0; i < m->count; i++) {
+        sql_mask_row(item)->cell[i].now = item->value[m->column[i].after];
+    }
+}
+
+bool sql_mask_undo_unread(struct masking *m, struct sql_list items)
+{
+    if (!m->is_update || items.count == 0 || !may_skip_reading(m)) {
+        return false;
+    }
+    struct sql_list due = {sql_rows_alloc(&m->run, items.count, sizeof(struct sql_item *)), 0};
+    for (size_t n = items.count; sql_rows_ok(&m->run) && n-- > 0;) {
+        assume_updated(m, items.at[n]);
+        if (sql_mask_plan_update_undo(m, items.at[n])) {
+            due.at[due.count++] = items.at[n];
+        }
+    }
+    if (due.count == 0 || sql_mask_write_unread(m, due)) {
+        return true;
+    }
+    for (size_t n = 0; sql_rows_ok(&m->run) && n < items.count; n++) {
+        items.at[n]->state = SQL_TODO;
+        memset(sql_mask_row(items.at[n])->cell, 0, m->count * sizeof(struct masked_cell));
+    }
+    return false;
+}
+
+void sql_mask_note_other_rows(struct masking *m, struct sql_list items)
+{
+    if (!m->is_update || items.count == 0 || m->target.fires || !sql_rows_ok(&m->run)) {
+        return;
+    }
+    bool has_any = false;
+    for (size_t n = 0; !has_any && n < items.count; n++) {
+        struct sql_item *item = items.at[n];
+        has_any = item->state != SQL_WRITTEN && sql_mask_judge_update(m, item) != SQL_WAS_EQUAL;
+    }
+    m->target.known->has_other_rows = has_any;
 }
 
 /* ---- a dry run ---- */

@@ -208,6 +208,8 @@ bool sql_rows_is_earlier_value(struct sql_run *r, struct sql_item *item, uint32_
 /* Whether a column that was read as `now` has `value`, once the later statements are undone. */
 bool sql_rows_has_value(struct sql_run *r, struct sql_item *item, uint32_t pair,
                         const struct dr_value *value, const struct dr_value *now);
+/* Whether a unique index other than the primary key may depend on the pair's column. */
+bool sql_rows_is_unique(const struct sql_target *t, uint32_t pair);
 /* In a dry run: whether the undo of a later statement would free a unique value of the item. */
 bool sql_rows_is_freed(struct sql_run *r, const struct sql_item *item);
 /* Note what a dry run has written. `replaced` has, by pair, the value that gave way to the archived
@@ -342,6 +344,8 @@ struct sql_known {
     uint64_t call;       /* in which the stamp was last compared */
     bool is_sampled;     /* a load has compared its new columns with the oldest rows */
     bool has_rows_there; /* the last load met some, so the next one looks before it writes */
+    bool has_other_rows; /* the same for an undo that met rows without the update's values */
+    bool has_asked_engine, is_innodb;
 };
 
 struct dr_sql_loader {
@@ -433,6 +437,17 @@ bool sql_rows_is_same_table(const struct sql_target *t); /* as far as the catalo
 void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_t pair);
 bool sql_rows_has_computed_default(const struct dr_sql_column *c);
 
+/* ---- certain.c ---- */
+
+/* A write is certain to be exact if the table and its pairs are plain, and no value may be
+ * replaced. The first may ask the server. */
+bool sql_rows_is_plain_table(struct sql_run *r, const struct sql_target *t, enum dr_sql_event event,
+                             size_t row_count);
+bool sql_rows_is_plain_pair(const struct sql_run *r, const struct sql_pair *p);
+/* MariaDB silently turns NULL into the time, or the next number, in some NOT NULL columns. */
+bool sql_rows_may_replace(const struct sql_run *r, const struct sql_pair *p,
+                          const struct dr_value *v);
+
 /* ---- compare.c ---- */
 
 struct dr_value sql_rows_trim(const struct dr_value *v); /* 1.50 to 1.5, 1.0 to 1 */
@@ -482,6 +497,9 @@ void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowi
 void sql_rows_add_key_match(struct sql_run *r, const struct sql_item *item);
 /* The first items, at least one, whose keys fit into one statement; and the condition for them. */
 struct sql_list sql_rows_first_keys(struct sql_list items);
+/* The same, or more if their keys are consecutive integers. Falling ones must be reversed for
+ * sql_rows_add_keys. */
+struct sql_list sql_rows_first_keys_or_run(struct sql_list items, bool is_falling);
 void sql_rows_add_keys(struct sql_run *r, struct sql_list items);
 
 /* ---- remove.c ---- */

@@ -328,6 +328,29 @@ struct sql_list sql_rows_first_keys(struct sql_list items)
                              fit_keys(items.at[0]->target, items, LIST_KEYS_MAX, LIST_BYTES_MAX)};
 }
 
+static bool are_neighbours(const struct dr_value *low, const struct dr_value *high)
+{
+    return low->type == DR_V_INT && high->type == DR_V_INT && low->i < high->i &&
+           low->i + 1 == high->i;
+}
+
+struct sql_list sql_rows_first_keys_or_run(struct sql_list items, bool is_falling)
+{
+    const struct sql_target *t = items.at[0]->target;
+    const uint32_t pair = t->key.at[0];
+    const bool is_integer = t->key.count == 1 && !t->pair[pair].is_retyped &&
+                            t->pair[pair].to->logical == DR_LOGICAL_INTEGER;
+    size_t count = 1;
+    for (; is_integer && count < items.count; count++) {
+        const struct dr_value *before = &items.at[count - 1]->value[pair];
+        const struct dr_value *key = &items.at[count]->value[pair];
+        if (!(is_falling ? are_neighbours(key, before) : are_neighbours(before, key))) {
+            break;
+        }
+    }
+    return count > LIST_KEYS_MAX ? (struct sql_list){items.at, count} : sql_rows_first_keys(items);
+}
+
 void sql_rows_add_keys(struct sql_run *r, struct sql_list items)
 {
     if (items.count == 1) {

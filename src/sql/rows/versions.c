@@ -259,7 +259,7 @@ bool sql_rows_has_value(struct sql_run *r, struct sql_item *item, uint32_t pair,
 
 /* ---- a dry run ---- */
 
-static bool is_unique(const struct sql_target *t, uint32_t pair)
+bool sql_rows_is_unique(const struct sql_target *t, uint32_t pair)
 {
     const struct dr_sql_table *table = t->table;
     for (const struct dr_sql_index *x = table->index; x < table->index + table->index_count; x++) {
@@ -279,7 +279,7 @@ bool sql_rows_is_freed(struct sql_run *r, const struct sql_item *item)
     const struct sql_target *t = item->target;
     struct sql_history history = {0};
     for (uint32_t i = 0; v != NULL && v->is_dry_run && i < t->pair_count; i++) {
-        if (is_unique(t, i)) {
+        if (sql_rows_is_unique(t, i)) {
             look_up(r, v, hash_unique(v, t, i, &item->row->value[i]), &history);
         }
     }
@@ -335,7 +335,7 @@ void sql_rows_note_updated(struct sql_run *r, struct sql_item *item,
             continue;
         }
         cell[record.cell_count++] = hash_cell(v, t->pair[i].from->name, &item->row->value[i]);
-        if (replaced[i]->type != DR_V_NULL && is_unique(t, i) &&
+        if (replaced[i]->type != DR_V_NULL && sql_rows_is_unique(t, i) &&
             !sql_rows_is_equal(r, &t->pair[i], replaced[i], &item->row->value[i])) {
             save_in_run(r, v,
                         (struct record){hash_unique(v, t, i, replaced[i]), .kind = RECORD_UPDATED});

@@ -173,13 +173,17 @@ void sql_table_read_storage(struct sql_reading *r)
     }
 }
 
+bool dr_sql_table_shows_triggers(const struct dr_sqldb *db)
+{
+    const struct dr_sqldb_info *info = dr_sqldb_info(db);
+    return !info->is_mysql && info->version >= MARIADB_SHOWS_TRIGGERS;
+}
+
 static void take_privileges(struct sql_reading *r, const struct dr_value *v)
 {
-    const struct dr_sqldb_info *info = dr_sqldb_info(r->x.db);
     r->table->privileges = (struct dr_sql_privileges){
         .login = sql_table_text(r, &v[0]),
-        .may_miss_triggers =
-            sql_table_is_true(&v[1]) && (info->is_mysql || info->version < MARIADB_SHOWS_TRIGGERS),
+        .may_miss_triggers = sql_table_is_true(&v[1]) && !dr_sql_table_shows_triggers(r->x.db),
         .may_delete = sql_table_is_true(&v[2]),
         .may_insert = sql_table_is_true(&v[3]),
         .may_create = sql_table_is_true(&v[4])};

@@ -240,6 +240,8 @@ DR_DEFINE_AUTO(sql_table, struct dr_sql_table *, dr_sql_table_destroy)
 struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const char *name);
 /* Whether an enabled trigger or rule runs for one of the events. */
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events);
+/* MariaDB and MySQL: whether the server lists triggers to a login without the privilege TRIGGER. */
+bool dr_sql_table_shows_triggers(const struct dr_sqldb *db);
 /* Whether such a change runs triggers or MariaDB's generated columns, which see the session's zone.
  */
 bool dr_sql_table_reads_zone(const struct dr_sql_table *t, unsigned events);
