@@ -14,7 +14,8 @@
 #include "base/words.h"
 #include "sql/rows/mask_private.h"
 
-enum { ROWS_MAX = 5000, BYTES_MAX = 1024 * 1024, BYTES_AROUND_VALUE = 24, NUMBERS_PER_ROW_MAX = 3 };
+enum { ROWS_MAX = 5000, BYTES_MAX = 1024 * 1024, NUMBERS_PER_ROW_MAX = 3 };
+enum { BYTES_AROUND_KEY = 24, BYTES_AROUND_VALUE = 48 }; /* a number, and its position */
 
 static const struct sql_pair *key_pair(const struct masking *m, uint32_t k)
 {
@@ -126,12 +127,12 @@ static size_t count_bytes(const struct masking *m, struct sql_item *item)
 {
     size_t bytes = 0;
     for (uint32_t k = 0; k < m->target.key.count; k++) {
-        bytes += 2 * item->value[m->target.key.at[k]].len + BYTES_AROUND_VALUE;
+        bytes += 2 * item->value[m->target.key.at[k]].len + BYTES_AROUND_KEY;
     }
     for (uint32_t i = 0; i < m->count; i++) {
         const struct masked_cell *cell = &sql_mask_row(item)->cell[i];
         bytes += 2 * (cell->wanted.len + (m->is_unread ? cell->now.len : 0));
-        bytes += 2 * BYTES_AROUND_VALUE;
+        bytes += BYTES_AROUND_VALUE;
     }
     return bytes;
 }
