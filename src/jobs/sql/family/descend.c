@@ -8,7 +8,7 @@
 
 #include <inttypes.h>
 
-enum { CYCLE_ROWS_MAX = 1000000, TRIES_PER_LIMIT = 16, LISTED_KEYS_MAX = 20000 };
+enum { CYCLE_ROWS_MAX = 1000000, TRIES_PER_LIMIT = 16 };
 
 static bool is_going(const struct family_run *r)
 {
@@ -81,31 +81,6 @@ const char *family_children_of(struct family_run *r, const struct family_link *l
     return dr_str_text(buffer);
 }
 
-/* Without an index, InnoDB locks each row that it looks at. A lock on any row of the child would
- * then fail the batch, however small. So a plain read finds the keys first, and the condition gets
- * those. Only a relation can lack an index there, and the sweep finds its late children. */
-static const char *narrow_to_keys(struct family_db *db, const struct family_link *l,
-                                  const char *condition)
-{
-    struct family_table *t = l->child;
-    if (db->x.dialect != DR_SQL_MARIADB || l->is_declared || t->key.count == 0 ||
-        family_link_index(l) != NULL) {
-        return condition;
-    }
-    struct family_rows keys = family_rows_of_keys(t);
-    family_rows_read(db, &keys,
-                     dr_sql_format(&db->x, "SELECT %s FROM %s WHERE %s LIMIT %d", t->key.text,
-                                   t->quoted, condition, LISTED_KEYS_MAX));
-    if (keys.count == LISTED_KEYS_MAX) {
-        return condition;
-    }
-    const char *by_key = family_by_key(db, &keys);
-    /* A key may have changed meanwhile, or have no exact literal. */
-    const bool finds_all =
-        dr_sql_count(&db->x, "SELECT count(*) FROM %s WHERE %s", t->quoted, by_key) == keys.count;
-    return finds_all ? dr_sql_format(&db->x, "%s AND %s", by_key, condition) : condition;
-}
-
 static bool is_in_cycle(const struct family_link *l)
 {
     return l->action == FAMILY_DELETE && l->child->component == l->parent->component;
@@ -117,9 +92,9 @@ void family_follow(struct family_run *r, const struct family_link *l, const char
         return;
     }
     if (l->action == FAMILY_DELETE) {
-        family_purge_where(r, l->child, narrow_to_keys(&r->db, l, condition));
+        family_purge_where(r, l->child, condition);
     } else if (l->action != FAMILY_KEEP) {
-        if (!family_reset(r, l, narrow_to_keys(&r->db, l, condition), room_of(r))) {
+        if (!family_reset(r, l, condition, room_of(r))) {
             stop(r, FAMILY_FULL);
         }
     } else if (dr_sql_count(&r->db.x, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
@@ -214,9 +189,9 @@ static uint64_t find_closure(struct family_run *r, struct family_rows start, uin
         for (const struct family_link *l = level->table->links; l != NULL && c->seen.count <= limit;
              l = l->next) {
             if (is_in_cycle(l)) {
-                const char *children = family_children_of(r, l, level, &buffer);
-                children = narrow_to_keys(&r->db, l, children);
-                add_level(&r->db, c, lock_rows(r, l->child, children, limit + 1));
+                add_level(
+                    &r->db, c,
+                    lock_rows(r, l->child, family_children_of(r, l, level, &buffer), limit + 1));
             }
         }
     }
