@@ -181,7 +181,7 @@ static void test_yielding_keeps_the_size_that_slow_items_or_a_timeout_have_set(v
     struct dr_pace p = {.items = 20};
     dr_pace_yield(&p, &t, true);
     assert_int_equal(dr_yield_next(&p.yield, &t, &empty).items, 20);
-    dr_pace_note(&p, &t, 1, 30000, false);
+    dr_pace_note_failure(&p, &t, 30000);
     assert_int_equal(dr_yield_next(&p.yield, &t, &empty).items, 5);
 }
 

@@ -194,10 +194,18 @@ static void test_timeouts_are_not_taken_for_a_fixed_cost(void **state)
 {
     struct run r = settled((struct curve){.item_ms = 0.1}, 0, false);
     for (int i = 0; i < 20; i++) {
-        dr_pace_note(&r.pace, &r.tuning, 1, 30000, false);
+        dr_pace_note_failure(&r.pace, &r.tuning, 30000);
     }
     assert_int_equal(dr_pace_items(&r.pace, &r.tuning), 1);
     assert_int_equal(dr_pace_overhead(&r.pace, &r.tuning), DR_OVERHEAD_SMALL);
+}
+
+static void test_a_timeout_shrinks_batches_that_a_fixed_cost_has_made_long(void **state)
+{
+    struct run r = settled((struct curve){.fixed_ms = 25000, .item_ms = 10}, 0, false);
+    const uint64_t before = r.pace.items;
+    dr_pace_note_failure(&r.pace, &r.tuning, 30000);
+    assert_in_range(dr_pace_items(&r.pace, &r.tuning), 1, before / 2);
 }
 
 static void test_batches_of_the_largest_size_are_not_interrupted_by_probes(void **state)
@@ -265,6 +273,7 @@ int main(void)
         cmocka_unit_test(test_batches_follow_a_cost_that_changes_midway),
         cmocka_unit_test(test_a_step_that_reads_ahead_gets_the_same_sizes),
         cmocka_unit_test(test_timeouts_are_not_taken_for_a_fixed_cost),
+        cmocka_unit_test(test_a_timeout_shrinks_batches_that_a_fixed_cost_has_made_long),
         cmocka_unit_test(test_batches_of_the_largest_size_are_not_interrupted_by_probes),
         cmocka_unit_test(test_slow_round_trips_are_named_as_such),
         cmocka_unit_test(test_yielding_batches_do_not_collapse_either),

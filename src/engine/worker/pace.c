@@ -162,6 +162,16 @@ void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, d
     p->is_probing = was_full && !p->is_probing && is_probe_due(p, t);
 }
 
+void dr_pace_note_failure(struct dr_pace *p, const struct dr_tuning *t, double ms)
+{
+    const double busy_ms = fmax(ms - p->network_ms, 0.1);
+    const double allowed_ms = fmax((double)t->batch_target_ms - p->network_ms, p->network_ms);
+    if (busy_ms > allowed_ms) {
+        resize(p, t, allowed_ms / busy_ms);
+    }
+    p->is_probing = false;
+}
+
 enum dr_overhead_kind dr_pace_overhead(const struct dr_pace *p, const struct dr_tuning *t)
 {
     const double fixed_ms = p->is_yielding ? p->yield.overhead_ms : overhead_ms(&p->overhead);

@@ -329,7 +329,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     }
     if (rc != DR_OK) {
         if (is_counted && budget.items_max > 1 && (rc == DR_UNREACHABLE || rc == DR_BUSY)) {
-            dr_pace_note(&w->pace, &o.tuning, 1, ms, false); /* a timeout shrinks the next batch */
+            dr_pace_note_failure(&w->pace, &o.tuning, ms);
         }
         return rc;
     }

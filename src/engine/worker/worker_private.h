@@ -59,6 +59,9 @@ struct dr_budget dr_pace_budget(const struct dr_pace *p, const struct dr_tuning 
 /* A batch of `read` items took `ms`; `was_full` when it ended at its item limit. */
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
                   bool was_full);
+/* A batch has failed after `ms`, perhaps by a timeout. If that was above the target, the next one
+ * is smaller, whatever the overhead. */
+void dr_pace_note_failure(struct dr_pace *p, const struct dr_tuning *t, double ms);
 /* Which overhead, if any, makes batches longer than they should be. */
 enum dr_overhead_kind dr_pace_overhead(const struct dr_pace *p, const struct dr_tuning *t);
 
