@@ -27,14 +27,23 @@ enum {
 
 /* ---- for the session ---- */
 
+/* Only an attempt tells, since hosted servers allow the setting in ways of their own. Each refusal
+ * is an error in the server's log, so it is remembered for a while. */
 bool sql_rows_can_mute(struct sql_run *r)
 {
+    enum { DENIED_MS = 10000 };
+    struct dr_sql_loader *loader = r->loader;
     if (r->x.dialect != DR_SQL_POSTGRES) {
         return r->x.dialect == DR_SQL_SQLITE;
     }
+    if (loader->mute_denied_at != 0 && dr_mono_now() - loader->mute_denied_at < DENIED_MS) {
+        return false;
+    }
     dr_str_add(&r->x.text, "SELECT set_config('session_replication_role', "
                            "current_setting('session_replication_role'), true)");
-    return sql_rows_attempt(r, NULL, NULL) == DR_OK;
+    const enum dr_code rc = sql_rows_attempt(r, NULL, NULL);
+    loader->mute_denied_at = rc == DR_DENIED ? dr_mono_now() : 0;
+    return rc == DR_OK;
 }
 
 void sql_rows_mute(struct sql_run *r, bool is_muted)

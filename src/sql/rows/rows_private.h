@@ -2,6 +2,7 @@
 /* Shared by the files of the loader. A run is a script, so its first failure sticks. */
 #pragma once
 
+#include "base/clock.h"
 #include "base/set.h"
 #include "sql/db/script.h"
 #include "sql/rows/rows.h"
@@ -353,7 +354,8 @@ struct dr_sql_loader {
     struct sql_known *known;
     size_t known_count;
     uint64_t call;
-    bool is_muted; /* by dr_sql_loader_mute */
+    bool is_muted;             /* by dr_sql_loader_mute */
+    dr_mono_ms mute_denied_at; /* 0: it was not */
     bool has_retried_without_triggers;
     bool has_untried_rows; /* a dry run has left rows out, to which later ones may refer */
     struct dr_sql_gate gate;
