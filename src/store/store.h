@@ -316,8 +316,8 @@ struct dr_take {
     const struct dr_cursor *from;
     /* Called with the batch filled. Nothing is erased unless it returns DR_OK. */
     enum dr_code (*before_commit)(void *arg, struct dr_err *err);
-    /* Optional. A store may call it when the batch is final and only has to be changed. From then
-     * on, the take of the next batch does not get in its way. */
+    /* Optional. A store may call it once the batch's end is final; its items may still be missing.
+     * From then on, the take of the next batch does not get in its way. */
     void (*after_reading)(void *arg);
     /* Optional. A store without transactions calls it after a failure, before it counts. */
     void (*await_outcome)(void *arg);

@@ -42,10 +42,15 @@ const struct sql_store_index *sql_store_find_time_index(const struct sql_store_t
 }
 
 /* Beside compressed chunks, rows are deleted by their positions, which the server refuses there. */
-bool sql_store_follow_time(struct sql_store_walk *w, const struct dr_range *r)
+bool sql_store_follow_time(const struct sql_store *s, struct sql_store_walk *w,
+                           const struct dr_range *r)
 {
+    enum { VERSION_WITH_TIES = 130000 };
     const struct sql_store_table *t = w->table;
-    if (t->time == NULL || r->mask != NULL || w->spec.is_slice || w->spec.where == NULL) {
+    if (t->time == NULL || s->info->version < VERSION_WITH_TIES) {
+        return false;
+    }
+    if (r->mask != NULL || w->spec.is_slice || w->spec.where == NULL) {
         return false;
     }
     const bool is_plain_time = t->time->class == SQL_STORE_TIME || t->time->class == SQL_STORE_INT;

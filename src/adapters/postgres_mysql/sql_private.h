@@ -615,7 +615,8 @@ const struct sql_store_index *sql_store_find_time_index(const struct sql_store_t
 bool sql_store_needs_time_index(const struct sql_store_walk *w, const struct sql_store_index *x);
 /* Orders a walk without a key by the time alone, where an index and the expression allow it.
  * Returns whether it has. */
-bool sql_store_follow_time(struct sql_store_walk *w, const struct dr_range *r);
+bool sql_store_follow_time(const struct sql_store *s, struct sql_store_walk *w,
+                           const struct dr_range *r);
 /* The times of the next selected rows of such a walk, and the number of selected rows that have
  * those times. That is at least `rows`, unless fewer are left. */
 struct sql_store_window {

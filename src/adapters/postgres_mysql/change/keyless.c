@@ -584,7 +584,7 @@ static enum dr_code scan(struct sql_store *s, const struct dr_range *r,
 {
     struct progress p = {.field = {{.type = DR_V_INT}, {.type = DR_V_INT}}};
     struct sql_store_walk by_time = *w;
-    if (!is_brief_scan(budget) && sql_store_follow_time(&by_time, r)) {
+    if (!is_brief_scan(budget) && sql_store_follow_time(s, &by_time, r)) {
         DR_TRY(enter_window(s, &by_time, budget, from, batch->arena, &p, err));
     } else {
         DR_TRY(enter_table(s, w, from, &p, err));

@@ -62,7 +62,7 @@ static bool plan_take(struct taking *x)
 {
     const struct sql_store_change *c = &x->change;
     const struct sql_store_table *t = c->table;
-    if (t->key_count == 0 && !sql_store_follow_time(&x->change.walk, c->range)) {
+    if (t->key_count == 0 && !sql_store_follow_time(c->store, &x->change.walk, c->range)) {
         return false;
     }
     if (!is_plain(c) || (x->take->from->len == 0 && !c->walk.spec.is_slice) ||
