@@ -11,6 +11,8 @@
 #include "engine/operation/cause.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
+#include "engine/plan/warnings.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/neighbours.h"
 
@@ -226,6 +228,22 @@ static void tell_limits(struct telling *t)
     }
 }
 
+/* An unattended run has not shown these hints. A summary that cannot be read has none. */
+static void tell_missing_indexes(struct telling *t)
+{
+    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    if (dr_job_read_summary(t->q, t->op->id, &summary, &(struct dr_err){0}) != DR_OK) {
+        return;
+    }
+    const struct dr_warnings *warnings = dr_plan_stored_warnings(summary, arena);
+    for (const struct dr_warning *w = dr_warnings_first(warnings); w != NULL; w = w->next) {
+        if (w->code == DR_WARN_NEEDS_INDEX || w->code == DR_WARN_CHILD_NEEDS_INDEX) {
+            dr_str_addf(t->out, "The plan found a missing index: %s\n", w->text);
+        }
+    }
+}
+
 static enum dr_code tell_overhead(struct telling *t, struct dr_err *err)
 {
     DR_AUTO(json) json_t *overhead = NULL;
@@ -340,6 +358,7 @@ enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, struct dr
     if (!is_over) {
         tell_limits(&t);
         tell_disk(&t);
+        tell_missing_indexes(&t);
         DR_TRY(dr_each_unsettled_op(q, tell_if_goes_first, &t, err));
     }
     DR_TRY(tell_overhead(&t, err));

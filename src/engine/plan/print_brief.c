@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints what a person needs to approve a deletion: what, how many, how long, and the way back.
  * Pure. */
+#include "data/warning.h"
 #include "engine/plan/plan_private.h"
 
 #include <inttypes.h>
@@ -93,6 +94,16 @@ static uint64_t speed_of(const struct dr_tuning *t, double idle_items_s, bool yi
     return t->rate_items_s > 0 && t->rate_items_s < speed ? t->rate_items_s : speed;
 }
 
+static bool has_child_without_index(const struct dr_plan *p)
+{
+    for (const struct dr_warning *w = dr_warnings_first(p->warnings); w != NULL; w = w->next) {
+        if (w->code == DR_WARN_CHILD_NEEDS_INDEX) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void add_time(const struct dr_plan *p, bool yields, struct dr_str *out)
 {
     char least[TEXT_BYTES], most[TEXT_BYTES];
@@ -110,6 +121,7 @@ static void add_time(const struct dr_plan *p, bool yields, struct dr_str *out)
         dr_str_addf(out, "roughly %s to %s", least, dr_human_ms(slow_ms, most, sizeof most));
     }
     dr_str_add(out, reads_everything(p) ? ", plus reading everything" : "");
+    dr_str_add(out, has_child_without_index(p) ? ", or far longer without the index" : "");
     dr_str_add(out, t->throttle_query[0] != '\0' ? ", plus waiting for the throttle query" : "");
 }
 
