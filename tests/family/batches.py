@@ -5,13 +5,14 @@ import json
 import pathlib
 
 from checks import roll_back
-from harness import ALL, INNODB, ask_json, case, same, serving, start_over, until
+from harness import ALL, INNODB, KILLED, ask_json, case, same, serving, start_over, until
 from tcp_proxy import Rule, TcpProxy
 
 POSTS, MARKS = 400, 2000
 OLD = ["--table", "posts", "--where", "is_old = 1", "--with-children"]
 LARGE_BATCHES = ["--batch-min", "2000"]  # however slow the machine is
 RELATION = ["--relation", "marks.post=posts"]
+LOCK_WAITS = "SELECT count(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT'"
 
 REPOSTS = "ALTER TABLE posts ADD FOREIGN KEY (repost_of) REFERENCES posts ON DELETE CASCADE"
 REPLIES = "ALTER TABLE posts ADD FOREIGN KEY (reply_to) REFERENCES posts ON DELETE "
@@ -125,13 +126,33 @@ def test_relations_without_an_index_leave_the_batches_large(site):
 
 
 @case(*INNODB)
-def test_a_lock_on_another_row_of_such_a_child_does_not_shrink_the_batches(site):
+def test_an_uncommitted_child_of_such_a_relation_is_not_left_behind(site):
     create_posts(site)
     with contextlib.closing(site.connect()) as application:
-        application.query(f"BEGIN; SELECT 1 FROM marks WHERE id = {POSTS + 2} FOR UPDATE")
-        commits = count_commits(site, *RELATION, "--run-time", "100s")
-    assert 0 < commits < 10, commits
+        application.query("BEGIN; INSERT INTO marks VALUES (-1, 2)")
+        process = site.start("sql", "purge", "--url", site.url, "--yes", *OLD, *RELATION)
+        until(lambda: process.poll() is not None or site.numbers(LOCK_WAITS) != [0], pause=0.2)
+        application.query("COMMIT")
+        site.finish(process)
     same(site.numbers(f"SELECT id FROM marks WHERE post < {POSTS}"), [])
+
+
+@case("postgres")
+def test_an_index_that_only_ends_with_the_key_is_not_searched_for_each_parent(site):
+    create_posts(site, "int", "CASCADE", "CREATE INDEX marks_pair ON marks (id, post)")
+    with site.may_skip_checks():
+        site.purge(*OLD, *LARGE_BATCHES)
+    assert scans_of_marks(site) > 0
+    searches = site.numbers("SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelname = 'marks_pair'")[0]
+    assert searches < POSTS / 8, searches
+
+
+@case("postgres")
+def test_explain_repeats_the_index_that_the_plan_has_advised(site):
+    create_posts(site, "int", "CASCADE")
+    site.drover("sql", "purge", "--url", site.url, "--yes", *OLD, code=KILLED, DROVER_FAULT="worker.leased=kill")
+    explained = json.loads(site.drover("explain", "1", "--json"))
+    assert any("marks_post" in line for line in explained["explanation"]), explained
 
 
 @case("postgres")

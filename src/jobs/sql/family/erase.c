@@ -147,7 +147,7 @@ static enum dr_code erase_families(void *run, struct dr_err *err)
         locked = lock_roots(r, keys);
     }
     family_set(&r->db, waits_for_locks(r) ? NULL : r->db.x.syntax->brief_wait);
-    family_set(&r->db, r->db.x.syntax->use_indexes);
+    family_indexes_prefer(r->model);
     family_originals_read(r, &locked);
     family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 500" : NULL);
     family_purge_rows(r, locked);

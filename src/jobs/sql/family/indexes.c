@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the index through which the server reaches the children of each link, for the plan. */
+/* Finds the index through which the server reaches the children of each link. */
 #include "jobs/sql/family/model_private.h"
 
 #include "sql/walk/lookup.h"
@@ -47,6 +47,33 @@ void family_indexes_find(struct family_model *m)
     for (size_t i = 0; i < count; i++) {
         doubtful[i]->index = lookup[i].index;
     }
+}
+
+/* Whether an index has a column of the link, but not at its start. */
+static bool has_trailing_index(const struct family_link *l)
+{
+    for (const struct family_index *x = l->child->indexes; x != NULL; x = x->next) {
+        for (size_t i = 1; i < x->columns.count; i++) {
+            if (family_columns_have(&l->from, x->columns.at[i])) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Forced to use an index that only ends with a link's column, PostgreSQL reads all of it once for
+ * each key of the list. */
+void family_indexes_prefer(const struct family_model *m)
+{
+    for (size_t i = 0; i < m->order_count; i++) {
+        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (family_link_index(l) == NULL && has_trailing_index(l)) {
+                return;
+            }
+        }
+    }
+    family_set(m->db, m->db->x.syntax->use_indexes);
 }
 
 const char *family_indexes_missing(const struct family_model *m)

@@ -197,6 +197,8 @@ const char *family_link_index(const struct family_link *l);
 
 /* Sets `index` in all links, and asks the server where in doubt. Call it before the census. */
 void family_indexes_find(struct family_model *m);
+/* Has the server use indexes for the rest of the transaction, unless a scan may be far quicker. */
+void family_indexes_prefer(const struct family_model *m);
 /* "TABLE (COLUMNS)" of the first few links without an index in the catalog, or NULL. */
 const char *family_indexes_missing(const struct family_model *m);
 

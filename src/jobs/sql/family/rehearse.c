@@ -217,7 +217,7 @@ static void erase_first(struct rehearsal *h)
                                    t->handle.text, source, t->key.text,
                                    t->is_cyclic ? " DESC" : "", /* the end of a chain */
                                    FAMILIES_MAX));
-    family_set(db, db->x.syntax->use_indexes);
+    family_indexes_prefer(r->model);
     const struct family_rows locked =
         family_handles(db, t, family_by_key(db, &keys), db->x.syntax->delete_lock);
     family_originals_read(r, &locked);
