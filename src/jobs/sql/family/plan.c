@@ -48,8 +48,8 @@ static void warn_of_index(struct dr_plan *p, const json_t *line)
                              ? ", unless the login may set session_replication_role"
                              : "";
     dr_warn(p->warnings, DR_WARN_CHILD_NEEDS_INDEX,
-            "each deleted row of %s reads all of %s%s; first create this index: %s;",
-            dr_json_get_text(line, "parent"), table, unless, advice);
+            "each deleted row of %s reads all of %s%s; run %s;", dr_json_get_text(line, "parent"),
+            table, unless, advice);
 }
 
 static void add_tree(struct dr_plan *p, json_t *tree)
