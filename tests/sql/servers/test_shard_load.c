@@ -13,7 +13,8 @@ enum {
 };
 
 struct writer {
-    int k;
+    struct dr_sqldb *connection;
+    int64_t session;
     uint32_t number;
     uint32_t seed;
     bool is_fenced; /* it was refused: the move has come to its end */
@@ -69,9 +70,9 @@ static int write_on(void *arg)
 {
     struct writer *w = arg;
     struct dr_err e = {0};
-    struct dr_sqldb *c = NULL;
+    struct dr_sqldb *c = w->connection;
     int64_t before[IDS_EACH];
-    enum dr_code rc = dr_sqldb_open(server[w->k].admin_url, &c, &e);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && !atomic_load(&is_over)) {
         memcpy(before, w->value, sizeof before);
         (void)dr_wait_ms(3, NULL, NULL); /* or the log would grow faster than it is followed */
@@ -92,8 +93,9 @@ static int write_on(void *arg)
         }
         w->is_fenced = rc == DR_NOT_FOUND || /* held already */
                        (rc == DR_CONFLICT && strstr(e.msg, "drover: shard moved") != NULL);
-        /* It waited for too long, or lost its session and with it the transaction: the next one. */
-        rc = rc == DR_BUSY || rc == DR_UNREACHABLE ? DR_OK : rc;
+        if (rc == DR_BUSY) {
+            rc = DR_OK; /* it waited too long, and goes on with the next transaction */
+        }
     }
     if (rc != DR_OK && !w->is_fenced) {
         (void)snprintf(w->wrong, sizeof w->wrong, "%s: %.200s", dr_code_name(rc), e.msg);
@@ -106,7 +108,7 @@ static int write_on(void *arg)
 
 struct killer {
     int k;
-    bool is_on;
+    const struct writer *spared; /* WRITERS of them */
     atomic_uint kills;
 };
 
@@ -119,18 +121,26 @@ static bool has_passed(void *arg)
 }
 
 /* A session ends some time after it was told to. Waiting for that keeps the last kill from hitting
- * the checks that follow the move. */
-static bool kill_session(int k, struct dr_sqldb *c)
+ * the checks that follow the move.
+ *
+ * The writers log in as another user, but MariaDB lists a session as drover's while it runs one of
+ * drover's triggers. A writer killed at its commit would not know what was acknowledged. */
+static bool kill_session(const struct killer *x, struct dr_sqldb *c)
 {
+    const int k = x->k;
     const int64_t id = sql_number(
         c, k == PG ? "SELECT pid::bigint FROM pg_stat_activity WHERE usename = 'drover' "
                      "ORDER BY random() LIMIT 1"
                    : "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = 'drover' "
                      "ORDER BY RAND() LIMIT 1");
+    for (int i = 0; i < WRITERS; i++) {
+        if (id == x->spared[i].session) {
+            return false;
+        }
+    }
     return id != INT64_MIN && sql_kill(c, k == PG, id);
 }
 
-/* The writers come as another user, so their sessions are spared. */
 static int kill_on(void *arg)
 {
     struct killer *x = arg;
@@ -142,7 +152,7 @@ static int kill_on(void *arg)
         (void)dr_wait_ms(ms, NULL, NULL);
         while (!dr_wait_ms(1000, has_passed, &before)) {
         }
-        atomic_fetch_add(&x->kills, kill_session(x->k, c));
+        atomic_fetch_add(&x->kills, kill_session(x, c));
     }
     dr_sqldb_close(c);
     return 0;
@@ -231,7 +241,7 @@ static void move_with(int k, bool is_killing)
 {
     struct dr_shard_id id = id_of("users_s0");
     struct writer *w = calloc(WRITERS, sizeof *w);
-    struct killer killer = {.k = k};
+    struct killer killer = {.k = k, .spared = w};
     thrd_t thread[WRITERS + 1];
     const char *columns = "id BIGINT PRIMARY KEY, name VARCHAR(100), n BIGINT";
     assert_non_null(w);
@@ -245,7 +255,11 @@ static void move_with(int k, bool is_killing)
         sql_do(db[k][SOURCE], "GRANT ALL ON users_s0 TO PUBLIC");
     }
     for (uint32_t i = 0; i < WRITERS; i++) {
-        w[i] = (struct writer){.k = k, .number = i, .seed = i * 77 + 1};
+        w[i] = (struct writer){.number = i, .seed = i * 77 + 1};
+        w[i].connection = sql_open(server[k].admin_url);
+        w[i].session =
+            sql_number(w[i].connection, k == PG ? "SELECT pg_backend_pid()::bigint"
+                                                : "SELECT CAST(CONNECTION_ID() AS SIGNED)");
         memset(w[i].value, -1, sizeof w[i].value);
         assert_int_equal(thrd_create(&thread[i], write_on, &w[i]), thrd_success);
     }
