@@ -15,7 +15,7 @@ from sanitizers import Reports
 
 COUNTS = re.compile(r"(?:^| )(\d+) passed, \d+ failed(?:, (\d+) skipped)?")
 CMOCKA_COUNT = re.compile(r"^\[  (PASSED |SKIPPED) \] (\d+) test")
-COMPLAINT = re.compile(r"^(crash: )?FAIL|\[ +(ERROR|LINE) +\]|error:|Sanitizer")
+COMPLAINT = re.compile(r"^(crash: )?FAIL|^ERROR: |\[ +(ERROR|LINE) +\]|error:|Sanitizer")
 PASSED = re.compile(r"^ok |^\[ +(RUN|OK) +\]")
 TAIL_LINES, RECALLED_LINES = 60, 20
 
