@@ -214,6 +214,32 @@ enum dr_code dr_file_sync(int fd, const char *path, struct dr_err *err)
 }
 
 /* Reads to the end in growing pieces: a pipe or /proc file does not know its size before. */
+enum dr_code dr_file_read_some(int fd, const char *path, void *data, size_t bytes, size_t *got_out,
+                               struct dr_err *err)
+{
+    int failure = EINTR;
+    while (failure == EINTR) {
+        failure = dr_fault_io_pass();
+        const ssize_t got = failure == 0 ? read(fd, data, bytes) : -1;
+        if (got >= 0) {
+            *got_out = (size_t)got;
+            return DR_OK;
+        }
+        failure = failure == 0 ? errno : failure;
+    }
+    return dr_fail_errno(err, failure, "read", path);
+}
+
+enum dr_code dr_file_check_size(const char *path, size_t bytes, size_t bytes_max,
+                                struct dr_err *err)
+{
+    if (bytes > bytes_max) {
+        return dr_fail(err, DR_REFUSED, "%s: larger than the %zu bytes allowed here", path,
+                       bytes_max);
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char **data_out,
                                 size_t *bytes_out, struct dr_err *err)
 {
@@ -229,20 +255,10 @@ enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char
             }
             data = grown;
         }
-        int failure = dr_fault_io_pass();
-        ssize_t got = failure == 0 ? read(fd, data + used, room - used - 1) : -1;
-        if (got < 0) {
-            failure = failure == 0 ? errno : failure;
-            if (failure == EINTR) {
-                continue;
-            }
-            return dr_fail_errno(err, failure, "read", path);
-        }
-        used += (size_t)got;
-        if (used > bytes_max) {
-            return dr_fail(err, DR_REFUSED, "%s: larger than the %zu bytes allowed here", path,
-                           bytes_max);
-        }
+        size_t got = 0;
+        DR_TRY(dr_file_read_some(fd, path, data + used, room - used - 1, &got, err));
+        used += got;
+        DR_TRY(dr_file_check_size(path, used, bytes_max, err));
         if (got == 0) {
             break;
         }

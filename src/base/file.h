@@ -21,6 +21,12 @@ DR_MUST enum dr_code dr_file_write_all(int fd, const char *path, const void *dat
 DR_MUST enum dr_code dr_file_read_at(int fd, const char *path, uint64_t offset, void *data,
                                      size_t bytes, size_t *got_out, struct dr_err *err);
 DR_MUST enum dr_code dr_file_sync(int fd, const char *path, struct dr_err *err); /* fdatasync */
+/* One read() from a file or pipe. *got_out is 0 at its end. */
+DR_MUST enum dr_code dr_file_read_some(int fd, const char *path, void *data, size_t bytes,
+                                       size_t *got_out, struct dr_err *err);
+/* DR_REFUSED if a file has more than `bytes_max`. */
+DR_MUST enum dr_code dr_file_check_size(const char *path, size_t bytes, size_t bytes_max,
+                                        struct dr_err *err);
 /* Whole file into a fresh NUL-terminated block (dr_free); refused above `bytes_max`. */
 DR_MUST enum dr_code dr_file_load(const char *path, size_t bytes_max, char **data_out,
                                   size_t *bytes_out, struct dr_err *err);

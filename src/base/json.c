@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/long_text.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "base/yaml_private.h"
@@ -178,7 +179,7 @@ static char *write_text(const json_t *j, size_t flags)
 {
     struct dr_str s = {0};
     /* Through a callback, so that the text is not copied again. */
-    if (json_dump_callback(j, append_piece, &s, JSON_COMPACT | JSON_ENCODE_ANY | flags) != 0) {
+    if (dr_long_text_dump(j, append_piece, &s, JSON_COMPACT | JSON_ENCODE_ANY | flags) != 0) {
         dr_str_fini(&s);
         return NULL;
     }
@@ -187,7 +188,7 @@ static char *write_text(const json_t *j, size_t flags)
 
 void dr_json_append(struct dr_str *out, const json_t *j)
 {
-    const int failure = json_dump_callback(j, append_piece, out, JSON_COMPACT | JSON_ENCODE_ANY);
+    const int failure = dr_long_text_dump(j, append_piece, out, JSON_COMPACT | JSON_ENCODE_ANY);
     assert(failure == 0);
 }
 
@@ -206,8 +207,8 @@ static int hash_piece(const char *piece, size_t bytes, void *arg)
 bool dr_json_hash(const json_t *j, uint64_t *hash_out)
 {
     *hash_out = DR_FNV_START;
-    return json_dump_callback(j, hash_piece, hash_out,
-                              JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS) == 0;
+    return dr_long_text_dump(j, hash_piece, hash_out,
+                             JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS) == 0;
 }
 
 char *dr_json_text_in_order(const json_t *j)

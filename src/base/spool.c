@@ -69,20 +69,25 @@ static uint64_t start_of(const struct dr_spool *s, uint64_t n)
     return n == 0 ? 0 : s->upto[n - 1];
 }
 
-enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct dr_err *err)
+enum dr_code dr_spool_add_bytes(struct dr_spool *s, const void *data, size_t length,
+                                struct dr_err *err)
 {
-    const size_t length = strlen(text);
     const size_t bytes = length + DR_CIPHER_OVERHEAD_BYTES;
     DR_ARRAY_GROW(s->upto, s->count, s->room);
     DR_AUTO(free)
     uint8_t *message = dr_malloc(bytes);
     DR_TRY(s->fd < 0 ? open_file(s, err) : DR_OK);
-    memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
+    memcpy(message + DR_CIPHER_NONCE_BYTES, data, length);
     dr_cipher_seal(&s->key, NULL, 0, message, length);
     DR_TRY(dr_file_write_all(s->fd, s->path, message, bytes, err));
     s->upto[s->count] = start_of(s, s->count) + bytes;
     s->count++;
     return DR_OK;
+}
+
+enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct dr_err *err)
+{
+    return dr_spool_add_bytes(s, text, strlen(text), err);
 }
 
 enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out, struct dr_err *err)

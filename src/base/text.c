@@ -10,9 +10,10 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/str.h"
 
 static const char utf8_marker[] = "\xef\xbb\xbf";
-enum { MARKER_BYTES = sizeof utf8_marker - 1, CTRL_Z = 0x1a };
+enum { MARKER_BYTES = sizeof utf8_marker - 1, CTRL_Z = 0x1a, READ_BYTES = 16 * 1024 };
 
 /* By the byte-order mark, or by the zero bytes of two leading ASCII characters. NULL: UTF-8. */
 static const char *wide_encoding(const char *data, size_t bytes)
@@ -82,10 +83,9 @@ static void clean_lines(char *text, size_t length)
     memset(to, 0, (size_t)(text + length - to));
 }
 
-enum dr_code dr_text_convert(const char *name, const char *data, size_t bytes, char **out,
-                             struct dr_err *err)
+static enum dr_code convert_from(const char *encoding, const char *name, const char *data,
+                                 size_t bytes, char **out, struct dr_err *err)
 {
-    const char *encoding = wide_encoding(data, bytes);
     size_t length = bytes;
     char *text = dr_try_calloc(bytes + 1, encoding == NULL ? 1 : 2);
     *out = NULL;
@@ -107,6 +107,12 @@ enum dr_code dr_text_convert(const char *name, const char *data, size_t bytes, c
     }
     *out = text;
     return DR_OK;
+}
+
+enum dr_code dr_text_convert(const char *name, const char *data, size_t bytes, char **out,
+                             struct dr_err *err)
+{
+    return convert_from(wide_encoding(data, bytes), name, data, bytes, out, err);
 }
 
 enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, char **out,
@@ -147,6 +153,96 @@ enum dr_code dr_text_load(const char *path, size_t bytes_max, char **out, struct
     (void)close(fd);
     return rc;
 }
+
+/* ---- in pieces ---- */
+
+struct splitting {
+    const char *name;
+    const struct dr_text_pieces *pieces;
+    const char *encoding; /* as wide_encoding has it */
+    struct dr_str raw;    /* what has been read, and is in no piece yet */
+    size_t scanned;       /* no piece ends within that many bytes of it */
+    size_t file_bytes;
+};
+
+/* The code unit at `offset`. */
+static uint32_t unit_at(const struct splitting *s, size_t offset, size_t width)
+{
+    const bool is_little_endian = s->encoding != NULL && strstr(s->encoding, "LE") != NULL;
+    uint32_t unit = 0;
+    for (size_t i = 0; i < width; i++) {
+        unit = unit << 8 | (uint8_t)s->raw.data[offset + (is_little_endian ? width - 1 - i : i)];
+    }
+    return unit;
+}
+
+/* Returns the length of the next piece, or 0 if more has to be read. */
+static size_t measure_piece(struct splitting *s)
+{
+    size_t width = 1;
+    if (s->encoding != NULL) {
+        width = strstr(s->encoding, "16") != NULL ? 2 : 4;
+    }
+    for (; s->scanned + 2 * width <= s->raw.len; s->scanned += width) {
+        const uint32_t unit = unit_at(s, s->scanned, width);
+        if (unit == '\n' || (unit == '\r' && unit_at(s, s->scanned + width, width) != '\n')) {
+            return s->scanned + width;
+        }
+    }
+    return 0;
+}
+
+static enum dr_code give_piece(struct splitting *s, size_t bytes, struct dr_err *err)
+{
+    DR_AUTO(free) char *piece = NULL;
+    DR_TRY(convert_from(s->encoding, s->name, s->raw.data, bytes, &piece, err));
+    assert(piece != NULL);
+    clean_lines(piece, strlen(piece));
+    s->raw.len -= bytes;
+    memmove(s->raw.data, s->raw.data + bytes, s->raw.len + 1);
+    s->scanned = s->pieces->bytes_min;
+    return s->pieces->take(s->pieces->arg, piece, err);
+}
+
+static enum dr_code split(int fd, size_t bytes_max, struct splitting *s, struct dr_err *err)
+{
+    char block[READ_BYTES];
+    size_t got = 0;
+    do {
+        DR_TRY(dr_file_read_some(fd, s->name, block, sizeof block, &got, err));
+        s->file_bytes += got;
+        DR_TRY(dr_file_check_size(s->name, s->file_bytes, bytes_max, err));
+        dr_str_addn(&s->raw, block, got);
+        if (s->raw.len == s->file_bytes) { /* it still has the file's first bytes */
+            s->encoding = wide_encoding(s->raw.data, s->raw.len);
+        }
+        for (size_t bytes = measure_piece(s); bytes > 0; bytes = measure_piece(s)) {
+            DR_TRY(give_piece(s, bytes, err));
+        }
+    } while (got > 0);
+    return give_piece(s, s->raw.len, err);
+}
+
+enum dr_code dr_text_load_pieces(const char *path, size_t bytes_max,
+                                 const struct dr_text_pieces *pieces, struct dr_err *err)
+{
+    const bool is_standard_input = strcmp(path, "-") == 0;
+    struct splitting s = {
+        .name = dr_text_source(path), .pieces = pieces, .scanned = pieces->bytes_min};
+    int fd = STDIN_FILENO;
+    assert(pieces->bytes_min % sizeof(uint32_t) == 0);
+    if (!is_standard_input) {
+        DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
+    }
+    const enum dr_code rc = split(fd, bytes_max, &s, err);
+    if (!is_standard_input) {
+        (void)close(fd);
+    }
+    dr_str_fini(&s.raw);
+    return rc;
+}
+
+/* ---- secrets ---- */
 
 /* The open file is both checked and read, so that nobody can swap it in between. */
 enum dr_code dr_text_load_private(const char *path, size_t bytes_max, char **out,

@@ -26,6 +26,16 @@ DR_MUST enum dr_code dr_text_load(const char *path, size_t bytes_max, char **out
  * A file that is missing or too large is DR_INPUT. */
 DR_MUST enum dr_code dr_text_load_private(const char *path, size_t bytes_max, char **out,
                                           struct dr_err *err);
+
+struct dr_text_pieces {
+    size_t bytes_min; /* of the file for each piece but the last; a multiple of 4 */
+    enum dr_code (*take)(void *arg, const char *piece, struct dr_err *err);
+    void *arg;
+};
+/* Gives the text of dr_text_load in one or more pieces of whole lines. Not for secrets. */
+DR_MUST enum dr_code dr_text_load_pieces(const char *path, size_t bytes_max,
+                                         const struct dr_text_pieces *pieces, struct dr_err *err);
+
 /* "standard input" for "-", else `path`. */
 const char *dr_text_source(const char *path);
 /* Keeps only the first line that is not empty, and overwrites the rest. */

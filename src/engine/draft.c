@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/json_write.h"
+#include "base/long_text.h"
 #include "base/str.h"
 #include "base/text.h"
 #include "base/words.h"
@@ -190,6 +191,12 @@ enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *gi
 enum dr_code dr_draft_load_list(const char *path, char **text_out, struct dr_err *err)
 {
     enum dr_code rc = dr_text_load(path, LIST_BYTES_MAX, text_out, err);
+    return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
+}
+
+enum dr_code dr_draft_load_long_list(const char *path, json_t **out, struct dr_err *err)
+{
+    enum dr_code rc = dr_long_text_load(path, LIST_BYTES_MAX, out, err);
     return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
 }
 

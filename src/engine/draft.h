@@ -25,6 +25,8 @@ DR_MUST enum dr_code dr_draft_set_keys(const struct dr_option *options, const js
                                        json_t *job, struct dr_err *err);
 /* Reads the file of --keys-from as base/text.h does; "-" is standard input. Blocks. */
 DR_MUST enum dr_code dr_draft_load_list(const char *path, char **text_out, struct dr_err *err);
+/* The same as a string of base/long_text.h, for a kind that reads its list in pieces. */
+DR_MUST enum dr_code dr_draft_load_long_list(const char *path, json_t **out, struct dr_err *err);
 /* Adds the word COLUMN=VALUE to a filter for archived rows. `alternative` is what a message calls
  * the way to give a whole filter. */
 DR_MUST enum dr_code dr_draft_add_match(json_t *filter, const char *word, const char *alternative,

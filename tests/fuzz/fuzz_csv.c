@@ -52,18 +52,19 @@ static bool check_keys(const struct fuzz_input *in, const char *text, enum dr_di
     must(file != NULL);
     const bool is_read =
         is_ok(selection_list_read(&list, &(struct dr_sql_selection){.list = file}, &err), &err);
-    must(!is_read || list.literal_count % key_count == 0);
-    for (size_t i = 0; is_read && i < list.literal_count; i++) {
-        const char *literal = list.literal[i];
-        const char *checked = NULL;
-        must_succeed(dr_sql_translate(&(struct dr_sql_reading){.dialect = dialect}, "key", literal,
-                                      in->arena, &checked, &err),
-                     &err);
-        must(dr_sql_scan_bytes(dialect, literal + (*literal == '-')) ==
-             strlen(literal + (*literal == '-')));
-        must(i % key_count != 0 || strstr(text, literal + (*literal == '-')) != NULL);
+    for (const char *key[DR_KEY_PARTS_MAX] = {""}; is_read && key[0] != NULL;) {
+        must_succeed(selection_list_next(&list, key, &err), &err);
+        for (uint32_t k = 0; key[0] != NULL && k < key_count; k++) {
+            const char *unsigned_part = key[k] + (*key[k] == '-');
+            const char *checked = NULL;
+            must_succeed(dr_sql_translate(&(struct dr_sql_reading){.dialect = dialect}, "key",
+                                          key[k], in->arena, &checked, &err),
+                         &err);
+            must(dr_sql_scan_bytes(dialect, unsigned_part) == strlen(unsigned_part));
+            must(k > 0 || strstr(text, unsigned_part) != NULL);
+        }
     }
-    dr_free(list.literal);
+    selection_list_fini(&list);
     json_decref(file);
     return is_read;
 }

@@ -397,23 +397,17 @@ static void add_lower_end(struct writing *w)
 static enum dr_code add_tenants(struct writing *w, const struct dr_age_group *group,
                                 struct dr_err *err)
 {
-    const char *tenant = w->x->age->tenant;
-    struct selection_list l = {
-        .table = w->table, .arena = w->x->arena, .column = {w->tenant}, .parts = 1};
-    enum dr_code rc = DR_OK;
-    dr_str_addf(&w->sql, "%s IN (", l.column[0]->quoted);
-    for (size_t i = 0; rc == DR_OK && i < group->count; i++) {
-        const char *doubt = dr_sql_key_doubt(l.table, l.column[0], group->tenant[i]);
+    dr_str_addf(&w->sql, "%s IN (", w->tenant->quoted);
+    for (size_t i = 0; i < group->count; i++) {
+        const char *doubt = dr_sql_key_doubt(w->table, w->tenant, group->tenant[i]);
         if (doubt != NULL) {
-            rc = dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s", tenant,
-                         group->tenant[i], doubt);
-        } else if ((rc = selection_list_add(&l, &group->tenant[i], "tenant", i, err)) == DR_OK) {
-            dr_str_addf(&w->sql, "%s%c", l.literal[l.literal_count - 1],
-                        i + 1 < group->count ? ',' : ')');
+            return dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s", w->x->age->tenant,
+                           group->tenant[i], doubt);
         }
+        selection_add_listed(w->table, w->tenant, group->tenant[i], &w->sql);
+        dr_str_addc(&w->sql, i + 1 < group->count ? ',' : ')');
     }
-    dr_free(l.literal);
-    return rc;
+    return DR_OK;
 }
 
 /* "CASE WHEN tenant IN (...) THEN ... END", with each group's condition or its number. The longest

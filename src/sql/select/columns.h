@@ -28,18 +28,29 @@ struct selection_list {
     uint32_t parts;
     const struct dr_sql_column *column[DR_KEY_PARTS_MAX];
     const char *heading[DR_KEY_PARTS_MAX]; /* or a position */
-    const char **literal;                  /* `parts` for each key; dr_free */
-    size_t literal_count, room;
-    char *block; /* the free part of the arena's block in which literals are packed */
-    size_t block_bytes;
+    struct dr_sorter *keys;
+    uint64_t added;                   /* keys, with their repetitions */
     uint64_t long_count, round_count; /* integers of over 15 digits; those with only zeros there */
+    struct dr_str record, literals;   /* of the key that was added or read last */
     struct dr_warnings *warnings;
     bool has_empty_keys;
+    bool may_repeat; /* two keys may differ, and still find the same row */
 };
-/* Fills a list whose table and arena are set. The keys end up sorted and without repetitions. */
+/* Fills a list whose table and arena are set. */
 enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,
                                  struct dr_err *err);
+/* Gives the keys in their order, without repetitions. Sets a literal for each part, which is valid
+ * until the next call. After the last key, literal[0] is NULL. */
+enum dr_code selection_list_next(struct selection_list *l, const char **literal,
+                                 struct dr_err *err);
+void selection_list_fini(struct selection_list *l);
+/* Forgets the keys that were added, and makes room for new ones. */
+void selection_list_reset(struct selection_list *l);
 /* Adds one key. `location` and `number` are shown in messages: "line", 17. */
 enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,
                                 const char *location, size_t number, struct dr_err *err);
-enum dr_code selection_csv_read(struct selection_list *l, const char *text, struct dr_err *err);
+/* `file` is a string of base/long_text.h. */
+enum dr_code selection_csv_read(struct selection_list *l, const json_t *file, struct dr_err *err);
+/* As dr_sql_key_add_literal, but equal integers are spelt alike. The cell has raised no doubt. */
+void selection_add_listed(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                          const char *cell, struct dr_str *sql);

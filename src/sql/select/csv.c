@@ -1,16 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the keys in a text: one a line, or in columns of a CSV file. It refuses to guess which
- * column is meant. Pure. */
+ * column is meant. A long text is read in pieces, and the first of them shows its form. */
 #include <ctype.h>
 #include <string.h>
 
 #include "base/csv.h"
+#include "base/long_text.h"
 #include "base/text.h"
 #include "base/words.h"
 #include "data/warning.h"
 #include "sql/select/select_private.h"
 
 enum { TITLE_ROWS_MAX = 20 };
+
+/* The part of the file that is in memory. What is not a key is blanked in it, so lines keep their
+ * numbers. */
+struct window {
+    const json_t *file;
+    uint64_t next_piece;
+    struct dr_str text;
+    bool has_frame, has_comments;
+};
 
 struct csv {
     struct selection_list *list;
@@ -184,29 +194,7 @@ static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
     return is_empty || is_repeated ? DR_OK : selection_list_add(l, cell, "line", c->row.line, err);
 }
 
-static enum dr_code read_rows(struct selection_list *l, const char *clean, struct dr_err *err)
-{
-    char separators[] = DR_CSV_SEPARATORS;
-    struct csv start = {.list = l, .row = dr_csv_begin(clean, separators)};
-    for (uint32_t k = 0; k < l->parts; k++) {
-        start.position[k] = given_position(l, k) > 0 ? given_position(l, k) - 1 : k;
-    }
-    struct csv c = start;
-    const bool has_header = find_header(&c, &start, separators);
-    enum dr_code rc = has_header ? DR_OK : begin_without_header(&c, &start, separators, err);
-    while (rc == DR_OK && dr_csv_next(&c.row)) {
-        rc = add_row(&c, has_header, err);
-    }
-    if (rc == DR_OK && c.row.is_broken) {
-        rc = dr_fail(err, DR_INPUT,
-                     "list of keys, line %zu: a double quote is not closed at the end of its cell",
-                     c.row.line);
-    }
-    dr_str_fini(&c.row.cells);
-    return rc;
-}
-
-/* ---- lists that are not CSV; what is not a key is blanked, so lines keep their numbers ---- */
+/* ---- lists that are not CSV ---- */
 
 static char *next_line(char *line)
 {
@@ -261,25 +249,121 @@ static void split_only_line(char *text)
     }
 }
 
-/* A key may contain # or a comma, so they get their other meaning only where CSV fails. */
-enum dr_code selection_csv_read(struct selection_list *l, const char *text, struct dr_err *err)
+/* ---- the file ---- */
+
+static bool has_more(const struct window *w)
 {
+    return w->next_piece < dr_long_text_piece_count(w->file);
+}
+
+static enum dr_code append_piece(struct window *w, struct dr_err *err)
+{
+    DR_AUTO(free) char *piece = NULL;
     DR_AUTO(free) char *clean = NULL;
-    DR_TRY(dr_text_decode("list of keys", text, strlen(text), &clean, err));
-    const bool is_text = dr_sql_key_doubt(l->table, l->column[0], "#") == NULL;
-    if (!is_text || (*clean == '+' && is_rule(clean)) ||
-        (*clean == ' ' && is_rule(next_line(clean)))) {
+    DR_TRY(dr_long_text_read(w->file, w->next_piece++, &piece, err));
+    DR_TRY(dr_text_decode("list of keys", piece, strlen(piece), &clean, err));
+    if (w->has_frame) {
         blank_frame(clean);
     }
-    const enum dr_code rc = read_rows(l, clean, err);
+    if (w->has_comments) {
+        blank_comments(clean);
+    }
+    dr_str_add(&w->text, clean);
+    return DR_OK;
+}
+
+static enum dr_code rewind_window(struct window *w, struct dr_err *err)
+{
+    w->next_piece = 0;
+    dr_str_clear(&w->text);
+    return append_piece(w, err);
+}
+
+/* Drops the text before `kept`, and reads on. The rest at least doubles, or a quote that is never
+ * closed would take quadratic time. */
+static enum dr_code move_window(struct window *w, const char *kept, struct dr_err *err)
+{
+    const size_t kept_bytes = strlen(kept);
+    memmove(w->text.data, kept, kept_bytes + 1);
+    w->text.len = kept_bytes;
+    do {
+        DR_TRY(append_piece(w, err));
+    } while (has_more(w) && w->text.len < 2 * kept_bytes);
+    return DR_OK;
+}
+
+static enum dr_code add_rows(struct csv *c, struct window *w, bool has_header, struct dr_err *err)
+{
+    for (;;) {
+        const char *row_start = c->row.at;
+        const size_t line = c->row.next_line;
+        if (dr_csv_next(&c->row)) {
+            DR_TRY(add_row(c, has_header, err));
+            continue;
+        }
+        if (*c->row.at != '\0' || !has_more(w)) {
+            return DR_OK;
+        }
+        if (c->row.is_broken) { /* a quoted cell may go on in the next piece */
+            c->row.at = row_start;
+            c->row.next_line = line;
+            c->row.is_broken = false;
+        }
+        DR_TRY(move_window(w, c->row.at, err));
+        c->row.at = w->text.data;
+    }
+}
+
+/* The window has the first piece. */
+static enum dr_code read_rows(struct selection_list *l, struct window *w, struct dr_err *err)
+{
+    char separators[] = DR_CSV_SEPARATORS;
+    struct csv start = {.list = l, .row = dr_csv_begin(w->text.data, separators)};
+    for (uint32_t k = 0; k < l->parts; k++) {
+        start.position[k] = given_position(l, k) > 0 ? given_position(l, k) - 1 : k;
+    }
+    struct csv c = start;
+    const bool has_header = find_header(&c, &start, separators);
+    enum dr_code rc = has_header ? DR_OK : begin_without_header(&c, &start, separators, err);
+    if (rc == DR_OK) {
+        rc = add_rows(&c, w, has_header, err);
+    }
+    if (rc == DR_OK && c.row.is_broken) {
+        rc = dr_fail(err, DR_INPUT,
+                     "list of keys, line %zu: a double quote is not closed at the end of its cell",
+                     c.row.line);
+    }
+    dr_str_fini(&c.row.cells);
+    return rc;
+}
+
+static void dr_auto_window(struct window *w)
+{
+    dr_str_fini(&w->text);
+}
+
+/* A key may contain # or a comma, so they get their other meaning only where CSV fails. */
+enum dr_code selection_csv_read(struct selection_list *l, const json_t *file, struct dr_err *err)
+{
+    DR_AUTO(window) struct window w = {.file = file};
+    DR_TRY(rewind_window(&w, err));
+    char *first = w.text.data;
+    const bool is_text = dr_sql_key_doubt(l->table, l->column[0], "#") == NULL;
+    w.has_frame = !is_text || (*first == '+' && is_rule(first)) ||
+                  (*first == ' ' && is_rule(next_line(first)));
+    if (w.has_frame) {
+        blank_frame(first);
+    }
+    const enum dr_code rc = read_rows(l, &w, err);
     if (rc != DR_INPUT || is_text) {
         return rc;
     }
-    blank_comments(clean);
-    if (l->parts == 1 && l->heading[0] == NULL) {
-        split_only_line(clean);
-    }
     dr_err_clear(err);
-    l->literal_count = l->long_count = l->round_count = 0;
-    return read_rows(l, clean, err);
+    selection_list_reset(l);
+    w.has_comments = true;
+    DR_TRY(rewind_window(&w, err));
+    if (l->parts == 1 && l->heading[0] == NULL && !has_more(&w)) {
+        split_only_line(w.text.data);
+    }
+    return read_rows(l, &w, err);
 }

@@ -4,7 +4,7 @@
  * Some conditions select other rows once a batch has been deleted, such as a subquery on the same
  * table. Evaluating them for each batch could delete more than one DELETE would. So the keys are
  * read once, and stored in slices. The cost is a read of all selected keys during the plan. Memory
- * holds one slice, and the user's list if there is one. */
+ * holds one slice. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -282,16 +282,6 @@ static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
     return dr_spool_add(x->keys != NULL ? x->keys : x->slices, text, err);
 }
 
-/* Integers have one spelling, so a list of them cannot find a row twice. */
-static bool may_repeat(const struct selection_list *l)
-{
-    bool can_repeat = false;
-    for (uint32_t k = 0; k < l->parts; k++) {
-        can_repeat = can_repeat || l->column[k]->logical != DR_LOGICAL_INTEGER;
-    }
-    return can_repeat;
-}
-
 /* A join gives a row once for each of its partners. They follow each other, and must agree. */
 static enum dr_code check_repetition(struct fixing *x, size_t key_bytes, bool *is_repeated_out,
                                      struct dr_err *err)
@@ -344,7 +334,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     const uint64_t hash = dr_fnv1a(DR_FNV_START, x->literals.data, key_bytes);
     const bool is_twin = x->slice.parts == 0 && hash == x->last_row;
     x->last_row = hash;
-    if (!is_twin && may_repeat(&x->list)) {
+    if (!is_twin && x->list.may_repeat) {
         x->is_last_new = dr_set_add(&x->seen, &hash, sizeof hash);
     }
     x->fixed->rows += x->is_last_new;
@@ -443,20 +433,19 @@ static bool is_list_of_slices(const struct fixing *x)
         s->where == NULL && s->unmasked == NULL && s->kept == NULL && s->pinned_max == 0;
     const bool reads_only_key = x->read_count == 1 && x->kept.value_count == 0;
     /* A key may repeat in the tables that inherit from this one. */
-    const bool is_key_unique = x->lookup != SELECTION_JOINS && !may_repeat(&x->list);
+    const bool is_key_unique = x->lookup != SELECTION_JOINS && !x->list.may_repeat;
     return lists_key(x) && selects_alone && reads_only_key && is_key_unique;
 }
 
-/* Stores a part of the list as a slice if each of its keys has a row, which spares reading them.
- * Otherwise clears counts_first. */
+/* Stores a part of the list as a slice if each of its keys has a row, which spares reading them. */
 static enum dr_code keep_if_complete(struct fixing *x, const char *condition, uint64_t keys,
-                                     struct dr_err *err)
+                                     bool *is_kept_out, struct dr_err *err)
 {
     uint64_t rows = 0;
     add_select(x, "count(*)", condition);
     DR_TRY(query(x, add_count, &rows, err));
-    if (rows != keys) {
-        x->counts_first = false;
+    *is_kept_out = rows == keys;
+    if (!*is_kept_out) {
         return DR_OK;
     }
     x->fixed->rows += rows;
@@ -470,13 +459,15 @@ static enum dr_code collect_some(struct fixing *x, struct selection_slice *some,
     const uint64_t keys = some->count;
     const bool is_counted =
         !lists_key(x) && x->selection->where == NULL && x->selection->unmasked == NULL;
+    bool is_kept = false;
     DR_TRY(take_condition(x, some, dr_or_empty(x->selection->where), &condition, err));
     if (x->counts_first) {
-        DR_TRY(keep_if_complete(x, condition, keys, err));
-        if (x->counts_first) {
-            return DR_OK;
-        }
+        DR_TRY(keep_if_complete(x, condition, keys, &is_kept, err));
     }
+    if (is_kept) {
+        return DR_OK;
+    }
+    x->counts_first = false;
     DR_TRY(is_counted ? count_found(x, condition, err) : DR_OK);
     tell_nulls(x, condition);
     DR_TRY(collect(x, condition, err)); /* this frees the condition */
@@ -484,25 +475,40 @@ static enum dr_code collect_some(struct fixing *x, struct selection_slice *some,
     return DR_OK;
 }
 
+/* Goes through the list, slice by slice. Also counts and hashes its keys. */
+static enum dr_code collect_keys(struct fixing *x, struct selection_slice *some, struct dr_err *err)
+{
+    const char *literal[DR_KEY_PARTS_MAX];
+    struct dr_sql_fixed *fixed = x->fixed;
+    fixed->list_hash = DR_FNV_START;
+    DR_TRY(selection_list_next(&x->list, literal, err));
+    while (literal[0] != NULL) {
+        for (uint32_t k = 0; k < x->list.parts; k++) {
+            fixed->list_hash = dr_fnv1a(fixed->list_hash, literal[k], strlen(literal[k]) + 1);
+        }
+        fixed->listed++;
+        selection_slice_add(some, literal);
+        DR_TRY(selection_list_next(&x->list, literal, err));
+        if (selection_slice_is_full(some) || literal[0] == NULL) {
+            DR_TRY(collect_some(x, some, err));
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
 {
     const struct selection_list *l = &x->list;
     struct selection_slice some = {.dialect = x->table->dialect, .parts = l->parts};
-    enum dr_code rc = DR_OK;
     const bool is_key = x->slice.parts == 1 && l->column[0] == x->slice.column[0];
     some.lookup = x->lookup == SELECTION_PROBES && !is_key ? SELECTION_JOINS : x->lookup;
     /* A list that fits into one slice gains nothing. */
-    x->counts_first = l->literal_count > DR_PURGE_SLICE_KEYS_MAX && is_list_of_slices(x);
+    x->counts_first = l->added > DR_PURGE_SLICE_KEYS_MAX && is_list_of_slices(x);
     for (uint32_t k = 0; k < l->parts; k++) {
         some.name[k] = l->column[k]->quoted;
         some.column[k] = l->column[k];
     }
-    for (size_t i = 0; rc == DR_OK && i < l->literal_count; i += l->parts) {
-        selection_slice_add(&some, &l->literal[i]);
-        if (selection_slice_is_full(&some) || i + l->parts == l->literal_count) {
-            rc = collect_some(x, &some, err);
-        }
-    }
+    const enum dr_code rc = collect_keys(x, &some, err);
     selection_slice_fini(&some);
     return rc;
 }
@@ -526,18 +532,12 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
     if (!is_indexed) {
         enum { SHORT_LIST_MAX = 1000 };
         return DR_REFUSE_WITHOUT(
-            l->literal_count <= SHORT_LIST_MAX ? DR_CONSENT_SCAN : DR_CONSENT_REPEATED_SCAN, err,
+            l->added * l->parts <= SHORT_LIST_MAX ? DR_CONSENT_SCAN : DR_CONSENT_REPEATED_SCAN, err,
             "%s: no index begins with %s, so the table would be read again for every few "
             "thousand keys; create an index, or set \"allow_scan\": true",
             x->table->name, names);
     }
-    x->fixed->list_hash = DR_FNV_START;
-    for (size_t i = 0; i < l->literal_count; i++) {
-        x->fixed->list_hash =
-            dr_fnv1a(x->fixed->list_hash, l->literal[i], strlen(l->literal[i]) + 1);
-    }
     x->verdict.why = "they are listed";
-    x->fixed->listed = l->parts == 0 ? 0 : l->literal_count / l->parts;
     x->fixed->list_columns = names;
     return DR_OK;
 }
@@ -728,12 +728,12 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
     selection_kept_fini(&x.kept);
     dr_spool_destroy(x.keys);
     dr_set_fini(&x.seen);
-    dr_free(x.list.literal);
+    selection_list_fini(&x.list);
     dr_arena_destroy(x.list.arena);
     dr_free(x.verdict.is_watched);
     dr_sql_table_destroy(x.table);
     dr_arena_destroy(x.scratch);
-    if (x.list.literal_count > DR_PURGE_SLICE_KEYS_MAX) {
+    if (x.list.added > DR_PURGE_SLICE_KEYS_MAX) {
         dr_mem_trim(); /* the workers have heaps of their own */
     }
     return rc;

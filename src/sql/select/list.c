@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns listed keys into literals of their columns. A value that the column cannot hold is refused
- * with its place, because MariaDB would read it as some other value. Pure. */
+ * with its place, because MariaDB would read it as some other value.
+ *
+ * A list may not fit into memory, so a sorter holds it. There a key is a record, in which each
+ * literal follows two bytes for its length. Shorter ones then come first, as numbers do. */
 #include <assert.h>
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-#include "base/array.h"
+#include "base/sorter.h"
 #include "data/warning.h"
 #include "sql/select/select_private.h"
 
 enum { KEY_BYTES_MAX = 4096, SPREADSHEET_DIGITS = 15, ROUND_IDS_MIN = 3, UUID_DIGITS = 32 };
-enum { BLOCK_BYTES = 16 * 1024 };
+enum { RUN_BYTES = 2 * 1024 * 1024 };
+enum { LENGTH_BYTES = 2, LENGTH_BASE = 255 }; /* its digits count from 1, to avoid NUL */
 
 static const char digits[] = "0123456789";
 
@@ -101,38 +105,6 @@ const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_c
     return NULL;
 }
 
-/* An allocation of its own would double the size of a short literal. */
-static const char *pack(struct selection_list *l, const char *sign, const char *text, size_t len)
-{
-    const size_t sign_len = strlen(sign);
-    const size_t bytes = sign_len + len + 1;
-    if (bytes > l->block_bytes) {
-        l->block_bytes = bytes > BLOCK_BYTES ? bytes : BLOCK_BYTES;
-        l->block = dr_arena_alloc(l->arena, l->block_bytes);
-    }
-    char *literal = l->block;
-    memcpy(literal, sign, sign_len + 1);
-    memcpy(literal + sign_len, text, len);
-    literal[bytes - 1] = '\0';
-    l->block += bytes;
-    l->block_bytes -= bytes;
-    return literal;
-}
-
-static const char *integer_literal(struct selection_list *l, const char *cell)
-{
-    const char *at = cell + (*cell == '-' || *cell == '+');
-    while (*at == '0' && isdigit((unsigned char)at[1])) {
-        at++;
-    }
-    const size_t len = strspn(at, digits);
-    l->long_count += len > SPREADSHEET_DIGITS;
-    l->round_count += len > SPREADSHEET_DIGITS &&
-                      strspn(at + SPREADSHEET_DIGITS, "0") == len - SPREADSHEET_DIGITS;
-    const bool is_negative = *cell == '-' && *at != '0';
-    return pack(l, is_negative ? "-" : "", at, len);
-}
-
 void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
                             const char *cell, struct dr_str *sql)
 {
@@ -153,23 +125,75 @@ void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_co
     dr_sql_table_add_literal(t, c, &v, sql);
 }
 
-static const char *literal_of(struct selection_list *l, uint32_t part, const char *cell)
+void selection_add_listed(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                          const char *cell, struct dr_str *sql)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
-    if (type_of(l->table, l->column[part]) == DR_LOGICAL_INTEGER) {
-        return integer_literal(l, cell);
+    if (type_of(t, c) != DR_LOGICAL_INTEGER) {
+        dr_sql_key_add_literal(t, c, cell, sql);
+        return;
     }
-    dr_sql_key_add_literal(l->table, l->column[part], cell, &sql);
-    return pack(l, "", sql.data, sql.len);
+    const char *at = cell + (*cell == '-' || *cell == '+');
+    while (*at == '0' && isdigit((unsigned char)at[1])) {
+        at++;
+    }
+    if (*cell == '-' && *at != '0') {
+        dr_str_addc(sql, '-');
+    }
+    dr_str_addn(sql, at, strspn(at, digits));
+}
+
+/* ---- records ---- */
+
+static void count_round_integer(struct selection_list *l, const char *literal)
+{
+    const char *at = literal + (*literal == '-');
+    const size_t len = strlen(at);
+    if (len > SPREADSHEET_DIGITS) {
+        l->long_count++;
+        l->round_count += strspn(at + SPREADSHEET_DIGITS, "0") == len - SPREADSHEET_DIGITS;
+    }
+}
+
+/* Whether it is spelt as servers print a UUID. */
+static bool is_canonical_uuid(const char *cell)
+{
+    static const size_t groups[] = {8, 4, 4, 4, 12};
+    for (size_t i = 0; i < sizeof groups / sizeof groups[0]; cell += groups[i++] + 1) {
+        const char end = i + 1 < sizeof groups / sizeof groups[0] ? '-' : '\0';
+        if (strspn(cell, "0123456789abcdef") != groups[i] || cell[groups[i]] != end) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Appends a part to the key's record, and notes what its spelling says about the list. */
+static void add_part(struct selection_list *l, const struct dr_sql_column *c, const char *cell)
+{
+    struct dr_str *record = &l->record;
+    const enum dr_logical_type type = type_of(l->table, c);
+    const size_t start = record->len;
+    dr_str_addn(record, "\1\1", LENGTH_BYTES);
+    selection_add_listed(l->table, c, cell, record);
+    const size_t len = record->len - start - LENGTH_BYTES;
+    assert(len / LENGTH_BASE < LENGTH_BASE);
+    record->data[start] = (char)(1 + len / LENGTH_BASE);
+    record->data[start + 1] = (char)(1 + len % LENGTH_BASE);
+    if (type == DR_LOGICAL_INTEGER) {
+        count_round_integer(l, record->data + start + LENGTH_BYTES);
+    } else if (type != DR_LOGICAL_UUID || !is_canonical_uuid(cell)) {
+        l->may_repeat = true;
+    }
 }
 
 enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,
                                 const char *location, size_t number, struct dr_err *err)
 {
-    if (l->literal_count == (size_t)DR_SQL_LISTED_KEYS_MAX * l->parts) {
+    if (l->added == DR_SQL_LISTED_KEYS_MAX) {
         return dr_fail(err, DR_INPUT, "the list has more than %d keys; split it",
                        DR_SQL_LISTED_KEYS_MAX);
     }
+    dr_str_clear(&l->record);
     for (uint32_t k = 0; k < l->parts; k++) {
         assert(cell[k] != NULL);
         const char *doubt = dr_sql_key_doubt(l->table, l->column[k], cell[k]);
@@ -177,9 +201,31 @@ enum dr_code selection_list_add(struct selection_list *l, const char *const *cel
             return dr_fail(err, DR_INPUT, "list of keys, %s %zu: %s \"%.60s\" %s", location, number,
                            l->column[k]->name, cell[k], doubt);
         }
-        const char *literal = literal_of(l, k, cell[k]);
-        DR_ARRAY_GROW(l->literal, l->literal_count, l->room);
-        l->literal[l->literal_count++] = literal;
+        add_part(l, l->column[k], cell[k]);
+    }
+    l->added++;
+    return dr_sorter_add(l->keys, l->record.data, err);
+}
+
+enum dr_code selection_list_next(struct selection_list *l, const char **literal, struct dr_err *err)
+{
+    const char *record = NULL;
+    literal[0] = NULL;
+    DR_TRY(dr_sorter_next(l->keys, &record, err));
+    if (record == NULL) {
+        return DR_OK;
+    }
+    dr_str_clear(&l->literals);
+    while (*record != '\0') {
+        const size_t high = (uint8_t)record[0] - 1U, low = (uint8_t)record[1] - 1U;
+        const size_t len = high * LENGTH_BASE + low;
+        dr_str_addn(&l->literals, record + LENGTH_BYTES, len);
+        dr_str_addc(&l->literals, '\0');
+        record += LENGTH_BYTES + len;
+    }
+    literal[0] = l->literals.data;
+    for (uint32_t k = 1; k < l->parts; k++) {
+        literal[k] = strchr(literal[k - 1], '\0') + 1;
     }
     return DR_OK;
 }
@@ -245,57 +291,27 @@ static enum dr_code choose_columns(struct selection_list *l, const json_t *named
                          "table %s has no key; name the listed column with --keys-column", t->name);
 }
 
-/* Shorter first, which is the order of numbers. */
-static int compare_keys(const void *a, const void *b, void *parts)
+void selection_list_reset(struct selection_list *l)
 {
-    const char *const *x = a;
-    const char *const *y = b;
-    int order = 0;
-    for (uint32_t k = 0; order == 0 && k < *(const uint32_t *)parts; k++) {
-        order = (int)strlen(x[k]) - (int)strlen(y[k]);
-        order = order != 0 ? order : strcmp(x[k], y[k]);
-    }
-    return order;
+    dr_sorter_destroy(l->keys);
+    l->keys = dr_sorter_create(RUN_BYTES);
+    l->added = l->long_count = l->round_count = 0;
 }
 
-/* Most lists are exports in the order of the key. */
-static bool is_ascending(struct selection_list *l)
+void selection_list_fini(struct selection_list *l)
 {
-    for (size_t i = l->parts; i < l->literal_count; i += l->parts) {
-        if (compare_keys(&l->literal[i - l->parts], &l->literal[i], &l->parts) >= 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static void sort_without_repetitions(struct selection_list *l)
-{
-    const size_t key_bytes = l->parts * sizeof *l->literal;
-    size_t kept = l->parts;
-    dr_mem_trim(); /* the sort needs as much room as the copy of the text that was just freed */
-    qsort_r(l->literal, l->literal_count / l->parts, key_bytes, compare_keys, &l->parts);
-    for (size_t i = l->parts; i < l->literal_count; i += l->parts) {
-        if (compare_keys(&l->literal[kept - l->parts], &l->literal[i], &l->parts) != 0) {
-            memmove(&l->literal[kept], &l->literal[i], key_bytes);
-            kept += l->parts;
-        }
-    }
-    l->literal_count = kept;
+    dr_sorter_destroy(l->keys);
+    dr_str_fini(&l->record);
+    dr_str_fini(&l->literals);
 }
 
 enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,
                                  struct dr_err *err)
 {
     DR_TRY(choose_columns(l, s->list_columns, err));
-    DR_TRY(json_is_string(s->list) ? selection_csv_read(l, json_string_value(s->list), err)
+    selection_list_reset(l);
+    DR_TRY(json_is_string(s->list) ? selection_csv_read(l, s->list, err)
                                    : read_array(l, s->list, err));
-    if (l->literal_count == 0 || l->parts == 0) {
-        return DR_OK;
-    }
-    if (!is_ascending(l)) {
-        sort_without_repetitions(l);
-    }
     if (l->long_count >= ROUND_IDS_MIN && l->round_count == l->long_count) {
         dr_warn(l->warnings, DR_WARN_AMBIGUOUS_INPUT,
                 "all listed ids have only zeros after their 15th digit; a spreadsheet may "

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <text/jobs/sql/purge/schema.yaml.h>
 
-#include "base/csv.h"
 #include "engine/draft.h"
 #include "jobs/sql/family_options.h"
 #include "jobs/sql/purge/options.h"
@@ -85,9 +84,9 @@ static enum dr_code add_columns(const char *text, json_t *list, struct dr_err *e
 /* The job holds the file's text, because only the table shows which column is meant. */
 static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    DR_TRY(dr_draft_load_list(path, &text, err));
-    return dr_json_set(job, "keys", dr_csv_text_json(text), err);
+    json_t *text = NULL;
+    DR_TRY(dr_draft_load_long_list(path, &text, err));
+    return dr_json_set(job, "keys", text, err);
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
