@@ -199,6 +199,17 @@ void dr_mem_trim(void)
 #endif
 }
 
+/* glibc otherwise gives a few MB back after each batch, and the page faults that fetch them again
+ * take a tenth of a rollback's time. Larger blocks are still unmapped as soon as they are freed. */
+void dr_mem_keep_for_batches(void)
+{
+#ifdef __GLIBC__
+    enum { MAPPED_BYTES_MIN = 4 * 1024 * 1024, KEPT_BYTES_MAX = 16 * 1024 * 1024 };
+    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
+    (void)mallopt(M_TRIM_THRESHOLD, KEPT_BYTES_MAX);
+#endif
+}
+
 static struct arena_block *make_block(size_t room)
 {
     struct arena_block *block = room > PTRDIFF_MAX ? NULL : resize(NULL, sizeof *block + room);

@@ -26,6 +26,8 @@ char *dr_vasprintf(const char *fmt, va_list args) DR_PRINTF(1, 0);
 void dr_free(void *p);
 /* Gives freed memory back to the system. A heap otherwise keeps the most that it ever needed. */
 void dr_mem_trim(void);
+/* Makes the heaps keep what one batch has freed for the next. Call it once, before any thread. */
+void dr_mem_keep_for_batches(void);
 
 DR_MUST void *dr_try_malloc(size_t bytes);
 DR_MUST void *dr_try_calloc(size_t count, size_t bytes_each);

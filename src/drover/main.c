@@ -9,6 +9,7 @@
 #include "api/api.h"
 #endif
 #include "adapters/adapters.h"
+#include "base/mem.h"
 #include "base/program.h"
 #include "cli/cli.h"
 #include "jobs/jobs.h"
@@ -49,6 +50,7 @@ int main(int argc, char **argv)
 #else
     dr_serve_fn *serve = NULL;
 #endif
+    dr_mem_keep_for_batches();
     dr_program_watch_stop(&stop.is_asked);
     dr_adapters_register();
     dr_jobs_register();
