@@ -81,7 +81,7 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
 /* Writes `wanted`, and reads it back. The items become WRITTEN or REJECTED. Masking ends at the
  * first reject. */
 void sql_mask_write(struct masking *m, struct sql_list items);
-/* On PostgreSQL, with a lookup: writes all items if their rows have `now`. Otherwise it changes
+/* With a lookup: writes all items if their rows have `now`. Otherwise it changes
  * nothing, and returns false. */
 bool sql_mask_write_unread(struct masking *m, struct sql_list items);
 /* Appends the UPDATE that writes `wanted`, up to its WHERE. */
@@ -93,8 +93,12 @@ void sql_mask_add_stamps(struct masking *m); /* the end of its assignments */
 bool sql_mask_can_look_up(const struct masking *m);
 /* Whether the order of the items matters to a unique index. */
 bool sql_mask_must_go_backwards(const struct masking *m);
+/* Returns the items in the order that needs the fewest statements, unless their order matters. */
+struct sql_list sql_mask_sort_to_look_up(struct masking *m, struct sql_list items);
+/* Whether each of the items, in that order, can be part of such a statement. */
+bool sql_mask_can_look_up_all(const struct masking *m, struct sql_list items);
 /* The first items that fit into one statement; on MariaDB perhaps none. */
-struct sql_list sql_mask_first_to_look_up(const struct masking *m, struct sql_list items);
+struct sql_list sql_mask_first_to_look_up(struct masking *m, struct sql_list items);
 /* Appends the UPDATE that writes `wanted` to those items, with its WHERE. */
 void sql_mask_add_lookup(struct masking *m, struct sql_list items);
 

@@ -312,6 +312,9 @@ static uint64_t update(struct masking *m, struct sql_list items)
     const struct dr_sql_columns pairs = zone != NULL ? pairs_in_update(m) : m->target.key;
     const bool can_look_up = sql_mask_can_look_up(m);
     uint64_t affected = 0;
+    if (can_look_up) {
+        items = sql_mask_sort_to_look_up(m, items);
+    }
     while (sql_rows_ok(r) && items.count > 0) {
         const struct sql_list plain = first_items(m, items);
         const struct sql_list lookup = can_look_up ? sql_mask_first_to_look_up(m, items) : plain;
@@ -482,6 +485,10 @@ static void prepare_write(struct masking *m)
 
 bool sql_mask_write_unread(struct masking *m, struct sql_list items)
 {
+    items = sql_mask_sort_to_look_up(m, items);
+    if (!sql_mask_can_look_up_all(m, items)) {
+        return false;
+    }
     prepare_write(m);
     m->is_unread = true;
     const bool is_written = write_some(m, items);

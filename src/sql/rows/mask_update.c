@@ -100,19 +100,20 @@ bool sql_mask_plan_update_undo(struct masking *m, struct sql_item *item)
 
 /* ---- without reading ---- */
 
-/* Whether only the updated columns decide about a row, and the server can compare those exactly. On
- * MariaDB the check would cost as much as the read. */
+/* Whether only the updated columns decide about a row, and the server can compare those exactly.
+ * MariaDB compares times as texts, which are ambiguous in a local zone. */
 static bool may_skip_reading(struct masking *m)
 {
     const struct sql_target *t = &m->target;
     const struct dr_restore *restore = m->batch->range->restore;
-    bool may = m->run.x.is_pg && dr_sql_batch_mode(m->batch) == DR_RESTORE_WRITE &&
+    const bool is_utc = dr_sql_table_zone(m->run.x.db, t->table, DR_SQL_ON_UPDATE) == NULL;
+    bool may = (m->run.x.is_pg || is_utc) && dr_sql_batch_mode(m->batch) == DR_RESTORE_WRITE &&
                restore != NULL && json_object_size(restore->lost) == 0 && !t->fires &&
                !t->known->has_other_rows && sql_mask_can_look_up(m) &&
                !(restore->is_repeat && json_object_get(m->batch->schema, "witnesses") != NULL);
     for (uint32_t i = 0; may && i < m->count; i++) {
         const struct sql_pair *p = &t->pair[m->column[i].pair];
-        const bool is_enum = p->to->labels != NULL && !p->to->is_domain;
+        const bool is_enum = m->run.x.is_pg && p->to->labels != NULL && !p->to->is_domain;
         may = is_enum || sql_rows_is_plain_pair(&m->run, p);
     }
     return may && sql_rows_read_held(&m->run, t->table).name == NULL;

@@ -18,6 +18,7 @@ ROWS = 3000
 BATCHES_MAX = 8  # the first ones are small
 WRITE = r'UPDATE (?:ONLY )?"\w+"\."t"'
 READ = r'SELECT "id",.* FROM (?:ONLY )?"\w+"\."t"'
+LOCKING_READ = READ + ".* FOR UPDATE"
 
 
 def open_site(kind, folder):
@@ -31,23 +32,23 @@ def fill(db, columns, values, shown="*"):
     return db.rows("t", columns=shown)
 
 
-def update(db, to, where="1 = 1"):
+def update(db, to, where="1 = 1", *options):
     db.drover("sql", "update", "--url", db.url, "--table", "t", "--where", where, "--set", to, "--allow-all",
-              "--allow-scan", "--yes", "--batch-max", "1000", "--target-ms", "30000")
+              "--allow-scan", "--yes", "--batch-max", "1000", "--target-ms", "30000", *options)
 
 
-def roll_back(db, **expected):
+def roll_back(db, read=READ, **expected):
     """Returns how many statements have updated the table, and how many have read its rows."""
     with wide_site.statements(db) as statements:
         db.drover("rollback", "1", "--yes", **expected)
-    return [sum(bool(re.search(pattern, text)) for text in statements) for pattern in (WRITE, READ)]
+    return [sum(bool(re.search(pattern, text)) for text in statements) for pattern in (WRITE, read)]
 
 
 def check_there_and_back(db, columns, values, to, where="1 = 1"):
     before = fill(db, columns, values)
     update(db, to, where)
     assert db.rows("t") != before
-    writes, reads = roll_back(db)
+    writes, reads = roll_back(db, LOCKING_READ)
     assert db.rows("t") == before, columns
     assert 0 < writes <= BATCHES_MAX, (columns, where, writes)
     return reads
@@ -61,7 +62,33 @@ def an_update_is_undone_by_one_statement_a_batch(db):
         key = key if db.dialect == "postgres" else key.replace("seq", "CAST(seq AS SIGNED)")
         reads = check_there_and_back(db, "id bigint PRIMARY KEY, price bigint", f"{key}, seq", "price = price * 100",
                                      where)
-        assert reads == 0 or db.dialect != "postgres", reads
+        assert reads == 0, (key, reads)
+
+
+@case(*SERVERS)
+def rows_between_the_updated_ones_are_left_alone(db):
+    """They have the very values that the update wrote. The unsigned keys begin above rows that stay."""
+    key = "bigint" if db.dialect == "postgres" else "bigint unsigned"
+    for new in "NULL", "7":
+        check_there_and_back(db, f"id {key} PRIMARY KEY, v int", f"seq, CASE WHEN seq % 3 > 0 THEN -seq ELSE {new} END",
+                             f"v = {new}", "id > 5 AND id % 3 > 0")
+
+
+@case(*SERVERS)
+def a_locked_row_between_the_updated_ones_is_not_waited_for(db):
+    before = fill(db, "id int PRIMARY KEY, v int", "seq, seq")
+    update(db, "v = -v", "id % 2 = 0")
+    with db.transaction("SELECT id FROM t WHERE id = 1001 FOR UPDATE"):
+        roll_back(db)
+    assert db.rows("t") == before
+
+
+@case(*SERVERS)
+def rows_that_were_found_through_another_index_are_sorted(db):
+    before = fill(db, "id int PRIMARY KEY, place int UNIQUE, v int", "seq, seq * 7919 % 3001, seq")
+    update(db, "v = -v", "place > 0", "--order-by", "place")
+    writes, _ = roll_back(db)
+    assert db.rows("t") == before and writes <= BATCHES_MAX, writes
 
 
 @case("postgres")
@@ -107,18 +134,20 @@ def values_of_mariadb_come_back_exactly(db):
 @case(*SERVERS)
 def rows_that_changed_since_are_conflicts(db):
     """The server's own equality would take each of these changes for none."""
-    changes = [("varchar(9)", "concat('a', seq)", "'new'", "'NEW'"), ("bigint", "seq", "7", "NULL")]
+    changes = [("varchar(9)", "concat('a', seq)", "'new'", "'NEW'"), ("bigint", "seq", "7", "NULL"),
+               ("varchar(9)", "concat('a', seq)", "'new'", "'new '"), ("varchar(9)", "concat('a', seq)", "NULL", "''")]
+    changes += [("varchar(9) CHARACTER SET latin1", "concat('a', seq)", "'é'", "'Ã©'")] * (db.dialect == "mariadb")
     changes += [("numeric", "seq", "1.0", "1.00"), ("float8", "seq", "0", "'-0'")] * (db.dialect == "postgres")
     for kind, old, new, later in changes:
         fill(db, f"id int PRIMARY KEY, v {kind}, was {kind}", f"seq, {old}, {old}")
         update(db, f"v = {new}")
         db.sql(f"UPDATE t SET v = {later} WHERE id = 2900; DELETE FROM t WHERE id = 5;"
                " UPDATE t SET v = was WHERE id = 1500;")
-        writes, _ = roll_back(db)
+        writes, reads = roll_back(db, LOCKING_READ)
         items = db.items()
         assert (items["undone"], items["conflicts"]) == (ROWS - 2, 2), (kind, items)
         assert db.rows("t", "(v = was) IS NOT TRUE", "id") == ["2900"]
-        assert writes <= 2 * BATCHES_MAX, writes
+        assert writes <= 2 * BATCHES_MAX and reads > 0, (writes, reads)
 
 
 @case(*SERVERS)
