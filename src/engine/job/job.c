@@ -104,16 +104,18 @@ static enum dr_code open_session(const struct dr_context *context, struct dr_pre
 }
 
 /* The parts of a phase share the catalog's answers about the table. */
-static enum dr_code run_phase(enum dr_code (*phase)(struct dr_prepared *p, struct dr_err *err),
-                              struct dr_prepared *p, struct dr_err *err)
+static void begin_phase(const struct dr_prepared *p)
 {
-    if (!is_on_sql_table(p->request)) {
-        return phase(p, err);
+    if (is_on_sql_table(p->request)) {
+        dr_sqldb_catalog_begin();
     }
-    dr_sqldb_catalog_begin();
-    const enum dr_code rc = phase(p, err);
-    dr_sqldb_catalog_end();
-    return rc;
+}
+
+static void end_phase(const struct dr_prepared *p)
+{
+    if (is_on_sql_table(p->request)) {
+        dr_sqldb_catalog_end();
+    }
 }
 
 /* Only SQL servers tell, and their one node is "main". A reading that is unsure expires soon. */
@@ -204,6 +206,25 @@ static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
     }
     DR_AUTO(free) char *spec = dr_request_json_text(p->request);
     return spec == NULL ? dr_fail_text(err) : s->runner->survey(s->impl, spec, &p->survey, err);
+}
+
+/* Also sets p->identity. */
+static enum dr_code survey_and_resolve(struct dr_prepared *p,
+                                       enum dr_error_source *error_source_out, struct dr_err *err)
+{
+    char shown[URL_BYTES];
+    const enum dr_code rc = survey(p, err);
+    const char *colon = strchr(p->request->store_url, ':');
+    const bool has_address = colon == NULL || colon[1] != '\0';
+    if (rc != DR_OK && rc != DR_INPUT && p->request->kind->locate == NULL && has_address) {
+        dr_wrap(err, "%s", dr_named_show(p->request->store_url, shown, sizeof shown));
+    }
+    DR_TRY(rc);
+    if (p->session.store != NULL) {
+        DR_TRY(dr_store_identify(p->session.store, NULL, &p->identity, err));
+    }
+    *error_source_out = DR_AT_NOTHING;
+    return dr_request_resolve(p->request, p->survey, err);
 }
 
 /* Checks that the store understands a command before it is stored. */
@@ -305,7 +326,6 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
                                     const struct dr_context *context, struct dr_prepared *p,
                                     enum dr_error_source *error_source_out, struct dr_err *err)
 {
-    char shown[URL_BYTES];
     *error_source_out = DR_AT_STORE;
     const struct dr_request *r = p->request;
     if (context != NULL && context->queue != NULL && p->parent_id == 0 && !r->is_preview &&
@@ -313,7 +333,6 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         DR_TRY(dr_legal_hold_extend(context->queue, r->store_url, r->warnings, err));
     }
     DR_TRY(locate(rules, context, p, err));
-    const struct dr_kind *kind = p->request->kind;
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue)) {
         warn_of_files(p->request);
     }
@@ -326,18 +345,10 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         find_earlier(context->queue, p, err) != DR_OK) {
         dr_err_clear(err); /* the guards then take the job for a new one */
     }
-    enum dr_code rc = run_phase(survey, p, err);
-    const char *colon = strchr(p->request->store_url, ':');
-    const bool has_address = colon == NULL || colon[1] != '\0';
-    if (rc != DR_OK && rc != DR_INPUT && kind->locate == NULL && has_address) {
-        dr_wrap(err, "%s", dr_named_show(p->request->store_url, shown, sizeof shown));
-    }
+    begin_phase(p);
+    enum dr_code rc = survey_and_resolve(p, error_source_out, err);
+    end_phase(p);
     DR_TRY(rc);
-    if (p->session.store != NULL) {
-        DR_TRY(dr_store_identify(p->session.store, NULL, &p->identity, err));
-    }
-    *error_source_out = DR_AT_NOTHING;
-    DR_TRY(dr_request_resolve(p->request, p->survey, err));
     DR_TRY(dr_request_guard(p->request, &rules->protect, err)); /* the survey may bring names */
     DR_TRY(check_live(context, p, false, err));
     DR_TRY(dr_protect_check_job(p->request, &rules->protect, err));
@@ -355,7 +366,10 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         *error_source_out = DR_AT_NOTHING;
     }
     DR_TRY(dr_encryption_plan(context == NULL ? NULL : context->queue, p->plan, err));
-    DR_TRY(run_phase(check_promise, p, err));
+    begin_phase(p);
+    rc = check_promise(p, err);
+    end_phase(p);
+    DR_TRY(rc);
     const bool may_ask =
         !p->request->is_preview &&
         (is_on_sql_server(p->request) || dr_is_same_text(p->request->store_url, DR_SHARDED_URL));
