@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "store/handle.h"
 #include "store/mask.h"
 #include "store/partition.h"
@@ -262,6 +263,18 @@ enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range *range,
 enum dr_code dr_store_measure(struct dr_store *s, struct dr_table_size *size, struct dr_err *err)
 {
     return s->ops->measure == NULL ? DR_OK : s->ops->measure(s->impl, size, err);
+}
+
+struct dr_store_history dr_store_history_of(const struct dr_store_identity *identity)
+{
+    return (struct dr_store_history){.hash =
+                                         dr_fnv1a_text(identity->schema_version, identity->history),
+                                     .writes = identity->writes};
+}
+
+bool dr_store_history_follows(struct dr_store_history before, struct dr_store_history now)
+{
+    return before.hash == now.hash && before.writes <= now.writes;
 }
 
 enum dr_code dr_store_identify(struct dr_store *s, const char *node, struct dr_store_identity *out,

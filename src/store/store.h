@@ -295,6 +295,14 @@ struct dr_store_identity {
     char hosts[DR_STORE_IDENTITY_BYTES];
 };
 
+/* What an identity says about lost writes, in a form that is cheap to keep. */
+struct dr_store_history {
+    uint64_t hash, writes;
+};
+struct dr_store_history dr_store_history_of(const struct dr_store_identity *identity);
+/* Whether the node still has all that it had acknowledged `before`, as far as it can tell. */
+bool dr_store_history_follows(struct dr_store_history before, struct dr_store_history now);
+
 /* Arguments and results of dr_store_check_undo. */
 struct dr_undo_check {
     bool is_erased;    /* the range was walked to its end; otherwise it is being planned */

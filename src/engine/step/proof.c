@@ -11,7 +11,6 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "base/hash.h"
 #include "engine/step/step_private.h"
 
 enum { PROOFS_MAX = 64, PROOF_MS_MAX = 5000 };
@@ -41,8 +40,7 @@ static enum dr_code read_history(const struct dr_step_run *run, struct server_hi
     struct dr_store_identity identity;
     DR_TRY(dr_store_identify(run->env->session.store, run->spec.range.node, &identity, err));
     out->is_known = identity.history[0] != '\0';
-    out->hash = dr_fnv1a_text(identity.schema_version, identity.history);
-    out->writes = identity.writes;
+    out->seen = dr_store_history_of(&identity);
     return DR_OK;
 }
 
@@ -84,6 +82,6 @@ enum dr_code dr_proof_check(struct dr_step_run *run, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(read_history(run, &now, err));
-    run->is_proven = now.hash == proof.history.hash && now.writes >= proof.history.writes;
+    run->is_proven = dr_store_history_follows(proof.history.seen, now.seen);
     return DR_OK;
 }

@@ -78,8 +78,7 @@ void dr_survivors_count_gone(struct dr_step_run *run);
 /* What changes when a node may have lost commits (store/store.h, proof.c). */
 struct server_history {
     bool is_known;
-    uint64_t hash;
-    uint64_t writes;
+    struct dr_store_history seen;
 };
 
 struct open_frame {

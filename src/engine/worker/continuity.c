@@ -7,10 +7,7 @@
  * parent all the time. A dump can be loaded without changing the history.
  *
  * An erasure is left out. It searches for the person again at its end. */
-#include <string.h>
-
 #include "archive/keys/keys.h"
-#include "base/hash.h"
 #include "engine/job/losses.h"
 #include "engine/queue/children.h"
 #include "engine/worker/worker_private.h"
@@ -22,16 +19,15 @@ static enum dr_code read_node(struct dr_store *store, const struct dr_lease *l,
                               struct dr_err *err)
 {
     DR_TRY(dr_store_identify(store, l->node, identity, err));
-    out->history = dr_fnv1a(identity->schema_version, identity->history, strlen(identity->history));
-    out->writes = identity->writes;
+    out->history = dr_store_history_of(identity);
     out->seen_at = dr_mono_now();
     return DR_OK;
 }
 
 static bool follows(const struct continuity *before, const struct continuity *now)
 {
-    return before->parent_id == now->parent_id && before->history == now->history &&
-           before->writes <= now->writes;
+    return before->parent_id == now->parent_id &&
+           dr_store_history_follows(before->history, now->history);
 }
 
 /* Parents that share a place only cost each other a check. */

@@ -24,10 +24,13 @@ enum { PROBE_EVERY = 16, PROBE_DIVISOR = 4, NOTABLE_OVERHEAD_MS = 100 };
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
 {
-    uint64_t max = t->batch_items_max > 0 ? t->batch_items_max : 1;
-    uint64_t min = t->batch_items_min > 0 ? t->batch_items_min : 1;
-    min = min > max ? max : min;
-    return n < min ? min : n > max ? max : n;
+    if (n < t->batch_items_min) {
+        n = t->batch_items_min;
+    }
+    if (n > t->batch_items_max) {
+        n = t->batch_items_max;
+    }
+    return n > 0 ? n : 1;
 }
 
 static uint64_t usual_items(const struct dr_pace *p, const struct dr_tuning *t)
@@ -136,10 +139,16 @@ static double wanted_busy_ms(const struct dr_pace *p, const struct dr_tuning *t)
 
 static void resize(struct dr_pace *p, const struct dr_tuning *t, double ratio)
 {
-    const double factor = ratio > FAR_TOO_QUICK ? 4 : fmin(fmax(ratio, 0.25), 2);
-    const double next = (double)usual_items(p, t) * factor;
+    double factor = fmin(fmax(ratio, 0.25), 2);
+    if (ratio > FAR_TOO_QUICK) {
+        factor = 4;
+    }
+    double next = (double)usual_items(p, t) * factor;
     /* The overhead keeps the factor below two, so one item would never grow if rounded down. */
-    p->items = clamp_items((uint64_t)(exceeds_target(p, t) ? ceil(next) : next), t);
+    if (exceeds_target(p, t)) {
+        next = ceil(next);
+    }
+    p->items = clamp_items((uint64_t)next, t);
     dr_yield_shrink(&p->yield, p->items);
 }
 

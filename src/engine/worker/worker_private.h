@@ -274,8 +274,7 @@ enum dr_code dr_worker_leave_bucket(struct worker_bucket *b, enum dr_code rc, st
 /* The state of a node in which it had all the work of a parent's children. */
 struct continuity {
     int64_t parent_id; /* 0: none */
-    uint64_t history;  /* a hash */
-    uint64_t writes;
+    struct dr_store_history history;
     dr_mono_ms seen_at;
     bool is_checked;
 };

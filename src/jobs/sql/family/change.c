@@ -413,7 +413,10 @@ bool family_reset(struct family_run *r, const struct family_link *l, const char 
     struct family_table *t = l->child;
     struct recording what = {r, t, family_layout_of(r->model, t, l, !family_has_own_key(t)),
                              r->with_archive};
-    struct family_rows rows = family_rows_of_keys(t);
+    struct family_rows rows = {.table = t};
+    for (size_t i = 0; i < t->key.count; i++) { /* the rows begin with the key, as a handle does */
+        t->key.at[i]->slot = i;
+    }
     family_rows_read(db, &rows,
                      dr_sql_format(&db->x, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s",
                                    t->key.text, what.layout->reads, t->quoted, condition,

@@ -376,8 +376,6 @@ void family_rows_read(struct family_db *db, struct family_rows *rows, const char
 /* The handles of the rows that meet a condition; `tail` follows it in the statement. */
 struct family_rows family_handles(struct family_db *db, struct family_table *t,
                                   const char *condition, const char *tail);
-/* An empty list for rows that begin with the key, as a handle does. Sets the key's slots. */
-struct family_rows family_rows_of_keys(struct family_table *t);
 struct family_rows family_rows_slice(const struct family_rows *rows, size_t from, size_t count_max);
 /* The number 7 and the text "7" have the same hash: a link may join such columns. */
 uint64_t family_value_hash(uint64_t hash, const struct dr_value *v);

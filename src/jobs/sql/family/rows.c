@@ -35,14 +35,6 @@ void family_rows_copy(struct family_db *db, struct family_rows *rows, const stru
     family_rows_add(db, rows, row);
 }
 
-struct family_rows family_rows_of_keys(struct family_table *t)
-{
-    for (size_t i = 0; i < t->key.count; i++) {
-        t->key.at[i]->slot = i;
-    }
-    return (struct family_rows){.table = t};
-}
-
 struct filling {
     struct family_db *db;
     struct family_rows *rows;
