@@ -154,6 +154,24 @@ class PurgeByPartitions(Purge):
         return super().as_json() | {"drop_partitions": True}
 
 
+class PurgeOfList(Purge):
+    """Lists two states of orders. So many others sort between them that each is in a slice of its own."""
+    STATES = "paid", "cancelled"
+
+    def __init__(self):
+        super().__init__(Selection("orders", test=lambda row: row["status"] in self.STATES))
+
+    def prepare(self, terminal, dialect):
+        terminal.write_output("states.txt", f"echo {self.STATES[0]}; seq 10000 12600; echo {self.STATES[1]}")
+
+    def words(self):
+        return ("sql", "purge", "--url", "app", "--table", "orders", "--keys-from", "states.txt", "--keys-column",
+                "status", *CONSENT, *SMALL_BATCHES, "--yes")
+
+    def as_json(self):
+        return None
+
+
 class PolicyRun(Purge):
     def __init__(self):
         super().__init__(Selection("log", age_days=POLICY_AGE_DAYS))
@@ -429,10 +447,13 @@ NOW = f"{STAMP} = CURRENT_TIMESTAMP"
 PURGES = [Purge(CANCELLED), Purge(Selection("orders", age_days=30)), Purge(equal("orders", "person_id", 1)),
           PurgeByPartitions(even("log")), PurgePastTriggers(equal("queue", "state", "done")),
           Purge(equal("comments", "person_id", 1))]
+LIST_PURGE = PurgeOfList()
 LINKED_PURGES = [Purge(even(table)) for table in ("badges", "uploads", "invitations", "mailings")]
 FAMILY_PURGES = [FamilyPurge(equal("people", "id", 1)), FamilyPurge(equal("people", "team", 0)),
                  FamilyPurge(equal("posts", "person_id", 2))]
-UPDATES = [RAISE_PRICES, CANCEL,
+# Comments have no trigger, so the servers undo this without reading the rows.
+EDIT_COMMENTS = Update(equal("comments", "person_id", 1), ("body = 'edited'",), lambda row: {"body": "edited"})
+UPDATES = [RAISE_PRICES, CANCEL, EDIT_COMMENTS,
            Update(equal("orders", "person_id", 1), ("price = price * 2",), lambda row: {"price": row["price"] * 2})]
 MASKS = [Mask(even("orders"), "recipient"), Mask(equal("posts", "person_id", 1), "title", "erased"),
          Mask(even("log"), "email")]

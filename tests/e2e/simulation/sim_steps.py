@@ -13,8 +13,8 @@ import signal
 from harness import BLOCKED, DONE, EARLY, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY
 from sim_application import MAP_FILE, MAP_WITH_LINKS, NAMES, POLICY, WRITES
 from sim_database import TEXT
-from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, LINKED_PURGES, MASKS, PURGES, UPDATES, File, PolicyRun,
-                      Purge, PurgeElsewhere, Replay, equal, hold_elsewhere)
+from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, LINKED_PURGES, LIST_PURGE, MASKS, PURGES, UPDATES, File,
+                      PolicyRun, Purge, PurgeElsewhere, Replay, equal, hold_elsewhere)
 from sim_operation import Operation, sequence
 from sim_rows import ADDED_COLUMNS, keys_of, mentioning, with_descendants
 from sim_subject import Subject
@@ -193,6 +193,11 @@ def stop_after_ctrl_c(history, operation):
 @step(10, job=PURGES, way=WAYS)
 def purge(history, job, way):
     run_job(history, job, way)
+
+
+@step(3, way=WAYS)
+def purge_a_long_list(history, way):
+    run_job(history, LIST_PURGE, way)
 
 
 @step(5, job=LINKED_PURGES, way=WAYS)
@@ -649,9 +654,10 @@ def return_to_the_copy(history):
         must_repeat = history.database.NOTICES_PROMOTION and operation.is_unfinished()
         operation.lose_changes_since(copy.order, history.database.columns, must_repeat)
     history.note_writes()
-    subjects = [subject for erasure in model.erasures_in_force() for subject in erasure.subjects]
-    if subjects:
-        replay(history, Replay(subjects), None)
+    if model.erasures_in_force():
+        # An erasure is still replayed if a repeat of it has been rolled back.
+        done = [erasure for erasure in model.erasures() if erasure.status == "done"]
+        replay(history, Replay([subject for erasure in done for subject in erasure.subjects]), None)
 
 
 @step(3, back=BACK)

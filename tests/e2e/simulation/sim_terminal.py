@@ -6,6 +6,7 @@ import json
 import os
 import shlex
 import signal
+import subprocess
 
 from harness import DROVER, KILLED, ask, is_listening, reserve_port, run_command, start_command, until
 
@@ -53,6 +54,12 @@ class Terminal:
             text = text.replace(f"${variable}", value)
         with open(f"{self.folder}/{name}", "w") as file:
             file.write(text)
+
+    def write_output(self, name, commands):
+        """For a file that is too long to stand in the script."""
+        line = f"({commands}) >{name}"
+        self.record(line)
+        subprocess.run(["sh", "-c", line], cwd=self.folder, check=True)
 
     def export(self, variables):
         """The script expects them under the same names, after SHARED_."""

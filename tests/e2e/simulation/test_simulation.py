@@ -29,7 +29,7 @@ import sim_steps  # noqa: E402
 from fake_clock import Clock  # noqa: E402
 from harness import BUILD, IS_LONG, Failed, case, must, run_cases, run_command, same  # noqa: E402
 from sim_game import Game, draw, shrink  # noqa: E402
-from sim_jobs import ERASURES, FAMILY_PURGES, FILES, HOLDS, MASKS, PURGES, Purge, Selection  # noqa: E402
+from sim_jobs import EDIT_COMMENTS, ERASURES, FAMILY_PURGES, FILES, HOLDS, MASKS, PURGES, Purge, Selection  # noqa: E402
 from sim_known_faults import KNOWN_FAULTS  # noqa: E402
 from sim_places import open_places, with_shared_state  # noqa: E402
 from sql_site import Site  # noqa: E402
@@ -117,6 +117,19 @@ def every_file_meets_kills_holds_and_rollbacks(site):
     for job in FILES if site.kind == "sqlite" or IS_LONG else FILES[2::2]:
         run, killed = ((sim_steps.run_file, {"job": job, "way": way}) for way in (None, "erase.after@2=kill"))
         for moves in [run, back, back], [run, hold, back], [hold, killed, (sim_steps.resume, {"back": 0, "way": None})]:
+            game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
+            same(game.violation, None, game.script)
+
+
+@case("postgres", long=("sqlite", "mariadb"))
+def shortcuts_meet_kills_holds_and_erasures(site):
+    """A list of several slices is not looked up again, and an update's rows are not read before their undo."""
+    hold, back = (sim_steps.add_hold, {"hold": HOLDS[4]}), (sim_steps.roll_back, {"which": 0, "way": None})
+    erase, resume = (sim_steps.erase, {"job": ERASURES[0], "way": None}), (sim_steps.resume, {"back": 0, "way": None})
+    for step, choices in (sim_steps.purge_a_long_list, {}), (sim_steps.update, {"job": EDIT_COMMENTS}):
+        run, killed = ((step, {**choices, "way": way}) for way in (None, "erase.after=kill"))
+        for moves in [run, hold, back], [run, erase, (sim_steps.roll_back, {"which": 1, "way": None})], \
+                [hold, killed, resume, back]:
             game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
             same(game.violation, None, game.script)
 
