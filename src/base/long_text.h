@@ -6,10 +6,9 @@
  * text in its place. So a job means the same, here and at a daemon, however it holds its list. */
 #pragma once
 
-#include <jansson.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/json.h"
 
 enum { DR_LONG_TEXT_PIECE_BYTES = 1024 * 1024 };
 
