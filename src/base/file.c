@@ -213,7 +213,6 @@ enum dr_code dr_file_sync(int fd, const char *path, struct dr_err *err)
     return DR_OK;
 }
 
-/* Reads to the end in growing pieces: a pipe or /proc file does not know its size before. */
 enum dr_code dr_file_read_some(int fd, const char *path, void *data, size_t bytes, size_t *got_out,
                                struct dr_err *err)
 {
@@ -240,6 +239,7 @@ enum dr_code dr_file_check_size(const char *path, size_t bytes, size_t bytes_max
     return DR_OK;
 }
 
+/* Reads to the end in growing pieces: a pipe or /proc file does not know its size before. */
 enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char **data_out,
                                 size_t *bytes_out, struct dr_err *err)
 {
