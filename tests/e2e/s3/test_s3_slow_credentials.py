@@ -19,6 +19,13 @@ INTERRUPTED = 130
 PURGE = "sql", "purge", "--table", "t", "--where", "id > 0", "--allow-all", "--yes"
 
 
+def has_ended(pid):
+    try:
+        return not pathlib.Path(f"/proc/{pid}/cmdline").read_text()
+    except OSError:
+        return True
+
+
 class Archiving(Site):
     """Its credentials expire at once, so that they are renewed during a run."""
 
@@ -66,8 +73,7 @@ class Archiving(Site):
         until(lambda: self.pid.exists() and self.pid.read_text())
         process.send_signal(signal.SIGINT)
         code = process.wait(PATIENCE_S)
-        command = pathlib.Path(f"/proc/{self.pid.read_text().strip()}/cmdline")
-        until(lambda: not command.exists() or not command.read_text(), what="the end of the process")
+        until(lambda: has_ended(self.pid.read_text().strip()), what="the end of the process")
         return code
 
 
