@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "archive/export/parquet_private.h"
+#include "archive/parquet/parquet.h"
 #include "base/bytes.h"
 
 /* The copy ends where the text does, so that ASan sees a read beyond it. */

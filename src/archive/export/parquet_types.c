@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Chooses each column's Parquet type, and describes it in the file's schema.
+/* Chooses each column's Parquet type for an export.
  *
  * A declared type gives a list of candidates, of which the first that holds every value is taken.
  * So a table has the same schema in every export, until a value such as `infinity` turns up. */
 #include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "archive/export/parquet_private.h"
@@ -14,7 +13,6 @@
 enum {
     CANDIDATES_MAX = 3,
     WIDE_SCALE = 18, /* of a decimal whose declaration Parquet's readers cannot follow */
-    DECLARED_DIGITS_MAX = 1000,
 };
 
 struct choice {
@@ -58,30 +56,11 @@ static void offer_integer(struct choice *c, const char *type)
     offer(c, PARQUET_INT64);
 }
 
-/* Reads "(10,2)" or "(10)" in a type. PostgreSQL's scale may be negative or above the precision. */
-static bool parse_digits(const char *type, long *precision_out, long *scale_out)
-{
-    const char *open = strchr(type, '(');
-    if (open == NULL) {
-        return false;
-    }
-    char *end = NULL;
-    long precision = strtol(open + 1, &end, 10);
-    long scale = *end == ',' ? strtol(end + 1, &end, 10) : 0;
-    if (*end != ')' || precision < 1 || precision > DECLARED_DIGITS_MAX ||
-        scale < -DECLARED_DIGITS_MAX || scale > DECLARED_DIGITS_MAX) {
-        return false;
-    }
-    *scale_out = scale < 0 ? 0 : scale;
-    *precision_out = scale < 0 ? precision - scale : (scale > precision ? scale : precision);
-    return true;
-}
-
 static void offer_decimal(struct choice *c, const char *type)
 {
     long precision = 0;
     long scale = WIDE_SCALE;
-    if (!parse_digits(type, &precision, &scale) || precision > PARQUET_DECIMAL_DIGITS) {
+    if (!parquet_parse_digits(type, &precision, &scale) || precision > PARQUET_DECIMAL_DIGITS) {
         precision = PARQUET_DECIMAL_DIGITS;
         scale = scale < WIDE_SCALE ? scale : WIDE_SCALE;
     }
@@ -91,8 +70,7 @@ static void offer_decimal(struct choice *c, const char *type)
 
 static void offer_float(struct choice *c, const char *type)
 {
-    static const char *const narrow[] = {"real", "float", NULL};
-    if (begins_with_any(type, narrow)) {
+    if (parquet_is_narrow_float(type)) {
         offer(c, PARQUET_FLOAT);
         c->candidate[c->count - 1].parses_text = true;
     }
@@ -121,7 +99,6 @@ static void offer_loosely(struct choice *c, const struct dr_sql_column *column, 
 static void offer_strictly(struct choice *c, const struct dr_sql_column *column, const char *type,
                            bool is_postgres)
 {
-    static const char *const spatial[] = {"geom", "point", "linestring", "polygon", "multi", NULL};
     switch (column->logical) {
     case DR_LOGICAL_INTEGER:
         offer_integer(c, type);
@@ -157,7 +134,7 @@ static void offer_strictly(struct choice *c, const struct dr_sql_column *column,
         c->is_binary = true;
         break;
     case DR_LOGICAL_OTHER:
-        c->is_binary = !is_postgres && begins_with_any(type, spatial);
+        c->is_binary = !is_postgres && parquet_is_spatial(type);
         break;
     case DR_LOGICAL_TEXT:
         break;
@@ -262,7 +239,7 @@ static void warn_of_change(const struct dr_archived_table *table, uint32_t colum
 
 enum dr_code parquet_choose_types(struct dr_cells *cells, struct dr_rows *rows,
                                   const struct dr_export_options *options,
-                                  struct parquet_column *columns, struct dr_err *err)
+                                  struct parquet_field *field, struct dr_err *err)
 {
     const struct dr_archived_table *table = cells->table;
     uint32_t count = table->shape.column_count;
@@ -272,86 +249,10 @@ enum dr_code parquet_choose_types(struct dr_cells *cells, struct dr_rows *rows,
     }
     DR_TRY(survey(cells, rows, choice, err));
     for (uint32_t i = 0; i < count; i++) {
-        columns[i].type = chosen(&choice[i]);
+        field[i] = (struct parquet_field){table->shape.column[i].name, chosen(&choice[i])};
         if (options->warn != NULL) {
             warn_of_change(table, i, &choice[i], options);
         }
     }
     return DR_OK;
-}
-
-/* ---- the schema ---- */
-
-enum { NONE = -1, OPTIONAL = 1, UNIT_MICROS = 2 };
-
-/* Old readers know only the ConvertedType. The LogicalType is a union, given by its field's id. */
-static const struct {
-    enum parquet_physical physical;
-    int converted, logical;
-} annotations[] = {
-    [PARQUET_BOOLEAN] = {PHYSICAL_BOOLEAN, NONE, NONE},
-    [PARQUET_INT32] = {PHYSICAL_INT32, NONE, NONE},
-    [PARQUET_INT64] = {PHYSICAL_INT64, NONE, NONE},
-    [PARQUET_UINT64] = {PHYSICAL_INT64, 14, 10},
-    [PARQUET_FLOAT] = {PHYSICAL_FLOAT, NONE, NONE},
-    [PARQUET_DOUBLE] = {PHYSICAL_DOUBLE, NONE, NONE},
-    [PARQUET_DECIMAL] = {PHYSICAL_FIXED, 5, 5},
-    [PARQUET_DATE] = {PHYSICAL_INT32, 6, 6},
-    [PARQUET_TIME] = {PHYSICAL_INT64, 8, 7},
-    [PARQUET_TIMESTAMP] = {PHYSICAL_INT64, 10, 8},
-    [PARQUET_INSTANT] = {PHYSICAL_INT64, 10, 8},
-    [PARQUET_UUID] = {PHYSICAL_FIXED, NONE, 14},
-    [PARQUET_JSON] = {PHYSICAL_BYTE_ARRAY, 19, 12},
-    [PARQUET_STRING] = {PHYSICAL_BYTE_ARRAY, 0, 1},
-    [PARQUET_BINARY] = {PHYSICAL_BYTE_ARRAY, NONE, NONE},
-};
-
-enum parquet_physical parquet_physical(const struct parquet_type *type)
-{
-    bool is_narrow = type->kind == PARQUET_DECIMAL && type->precision <= PARQUET_INT64_DIGITS;
-    return is_narrow ? PHYSICAL_INT64 : annotations[type->kind].physical;
-}
-
-static void add_logical_type(struct thrift *t, const struct parquet_type *type)
-{
-    enum parquet_kind kind = type->kind;
-    thrift_begin(t, annotations[kind].logical);
-    if (kind == PARQUET_DECIMAL) {
-        thrift_i32(t, 1, type->scale);
-        thrift_i32(t, 2, type->precision);
-    } else if (kind == PARQUET_UINT64) {
-        thrift_byte(t, 1, 64);    /* bitWidth */
-        thrift_bool(t, 2, false); /* isSigned */
-    } else if (kind == PARQUET_TIME || kind == PARQUET_TIMESTAMP || kind == PARQUET_INSTANT) {
-        thrift_bool(t, 1, kind == PARQUET_INSTANT); /* isAdjustedToUTC */
-        thrift_begin(t, 2);                         /* unit */
-        thrift_empty(t, UNIT_MICROS);
-        thrift_end(t);
-    }
-    thrift_end(t);
-}
-
-void parquet_add_schema_element(struct thrift *t, const struct parquet_column *c)
-{
-    const struct parquet_type *type = &c->type;
-    thrift_begin(t, THRIFT_ELEMENT);
-    thrift_i32(t, 1, (int32_t)c->physical);
-    if (c->physical == PHYSICAL_FIXED) {
-        thrift_i32(t, 2, PARQUET_FIXED_BYTES); /* type_length */
-    }
-    thrift_i32(t, 3, OPTIONAL); /* repetition_type */
-    thrift_text(t, 4, c->name);
-    if (annotations[type->kind].converted != NONE) {
-        thrift_i32(t, 6, annotations[type->kind].converted);
-    }
-    if (type->kind == PARQUET_DECIMAL) {
-        thrift_i32(t, 7, type->scale);
-        thrift_i32(t, 8, type->precision);
-    }
-    if (annotations[type->kind].logical != NONE) {
-        thrift_begin(t, 10); /* logicalType */
-        add_logical_type(t, type);
-        thrift_end(t);
-    }
-    thrift_end(t);
 }

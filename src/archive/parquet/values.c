@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "archive/export/parquet_private.h"
+#include "archive/parquet/parquet_private.h"
 
 enum {
     FLOAT_TEXT_BYTES = 40,
@@ -396,6 +396,24 @@ static bool has_lone_surrogate(const char *at, const char *end)
     return false;
 }
 
+/* The greatest number of the type, or its negative. */
+static bool parse_infinity(const struct parquet_type *type, struct cursor c,
+                           struct parquet_value *out)
+{
+    const int sign = skip(&c, '-') ? -1 : 1;
+    if (!type->has_infinity || !is_rest(&c, "infinity")) {
+        return false;
+    }
+    return type->kind == PARQUET_DATE ? set_int32((int64_t)sign * INT32_MAX, out)
+                                      : set_int64(sign * INT64_MAX, out);
+}
+
+static bool parse_date(struct cursor c, struct parquet_value *out)
+{
+    int64_t days = 0;
+    return take_date(&c, &days) && c.at == c.end && set_int32(days, out);
+}
+
 static bool convert_fixed(const struct parquet_type *type, const struct dr_value *v,
                           struct parquet_value *out)
 {
@@ -421,12 +439,13 @@ static bool convert_fixed(const struct parquet_type *type, const struct dr_value
         return is_int || v->type == DR_V_REAL ? convert_sqlite_decimal(type, v, out)
                                               : parse_decimal(type, c, out);
     case PARQUET_DATE:
-        return take_date(&c, &n) && c.at == c.end && set_int32(n, out);
+        return parse_date(c, out) || parse_infinity(type, c, out);
     case PARQUET_TIME:
         return take_time(&c, &n) && c.at == c.end && set_int64(n, out);
     case PARQUET_TIMESTAMP:
     case PARQUET_INSTANT:
-        return parse_timestamp(c, type->kind == PARQUET_INSTANT, out);
+        return parse_timestamp(c, type->kind == PARQUET_INSTANT, out) ||
+               parse_infinity(type, c, out);
     case PARQUET_UUID:
         return parse_uuid(c, out);
     case PARQUET_JSON:

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "archive/export/parquet_private.h"
+#include "archive/parquet/parquet_private.h"
 
 enum { SHORT_DELTA_MAX = 15, SHORT_LIST_MAX = 14 };
 

@@ -3,7 +3,7 @@
 #include <endian.h>
 #include <string.h>
 
-#include "archive/export/parquet_private.h"
+#include "archive/parquet/parquet_private.h"
 #include "base/append.h"
 #include "base/bytes.h"
 
