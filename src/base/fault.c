@@ -24,12 +24,12 @@
 
 enum { POINTS_MAX = 32, NAME_BYTES = 64, SEEN_MAX = 512, SPEC_BYTES = 256 };
 
-enum fault_action { FAULT_KILL, FAULT_STOP, FAULT_ERROR, FAULT_FULL, FAULT_DELAY };
+enum fault_action { FAULT_KILL, FAULT_STOP, FAULT_ERROR, FAULT_FULL, FAULT_DELAY, FAULT_LIMIT };
 
 struct fault_point {
     char name[NAME_BYTES];
     enum fault_action action;
-    uint64_t delay_ms;
+    uint64_t delay_ms, limit;
     uint64_t at; /* the passing that acts; 1 is the first */
     _Atomic uint64_t passed;
 };
@@ -69,6 +69,9 @@ static bool read_action(const char *text, struct fault_point *point)
     } else if (dr_starts_with(text, "delay:")) {
         point->action = FAULT_DELAY;
         return dr_parse_u64(text + 6, &point->delay_ms);
+    } else if (dr_starts_with(text, "limit:")) {
+        point->action = FAULT_LIMIT;
+        return dr_parse_u64(text + 6, &point->limit);
     } else {
         return false;
     }
@@ -216,8 +219,21 @@ enum dr_code dr_fault_pass(const char *name, struct dr_err *err)
     case FAULT_DELAY:
         (void)dr_wait_ms(point->delay_ms, NULL, NULL);
         break;
+    case FAULT_LIMIT:
+        break;
     }
     return DR_OK;
+}
+
+uint64_t dr_fault_limit(const char *name, uint64_t usual)
+{
+    (void)pthread_once(&env_once, read_environment);
+    for (unsigned i = 0; i < points_count; i++) {
+        if (points[i].action == FAULT_LIMIT && strcmp(points[i].name, name) == 0) {
+            return points[i].limit;
+        }
+    }
+    return usual;
 }
 
 void dr_fault_point(const char *name)

@@ -17,6 +17,8 @@
 enum dr_code dr_fault_pass(const char *name, struct dr_err *err);
 /* A point that cannot return an error: only kill, stop and delay take effect. */
 void dr_fault_point(const char *name);
+/* A limit that "name=limit:N" replaces, so that a test reaches it with little data. */
+uint64_t dr_fault_limit(const char *name, uint64_t usual);
 /* Arm from a string instead of the environment (unit tests); NULL disarms. */
 void dr_fault_arm(const char *spec);
 /* Make the n-th file operation from now fail; 0 is off; returns operations since the last call. */
@@ -26,5 +28,6 @@ int dr_fault_io_pass(
 #else
 #define dr_fault_pass(name, err) ((void)(name), (void)(err), (enum dr_code)DR_OK)
 #define dr_fault_point(name) ((void)(name))
+#define dr_fault_limit(name, usual) (usual)
 #define dr_fault_io_pass() (0)
 #endif

@@ -183,7 +183,9 @@ static enum dr_code add_line(struct segments *all, json_t *archive, const struct
                 dr_json_get_text(archive, "status"), dr_human_bytes(s->bytes, bytes, sizeof bytes),
                 dr_human_count(op->items_done, items, sizeof items),
                 dr_show_when(op->started_at, started, sizeof started),
-                dr_show_when(op->archive_until, when, sizeof when), remark(s));
+                op->is_kept_for_tier ? "with its cold tier"
+                                     : dr_show_when(op->archive_until, when, sizeof when),
+                remark(s));
     if (s->is_unknown) {
         dr_str_add(&line, "\n       not imported: ");
         dr_cli_add_visible(json_object_get(archive, "path"), &line);
@@ -477,10 +479,20 @@ static void say_kept(void *arg, const struct dr_op *op, const char *cause, const
     dr_cli_say(x->c, "the expired archive of operation %lld stays: %s", (long long)op->id, why);
 }
 
+static void note_tier_failure(void *arg, const struct dr_err *failure)
+{
+    struct expiry *x = arg;
+    x->failure = x->failure.code == DR_OK ? *failure : x->failure;
+}
+
 static enum dr_code expire_due(struct expiry *x, struct dr_err *err)
 {
-    const struct dr_expiry expiry = {
-        .now = x->now, .by = x->c->who, .tell = count_expiry, .tell_kept = say_kept, .arg = x};
+    const struct dr_expiry expiry = {.now = x->now,
+                                     .by = x->c->who,
+                                     .tell = count_expiry,
+                                     .tell_kept = say_kept,
+                                     .tell_tier = note_tier_failure,
+                                     .arg = x};
     DR_TRY(dr_cli_queue(x->c, true, err));
     enum dr_code rc = dr_registry_expire_due(x->c->queue, &expiry, err);
     dr_cli_notify_final(x->c);
@@ -503,7 +515,13 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
                        (long long)op.id, dr_show_status(x->c->queue, &op));
     }
     DR_TRY(dr_legal_hold_guard_archive(x->c->queue, &op, err));
-    if (op.archive_until > x->now && !op.is_archive_expired) {
+    if (op.is_kept_for_tier) {
+        (void)snprintf(what, sizeof what,
+                       "Operation %lld has rows in a cold tier. Without its archive, it cannot be "
+                       "rolled back, and no erasure can take people out of those files.",
+                       (long long)op.id);
+        DR_TRY(dr_cli_confirm_op(x->c, what, &op, err));
+    } else if (op.archive_until > x->now && !op.is_archive_expired) {
         (void)snprintf(what, sizeof what,
                        "The archive of operation %lld is to be kept until %s; without it %s cannot "
                        "be rolled back.",

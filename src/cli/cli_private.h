@@ -367,6 +367,8 @@ DR_CLI_ACTION(dr_cli_archive_verify);
 DR_CLI_ACTION(dr_cli_archive_restore);
 DR_CLI_ACTION(dr_cli_archive_expire);
 DR_CLI_ACTION(dr_cli_stores);
+DR_CLI_ACTION(dr_cli_tier);
+extern const struct dr_option dr_cli_tier_options[];
 DR_CLI_ACTION(dr_cli_help);
 DR_CLI_ACTION(dr_cli_manual);
 DR_CLI_ACTION(dr_cli_completion);

@@ -683,6 +683,11 @@ static const struct dr_command other_commands[] = {
      "The legal hold stays on record. What no other one selects can be deleted again.",
      dr_cli_legal_release_options, .action = dr_cli_legal_release,
      .reach = {DR_WAY_SENT, DR_ROLE_HOLDS}},
+    {"tier", "[PLACE]", 0, 1, "list and check the cold tiers",
+     "Shows the tables that purges with --tier-to have written, and compares their files with "
+     "drover's record; exits with 7 if they differ (docs/guides/cold-tier.md).",
+     dr_cli_tier_options, .action = dr_cli_tier,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"stores", "", 0, 0, "list the databases that the configuration names",
      "A name can stand wherever a database's URL is expected, as in --url shop. Checks that each "
      "password can be found, and never shows one.",

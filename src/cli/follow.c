@@ -515,7 +515,7 @@ void dr_cli_say_undo(const struct dr_cli *c, const struct dr_op *op)
     if (!dr_show_is_undo_possible(c->queue, op)) {
         return;
     }
-    if (op->archive_until == 0) {
+    if (op->archive_until == 0 || op->is_kept_for_tier) {
         dr_cli_say(c, "undo: drover rollback %lld", (long long)op->id);
     } else {
         dr_cli_say(c, "undo until %s: drover rollback %lld",

@@ -61,6 +61,7 @@ static const struct {
 } config_keys[] = {
     {"archive", "a bucket for archives, as s3://BUCKET/PREFIX"},
     {"protect", "further names that no job may delete, as patterns with * and ?"},
+    {"tiers", "the folders and buckets where a daemon may write cold tiers"},
     {"threads", "number of concurrent steps"},
     {"state", "the PostgreSQL database of shared state, as a URL or the name of a store"},
     {"log_level", "error, warn, info or debug"},

@@ -353,6 +353,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         (void)dr_identity_of(&port); /* marks a peer's folder before anyone can copy it */
         c->context.catalog = &port;
     }
+    c->context.is_daemon = true;
     const struct dr_serve serve = {
         .queue = c->queue,
         .log = c->log,

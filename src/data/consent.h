@@ -16,6 +16,7 @@ enum dr_consent {
     DR_CONSENT_ROW_SECURITY,
     DR_CONSENT_MISFITS,
     DR_CONSENT_UNDO_WITHOUT_TRIGGERS,
+    DR_CONSENT_UNENCRYPTED_TIER,
     /* The request's warnings list it all. Their `accept` is a name for the job's "accept", or ""
      * for what must be settled in the database, or NULL for a mere warning. */
     DR_CONSENT_LISTED,

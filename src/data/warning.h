@@ -55,6 +55,8 @@ enum dr_lifetime {
     X(LIKELY_CHILDREN, "likely_children", LEFTOVER, JOB, true)                                     \
     X(NOT_YET_FOUND, "not_yet_found", LEFTOVER, PLAN, true)                                        \
     X(KEPT_AS_ASKED, "kept_as_asked", LEFTOVER, PLAN, true)                                        \
+    X(TIER_OUTLASTS_ARCHIVE, "tier_outlasts_archive", LEFTOVER, JOB, true)                         \
+    X(TIER_SCHEMA, "tier_schema", SERVICE, PLAN, false)                                            \
     X(AFFECTS_APPLICATION, "affects_application", SERVICE, PLAN, false)                            \
     X(MISSING_PRIVILEGE, "missing_privilege", SERVICE, RUN, false)                                 \
     X(NOT_CHECKED, "not_checked", SERVICE, PLAN, false)                                            \

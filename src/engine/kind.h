@@ -55,6 +55,7 @@ struct dr_kind {
     const char *fixed_store;      /* the store of all its jobs; NULL: the job names it */
     bool has_own_database;        /* `parse` sets r->database; otherwise the job names it */
     bool needs_spec;      /* the store surveys by the job's JSON, not by database and filter */
+    bool can_tier;        /* it takes the keys of request/tier.h */
     bool is_update;       /* it computes new values, and archives only some columns */
     bool reads_archive;   /* its items come from the archive of another operation */
     bool keeps_order;     /* the order of keys in the job's JSON has a meaning */

@@ -25,6 +25,7 @@ struct dr_context {
     struct dr_queue *queue;                /* NULL while it is not open */
     const char *archive_url;          /* where new operations archive; NULL: in the data folder */
     const struct dr_job_rules *rules; /* for the jobs of children; may be NULL */
+    bool is_daemon;                   /* it writes cold tiers only to rules->tiers */
     struct dr_early_slices *early_slices; /* for the next child (request/slices.h), or NULL */
 };
 

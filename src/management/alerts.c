@@ -122,6 +122,7 @@ static const struct check {
     /* These are only warnings. */
     {.finding = "quarantine"},
     {.finding = "cleanup_failing"},
+    {.finding = "failing_tiers"},
     {.finding = "overdue_archives"},
     {.finding = "orphaned_archives"},
     {.finding = "outdated_queue"},

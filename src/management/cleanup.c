@@ -273,6 +273,12 @@ static void tell_kept(void *arg, const struct dr_op *op, const char *cause, cons
                                           "operation", (json_int_t)op->id, "cause", cause));
 }
 
+static void tell_tier(void *arg, const struct dr_err *failure)
+{
+    const struct sweep *w = arg;
+    DR_UNUSED const enum dr_code ignored = add_error(w->errors, "cold tier", failure->msg, NULL);
+}
+
 static enum dr_code clean_archives(struct sweep *w, struct dr_err *err)
 {
     const struct dr_expiry expiry = {.now = w->now,
@@ -280,6 +286,7 @@ static enum dr_code clean_archives(struct sweep *w, struct dr_err *err)
                                      .is_dry_run = w->is_dry_run,
                                      .tell = tell_expiry,
                                      .tell_kept = tell_kept,
+                                     .tell_tier = tell_tier,
                                      .arg = w};
     return dr_registry_expire_due(w->queue, &expiry, err);
 }

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "archive/keys/keys.h"
+#include "archive/tier/settings.h"
 #include "base/file.h"
 #include "base/host.h"
 #include "base/mem.h"
@@ -19,7 +20,20 @@
 #include "management/health.h"
 #include "management/notify.h"
 
-enum { THREADS_MAX = 256, HOSTS_MAX = 256, PATH_BYTES = 4096 };
+enum { THREADS_MAX = 256, HOSTS_MAX = 256, TIERS_MAX = 256, PATH_BYTES = 4096 };
+
+static enum dr_code check_tiers(const json_t *list, const char *name, struct dr_err *err)
+{
+    char place[DR_TIER_PLACE_BYTES];
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *text = json_string_value(json_array_get(list, i));
+        if (dr_tier_parse_place(text != NULL ? text : "", place, err) != DR_OK) {
+            dr_wrap(err, "%s.tiers[%zu]", name, i);
+            return DR_INPUT;
+        }
+    }
+    return DR_OK;
+}
 
 static enum dr_code read_protect(struct dr_config *c, const json_t *list, const char *name,
                                  struct dr_err *err)
@@ -179,6 +193,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     remove_comments(c->json);
     dr_jr_init(&r, c->json, name, err);
     (void)dr_jr_array(&r, "protect", false, DR_PROTECT_MAX, &protect);
+    (void)dr_jr_array(&r, "tiers", false, TIERS_MAX, &c->rules.tiers);
     (void)dr_jr_u64(&r, "threads", false, 1, THREADS_MAX, &threads);
     (void)dr_jr_string(&r, "log_level", false, &level);
     (void)dr_jr_string(&r, "archive", false, &c->archive);
@@ -207,6 +222,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     if (protect != NULL) {
         DR_TRY(read_protect(c, protect, name, err));
     }
+    DR_TRY(check_tiers(c->rules.tiers, name, err));
     DR_TRY(check_hosts(c->allowed_hosts, name, err));
     if (level != NULL) {
         c->is_log_level_given = dr_log_level_parse(level, &c->log_level);

@@ -359,6 +359,7 @@ static enum dr_code look_at_all(struct dr_queue *q, const struct dr_context *con
         DR_TRY(dr_findings_of_archives(q, rules, out, err));
     }
     DR_TRY(dr_findings_of_erasures(q, out, err));
+    DR_TRY(dr_findings_of_tiers(q, out, err));
     DR_TRY(dr_findings_of_keys(q, out, err));
     DR_TRY(dr_findings_of_policies(q, out, err));
     DR_TRY(dr_findings_of_access(q, out, err));

@@ -45,6 +45,10 @@ DR_MUST enum dr_code dr_findings_of_archives(struct dr_queue *q,
                                              const struct dr_health_rules *rules,
                                              struct dr_health_report *r, struct dr_err *err);
 
+/* health_tiers.c */
+DR_MUST enum dr_code dr_findings_of_tiers(struct dr_queue *q, struct dr_health_report *r,
+                                          struct dr_err *err);
+
 /* health_access.c */
 DR_MUST enum dr_code dr_findings_of_access(struct dr_queue *q, struct dr_health_report *r,
                                            struct dr_err *err);

@@ -217,6 +217,7 @@ struct dr_item {
     const void *value; /* whole item, adapter's encoding; NULL when read without values */
     uint32_t key_len;
     uint32_t value_len;
+    uint32_t number; /* in its frame, if it comes from an archive */
     /* Set by the call that got the batch. */
     /* erase: this call did not remove it; probe: it is there; a restore of GridFS: it was there */
     bool has_stayed;

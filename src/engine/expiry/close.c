@@ -20,6 +20,7 @@
 #include "engine/outside/outside.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/passwords.h"
+#include "engine/tier/tier.h"
 
 enum { WHEN_BYTES = 32 };
 
@@ -270,6 +271,7 @@ static enum dr_code destroy_all(struct dr_queue *q, const struct dr_erasure *e, 
     DR_TRY(erasure_is_done(e) ? dr_outside_recover(q, e->op_id, err) : DR_OK);
     DR_TRY(erasure_keep_verdict(q, e, err));
     DR_TRY(destroy_family(q, e, r, err));
+    DR_TRY(erasure_is_done(e) ? dr_tier_erase(q, e, err) : DR_OK);
     if (r->kept_op != 0) {
         return DR_OK;
     }

@@ -21,6 +21,7 @@
 #include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
 #include "engine/queue/reserve.h"
+#include "engine/tier/tier.h"
 
 enum { LISTED_FOLDERS_MAX = 1000, RECENT_AUDIT_LINES = 256 };
 
@@ -64,6 +65,21 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
     return DR_OK;
 }
 
+/* The files must be complete first, unless the archive is too damaged for that. */
+static enum dr_code release_from_tier(struct dr_queue *q, const struct dr_op *op,
+                                      struct dr_err *err)
+{
+    DR_TRY(dr_tier_guard_archive(q, op, err));
+    const enum dr_code rc = dr_registry_has_ended(op)
+                                ? dr_tier_sync(q, op->id, &(struct dr_tier_caller){0}, err)
+                                : DR_OK;
+    if (rc == DR_CORRUPT) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
 /* The queue forbids rollbacks first. A crash after that only leaves files for the next time. The
  * data key goes before the rest, so that whatever cannot be removed is unreadable. */
 static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const struct dr_inventory *v,
@@ -72,6 +88,7 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
     DR_TRY(dr_legal_hold_guard_expiry(q, op, err));
     if (!op->is_archive_expired) {
         dr_queue_use_reserve(q);
+        DR_TRY(release_from_tier(q, op, err));
         DR_TRY(dr_erasure_trace(q, err));
         dr_history_summarize(q, op->id);
         DR_TRY(dr_queue_archive_expire(q, op->id, by, err));
@@ -210,8 +227,11 @@ static bool is_chosen(const struct sweep *s, const struct dr_op *op)
 static bool is_held(const struct sweep *s, const struct dr_op *op)
 {
     struct dr_err why = {0};
-    return dr_legal_hold_guard_archive(s->queue, op, &why) == DR_REFUSED &&
-           keep(s, op, "legal_hold", why.msg);
+    if (dr_legal_hold_guard_archive(s->queue, op, &why) == DR_REFUSED) {
+        return keep(s, op, "legal_hold", why.msg);
+    }
+    return dr_tier_guard_archive(s->queue, op, &why) == DR_REFUSED &&
+           keep(s, op, "erasure", why.msg);
 }
 
 /* A queue from a backup may have an expiry that was put off since. */
@@ -354,6 +374,11 @@ enum dr_code dr_registry_expire_due(struct dr_queue *q, const struct dr_expiry *
     if (!expiry->skips_erasures) {
         DR_TRY(dr_erasure_close_due(q, expiry, err));
     }
+    if (!expiry->is_dry_run) {
+        const struct dr_tier_sweep tiers = {expiry->now, expiry->is_automatic, expiry->tell_tier,
+                                            expiry->arg};
+        DR_TRY(dr_tier_sweep(q, &tiers, err));
+    }
     DR_TRY(sweep_all(&s, err));
     if (expiry->is_dry_run) {
         return DR_OK;
@@ -386,6 +411,11 @@ static enum dr_code log_expiry(void *arg, const struct dr_op *op, uint64_t bytes
     return DR_OK;
 }
 
+static void log_tier(void *log, const struct dr_err *failure)
+{
+    dr_log_err(log, DR_LOG_WARN, "a cold tier could not be brought up to date", failure);
+}
+
 /* A rollback reads the archives of later operations, and the next rollback may follow it. */
 static enum dr_code refuse_beside_rollback(void *q, const struct dr_op *op, struct dr_err *err)
 {
@@ -402,6 +432,7 @@ void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr
                                      .is_automatic = true,
                                      .spared_op = spared_op,
                                      .tell = log_expiry,
+                                     .tell_tier = log_tier,
                                      .arg = log};
     int lock_fd = -1;
     if (!dr_queue_is_shared(q) &&

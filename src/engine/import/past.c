@@ -13,7 +13,9 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/operation/show.h"
+#include "engine/queue/tier.h"
 
 enum { ARENA_BLOCK_BYTES = 16 * 1024, WHEN_BYTES = 40, GRACE_DAYS = 7 };
 
@@ -110,6 +112,22 @@ static const char *keep_text(struct import_past *p, const json_t *j)
     return text == NULL ? NULL : dr_arena_strdup(p->arena, text);
 }
 
+/* The record of its files was in the lost state. An erasure must still know that they exist. */
+static void take_tier(struct import_past *p, const struct dr_request *r)
+{
+    DR_AUTO(json)
+    json_t *facts = json_pack("{s:s, s:s, s:I}", "store", r->store_url, "database",
+                              dr_json_get_string(p->manifest.facts, "database"), "at",
+                              (json_int_t)p->op.created_at);
+    const struct dr_tier_put tier = {dr_arena_strdup(p->arena, r->tier->place),
+                                     .facts = dr_or_empty(keep_text(p, facts))};
+    p->op.put.tier = dr_arena_memdup(p->arena, &tier, sizeof tier);
+    import_past_warn(p, "tier",
+                     "its rows are also in the cold tier %s, where no rollback or erasure of this "
+                     "state will reach them",
+                     tier.place);
+}
+
 static enum dr_code take_request(struct import_past *p, struct dr_request *r, struct dr_err *err)
 {
     const json_t *plan = json_object_get(p->manifest.facts, "plan");
@@ -124,6 +142,9 @@ static enum dr_code take_request(struct import_past *p, struct dr_request *r, st
         r->tuning.per_node = 1;
     }
     DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&r->tuning);
+    if (r->tier != NULL) {
+        take_tier(p, r);
+    }
     put->kind = r->kind->name;
     put->priority = r->tuning.priority;
     put->archive_days = r->archive_days;

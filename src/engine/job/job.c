@@ -32,6 +32,7 @@
 #include "engine/queue/earlier.h"
 #include "engine/request/paths.h"
 #include "engine/request/protect.h"
+#include "engine/tier/tier.h"
 #include "obs/log.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_spare.h"
@@ -281,7 +282,8 @@ static void warn_of_files(struct dr_request *r)
                 "only a drover with this folder can run it or roll it back");
         return;
     }
-    if (dr_url_is_file(r->store_url) || json_object_get(r->json, "log_deleted") != NULL) {
+    if (dr_url_is_file(r->store_url) || json_object_get(r->json, "log_deleted") != NULL ||
+        (r->tier != NULL && r->tier->place[0] == '/')) {
         dr_warn(r->warnings, DR_WARN_ONLY_THIS_HOST,
                 "this job uses files of this host; daemons on other hosts will "
                 "not run it or roll it back");
@@ -370,6 +372,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     rc = check_promise(p, err);
     end_phase(p);
     DR_TRY(rc);
+    DR_TRY(dr_tier_plan(context, rules, p->plan, &p->identity, err));
     const bool may_ask =
         !p->request->is_preview &&
         (is_on_sql_server(p->request) || dr_is_same_text(p->request->store_url, DR_SHARDED_URL));
@@ -653,6 +656,8 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         feed.secret_job = r->json;
         DR_TRY(lend_passwords(r, &t, err));
     }
+    const struct dr_tier_put tier = {p->plan->tier_place, dr_or_empty(p->plan->tier_facts),
+                                     p->plan->tier_step};
     const struct dr_put fields = {
         .kind = r->kind->name,
         .target = dr_request_target(r),
@@ -670,6 +675,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .give_up_s = dr_plan_give_up_s(p->plan),
         .no_return_from = is_irreversible ? 0 : dr_plan_no_return(p->plan),
         .source_op = r->source_op,
+        .tier = tier.step_number != 0 ? &tier : NULL,
         .spares_policy = r->spares_policy,
         .by = put->by,
         .idempotency_key = put->key,

@@ -36,6 +36,8 @@ static const struct {
     [DR_CONSENT_UNDO_WITHOUT_TRIGGERS] = {"undo_without_triggers",
                                           "writers wait for each batch of a rollback"},
     [DR_CONSENT_MISFITS] = {"allow_misfits", "rows go although a rollback cannot put them back"},
+    [DR_CONSENT_UNENCRYPTED_TIER] = {"allow_unencrypted_tier",
+                                     "whoever can read the cold tier can read the rows"},
 };
 
 struct search {

@@ -79,6 +79,15 @@ DR_MUST enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, cons
  * writer. */
 DR_MUST enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct dr_op *op,
                                                 struct dr_err *err);
+/* Rows of one table that have outlasted their operation's archive. */
+struct dr_legal_copy {
+    const char *url, *database; /* of the store, and its identity */
+    const char *schema, *table;
+    json_t *obeyed; /* "legal_holds" of the operation's plan, or NULL */
+};
+/* DR_REFUSED, naming the hold, if they may be held. */
+DR_MUST enum dr_code dr_legal_hold_guard_copy(struct dr_queue *q, const struct dr_legal_copy *copy,
+                                              struct dr_err *err);
 /* How many selected items an operation has left because of holds: as its verification has counted,
  * or until then as its plan has. */
 DR_MUST enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_t *out,

@@ -9,6 +9,7 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/builder.h"
 #include "engine/plan/reclaim.h"
+#include "engine/plan/tier.h"
 #include "engine/runner.h"
 #include "engine/undo/conflicts.h"
 
@@ -40,7 +41,7 @@ static enum dr_code guard_commands(const struct dr_plan *p, struct dr_store *sto
     while (rc == DR_OK && has_step) {
         rc = dr_plan_next(it, &step, &has_step, err);
         if (rc == DR_OK && has_step && step.kind == DR_STEP_COMMAND &&
-            !dr_plan_is_reclaim_command(step.query) &&
+            !dr_plan_is_reclaim_command(step.query) && !dr_plan_is_tier_command(step.query) &&
             dr_runner_find(p->request->store_url, step.query) == NULL) {
             rc = dr_store_guard_legal_commands(store, step.query, err);
         }
@@ -241,4 +242,23 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
                                          struct dr_err *err)
 {
     return dr_legal_hold_guard_archive_except(q, op, NULL, err);
+}
+
+enum dr_code dr_legal_hold_guard_copy(struct dr_queue *q, const struct dr_legal_copy *copy,
+                                      struct dr_err *err)
+{
+    DR_AUTO(holds) struct dr_legal_holds holds = {0};
+    DR_AUTO(json)
+    json_t *summary =
+        json_pack("{s:[{s:o}], s:O*}", "parts", "collection",
+                  json_sprintf("%s.%s", copy->schema, copy->table), "legal_holds", copy->obeyed);
+    DR_TRY(dr_legal_hold_compare(q, err));
+    DR_TRY(legal_holds_on(q, copy->url, copy->database, &holds, err));
+    for (const struct dr_legal_hold *hold = holds.first; hold != NULL; hold = hold->next) {
+        if (may_contain(summary, hold)) {
+            return dr_fail(err, DR_REFUSED, "the rows of %s may be under legal hold %s",
+                           copy->table, hold->name);
+        }
+    }
+    return DR_OK;
 }

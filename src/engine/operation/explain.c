@@ -315,7 +315,8 @@ static void tell_undo(struct telling *t)
         dr_str_add(t->out, "It is irreversible: what is deleted is not archived.\n");
     } else if (op->is_archive_expired) {
         dr_str_add(t->out, "It cannot be undone any more: its archive has expired.\n");
-    } else if (dr_show_is_undo_possible(t->q, op) && op->archive_until > 0) {
+    } else if (dr_show_is_undo_possible(t->q, op) && op->archive_until > 0 &&
+               !op->is_kept_for_tier) {
         dr_str_addf(t->out, "It can be undone until %s: drover rollback %lld\n",
                     dr_show_when(op->archive_until, when, sizeof when), (long long)op->id);
     } else if (dr_show_is_undo_possible(t->q, op)) {

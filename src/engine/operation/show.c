@@ -18,6 +18,7 @@
 #include "engine/queue/history.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/recount.h"
+#include "engine/request/tier.h"
 #include "obs/log.h"
 #include "store/description.h"
 
@@ -308,6 +309,9 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "started_at", dr_json_time(op->started_at));
     dr_json_put(&j, "ended_at", dr_json_time(op->ended_at));
     dr_json_put(&j, "archive_until", dr_json_time(op->archive_until));
+    if (op->is_kept_for_tier) {
+        dr_json_put(&j, "kept_for_tier", json_true());
+    }
     dr_json_put(&j, "archive_expired", json_boolean(op->is_archive_expired));
     dr_json_put(&j, "waiting", dr_show_text_json(op->waiting));
     dr_json_put(&j, "yielding", dr_show_text_json(dr_show_yielding(q, op)));
@@ -392,6 +396,8 @@ static void add_undo(struct dr_queue *q, const struct dr_op *op, struct dr_str *
         dr_str_add(out, "none, it is irreversible\n");
     } else if (op->is_archive_expired) {
         dr_str_add(out, "none: the archive has expired\n");
+    } else if (op->is_kept_for_tier) {
+        dr_str_add(out, "kept " DR_WHILE_TIERED "\n");
     } else if (op->archive_until != 0) {
         dr_str_addf(out, "kept until %s\n", dr_show_when(op->archive_until, when, sizeof when));
     } else if (op->is_atomic && op->ended_at != 0) {

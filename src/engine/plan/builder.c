@@ -119,6 +119,10 @@ void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct d
 void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table)
 {
     table.schema = table.schema != NULL ? table.schema : p->request->database;
+    if (table.table != NULL) {
+        p->reached = dr_plan_grow(p, p->reached, p->reached_count, sizeof table);
+        p->reached[p->reached_count++] = table;
+    }
     if (table.table != NULL && table.rows > 0) {
         p->table = dr_plan_grow(p, p->table, p->table_count, sizeof table);
         p->table[p->table_count++] = table;

@@ -81,6 +81,8 @@ struct dr_plan {
     uint32_t part_count;
     struct dr_plan_table *table;
     size_t table_count;
+    struct dr_plan_table *reached; /* also those that lose no rows today; the selected one first */
+    size_t reached_count;
     json_t *shares, *emptied; /* see whole.h */
 
     /* Selected items that legal holds keep. A kind without parts counts them itself. */
@@ -90,6 +92,10 @@ struct dr_plan {
     /* Set by dr_plan_mark_untested. */
     const char *untested; /* the first reason */
     size_t untested_count;
+
+    /* Set by dr_plan_add_tier_step, and the facts by dr_tier_plan. */
+    int64_t tier_step; /* its number, or 0 */
+    const char *tier_place, *tier_facts;
 
     /* Set by dr_space_measure. */
     uint64_t free_bytes;

@@ -6,8 +6,10 @@
 #include <assert.h>
 #include <string.h>
 
+#include "archive/tier/settings.h"
 #include "data/warning.h"
 #include "engine/plan/reclaim.h"
+#include "engine/plan/tier.h"
 
 enum { PLAN_BLOCK_BYTES = 16 * 1024 };
 
@@ -128,6 +130,9 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     }
     if (p->request->analyze && p->table_count > 0) {
         add_analyze(p);
+    }
+    if (p->request->tier != NULL) {
+        dr_plan_add_tier_step(p, p->request->tier->place);
     }
     if (dr_plan_reclaims(p)) {
         dr_plan_add_reclaim(p);

@@ -8,6 +8,7 @@
 
 #include "base/named.h"
 #include "engine/plan/columns.h"
+#include "engine/request/tier.h"
 #include "store/description.h"
 #include "store/mask.h"
 
@@ -213,8 +214,8 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
                         : "");
         return;
     }
-    dr_str_addf(out, "undo: from the archive, kept %" PRIu32 " day%s", p->request->archive_days,
-                p->request->archive_days == 1 ? "" : "s");
+    dr_str_add(out, "undo: from the archive, kept ");
+    dr_request_add_archive_time(p->request, "", out);
     plan_end_undo_line(p, out);
 }
 

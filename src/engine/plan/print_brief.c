@@ -10,6 +10,7 @@
 
 #include "base/named.h"
 #include "engine/plan/columns.h"
+#include "engine/request/tier.h"
 #include "store/description.h"
 
 /* The range of bench/README.md, from a purge with children on a slow server to a plain one. */
@@ -153,8 +154,8 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
                             : "undo: NONE, because the job is IRREVERSIBLE\n");
         return;
     }
-    dr_str_addf(out, "undo: drover rollback, for %" PRIu32 " day%s", r->archive_days,
-                r->archive_days == 1 ? "" : "s");
+    dr_str_add(out, "undo: drover rollback, ");
+    dr_request_add_archive_time(r, "for ", out);
     plan_end_undo_line(p, out);
 }
 

@@ -13,6 +13,7 @@
 #include "engine/key.h"
 #include "engine/plan/columns.h"
 #include "engine/plan/warnings.h"
+#include "engine/request/tier.h"
 
 enum { BLOCK_BYTES = 4096 };
 
@@ -111,6 +112,8 @@ static void add_schedule(struct dr_plan *p)
         add_hold(p, start);
     } else if (r->irreversible) {
         dr_plan_add_scope(p, "archive", "none; what is %s cannot be put back", r->kind->say.done);
+    } else if (r->archive_days == DR_ARCHIVE_DAYS_WITH_TIER) {
+        dr_plan_add_scope(p, "archive", "kept " DR_WHILE_TIERED);
     } else if (r->archive_days > 0 && r->source_op == 0) {
         add_period(p, "archive", "kept", start, (uint64_t)r->archive_days * DR_DAY_MS,
                    " or later (counted from the end of the run)");

@@ -121,6 +121,7 @@ struct dr_op {
     dr_wall_ms wanted_since;  /* when it was stored, or last asked to run */
     dr_wall_ms archive_until; /* undo data is kept at least until then; 0: no archive */
     bool is_archive_expired;
+    bool is_kept_for_tier; /* the archive stays as long as a cold tier has its rows */
     struct dr_origin origin;
     int64_t source_op; /* the operation whose archive it reads, or 0 */
     /* An operation that reads this one's archive and has not ended; or else its parent, until that
@@ -182,6 +183,7 @@ struct dr_step {
 struct dr_erasure_draft;
 struct dr_queue;
 struct dr_spool;
+struct dr_tier_put;
 
 /* Open DIR/queue.db, making or migrating it. A newer schema than this build knows is DR_UNSUPPORTED
  * with a clear message and nothing touched; a damaged file is DR_CORRUPT; `must_exist` makes a
@@ -249,6 +251,7 @@ struct dr_put {
     /* Of a child (children.h), or 0. DR_STOPPED unless that step is running without a child. */
     int64_t parent_id, parent_step;
     const struct dr_erasure_draft *erasure; /* erasures.h; or NULL */
+    const struct dr_tier_put *tier;         /* tier.h; or NULL */
 };
 /* Slice `n` of an operation, from 0. Free it with dr_free. DR_NOT_FOUND once it is removed. */
 DR_MUST enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,
@@ -314,10 +317,12 @@ struct dr_lease {
     char *cleanup;        /* NULL: none */
     char *store_url;
     bool has_new_url;         /* the operator has replaced the plan's URL */
+    bool has_tier;            /* its operation has a cold tier, or restores from one */
     dr_mono_ms until;         /* after this moment the lease must not be used any more */
     struct dr_cipher_key key; /* not stored; set by dr_encryption_open_lease */
     bool is_for_child;        /* not stored; set by dr_child_batch */
     bool is_child_waiting;    /* the same */
+    bool is_node_blameless;   /* not stored; what has failed is not its node */
 };
 void dr_lease_fini(struct dr_lease *l); /* frees what it owns; fine on a zeroed one */
 

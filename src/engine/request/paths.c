@@ -12,6 +12,7 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "engine/option.h"
+#include "engine/request/tier.h"
 #include "sql/db/sqldb.h"
 
 /* The path that follows `prefix`, if it is relative; otherwise NULL. */
@@ -125,6 +126,9 @@ enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
     }
     DR_TRY(resolve_url(job, "store", err));
     DR_TRY(resolve_url(job, "dest", err));
+    if (dr_request_is_relative_tier(dr_json_get_text(job, "tier_to"))) {
+        DR_TRY(resolve(job, "tier_to", "", err));
+    }
     return has_file ? resolve_files(job, kind->file_key, err) : DR_OK;
 }
 

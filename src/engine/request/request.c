@@ -14,6 +14,7 @@
 #include "data/mongosh.h"
 #include "data/warning.h"
 #include "engine/key.h"
+#include "engine/request/tier.h"
 
 enum {
     ARENA_BLOCK_BYTES = 4096,
@@ -265,6 +266,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
             "MongoDB collections (docs/guides/masking.md)",
             name, r->kind_name);
     }
+    DR_TRY(dr_request_read_tier(&jr, r, err));
     DR_TRY(dr_tuning_refuse_loose(&jr, err));
     forget_stored_keys(&jr);
     DR_TRY(dr_jr_finish(&jr));

@@ -17,6 +17,7 @@
 
 struct dr_age;
 struct dr_spool;
+struct dr_tier_settings;
 
 enum { DR_COLLECTIONS_MAX = 5000, DR_PROTECT_MAX = 64, DR_EARLIER_RUNS_MAX = 9 };
 
@@ -71,6 +72,9 @@ struct dr_request {
     const char *no_rehearsal; /* set by the survey: why the job must not be tried, or NULL */
     struct dr_child_rehearsals children; /* set by the survey */
 
+    const struct dr_tier_settings *tier; /* NULL: it has no cold tier */
+    bool allow_unencrypted_tier;
+
     bool allow_scan;
     /* See dr_request_read_sql_consent. */
     bool allow_triggers, allow_row_security, allow_misfits, analyze;
@@ -111,6 +115,7 @@ struct dr_protect {
 struct dr_job_rules {
     struct dr_protect protect;
     const json_t *defaults; /* default tuning, or NULL */
+    const json_t *tiers;    /* the places where a daemon may write cold tiers, or NULL */
 };
 
 /* Parses and checks a job. Messages show `name`: the file's name, or "job". */

@@ -27,6 +27,7 @@ config:
     subject_map: {<<: *text, description: the subject map (default subject-map.yaml in the data folder)}
     policies: {<<: *text, description: the policy file (default policies.yaml in the data folder)}
     protect: {<<: *texts, description: patterns of names that no job may delete from}
+    tiers: {<<: *texts, description: the folders and buckets where a daemon may write cold tiers}
     defaults: *tuning
     threads: {<<: *whole, minimum: 1, maximum: 256, description: concurrent steps in this process (default 4)}
     log_level: {<<: *text, enum: [error, warn, info, debug], description: by default info for a daemon and otherwise warn}

@@ -75,6 +75,7 @@ enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
             (chosen == NULL || dr_choice_has_item(chosen, i))) {
             DR_TRY(dr_batch_add(batch, item[i].key, item[i].key_len, item[i].value,
                                 item[i].value_len, err));
+            batch->item[batch->count - 1].number = (uint32_t)i;
         }
     }
     if (dr_archive_schema(reader) != NULL) {

@@ -31,7 +31,9 @@ enum dr_code dr_step_recount_frames(struct dr_step_run *run, struct dr_err *err)
         return recount_update(run, err);
     }
     while (m->archive_frames < dr_archive_frame_count(run->reader)) {
-        DR_TRY(dr_step_resolve_frame(run, run->reader, m->archive_frames, err));
+        const uint64_t n = m->archive_frames;
+        DR_TRY(dr_step_resolve_frame(run, run->reader, n, err));
+        DR_TRY(run->lease->has_tier ? dr_step_note_returns(run, n, true, err) : DR_OK);
     }
     return DR_OK;
 }

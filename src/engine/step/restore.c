@@ -342,6 +342,9 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
         dr_fault_point("restore.after");
         DR_TRY(run->move == NULL ? DR_OK : dr_move_take_restored(run, n, report, err));
     }
+    if (dr_step_changes_tier(run->env, run->lease)) {
+        DR_TRY(dr_step_note_returns(run, n, false, err));
+    }
     if (tally.expired > 0) {
         report->note = "the count includes keys whose expiry has passed, which were not written; "
                        "drover archive show has their values";

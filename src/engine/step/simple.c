@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "engine/plan/tier.h"
 #include "engine/step/reclaim_private.h"
 #include "engine/step/step_private.h"
 #include "engine/undo/later.h"
@@ -162,6 +163,11 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
     DR_TRY(run->env->still_mine(run->env->arg, err));
     if (dr_plan_is_reclaim_command(l->is_undo ? l->rollback_query : l->query)) {
         DR_TRY(dr_step_reclaim(run, err));
+        report->is_done = true;
+        return DR_OK;
+    }
+    if (!l->is_undo && dr_plan_is_tier_command(l->query)) {
+        DR_TRY(dr_step_sync_tier(run, err));
         report->is_done = true;
         return DR_OK;
     }

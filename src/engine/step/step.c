@@ -236,8 +236,10 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
     enum dr_code rc = DR_OK;
     if (report->is_done && run->ops == &dr_step_ops_erase && run->spec.with_archive) {
         rc = check_left(run, err);
-        report->is_done = rc == DR_OK;
+    } else if (report->is_done) {
+        rc = dr_step_end_tier_undo(run, err);
     }
+    report->is_done &= rc == DR_OK;
     return rc;
 }
 

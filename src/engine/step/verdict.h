@@ -21,3 +21,6 @@ DR_MUST enum dr_code dr_step_judge_frames(const struct dr_step_doubt *doubt, str
 DR_MUST enum dr_code dr_step_reopen_frames(const struct dr_step_env *env,
                                            const struct dr_lease *lease,
                                            struct dr_archive_reader *reader, struct dr_err *err);
+
+/* Whether the step puts rows back that must then leave a cold tier. */
+bool dr_step_changes_tier(const struct dr_step_env *env, const struct dr_lease *l);

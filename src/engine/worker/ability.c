@@ -9,6 +9,7 @@
 #include "engine/kind.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/stored.h"
+#include "engine/queue/tier.h"
 #include "engine/worker/worker_private.h"
 #include "store/sharded.h"
 
@@ -25,7 +26,9 @@ static enum dr_code check_location(struct dr_queue *q, const struct dr_op *op,
     struct dr_home home;
     const bool needs_folder = (kind->runner != NULL && kind->runner->needs_folder) ||
                               strcmp(op->store_url, DR_SHARDED_URL) == 0;
-    if (!needs_folder && !is_file_url(op->store_url) &&
+    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_TRY(dr_queue_tier_op(q, op->id, &tier, err));
+    if (!needs_folder && !is_file_url(op->store_url) && tier.place[0] != '/' &&
         !is_file_url(dr_json_get_text(job, "dest")) &&
         !json_is_string(json_object_get(job, "log_deleted"))) {
         return DR_OK;

@@ -572,6 +572,7 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
         return f;
     }
     struct dr_retry_plan plan = dr_retry_decide(code, l->tries, &w->pool->retry, dr_random());
+    plan.is_lane_wide &= !l->is_node_blameless;
     if (plan.is_lane_wide) { /* the delay grows with the node's failures, in any step */
         uint32_t lane = dr_control_lane_failures(w->pool->control, l);
         uint32_t tries = l->tries > lane ? l->tries : lane;

@@ -8,6 +8,7 @@
 #include "data/warning.h"
 #include "engine/operation/selection.h"
 #include "engine/plan/builder.h"
+#include "engine/plan/tier.h"
 #include "engine/rollback/rollback.h"
 #include "engine/undo/conflicts.h"
 
@@ -114,6 +115,15 @@ static void add_creations(struct dr_plan *p)
     }
 }
 
+static void add_tier(struct dr_plan *p)
+{
+    const struct restore_job *job = p->request->details;
+    if (job->tier_place != NULL && !dr_json_get_flag(json_object_get(p->extra, "aim"), "copy")) {
+        dr_plan_add_tier_step(p, job->tier_place);
+        dr_plan_add_scope(p, "tier", "the restored rows leave %s", job->tier_place);
+    }
+}
+
 enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
 {
     if (((const struct restore_job *)p->request->details)->parts != NULL) {
@@ -142,6 +152,7 @@ enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
                                           .title = "restore and read back"};
         (void)dr_plan_add_step(p, &step);
     }
+    add_tier(p);
     p->facts = json_pack("{s:O}", "tables", tables);
     return p->facts == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -9,6 +9,7 @@
 #include "engine/operation/parts.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/tier.h"
 #include "engine/request/parse.h"
 #include "engine/undo/shard.h"
 
@@ -155,6 +156,16 @@ void restore_release(void *details)
     json_decref(((struct restore_job *)details)->parts);
 }
 
+static enum dr_code find_tier(struct dr_request *r, struct dr_queue *q, struct dr_err *err)
+{
+    struct restore_job *job = r->details;
+    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_TRY(dr_queue_tier_op(q, r->source_op, &tier, err));
+    job->tier_place =
+        tier.id != 0 && !tier.is_imported ? dr_arena_strdup(r->arena, tier.place) : NULL;
+    return DR_OK;
+}
+
 enum dr_code restore_locate(struct dr_request *r, const struct dr_context *context,
                             struct dr_err *err)
 {
@@ -166,6 +177,7 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
     job->context = context;
     DR_TRY(dr_queue_op(context->queue, r->source_op, &source, err));
     DR_TRY(check_source(job->context->queue, &source, err));
+    DR_TRY(find_tier(r, context->queue, err));
     DR_TRY(source.has_children ? find_parts(r, &source, err) : DR_OK);
     if (!job->has_url && job->into == NULL && job->parts == NULL) {
         DR_TRY(follow_shard(r, &source, err));

@@ -21,8 +21,9 @@ struct restore_job {
     /* Set while planning. */
     const struct dr_context *context;
     bool spares_policy;
-    json_t *parts;       /* the jobs of its children, oldest part first; or NULL */
-    const char *preview; /* JSON text; keys in it may have zero bytes, unlike a survey's extra */
+    json_t *parts;          /* the jobs of its children, oldest part first; or NULL */
+    const char *tier_place; /* of the source; or NULL */
+    const char *preview;    /* JSON text; keys in it may have zero bytes, unlike a survey's extra */
 };
 
 /* A step of the source that has items to restore. */

@@ -8,10 +8,12 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/file.h"
 #include "base/named.h"
 #include "base/url.h"
 #include "engine/operation/show.h"
 #include "engine/request/paths.h"
+#include "engine/request/tier.h"
 #include "engine/schema/schema.h"
 #include "management/policy/policy_private.h"
 
@@ -236,6 +238,16 @@ static int anchor_path(const struct loading *l, json_t *keys, const char *key)
                                                   strchr(url, ':') + 1));
 }
 
+static int anchor_tier(const struct loading *l, json_t *keys)
+{
+    const char *place = dr_json_get_text(keys, "tier_to");
+    if (!dr_request_is_relative_tier(place)) {
+        return 0;
+    }
+    DR_AUTO(free) char *path = dr_path_beside(l->set->path, place);
+    return json_object_set_new(keys, "tier_to", json_string(path));
+}
+
 /* A null takes a default away. NULL if a text is not UTF-8. */
 static json_t *merge_keys(const struct loading *l, json_t *node)
 {
@@ -255,6 +267,7 @@ static json_t *merge_keys(const struct loading *l, json_t *node)
     if (zone == NULL || (json_is_string(zone) && strcmp(json_string_value(zone), "local") == 0)) {
         bad |= json_object_set_new(keys, "timezone", json_string(dr_zone_name(&l->here)));
     }
+    bad |= anchor_tier(l, keys);
     if ((bad | anchor_path(l, keys, "store") | anchor_path(l, keys, "dest")) != 0) {
         json_decref(keys);
         return NULL;

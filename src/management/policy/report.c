@@ -11,6 +11,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
 #include "engine/request/parse.h"
+#include "engine/request/tier.h"
 #include "management/policy/policy_private.h"
 
 enum { PAGE_RUNS = 2000, TEXT_BYTES = 32, SHOWN_ENTRIES_MAX = 5, EVENTS_MAX = 5000 };
@@ -123,6 +124,8 @@ static json_t *archived_json(const json_t *text)
     }
     if (json_is_string(days)) {
         add_span(&out, "", days);
+    } else if (days == NULL && json_object_get(text, "tier_to") != NULL) {
+        dr_str_add(&out, DR_WHILE_TIERED);
     } else {
         dr_str_addf(&out, "%lld days",
                     days == NULL ? DR_ARCHIVE_DAYS_DEFAULT : json_integer_value(days));

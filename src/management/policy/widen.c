@@ -9,6 +9,7 @@
 #include "engine/key.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
+#include "engine/request/tier.h"
 #include "management/policy/policy_private.h"
 #include "sql/table/table.h"
 #include "sql/text/sqlscan.h"
@@ -187,7 +188,9 @@ struct safeguards {
 
 static struct safeguards read_safeguards(const json_t *job)
 {
-    struct safeguards s = {.archive_days = DR_ARCHIVE_DAYS_DEFAULT,
+    const bool has_tier = json_object_get(job, "tier_to") != NULL;
+    struct safeguards s = {.archive_days =
+                               has_tier ? DR_ARCHIVE_DAYS_WITH_TIER : DR_ARCHIVE_DAYS_DEFAULT,
                            .approve_above = POLICY_ABOVE_DEFAULT,
                            .approve_factor = POLICY_FACTOR_DEFAULT,
                            .drift = DR_DRIFT_DEFAULT};

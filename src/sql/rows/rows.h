@@ -66,8 +66,9 @@ struct dr_sql_row {
      * them in a load, rows are written until the table has twins + n, and at most n. So frames
      * must be loaded newest first, and a frame's rows of one table in one call. */
     int64_t twins;
-    bool is_held; /* never written: it stays PENDING if it is missing, and so do its children */
-    bool is_new;  /* for dr_sql_mend: this transaction has inserted it, so no legal hold applies */
+    uint64_t number; /* for the caller: in its frame */
+    bool is_held;    /* never written: it stays PENDING if it is missing, and so do its children */
+    bool is_new; /* for dr_sql_mend: this transaction has inserted it, so no legal hold applies */
     int64_t copies; /* set for a row without a key: the identical rows that were found */
     /* The loader takes only PENDING rows. A row that the caller has set to REJECTED, with a cause,
      * counts as a parent that did not come back. */

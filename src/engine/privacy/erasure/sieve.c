@@ -26,6 +26,7 @@ struct sieve {
     struct erasure_returns returns;
     struct tombstones *list;
     struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
+    bool is_only_final;    /* erasures that can still be rolled back do not count */
     bool needs_trace;
     const json_t *lost; /* in a rollback: see dr_undo */
     json_t *mentions;   /* in an undo: for dr_restore.mentions, by their place or document */
@@ -78,7 +79,8 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
     const bool is_own =
         s->op != NULL && e->op_id != 0 && (e->op_id == s->op->id || e->op_id == s->op->parent_id);
     s->own = is_own ? *e : s->own;
-    if (is_own || !erasure_is_in_force(e)) {
+    if (is_own || !erasure_is_in_force(e) ||
+        (s->is_only_final && !(e->is_closing && erasure_is_done(e)))) {
         return DR_OK;
     }
     bool is_past = false;
@@ -453,6 +455,21 @@ enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct 
     const enum dr_code rc = learn_files(s, rows, err);
     dr_rows_sift(rows, (struct dr_rows_sieve){concerns, rejects, destroy, s});
     return rc;
+}
+
+enum dr_code dr_erasure_find_final(struct dr_queue *q, const struct dr_op *op,
+                                   struct dr_rows_sieve *out, struct dr_err *err)
+{
+    const struct sieve wanted = {
+        .queue = q, .op = op, .origin.at = op->created_at, .is_only_final = true};
+    struct sieve *s = NULL;
+    *out = (struct dr_rows_sieve){0};
+    DR_TRY(dr_erasure_check_none_lost(q, err));
+    DR_TRY(create(wanted, &s, err));
+    if (s != NULL) {
+        *out = (struct dr_rows_sieve){concerns, rejects, destroy, s};
+    }
+    return DR_OK;
 }
 
 /* ---- undoing ---- */

@@ -85,7 +85,8 @@ static void fill_lease(struct queue_statement *st, const struct active_op *op, s
     dr_copy_text(l->op_uid, sizeof l->op_uid, dr_q_text(st, 25));
     l->undo_round = (uint32_t)dr_q_number(st, 26);
     l->has_new_url = dr_q_number(st, 27) != 0;
-    dr_q_fill_origin(st, 28, &l->origin);
+    l->has_tier = dr_q_number(st, 28) != 0;
+    dr_q_fill_origin(st, 29, &l->origin);
     l->store_url = dr_strdup(op->store_url);
 }
 
@@ -97,7 +98,8 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
         "SELECT steps.id, steps.kind, is_undo, needs_probe, tries, estimated, lease_token, done,"
         " undone, conflicts, archive_bytes, archive_frames, undo_position, pass, cursor, node,"
         " query, rollback_query, cleanup, status, stage, deaths, failing_since, misfits, damaged,"
-        " " QUEUE_UID ", undo_round, has_new_url=1 OR store_url<>?, " QUEUE_ORIGIN
+        " " QUEUE_UID ", undo_round, has_new_url=1 OR store_url<>?,"
+        " EXISTS(SELECT 1 FROM tier_operations t WHERE t.op_id=o.id AND t.step_id>0), " QUEUE_ORIGIN
         " FROM steps JOIN operations o ON o.id=op_id WHERE steps.id=?";
     struct queue_statement *st = NULL;
     bool has_row = false;
@@ -199,6 +201,7 @@ static enum dr_code write_lease(struct dr_queue *q, const struct lease_work *w,
     if (l->cleanup != NULL && !l->is_undo) {
         DR_TRY(record_cleanup(q, l, err));
     }
+    DR_TRY(dr_q_note_tier_lease(q, l, err));
     DR_TRY(dr_q_run(&q->w, err, start, "ii", w->now, op->id));
     if (op->run_id != 0) {
         DR_TRY(dr_q_run(&q->w, err, turn, "ii", w->now, op->run_id));

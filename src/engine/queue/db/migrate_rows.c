@@ -150,7 +150,7 @@ static enum dr_code copy_table(const struct queue_copy *copy, const char *table,
     struct queue_statement select = {.conn = &copy->from->r};
     struct queue_statement insert = {.conn = &copy->to->w};
     const bool is_shared_by_name = /* the state's own row stays */
-        strcmp(table, "policies") == 0 || strcmp(table, "policy_facts") == 0;
+        dr_is_listed(table, "policies policy_facts tier_places tier_tables");
     enum dr_code rc = dr_q_each(select.conn, take_column, &t, err,
                                 "SELECT name FROM pragma_table_info(?)", "s", table);
     /* Steps outlast their operation for a while when it is removed. */

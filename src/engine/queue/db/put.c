@@ -313,6 +313,9 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
         DR_TRY(dr_q_insert_erasure(q, w->put->erasure, w->op_id, err));
     }
     DR_TRY(insert_steps(q, w, err));
+    if (w->put->tier != NULL) {
+        DR_TRY(dr_q_insert_tier(q, w->put, w->op_id, w->base, err));
+    }
     DR_TRY(insert_slices(q, w->op_id, 0, w->put->slices, err));
     DR_TRY(dr_q_audit(q, w->op_id, w->put->by,
                       w->put->desired_state == DR_DESIRED_UNAPPROVED ? "planned" : "submitted",

@@ -317,6 +317,18 @@ DR_MUST enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_p
 DR_MUST enum dr_code dr_q_insert_erasure(struct dr_queue *q, const struct dr_erasure_draft *d,
                                          int64_t op_id, struct dr_err *err);
 
+/* ---- tier_operations.c ---- */
+
+/* `step_base` is the id before the operation's first step. */
+DR_MUST enum dr_code dr_q_insert_tier(struct dr_queue *q, const struct dr_put *put, int64_t op_id,
+                                      int64_t step_base, struct dr_err *err);
+/* A step that is about to delete or restore rows makes their tier stale. */
+DR_MUST enum dr_code dr_q_note_tier_lease(struct dr_queue *q, const struct dr_lease *l,
+                                          struct dr_err *err);
+/* Keeps the archive while the tier has its rows, and afterwards for the usual time. Leaves it alone
+ * if the job has named a time. */
+DR_MUST enum dr_code dr_q_fit_tier_archive(struct dr_queue *q, int64_t op_id, struct dr_err *err);
+
 /* ---- policies.c ---- */
 
 /* If a policy started the operation, keeps it from deleting again what `what` brings back. */

@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/history.h"
+#include "engine/request/tier.h"
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT, CAUSES_AT = ATOMIC_AT + 5 };
 enum { UID_AT = CAUSES_AT + 3, ORIGIN_AT = UID_AT + 4 };
@@ -63,6 +64,8 @@ static void fill_op(struct queue_statement *st, void *row)
     op->progress_at = dr_q_number(st, 13);
     op->archive_until = dr_q_number(st, 24) > 0 ? dr_q_number(st, 14) : 0;
     op->is_archive_expired = dr_q_number(st, 15) != 0;
+    op->is_kept_for_tier =
+        !op->is_archive_expired && dr_q_number(st, 24) == DR_ARCHIVE_DAYS_WITH_TIER;
     op->plan_hash = get_u64(st, 16);
     op->steps = get_u64(st, 17);
     op->items_estimated = get_u64(st, 18);

@@ -4,6 +4,7 @@
 
 #include <text/jobs/sql/family/schema.yaml.h>
 
+#include "engine/request/tier.h"
 #include "jobs/sql/family_options.h"
 #include "jobs/sql/purge/options.h"
 
@@ -13,6 +14,7 @@ static const struct dr_option keys[] = {
     DR_OPTIONS_SQL_SELECTION,
     DR_KEYS_SQL_LIST,
     DR_OPTIONS_FAMILY,
+    DR_OPTIONS_TIER,
     {.key = "kept", .traits = DR_KEY_HASHED},
     {.key = "tenant", .shown = 6, .traits = DR_KEY_SELECTS | DR_KEY_NAMES},
     {.key = "with_children", .shown = 6, .traits = DR_KEY_PLAIN},
@@ -32,6 +34,7 @@ const struct dr_kind dr_sql_family_kind = {
                .table_key = "table"},
     .runner = &dr_sql_family_runner,
     .keys = keys,
+    .can_tier = true,
     .has_own_database = true,
     .details_bytes = sizeof(struct dr_sql_purge),
     .parse = dr_sql_family_parse,

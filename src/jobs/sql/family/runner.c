@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "engine/tier/tier.h"
 #include "jobs/sql/family/run_private.h"
 #include "sql/db/sqldb_catalog.h"
 
@@ -150,13 +151,29 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     return family_result(&r->db, err);
 }
 
+/* The rows of a last frame that was not committed must not be in the cold tier. */
+static void note_void_frame(struct family_run *r)
+{
+    const uint64_t n = r->frame_count - 1;
+    DR_AUTO(tier_returns) struct dr_tier_returns returns = dr_tier_returns_of(r->lease, n);
+    returns.is_guess = true;
+    for (uint64_t i = 0; i < dr_archive_frame_at(r->reader, n).count; i++) {
+        dr_tier_returns_add(&returns, i);
+    }
+    if (family_ok(&r->db)) {
+        r->db.x.rc = dr_queue_tier_add_returns(r->env->queue, &returns, &r->db.err);
+    }
+}
+
 static enum dr_code recount(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
                             struct dr_err *err)
 {
     struct family_run *r = impl;
     open_step(r, env, lease);
     if (family_ok(&r->db) && family_journal_inspect(r) && !r->state.is_undo) {
-        (void)family_journal_is_last_void(r);
+        if (family_journal_is_last_void(r) && lease->has_tier) {
+            note_void_frame(r);
+        }
         lease->checkpoint.done = (uint64_t)r->state.done;
     } else if (family_ok(&r->db) && r->frame_count > 0 && !r->state.is_undo) {
         dr_sql_fail(&r->db.x, DR_CORRUPT, "the last frame of the archive is damaged");

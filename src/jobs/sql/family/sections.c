@@ -66,6 +66,7 @@ void family_sections_fill(struct family_db *db, struct family_sections *all,
         s->row = family_alloc(db, s->count, sizeof *s->row);
         for (size_t k = 0; s->row != NULL && family_ok(db) && k < s->count; k++, item++) {
             dr_sql_row_decode(&s->shape, item->value, item->value_len, db->x.arena, &s->row[k]);
+            s->row[k].number = s->first_item + k;
         }
     }
     all->count = family_ok(db) ? all->count : 0;

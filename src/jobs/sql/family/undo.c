@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/step/verdict.h"
+#include "engine/tier/tier.h"
 #include "engine/undo/later.h"
 #include "sql/rows/orphans.h"
 
@@ -443,6 +444,24 @@ static bool must_split(const struct family_run *r)
            x->piece_rows != 1 && !x->is_void && !x->had_triggers && !x->has_triggers;
 }
 
+static void note_returns(struct family_run *r, uint64_t n, const struct family_sections *all)
+{
+    if (!family_ok(&r->db) || !dr_step_changes_tier(r->env, r->lease)) {
+        return;
+    }
+    DR_AUTO(tier_returns) struct dr_tier_returns returns = dr_tier_returns_of(r->lease, n);
+    for (const struct family_section *s = all->at; s < all->at + all->count; s++) {
+        for (const struct dr_sql_row *row = s->row; s->reset == NULL && row < s->row + s->count;
+             row++) {
+            const struct dr_reject *reject = row->outcome == DR_ROW_REJECTED ? &row->reject : NULL;
+            if (row->outcome != DR_ROW_PENDING && dr_tier_is_back(reject)) {
+                dr_tier_returns_add(&returns, row->number);
+            }
+        }
+    }
+    r->db.x.rc = dr_queue_tier_add_returns(r->env->queue, &returns, &r->db.err);
+}
+
 static struct family_sections put_back(struct family_run *r, uint64_t n, struct family_entry *e)
 {
     struct family_restorer *x = &r->restorer;
@@ -460,6 +479,7 @@ static struct family_sections put_back(struct family_run *r, uint64_t n, struct 
         all = try_frame(r, n, e);
     }
     x->piece_rows = 0;
+    note_returns(r, n, &all);
     r->walk.undone += r->restorer.undone;
     r->walk.written += r->restorer.written;
     return all;

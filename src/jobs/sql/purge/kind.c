@@ -6,6 +6,7 @@
 #include <text/jobs/sql/purge/schema.yaml.h>
 
 #include "engine/draft.h"
+#include "engine/request/tier.h"
 #include "jobs/sql/family_options.h"
 #include "jobs/sql/purge/options.h"
 #include "store/sharded.h"
@@ -38,6 +39,7 @@ static const struct dr_option options[] = {
     {"drop-partitions", NULL, "archive and drop or empty the partitions whose rows all match",
      DR_OPT_FLAG, .key = "drop_partitions", .shown = 6, .traits = DR_KEY_PLAIN | DR_KEY_METHOD,
      .safe_edit = DR_EDIT_TURN_OFF},
+    DR_OPTIONS_TIER,
     DR_OPTIONS_SQL_GUARDS,
     {"with-children", NULL, "also delete all rows that depend on the chosen ones",
      .type = DR_OPT_FLAG},
@@ -110,6 +112,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
     const json_t *values = json_object_get(d->given, option);
     DR_TRY(dr_sql_family_adopt(d, "with-children", err));
+    DR_TRY(dr_request_convert_tier_masks(d->job, err));
     if (list != NULL) {
         DR_TRY(load_keys(list, d->job, err));
     }
@@ -135,7 +138,8 @@ const struct dr_form dr_sql_purge_form = {
         "along a key, each "
         "archived first; the server must show that it uses an index. With --mode truncate or drop, "
         "which need --irreversible, the whole table is emptied or dropped (docs/guides/sql.md). "
-        "--dest moves the rows to a history table. --with-children follows foreign keys "
+        "--dest moves the rows to a history table, and --tier-to to Parquet files "
+        "(docs/guides/cold-tier.md). --with-children follows foreign keys "
         "(docs/guides/children.md).",
     .options = options,
     .finish = finish,
@@ -152,6 +156,7 @@ const struct dr_kind dr_sql_purge_kind = {
     .keys = dr_sql_purge_keys,
     .has_own_database = true,
     .needs_spec = true,
+    .can_tier = true,
     .details_bytes = sizeof(struct dr_sql_purge),
     .parse = dr_sql_purge_parse,
     .guard = dr_sql_purge_guard,

@@ -17,6 +17,7 @@
 #include "engine/queue/children.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/legal_holds.h"
+#include "engine/tier/tier.h"
 #include "jobs/subject_erase/check/check.h"
 
 enum { WHEN_BYTES = 40 };
@@ -42,6 +43,7 @@ struct certifier {
     const json_t *sites;
     json_t *places;                      /* a row for each site */
     json_t *found, *unsearched, *partly; /* by the independent search */
+    json_t *tier_files;                  /* that may have the people, and cannot be written again */
     json_t *links;                       /* whose rows stay by a decision */
     json_t *unreviewed;                  /* borrowed from the command; or NULL */
     size_t left_parents;                 /* so many rows of `found` come from the plan instead */
@@ -327,6 +329,11 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
         return "NOT VERIFIED. Other columns repeat values that were masked. Roll back, mask them "
                "too or list them under \"not_personal\", and erase again.";
     }
+    if (json_array_size(c->tier_files) > 0) {
+        return "NOT VERIFIED. Files of a cold tier may have the person, and their archives are "
+               "gone, so drover cannot write them again. Rewrite or delete them, and settle the "
+               "erasure.";
+    }
     if (!is_all_kept) {
         return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
                "items are somebody else's, add their columns to the map, give the person's earlier "
@@ -453,6 +460,9 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "not_searched", json_incref(c->unsearched));
     dr_json_put(&facts, "partly_searched", json_incref(c->partly));
     (void)json_object_set(facts, "unreviewed", c->unreviewed);
+    if (json_array_size(c->tier_files) > 0) {
+        dr_json_put(&facts, "tier_files", json_incref(c->tier_files));
+    }
     (void)json_object_set(facts, "changed", json_object_get(command, "changed"));
     (void)json_object_set(facts, "unmasked", json_object_get(command, "unmasked"));
     dr_json_put(&facts, "stores", stores_json(c));
@@ -513,6 +523,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     }
     DR_TRY(
         dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
+    DR_TRY(dr_tier_find_unerasable(c->queue, &record, &c->tier_files, c->err));
     DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
     if (dr_json_get_count(facts, "held") > 0 && json_object_get(command, "job") != NULL) {
         DR_TRY(save_job(c->queue, c->lease, json_object_get(command, "job"), c->err));
@@ -552,6 +563,7 @@ enum dr_code subject_certify(struct dr_queue *q, const struct dr_lease *lease,
     json_decref(c.found);
     json_decref(c.partly);
     json_decref(c.links);
+    json_decref(c.tier_files);
     json_decref(c.unsearched);
     return rc;
 }

@@ -112,3 +112,66 @@ SELECT 'totals_complete_from ' || (SELECT id FROM installation), CAST(max(gap_at
     UNION ALL
     SELECT at FROM audit WHERE op_id > (SELECT coalesce(max(id), 0) FROM operations)) AS gaps
 HAVING max(gap_at) > 0;
+
+-- Cold tiers: see engine/queue/tier.h. These rows outlast their operations while files do.
+CREATE TABLE tier_places(
+    place TEXT NOT NULL PRIMARY KEY,
+    holder TEXT NOT NULL DEFAULT '',  -- of its lock: NONCE PID HOST
+    held_until INTEGER NOT NULL DEFAULT 0,
+    last_error TEXT NOT NULL DEFAULT ''
+);
+CREATE TABLE tier_tables(
+    place TEXT NOT NULL,
+    folder TEXT NOT NULL,
+    layout TEXT NOT NULL,
+    PRIMARY KEY(place, folder)
+);
+CREATE TABLE tier_files(
+    place TEXT NOT NULL,
+    name TEXT NOT NULL,
+    state TEXT NOT NULL,  -- writing, live, removing or abandoned
+    changed_at INTEGER NOT NULL,
+    folder TEXT NOT NULL,
+    period INTEGER NOT NULL,
+    columns_json TEXT NOT NULL DEFAULT '',
+    row_count INTEGER NOT NULL DEFAULT 0,
+    bytes INTEGER NOT NULL DEFAULT 0,
+    checksum INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY(place, name)
+);
+CREATE INDEX tier_files_unsettled ON tier_files(place) WHERE state <> 'live';
+CREATE TABLE tier_parts(
+    place TEXT NOT NULL,
+    name TEXT NOT NULL,
+    number INTEGER NOT NULL,  -- in its file
+    op_id INTEGER NOT NULL,
+    round INTEGER NOT NULL,
+    row_count INTEGER NOT NULL,
+    group_count INTEGER NOT NULL,
+    digest INTEGER NOT NULL,
+    checksum INTEGER NOT NULL,
+    taken_at INTEGER NOT NULL,
+    written_at INTEGER NOT NULL,
+    PRIMARY KEY(place, name, number)
+) WITHOUT ROWID;
+CREATE INDEX tier_parts_op ON tier_parts(op_id);
+-- A purge with a tier, or a restore from one. step_id is its step that updates the files.
+CREATE TABLE tier_operations(
+    op_id INTEGER NOT NULL PRIMARY KEY,
+    source_op INTEGER NOT NULL,  -- the purge: itself, or the source of the restore
+    step_id INTEGER NOT NULL,
+    place TEXT NOT NULL,
+    facts TEXT NOT NULL,
+    changes INTEGER NOT NULL DEFAULT 0,
+    erasures INTEGER NOT NULL DEFAULT 0
+);
+CREATE INDEX tier_operations_stale ON tier_operations(op_id) WHERE changes > 0;
+-- A bit for each item of a frame that is in its table, and so must not be in the tier.
+CREATE TABLE tier_returns(
+    op_id INTEGER NOT NULL,
+    segment INTEGER NOT NULL,
+    frame INTEGER NOT NULL,
+    is_guess INTEGER NOT NULL,
+    bits BLOB NOT NULL,
+    PRIMARY KEY(op_id, segment, frame, is_guess)
+);

@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Gives a table's columns their names and types in a tier. Pure.
+ *
+ * A type follows from the declaration alone, never from values, and is as wide as its family
+ * allows. So most migrations that widen a column change nothing here. */
+#include "archive/tier/layout.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/backoff.h"
+#include "base/words.h"
+
+enum { TYPE_BYTES = 32, FOLDER_BYTES_MAX = 200 };
+
+static const char file_prefix[] = "drover-";
+
+/* ---- types ---- */
+
+static const char *decimal_type(const char *declared, char buf[TYPE_BYTES])
+{
+    long precision = 0;
+    long scale = 0;
+    if (!parquet_parse_digits(declared, &precision, &scale) || precision > PARQUET_DECIMAL_DIGITS) {
+        return "string";
+    }
+    const bool is_narrow = precision <= PARQUET_INT64_DIGITS;
+    (void)snprintf(buf, TYPE_BYTES, "decimal(%d,%d)",
+                   is_narrow ? PARQUET_INT64_DIGITS : PARQUET_DECIMAL_DIGITS, (int)scale);
+    return buf;
+}
+
+/* SQLite keeps any number with a fraction as a double, and dates as text or as numbers. */
+static const char *sqlite_type(const struct dr_sql_column *c, const char *declared)
+{
+    if (c->logical == DR_LOGICAL_INTEGER || strcasestr(declared, "bool") != NULL) {
+        return "bigint";
+    }
+    if (c->logical == DR_LOGICAL_FLOAT || c->logical == DR_LOGICAL_DECIMAL) {
+        return "double";
+    }
+    return c->logical == DR_LOGICAL_BINARY ? "binary" : "string";
+}
+
+static const char *type_of(const char *engine, const struct dr_sql_column *c, char buf[TYPE_BYTES])
+{
+    const char *declared = dr_or_empty(c->type);
+    if (strcmp(engine, "sqlite") == 0) {
+        return sqlite_type(c, declared);
+    }
+    switch (c->logical) {
+    case DR_LOGICAL_INTEGER:
+        return dr_starts_with(declared, "bigint") && strstr(declared, " unsigned") != NULL
+                   ? "decimal(38,0)"
+                   : "bigint";
+    case DR_LOGICAL_DECIMAL:
+        return decimal_type(declared, buf);
+    case DR_LOGICAL_FLOAT:
+        return parquet_is_narrow_float(declared) ? "float" : "double";
+    case DR_LOGICAL_BOOLEAN:
+        return "boolean";
+    case DR_LOGICAL_DATE:
+        return "date";
+    case DR_LOGICAL_TIMESTAMP:
+        return "timestamp";
+    case DR_LOGICAL_TIMESTAMPTZ:
+        return "timestamptz";
+    case DR_LOGICAL_UUID:
+        return "uuid";
+    case DR_LOGICAL_BINARY:
+        return "binary";
+    case DR_LOGICAL_OTHER:
+        return strcmp(engine, "postgresql") != 0 && parquet_is_spatial(declared) ? "binary"
+                                                                                 : "string";
+    case DR_LOGICAL_TEXT:
+    case DR_LOGICAL_TIME:
+    case DR_LOGICAL_JSON:
+        break;
+    }
+    return "string";
+}
+
+struct parquet_type dr_tier_parse_type(const char *name)
+{
+    static const struct {
+        const char *name;
+        enum parquet_kind kind;
+    } kinds[] = {
+        {"boolean", PARQUET_BOOLEAN},     {"bigint", PARQUET_INT64},
+        {"float", PARQUET_FLOAT},         {"double", PARQUET_DOUBLE},
+        {"date", PARQUET_DATE},           {"timestamp", PARQUET_TIMESTAMP},
+        {"timestamptz", PARQUET_INSTANT}, {"uuid", PARQUET_UUID},
+        {"binary", PARQUET_BINARY},
+    };
+    long precision = 0;
+    long scale = 0;
+    if (parquet_parse_digits(name, &precision, &scale)) {
+        return (struct parquet_type){PARQUET_DECIMAL, (int)precision, .scale = (int)scale};
+    }
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (strcmp(name, kinds[i].name) == 0) {
+            return (struct parquet_type){.kind = kinds[i].kind, .has_infinity = true};
+        }
+    }
+    return (struct parquet_type){.kind = PARQUET_STRING};
+}
+
+/* ---- columns ---- */
+
+int dr_tier_find_column(const struct dr_sql_shape *shape, const char *name)
+{
+    int found = -1;
+    for (uint32_t i = 0; name != NULL && i < shape->column_count; i++) {
+        if (strcmp(shape->column[i].name, name) == 0) {
+            return (int)i;
+        }
+        found = strcasecmp(shape->column[i].name, name) == 0 ? (int)i : found;
+    }
+    return found;
+}
+
+/* Readers ignore the case of names. */
+static bool is_taken(const json_t *layout, const char *name)
+{
+    DR_JSON_EACH (column, json_object_get(layout, "columns")) {
+        if (strcasecmp(dr_json_get_string(column, "name"), name) == 0) {
+            return true;
+        }
+    }
+    return strcasecmp(name, DR_TIER_RAW_COLUMN) == 0 ||
+           strcasecmp(name, dr_json_get_string(layout, "key")) == 0;
+}
+
+static int find_or_add(json_t *layout, const char *source, const char *type)
+{
+    json_t *columns = json_object_get(layout, "columns");
+    const size_t count = json_array_size(columns);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *column = json_array_get(columns, i);
+        if (dr_json_has_text(column, "source", source) && dr_json_has_text(column, "type", type)) {
+            return (int)i;
+        }
+    }
+    DR_AUTO(free) char *name = dr_strdup(source);
+    for (int version = 2; is_taken(layout, name); version++) {
+        dr_free(name);
+        name = dr_asprintf("%s_v%d", source, version);
+    }
+    (void)json_array_append_new(
+        columns, json_pack("{s:s, s:s, s:s}", "name", name, "source", source, "type", type));
+    return (int)count;
+}
+
+void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
+                        const struct dr_tier_settings *s, int *index_out)
+{
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        char buf[TYPE_BYTES];
+        const struct dr_sql_column *c = &shape->column[i];
+        const struct dr_mask *mask = dr_tier_mask_of(s, shape->table, c->name);
+        const bool becomes_text = mask != NULL && mask->kind != DR_MASK_NULL;
+        index_out[i] = DR_TIER_OMITTED;
+        if (!dr_tier_omits(s, shape->table, c->name)) {
+            index_out[i] =
+                find_or_add(layout, c->name, becomes_text ? "string" : type_of(engine, c, buf));
+        }
+    }
+}
+
+/* ---- tables ---- */
+
+json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_tier_settings *s)
+{
+    const char *by = s->by != NULL ? s->by : "month";
+    const bool is_column = dr_tier_find_column(shape, by) >= 0;
+    DR_AUTO(free) char *key = dr_asprintf("%s%s", is_column ? "tier_" : "", by);
+    return json_pack("{s:s, s:s, s:s, s:s, s:[]}", "schema", shape->schema, "table", shape->table,
+                     "by", by, "key", strcmp(by, "none") == 0 ? "" : key, "columns");
+}
+
+enum dr_tier_unit dr_tier_layout_unit(const json_t *layout)
+{
+    enum dr_tier_unit unit = DR_TIER_BY_NONE;
+    (void)dr_tier_parse_unit(dr_json_get_string(layout, "by"), &unit);
+    return unit;
+}
+
+/* Without what a path, a URL, a glob or a Hive partition would misread. */
+static void add_safe_name(const char *name, struct dr_str *out)
+{
+    for (const unsigned char *at = (const unsigned char *)name; *at != '\0'; at++) {
+        const bool continues_character = (*at & 0xC0) == 0x80;
+        if (out->len >= FOLDER_BYTES_MAX && !continues_character) {
+            return;
+        }
+        const bool is_safe = *at >= 0x80 || isalnum(*at) || *at == '-' || *at == '$';
+        dr_str_addc(out, is_safe ? (char)*at : '_');
+    }
+}
+
+static bool has_folder(const json_t *layouts, const char *name)
+{
+    DR_JSON_MEMBERS (folder, layout, layouts) {
+        if (strcasecmp(folder, name) == 0) {
+            return true;
+        }
+    }
+    return name[0] == '\0';
+}
+
+json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *shape,
+                            char **folder_out)
+{
+    DR_AUTO(str) struct dr_str name = {0};
+    DR_JSON_MEMBERS (folder, layout, layouts) {
+        if (dr_json_has_text(layout, "schema", shape->schema) &&
+            dr_json_has_text(layout, "table", shape->table)) {
+            *folder_out = dr_strdup(folder);
+            return layout;
+        }
+    }
+    add_safe_name(shape->table, &name);
+    if (has_folder(layouts, dr_str_text(&name))) {
+        dr_str_clear(&name);
+        add_safe_name(shape->schema, &name);
+        dr_str_addc(&name, '.');
+        add_safe_name(shape->table, &name);
+    }
+    *folder_out = dr_strdup(dr_str_text(&name));
+    for (int n = 2; has_folder(layouts, *folder_out); n++) {
+        dr_free(*folder_out);
+        *folder_out = dr_asprintf("%s_%d", dr_str_text(&name), n);
+    }
+    return NULL;
+}
+
+/* ---- files ---- */
+
+char *dr_tier_name_file(const char *folder, const json_t *layout, int32_t period)
+{
+    char text[DR_TIER_PERIOD_BYTES];
+    struct dr_str name = {0};
+    dr_str_addf(&name, "%s/", folder);
+    if (dr_tier_layout_unit(layout) != DR_TIER_BY_NONE) {
+        dr_str_addf(&name, "%s=%s/", dr_json_get_string(layout, "key"),
+                    dr_tier_period_text(period, text));
+    }
+    dr_str_addf(&name, "%s%016" PRIx64 ".parquet", file_prefix, dr_random());
+    return dr_str_take(&name);
+}
+
+bool dr_tier_is_own_name(const char *name)
+{
+    const char *slash = strrchr(name, '/');
+    return slash != NULL && dr_starts_with(slash + 1, file_prefix);
+}

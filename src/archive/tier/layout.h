@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How the files of one table look. A layout is JSON, which the state keeps:
+ *
+ *   {"schema", "table", "by": UNIT, "key": the name in Hive's paths, "time": COLUMN or absent,
+ *    "keep": AGE or absent, "keep_at": when a job last named it, "keep_since": when it changed,
+ *    "columns": [{"name", "source": its name in the table, "type"}]}
+ *
+ * Columns are only appended, and never change, so a file has the first so many. After them it has
+ * DR_TIER_RAW_COLUMN. Pure. */
+#pragma once
+
+#include "archive/parquet/parquet.h"
+#include "archive/tier/settings.h"
+
+/* JSON with the values of a row that their columns' types cannot hold; usually NULL. */
+#define DR_TIER_RAW_COLUMN "drover_raw"
+
+enum { DR_TIER_OMITTED = -1 };
+
+json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_tier_settings *s);
+enum dr_tier_unit dr_tier_layout_unit(const json_t *layout);
+/* The table's layout among {FOLDER: layout}, or NULL. Sets *folder_out in any case: for a new
+ * table to a name that is free. Free it. */
+json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *shape,
+                            char **folder_out);
+/* Appends the columns that the layout lacks, or has only with another type. Gives each column of
+ * the shape its index in the layout, or DR_TIER_OMITTED. */
+void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
+                        const struct dr_tier_settings *s, int *index_out);
+struct parquet_type dr_tier_parse_type(const char *name);
+/* The index of the column with this name in the shape, or -1. `name` may be NULL. */
+int dr_tier_find_column(const struct dr_sql_shape *shape, const char *name);
+
+/* A new file's name in its place. Free it. */
+char *dr_tier_name_file(const char *folder, const json_t *layout, int32_t period);
+bool dr_tier_is_own_name(const char *name); /* whether some drover has given it */
+
+#define DR_TIER_DIALECTS "duckdb athena trino"
+/* Appends the statements that make a table with these "columns" and this "key" known there. */
+void dr_tier_add_sql(const char *dialect, const char *place, const char *folder, const char *key,
+                     const json_t *columns, struct dr_str *out);

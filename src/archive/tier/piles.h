@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists of records that together may not fit into memory. What does not fit goes to a temporary
+ * file (base/spool.h). One thread at a time. */
+#pragma once
+
+#include "base/set.h"
+#include "base/spool.h"
+#include "base/str.h"
+
+struct dr_tier_pile {
+    uint64_t key;
+    uint64_t count;  /* of its records */
+    uint64_t digest; /* of all of them, in their order */
+    /* The rest is private. */
+    struct dr_str tail; /* the records after those in `chunk` */
+    struct dr_tier_chunk *chunk;
+    size_t chunk_count, chunk_room;
+};
+
+struct dr_tier_piles { /* zeroed, and with a limit, it is empty */
+    size_t memory_bytes_max;
+    struct dr_tier_pile *pile; /* in the order of their first records */
+    size_t count;
+    uint64_t bytes; /* of all records */
+    /* The rest is private. */
+    size_t room, last, memory_bytes;
+    struct dr_set keys;
+    struct dr_spool *spool;
+};
+void dr_tier_piles_clear(struct dr_tier_piles *all); /* frees the memory, and keeps the limit */
+
+DR_MUST enum dr_code dr_tier_piles_add(struct dr_tier_piles *all, uint64_t key, const void *record,
+                                       size_t bytes, struct dr_err *err);
+const struct dr_tier_pile *dr_tier_piles_find(const struct dr_tier_piles *all, uint64_t key);
+
+typedef enum dr_code (*dr_tier_take)(void *arg, const void *record, size_t bytes,
+                                     struct dr_err *err);
+/* Gives a pile's records in their order, until `take` fails. Threads may do this at once. */
+DR_MUST enum dr_code dr_tier_piles_read(const struct dr_tier_piles *all,
+                                        const struct dr_tier_pile *pile, dr_tier_take take,
+                                        void *arg, struct dr_err *err);

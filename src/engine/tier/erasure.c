@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What an erasure of people means for cold tiers.
+ *
+ * Its people leave the files when it becomes final, and not before: a rollback of the erasure must
+ * find table and tier as they were. So the archives that it concerns must last until then. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/json_build.h"
+#include "engine/operation/show.h"
+#include "engine/privacy/erasure/trace.h"
+#include "engine/tier/tier_private.h"
+
+enum { NAMED_FILES_MAX = 1000 };
+
+/* ---- which files an erasure concerns ---- */
+
+/* Sets m->nearby to the erasure's places in the operation's database. */
+static enum dr_code select_places(struct dr_queue *q, struct tombstones *m,
+                                  const struct dr_tier_op *tier, const struct dr_op *op,
+                                  bool *is_any_out, struct dr_err *err)
+{
+    const struct erasure_origin origin = {dr_json_get_string(tier->facts, "store"),
+                                          dr_json_get_string(tier->facts, "database"),
+                                          dr_json_get_integer(tier->facts, "at")};
+    if (op->id != 0) {
+        return tombstones_select_for(m, q, op, is_any_out, err);
+    }
+    *is_any_out = tombstones_select(m, &origin);
+    return DR_OK;
+}
+
+static bool has_table(struct erasure_place *places, const json_t *layout)
+{
+    const struct dr_archived_table table = {
+        .shown = dr_json_get_string(layout, "table"),
+        .shape = {.schema = dr_json_get_string(layout, "schema"),
+                  .table = dr_json_get_string(layout, "table")}};
+    DR_EACH_PLACE (place, places) {
+        if (place->action != ERASURE_KEEP && erasure_place_has_table(place, &table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The operation's files in the tables of the erasure's places. `op` has the id 0 without an
+ * archive. */
+static enum dr_code find_files(struct dr_queue *q, struct tombstones *m,
+                               const struct dr_tier_op *tier, const struct dr_op *op,
+                               struct dr_tier_files *out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *layouts = NULL;
+    bool is_any = false;
+    size_t kept = 0;
+    DR_TRY(select_places(q, m, tier, op, &is_any, err));
+    if (!is_any) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_tier_layouts(q, tier->place, &layouts, err));
+    DR_TRY(dr_queue_tier_files_of(q, tier->id, out, err));
+    for (size_t i = 0; i < out->count; i++) {
+        if (has_table(m->nearby, json_object_get(layouts, out->at[i]->folder))) {
+            out->at[kept++] = out->at[i];
+        }
+    }
+    out->count = kept;
+    return DR_OK;
+}
+
+struct search {
+    struct dr_queue *queue;
+    const struct dr_erasure *erasure;
+    struct tombstones *tombstones;
+    json_t *found;
+    struct dr_set named;  /* the files in `found` */
+    struct dr_set listed; /* the folders that were compared with the record */
+};
+
+static void dr_auto_search(struct search *s)
+{
+    tombstones_destroy(s->tombstones);
+    json_decref(s->found);
+    dr_set_fini(&s->named);
+    dr_set_fini(&s->listed);
+}
+
+typedef enum dr_code (*op_visit)(struct search *s, const struct dr_tier_op *tier,
+                                 const struct dr_op *op, const struct dr_tier_files *files,
+                                 struct dr_err *err);
+
+/* Visits every operation with a tier, and gives it the files that the erasure concerns. */
+static enum dr_code each_op(struct search *s, op_visit visit, struct dr_err *err)
+{
+    for (int64_t op_id = 0;;) {
+        DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+        DR_AUTO(tier_files) struct dr_tier_files files = {0};
+        struct dr_op op;
+        DR_TRY(dr_queue_next_tier_op(s->queue, op_id, false, &op_id, err));
+        if (op_id == 0) {
+            return DR_OK;
+        }
+        if (s->tombstones == NULL) {
+            DR_TRY(tombstones_add(s->queue, s->erasure, false, &s->tombstones, err));
+        }
+        DR_TRY(dr_queue_tier_op(s->queue, op_id, &tier, err));
+        DR_TRY(tier_find_archive(s->queue, op_id, &op, err));
+        DR_TRY(find_files(s->queue, s->tombstones, &tier, &op, &files, err));
+        DR_TRY(visit(s, &tier, &op, &files, err));
+    }
+}
+
+/* ---- erasing ---- */
+
+static enum dr_code sync_op(struct tier_work *w, void *op_id, struct dr_err *err)
+{
+    return tier_sync_op(w, *(int64_t *)op_id, err);
+}
+
+/* A stale operation may have unfinished files, or be about to commit some that lack this erasure.
+ */
+static enum dr_code erase_in_op(struct search *s, const struct dr_tier_op *tier,
+                                const struct dr_op *op, const struct dr_tier_files *files,
+                                struct dr_err *err)
+{
+    struct tier_work w = {.queue = s->queue};
+    int64_t op_id = op->id;
+    int64_t erasures = 0;
+    const bool is_stale = tier->changes > 0 && s->tombstones->nearby != NULL;
+    DR_TRY(dr_queue_tier_erasures(s->queue, &erasures, err));
+    if (op_id == 0 || tier->erasures == erasures || (files->count == 0 && !is_stale)) {
+        return DR_OK;
+    }
+    return tier_work_in(&w, tier->place, sync_op, &op_id, err);
+}
+
+/* A replaced file that a crash has left may still have the people. */
+static enum dr_code remove_leftovers(const struct search *s, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *places = NULL;
+    DR_TRY(dr_queue_tier_places(s->queue, &places, err));
+    DR_JSON_EACH (entry, places) {
+        struct tier_work w = {.queue = s->queue};
+        if (dr_json_get_integer(entry, "unsettled") > 0) {
+            DR_TRY(tier_work_in(&w, dr_json_get_string(entry, "place"), NULL, NULL, err));
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_tier_erase(struct dr_queue *q, const struct dr_erasure *e, struct dr_err *err)
+{
+    DR_AUTO(search) struct search s = {.queue = q, .erasure = e};
+    DR_TRY(each_op(&s, erase_in_op, err));
+    return remove_leftovers(&s, err);
+}
+
+/* ---- what cannot be erased ---- */
+
+static void name_file(struct search *s, const char *place, const char *name, const char *reason)
+{
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", place, name);
+    if (!dr_set_add_text(&s->named, path) || s->named.count > NAMED_FILES_MAX) {
+        return;
+    }
+    dr_json_push(&s->found, json_pack("{s:o, s:o}", "file", dr_show_text_json(path), "reason",
+                                      dr_show_text_json(reason)));
+}
+
+/* An archive that was due before the erasure began is about to go. */
+static bool will_wait_for(const struct dr_op *op, const struct dr_erasure *e)
+{
+    return op->id != 0 && (op->ended_at == 0 || op->archive_until > e->started_at);
+}
+
+static enum dr_code name_stray(struct tier_check *check, enum tier_fault fault, const char *name,
+                               struct dr_tier_file *file, struct dr_err *err)
+{
+    if (fault == TIER_UNKNOWN && dr_tier_is_own_name(name)) {
+        name_file(check->arg, dr_tier_place_name(check->io->place), name,
+                  "another state wrote it, or this one before it was restored");
+    }
+    return DR_OK;
+}
+
+/* A place that does not answer keeps the erasure from becoming final, so that is no doubt here. */
+static void name_strays(struct search *s, const char *place_name, const char *folder)
+{
+    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", place_name, folder);
+    struct dr_err why = {0};
+    if (!dr_set_add_text(&s->listed, path) ||
+        dr_tier_place_open(place_name, &place, &why) != DR_OK) {
+        return;
+    }
+    const struct dr_tier_io io = {.place = place};
+    struct tier_check check = {s->queue, &io, .tell = name_stray, .arg = s};
+    DR_UNUSED const enum dr_code ignored = tier_check_table(&check, folder, &why);
+    dr_tier_files_fini(&check.files);
+}
+
+static enum dr_code name_unerasable(struct search *s, const struct dr_tier_op *tier,
+                                    const struct dr_op *op, const struct dr_tier_files *files,
+                                    struct dr_err *err)
+{
+    DR_AUTO(free)
+    char *reason =
+        dr_asprintf(tier->is_imported ? "operation %" PRId64 " was imported without them"
+                                      : "the archive of operation %" PRId64 " has expired",
+                    tier->id);
+    if (tier->is_imported && s->tombstones->nearby != NULL) {
+        name_file(s, tier->place, "*", reason);
+    }
+    for (size_t i = 0; i < files->count; i++) {
+        if (!will_wait_for(op, s->erasure)) {
+            name_file(s, tier->place, files->at[i]->name, reason);
+        }
+        name_strays(s, tier->place, files->at[i]->folder);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_tier_find_unerasable(struct dr_queue *q, const struct dr_erasure *e, json_t **out,
+                                     struct dr_err *err)
+{
+    DR_AUTO(search) struct search s = {.queue = q, .erasure = e, .found = json_array()};
+    const enum dr_code rc = each_op(&s, name_unerasable, err);
+    if (s.named.count > NAMED_FILES_MAX) {
+        dr_json_push(&s.found, json_pack("{s:o, s:s}", "file",
+                                         json_sprintf("%zu more", s.named.count - NAMED_FILES_MAX),
+                                         "reason", "drover tier --files lists them"));
+    }
+    *out = json_incref(s.found);
+    return rc;
+}
+
+/* ---- keeping archives ---- */
+
+struct guard {
+    struct dr_queue *queue;
+    const struct dr_tier_op *tier;
+    const struct dr_op *op;
+};
+
+static enum dr_code guard_for(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct guard *g = arg;
+    DR_AUTO(tombstones) struct tombstones *m = NULL;
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    int64_t erasures = 0;
+    if (e->is_closed || e->state == DR_ERASURE_GIVEN_UP || !erasure_is_in_force(e) ||
+        !will_wait_for(g->op, e)) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_tier_erasures(g->queue, &erasures, err));
+    DR_TRY(tombstones_add(g->queue, e, false, &m, err));
+    DR_TRY(find_files(g->queue, m, g->tier, g->op, &files, err));
+    if (files.count == 0 || (e->is_closing && g->tier->erasures == erasures)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "erasure %" PRId64 " needs the archive of operation %" PRId64
+                   " to take its people out of the cold tier; drover subject finalize %" PRId64
+                   " does that now",
+                   e->op_id, g->op->id, e->op_id);
+}
+
+enum dr_code dr_tier_guard_archive(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_TRY(dr_queue_tier_op(q, op->id, &tier, err));
+    if (!tier.has_parts || op->is_archive_expired) {
+        return DR_OK;
+    }
+    return dr_queue_each_unsettled_erasure(q, guard_for, &(struct guard){q, &tier, op}, err);
+}

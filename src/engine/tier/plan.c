@@ -1,0 +1,444 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks a purge's tier before any row goes, and tells the plan what its files will be. Runs on the
+ * planner's thread, and changes no record. */
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/json_build.h"
+#include "base/words.h"
+#include "data/age.h"
+#include "data/consent.h"
+#include "data/warning.h"
+#include "engine/encryption/encryption.h"
+#include "engine/operation/mask_key.h"
+#include "engine/plan/builder.h"
+#include "engine/request/reloaded.h"
+#include "engine/tier/tier_private.h"
+#include "obs/log.h"
+#include "sql/db/sqldb_spare.h"
+
+struct planner {
+    struct dr_queue *queue; /* may be NULL */
+    struct dr_plan *plan;
+    const struct dr_tier_settings *settings;
+    json_t *layouts;
+    const char *time; /* the column that gives the periods, or NULL */
+    const char *root_folder, *by;
+    const char *keep;      /* as it will be */
+    struct dr_set matched; /* the omitted and masked names that some table has */
+};
+
+static void dr_auto_planner(struct planner *g)
+{
+    json_decref(g->layouts);
+    dr_set_fini(&g->matched);
+}
+
+/* ---- the place ---- */
+
+static enum dr_code check_allowed(const struct dr_job_rules *rules, const char *place,
+                                  struct dr_err *err)
+{
+    DR_JSON_EACH (entry, dr_job_rules_now(rules)->tiers) {
+        char allowed[DR_TIER_PLACE_BYTES];
+        if (dr_tier_parse_place(json_string_value(entry), allowed, NULL) == DR_OK &&
+            dr_tier_is_within(place, allowed)) {
+            return DR_OK;
+        }
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "a daemon writes a cold tier only to the places under \"tiers\" in its "
+                   "configuration, and %s is not one of them",
+                   place);
+}
+
+static enum dr_code check_place(const struct planner *g, struct dr_err *err)
+{
+    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
+    DR_TRY(dr_tier_place_open(g->settings->place, &place, err));
+    DR_TRY(dr_tier_place_probe(place, err));
+    return g->queue == NULL ? DR_OK : tier_check_presence(g->queue, place, err);
+}
+
+static enum dr_code check_encryption(const struct planner *g, struct dr_err *err)
+{
+    bool is_encrypted = false;
+    DR_TRY(dr_encryption_decide(g->queue, g->plan, &is_encrypted, err));
+    if (is_encrypted && !g->plan->request->allow_unencrypted_tier) {
+        return DR_REFUSE_WITHOUT(DR_CONSENT_UNENCRYPTED_TIER, err,
+                                 "the archives are encrypted, but the files in %s would not be; "
+                                 "set \"allow_unencrypted_tier\": true if that is intended",
+                                 g->settings->place);
+    }
+    if (is_encrypted) {
+        dr_plan_add_scope(g->plan, "tier files", "not encrypted with the archive's keys");
+    }
+    return DR_OK;
+}
+
+/* ---- the time column ---- */
+
+static bool looks_like_time(const struct dr_sql_column *c)
+{
+    static const char *const names[] = {"*_at",       "*_on",  "*_ts",  "*time",
+                                        "*timestamp", "*date", "*edat", "created",
+                                        "updated",    "at",    "ts",    "day"};
+    const char *type = dr_or_empty(c->type);
+    if (c->logical == DR_LOGICAL_DATE || c->logical == DR_LOGICAL_TIMESTAMP ||
+        c->logical == DR_LOGICAL_TIMESTAMPTZ || dr_glob_match("date*", type) ||
+        dr_glob_match("timestamp*", type)) {
+        return true;
+    }
+    bool has_name = false;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        has_name |= dr_glob_match(names[i], c->name);
+    }
+    return has_name && c->logical != DR_LOGICAL_TIME && c->logical != DR_LOGICAL_BOOLEAN;
+}
+
+static bool is_word_character(char c)
+{
+    return isalnum((unsigned char)c) || c == '_';
+}
+
+static bool mentions(const char *expression, const char *name)
+{
+    for (const char *at = expression; (at = strcasestr(at, name)) != NULL && *at != '\0'; at++) {
+        if ((at == expression || !is_word_character(at[-1])) &&
+            !is_word_character(at[strlen(name)])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The best of the time columns: one that the condition names, or else that of the row's creation.
+ * NULL if several are equally good. */
+static const char *guess_time(const struct dr_sql_shape *shape, const char *where)
+{
+    const char *best = NULL;
+    int best_score = 0;
+    for (const struct dr_sql_column *c = shape->column; c < shape->column + shape->column_count;
+         c++) {
+        const int score = 1 + 2 * mentions(where, c->name) + dr_glob_match("*creat*", c->name);
+        if (looks_like_time(c) && score >= best_score) {
+            best = score > best_score ? c->name : NULL;
+            best_score = score;
+        }
+    }
+    return best;
+}
+
+static const char *time_of_job(const struct dr_request *r)
+{
+    if (r->tier->column != NULL || r->age == NULL) {
+        return r->tier->column;
+    }
+    return r->age->column != NULL ? r->age->column : r->age->newest.by;
+}
+
+static enum dr_code choose_time(struct planner *g, const struct dr_sql_shape *shape,
+                                const json_t *layout, struct dr_err *err)
+{
+    const struct dr_request *r = g->plan->request;
+    const int recorded = dr_tier_find_column(shape, dr_json_get_text(layout, "time"));
+    const int named = dr_tier_find_column(shape, time_of_job(r));
+    const bool has_one_root = json_object_get(r->json, "table") != NULL;
+    if (g->settings->column != NULL && named < 0 && has_one_root) {
+        return dr_fail(err, DR_INPUT, "--tier-column: %s has no column %s", shape->table,
+                       g->settings->column);
+    }
+    if (g->settings->column != NULL && recorded >= 0 && named != recorded) {
+        return dr_fail(err, DR_REFUSED,
+                       "the files of %s in %s are laid out by %s; leave out --tier-column, or "
+                       "choose another place",
+                       shape->table, g->settings->place, shape->column[recorded].name);
+    }
+    const int chosen = recorded >= 0 ? recorded : named;
+    const char *name = chosen >= 0 ? shape->column[chosen].name : g->settings->column;
+    if (name == NULL && has_one_root) {
+        name = guess_time(shape, dr_json_get_string(r->json, "where"));
+    }
+    if (name == NULL && dr_tier_layout_unit(layout) != DR_TIER_BY_NONE) {
+        return dr_fail(err, DR_INPUT,
+                       "the cold tier needs the time of each row of %s; name its column with "
+                       "--tier-column, or use --tier-by none",
+                       shape->table);
+    }
+    g->time = name == NULL ? NULL : dr_plan_text(g->plan, "%s", name);
+    return DR_OK;
+}
+
+/* ---- columns ---- */
+
+static void match_names(struct planner *g, const struct dr_sql_shape *shape)
+{
+    const struct dr_tier_settings *s = g->settings;
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        DR_JSON_EACH (name, s->omitted) {
+            if (dr_tier_names_column(json_string_value(name), shape->table,
+                                     shape->column[i].name)) {
+                (void)dr_set_add_text(&g->matched, json_string_value(name));
+            }
+        }
+        for (const struct dr_mask *m = s->masks.mask; m < s->masks.mask + s->masks.count; m++) {
+            if (dr_tier_names_column(m->name, shape->table, shape->column[i].name)) {
+                (void)dr_set_add_text(&g->matched, m->name);
+            }
+        }
+    }
+}
+
+/* A mistyped name would leave the column readable. */
+static enum dr_code check_names(const struct planner *g, struct dr_err *err)
+{
+    const struct dr_tier_settings *s = g->settings;
+    DR_JSON_EACH (name, s->omitted) {
+        if (!dr_set_has_text(&g->matched, json_string_value(name))) {
+            return dr_fail(err, DR_INPUT, "--tier-omit: no table of this purge has the column %s",
+                           json_string_value(name));
+        }
+    }
+    for (const struct dr_mask *m = s->masks.mask; m < s->masks.mask + s->masks.count; m++) {
+        if (!dr_set_has_text(&g->matched, m->name)) {
+            return dr_fail(err, DR_INPUT, "--tier-mask: no table of this purge has the column %s",
+                           m->name);
+        }
+    }
+    return DR_OK;
+}
+
+static void tell_new_columns(const struct planner *g, const char *folder, const json_t *layout,
+                             size_t known)
+{
+    const json_t *columns = json_object_get(layout, "columns");
+    for (size_t i = known; known > 0 && i < json_array_size(columns); i++) {
+        const json_t *c = json_array_get(columns, i);
+        const char *name = dr_json_get_string(c, "name");
+        if (dr_json_has_text(c, "source", name)) {
+            dr_warn(g->plan->warnings, DR_WARN_TIER_SCHEMA,
+                    "older files of %s lack the column %s; read them with union_by_name, as the "
+                    "view of drover tier --sql duckdb does",
+                    folder, name);
+        } else {
+            dr_warn(g->plan->warnings, DR_WARN_TIER_SCHEMA,
+                    "%s.%s is now %s, which older files cannot be read as, so new files have it "
+                    "as %s; the view of drover tier --sql duckdb joins both",
+                    folder, dr_json_get_string(c, "source"), dr_json_get_string(c, "type"), name);
+        }
+    }
+}
+
+/* ---- tables ---- */
+
+static enum dr_code count_file(void *count, const char *name, uint64_t bytes, struct dr_err *err)
+{
+    ++*(uint64_t *)count;
+    return DR_OK;
+}
+
+/* Only before the table's first files, because a listing grows with the years. */
+static enum dr_code tell_other_files(const struct planner *g, const char *folder,
+                                     struct dr_err *err)
+{
+    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
+    uint64_t count = 0;
+    DR_TRY(dr_tier_place_open(g->settings->place, &place, err));
+    DR_TRY(dr_tier_place_list(place, folder, count_file, &count, err));
+    if (count > 0) {
+        dr_warn(g->plan->warnings, DR_WARN_TIER_SCHEMA,
+                "%s/%s has %" PRIu64 " files that this state did not write; readers will see them "
+                "too, and no rollback or erasure reaches them",
+                g->settings->place, folder, count);
+    }
+    return DR_OK;
+}
+
+static enum dr_code tell_shorter_age(const struct planner *g, const char *folder,
+                                     const json_t *layout, struct dr_err *err)
+{
+    const struct dr_request *r = g->plan->request;
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    uint64_t rows = 0;
+    if (g->settings->keep == NULL || dr_json_has_text(layout, "keep", g->settings->keep)) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_tier_files(g->queue, g->settings->place, folder, &files, err));
+    for (size_t i = 0; i < files.count; i++) {
+        const bool is_aged = tier_is_aged(files.at[i]->period, g->settings->keep, r->planned_at);
+        rows += is_aged ? files.at[i]->rows : 0;
+    }
+    if (rows > 0) {
+        dr_warn(g->plan->warnings, DR_WARN_DATA_AT_RISK,
+                "the cold tier has %s rows of %s that are older than %s; they will be removed too",
+                dr_plan_count_text(g->plan, rows), folder, g->settings->keep);
+    }
+    return DR_OK;
+}
+
+static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *shape,
+                               const char *engine, bool loses_rows, struct dr_err *err)
+{
+    const struct dr_tier_settings *s = g->settings;
+    DR_AUTO(free) char *folder = NULL;
+    DR_AUTO(free) int *index = dr_calloc(shape->column_count + 1, sizeof *index);
+    json_t *layout = dr_tier_layout_find(g->layouts, shape, &folder);
+    const bool is_root = g->root_folder == NULL;
+    match_names(g, shape);
+    if (!is_root && !loses_rows) {
+        return DR_OK;
+    }
+    if (layout == NULL) {
+        layout = dr_tier_layout_create(shape, s);
+        DR_TRY(dr_json_set(g->layouts, folder, layout, err));
+        DR_TRY(tell_other_files(g, folder, err));
+    } else {
+        DR_TRY(tell_shorter_age(g, folder, layout, err));
+    }
+    if (s->by != NULL && !dr_json_has_text(layout, "by", s->by)) {
+        return dr_fail(err, DR_REFUSED,
+                       "the files of %s in %s are laid out by %s; leave out --tier-by, or choose "
+                       "another place",
+                       shape->table, s->place, dr_json_get_string(layout, "by"));
+    }
+    if (is_root) {
+        g->root_folder = dr_plan_text(g->plan, "%s", folder);
+        g->by = dr_json_get_string(layout, "by");
+        g->keep = s->keep != NULL ? s->keep : dr_json_get_text(layout, "keep");
+        DR_TRY(choose_time(g, shape, layout, err));
+    }
+    const size_t known = dr_json_get_length(layout, "columns");
+    dr_tier_layout_fit(layout, engine, shape, s, index);
+    tell_new_columns(g, folder, layout, known);
+    return DR_OK;
+}
+
+static enum dr_code describe_table(struct planner *g, struct dr_sqldb *db,
+                                   const struct dr_plan_table *t, struct dr_err *err)
+{
+    static const char *const engines[] = {
+        [DR_SQL_MARIADB] = "mariadb", [DR_SQL_POSTGRES] = "postgresql", [DR_SQL_SQLITE] = "sqlite"};
+    DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
+    DR_TRY(dr_sql_table_describe(db, t->schema, t->table, &table, err));
+    struct dr_sql_shape shape = {.schema = table->schema, .table = table->name};
+    shape.column = dr_arena_alloc(table->arena, (table->column_count + 1) * sizeof *shape.column);
+    for (uint32_t i = 0; i < table->column_count; i++) {
+        if (table->column[i].is_archived && !table->column[i].is_rowid) {
+            shape.column[shape.column_count++] = table->column[i];
+        }
+    }
+    return plan_table(g, &shape, engines[table->dialect], t->rows > 0, err);
+}
+
+static enum dr_code plan_tables(struct planner *g, struct dr_err *err)
+{
+    const struct dr_plan *p = g->plan;
+    struct dr_sqldb *db = NULL;
+    g->layouts = g->queue == NULL ? json_object() : NULL;
+    if (g->queue != NULL) {
+        DR_TRY(dr_queue_tier_layouts(g->queue, g->settings->place, &g->layouts, err));
+    }
+    DR_TRY(dr_sqldb_borrow(p->request->store_url, &db, err));
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < p->reached_count; i++) {
+        rc = describe_table(g, db, &p->reached[i], err);
+    }
+    dr_sqldb_close(db);
+    return rc == DR_OK && p->reached_count > 0 ? check_names(g, err) : rc;
+}
+
+/* ---- the plan's words and facts ---- */
+
+static void tell_hidden_columns(const struct planner *g)
+{
+    struct dr_str text = {0};
+    DR_JSON_EACH (name, g->settings->omitted) {
+        dr_str_addf(&text, "%s%s", text.len > 0 ? ", " : "without ", json_string_value(name));
+    }
+    if (g->settings->masks.count > 0) {
+        dr_str_add(&text, text.len > 0 ? "; masks " : "masks ");
+        dr_masks_print(&g->settings->masks, &text);
+    }
+    if (text.len > 0) {
+        dr_plan_add_scope(g->plan, "tier columns", "%s", dr_plan_take_text(g->plan, &text));
+    }
+}
+
+static void describe(const struct planner *g)
+{
+    struct dr_plan *p = g->plan;
+    const struct dr_age *age = p->request->age;
+    struct dr_age_span span = {.is_forever = true};
+    struct dr_str text = {0};
+    dr_str_addf(&text, "Parquet in %s/%s", g->settings->place, dr_or_empty(g->root_folder));
+    if (g->time != NULL && strcmp(g->by, "none") != 0) {
+        dr_str_addf(&text, ", by %s of %s", g->by, g->time);
+    }
+    if (g->keep != NULL && dr_age_parse_span(g->keep, &span) && !span.is_forever) {
+        dr_str_addf(&text, "; removed when older than %s", g->keep);
+    }
+    dr_plan_add_scope(p, "tier", "%s", dr_plan_take_text(p, &text));
+    tell_hidden_columns(g);
+    if (!span.is_forever && age != NULL && age->oldest_overdue > 0 &&
+        age->oldest_overdue / DR_SECOND_MS < dr_age_cutoff_s(age, span)) {
+        dr_warn(p->warnings, DR_WARN_DATA_AT_RISK,
+                "some selected rows are older than %s already, and will not stay in the cold tier",
+                g->keep);
+    }
+    if (json_object_get(p->request->json, "archive_days") != NULL) {
+        dr_warn(p->warnings, DR_WARN_TIER_OUTLASTS_ARCHIVE,
+                "once the archive has expired, an erasure cannot take people out of these files; "
+                "without --archive-days it stays as long as they do");
+    }
+}
+
+static enum dr_code note_facts(const struct planner *g, const struct dr_store_identity *store,
+                               struct dr_err *err)
+{
+    char url[DR_URL_BYTES];
+    const struct dr_request *r = g->plan->request;
+    json_t *keys = dr_tier_copy_keys(r->json);
+    dr_json_put(&keys, "tier_by", json_string(g->by != NULL ? g->by : "month"));
+    DR_AUTO(json)
+    json_t *facts = json_pack("{s:o, s:s?, s:s, s:s, s:I, s:b, s:O*}", "keys", keys, "time",
+                              g->time, "store", dr_url_redact(r->store_url, url, sizeof url),
+                              "database", store->database, "at", (json_int_t)r->planned_at,
+                              "keeps_archive", json_object_get(r->json, "archive_days") == NULL,
+                              "legal_holds", g->plan->legal_holds);
+    DR_AUTO(free) char *text = dr_json_text(facts);
+    if (text == NULL) {
+        return dr_fail_text(err);
+    }
+    g->plan->tier_facts = dr_plan_text(g->plan, "%s", text);
+    return DR_OK;
+}
+
+enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_rules *rules,
+                          struct dr_plan *plan, const struct dr_store_identity *store,
+                          struct dr_err *err)
+{
+    DR_AUTO(planner)
+    struct planner g = {.queue = context == NULL ? NULL : context->queue,
+                        .plan = plan,
+                        .settings = plan->request->tier};
+    if (g.settings == NULL) {
+        return DR_OK;
+    }
+    if (context != NULL && context->is_daemon) {
+        DR_TRY(check_allowed(rules, g.settings->place, err));
+    }
+    if (check_place(&g, err) != DR_OK) {
+        dr_wrap(err, "the cold tier %s cannot be written", g.settings->place);
+        err->code = err->code == DR_UNREACHABLE ? DR_UNREACHABLE : DR_REFUSED;
+        return err->code;
+    }
+    if (dr_masks_have(&g.settings->masks, DR_MASK_HASH)) {
+        DR_TRY(dr_mask_key_check(err));
+    }
+    DR_TRY(plan_tables(&g, err));
+    describe(&g);
+    DR_TRY(check_encryption(&g, err));
+    return note_facts(&g, store, err);
+}

@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes cold tiers as JSON. Changes nothing. */
+#include "engine/tier/report.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/json_build.h"
+#include "engine/operation/show.h"
+#include "engine/tier/tier_private.h"
+
+struct reporter {
+    struct dr_queue *queue;
+    const struct dr_tier_question *question;
+    const char *place;
+    bool is_locked; /* somebody is changing its files now */
+    json_t *tables, *problems;
+};
+
+static void dr_auto_reporter(struct reporter *r)
+{
+    json_decref(r->tables);
+    json_decref(r->problems);
+}
+
+/* ---- problems ---- */
+
+static enum dr_code add_fault(struct tier_check *check, enum tier_fault fault, const char *name,
+                              struct dr_tier_file *file, struct dr_err *err)
+{
+    static const struct {
+        const char *code, *message;
+    } faults[] = {
+        [TIER_MISSING] = {"missing", "is missing; drover tier --repair writes it again"},
+        [TIER_CHANGED] = {"changed", "has changed; drover tier --repair writes it again, if its "
+                                     "archives are still there"},
+        [TIER_UNKNOWN] = {"unknown", "is not in drover's record, and may repeat rows"},
+        [TIER_LEFTOVER] = {"leftover", "is left from interrupted work, and may repeat rows; "
+                                       "drover tier --repair removes it"},
+    };
+    struct reporter *r = check->arg;
+    if (fault == TIER_LEFTOVER && r->is_locked) {
+        return DR_OK;
+    }
+    DR_AUTO(free) char *message = dr_asprintf("%s %s", name, faults[fault].message);
+    return dr_json_add(r->problems,
+                       json_pack("{s:s, s:o, s:o}", "code", faults[fault].code, "file",
+                                 dr_show_text_json(name), "message", dr_show_text_json(message)),
+                       err);
+}
+
+static enum dr_code compare_files(struct reporter *r, struct dr_err *err)
+{
+    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
+    DR_TRY(dr_tier_place_open(r->place, &place, err));
+    const struct dr_tier_io io = {.place = place};
+    DR_JSON_EACH (table, r->tables) {
+        struct tier_check check = {r->queue, &io, r->question->reads_files, add_fault, .arg = r};
+        const enum dr_code rc = tier_check_table(&check, dr_json_get_string(table, "table"), err);
+        dr_tier_files_fini(&check.files);
+        DR_TRY(rc);
+    }
+    return DR_OK;
+}
+
+static enum dr_code add_stale_op(const struct reporter *r, int64_t op_id, struct dr_err *err)
+{
+    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    struct dr_op op;
+    DR_TRY(dr_queue_tier_op(r->queue, op_id, &tier, err));
+    DR_TRY(tier_find_archive(r->queue, op_id, &op, err));
+    if (op.id == 0 || strcmp(tier.place, r->place) != 0) {
+        return DR_OK;
+    }
+    DR_AUTO(free)
+    char *message = dr_asprintf(
+        "the files of operation %" PRId64 " are not up to date (it is %s); %s", op_id,
+        dr_show_status(r->queue, &op),
+        op.ended_at != 0 ? "drover tier --repair writes them" : "they are written at its end");
+    return dr_json_add(r->problems,
+                       json_pack("{s:s, s:I, s:s}", "code", "behind", "operation",
+                                 (json_int_t)op_id, "message", message),
+                       err);
+}
+
+static enum dr_code find_problems(struct reporter *r, struct dr_err *err)
+{
+    struct dr_err why = {0};
+    if (compare_files(r, &why) != DR_OK) {
+        DR_TRY(dr_json_add(
+            r->problems,
+            json_pack("{s:s, s:o}", "code", "unreachable", "message", dr_show_text_json(why.msg)),
+            err));
+    }
+    for (int64_t op_id = 0;;) {
+        DR_TRY(dr_queue_next_tier_op(r->queue, op_id, true, &op_id, err));
+        if (op_id == 0) {
+            return DR_OK;
+        }
+        DR_TRY(add_stale_op(r, op_id, err));
+    }
+}
+
+/* ---- tables ---- */
+
+static json_t *period_json(int32_t period)
+{
+    char text[DR_TIER_PERIOD_BYTES];
+    return period == DR_TIER_UNDATED ? json_null() : json_string(dr_tier_period_text(period, text));
+}
+
+static enum dr_code list_files(const struct reporter *r, struct dr_tier_files *files, json_t *table,
+                               struct dr_err *err)
+{
+    json_t *list = json_array();
+    DR_TRY(dr_json_set(table, "files", list, err));
+    for (size_t i = 0; i < files->count; i++) {
+        struct dr_tier_file *f = files->at[i];
+        DR_TRY(dr_queue_tier_parts(r->queue, r->place, files, f, err));
+        json_t *ids = json_array();
+        for (size_t k = 0; k < f->part_count; k++) {
+            if (k == 0 || f->part[k].op_id != f->part[k - 1].op_id) {
+                dr_json_push(&ids, json_integer(f->part[k].op_id));
+            }
+        }
+        DR_TRY(dr_json_add(list,
+                           json_pack("{s:s, s:I, s:I, s:o}", "file", f->name, "rows",
+                                     (json_int_t)f->rows, "bytes", (json_int_t)f->bytes,
+                                     "operations", ids),
+                           err));
+    }
+    return DR_OK;
+}
+
+/* A view cannot name a column that no file has. */
+static json_t *find_widest_columns(const struct dr_tier_files *files)
+{
+    const char *widest = "[]";
+    for (size_t i = 0; i < files->count; i++) {
+        widest = strlen(files->at[i]->columns) > strlen(widest) ? files->at[i]->columns : widest;
+    }
+    return dr_json_parse_stored(widest, strlen(widest));
+}
+
+static json_t *table_json(const char *folder, const json_t *layout,
+                          const struct dr_tier_files *files)
+{
+    uint64_t rows = 0;
+    uint64_t bytes = 0;
+    int32_t first = DR_TIER_UNDATED;
+    int32_t last = DR_TIER_UNDATED;
+    for (size_t i = 0; i < files->count; i++) {
+        rows += files->at[i]->rows;
+        bytes += files->at[i]->bytes;
+        last = files->at[i]->period;
+        first = first == DR_TIER_UNDATED ? last : first;
+    }
+    return json_pack(
+        "{s:s, s:o, s:O, s:o, s:o, s:I, s:I, s:I, s:o, s:o, s:o}", "table", folder, "source",
+        json_sprintf("%s.%s", dr_json_get_string(layout, "schema"),
+                     dr_json_get_string(layout, "table")),
+        "by", json_object_get(layout, "by"), "time", dr_json_share(layout, "time"), "keep",
+        dr_json_share(layout, "keep"), "rows", (json_int_t)rows, "bytes", (json_int_t)bytes,
+        "file_count", (json_int_t)files->count, "first", period_json(first), "last",
+        period_json(last), "columns", find_widest_columns(files));
+}
+
+static enum dr_code add_table(struct reporter *r, const char *folder, const json_t *layout,
+                              struct dr_err *err)
+{
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
+    DR_TRY(dr_queue_tier_files(r->queue, r->place, folder, &files, err));
+    json_t *table = table_json(folder, layout, &files);
+    DR_TRY(dr_json_add(r->tables, table, err));
+    if (r->question->dialect != NULL && files.count > 0) {
+        dr_tier_add_sql(r->question->dialect, r->place, folder, dr_json_get_string(layout, "key"),
+                        json_object_get(table, "columns"), &sql);
+        DR_TRY(dr_json_set(table, "sql", json_string(dr_str_text(&sql)), err));
+    }
+    return r->question->lists_files ? list_files(r, &files, table, err) : DR_OK;
+}
+
+static enum dr_code add_place(struct dr_queue *q, const struct dr_tier_question *question,
+                              const json_t *entry, json_t *list, struct dr_err *err)
+{
+    DR_AUTO(reporter)
+    struct reporter r = {q,
+                         question,
+                         dr_json_get_string(entry, "place"),
+                         dr_json_get_flag(entry, "locked"),
+                         json_array(),
+                         json_array()};
+    DR_AUTO(json) json_t *layouts = NULL;
+    DR_TRY(dr_queue_tier_layouts(q, r.place, &layouts, err));
+    DR_JSON_MEMBERS (folder, layout, layouts) {
+        if (question->table == NULL || strcmp(question->table, folder) == 0 ||
+            dr_json_has_text(layout, "table", question->table)) {
+            DR_TRY(add_table(&r, folder, layout, err));
+        }
+    }
+    if (question->table != NULL && json_array_size(r.tables) == 0) {
+        return DR_OK;
+    }
+    DR_TRY(question->skips_check ? DR_OK : find_problems(&r, err));
+    return dr_json_add(
+        list,
+        json_pack("{s:s, s:O, s:O}", "place", r.place, "tables", r.tables, "problems", r.problems),
+        err);
+}
+
+enum dr_code dr_tier_report(struct dr_queue *q, const struct dr_tier_question *question,
+                            json_t **out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *places = NULL;
+    *out = json_array();
+    DR_TRY(q == NULL ? DR_OK : dr_queue_tier_places(q, &places, err));
+    DR_JSON_EACH (entry, places) {
+        if (question->place == NULL || dr_json_has_text(entry, "place", question->place)) {
+            DR_TRY(add_place(q, question, entry, *out, err));
+        }
+    }
+    if (json_array_size(*out) > 0 || (question->place == NULL && question->table == NULL)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_NOT_FOUND, "no cold tier %s %s is on record; drover tier lists them",
+                   question->table != NULL ? "of" : "in",
+                   question->table != NULL ? question->table : question->place);
+}

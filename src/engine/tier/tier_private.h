@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of engine/tier share. */
+#pragma once
+
+#include "engine/tier/tier.h"
+
+/* ---- work.c: one holder's work in a place ---- */
+
+struct tier_work {
+    struct dr_queue *queue;
+    struct dr_tier_caller caller;
+    bool is_repair; /* the place may lack the files of its record */
+    /* Set by tier_work_in. */
+    struct dr_tier_lock lock;
+    struct dr_tier_io io;
+    json_t *layouts; /* {FOLDER: layout} */
+    dr_mono_ms asked_at, locked_at;
+};
+
+typedef enum dr_code (*tier_task)(struct tier_work *w, void *arg, struct dr_err *err);
+/* Locks the place, removes its leftovers, runs the task, and records how that ended. */
+DR_MUST enum dr_code tier_work_in(struct tier_work *w, const char *place, tier_task task, void *arg,
+                                  struct dr_err *err);
+/* Asks the caller, and keeps the lock. Cheap. */
+DR_MUST enum dr_code tier_go_on(void *work, struct dr_err *err);
+/* DR_NOT_FOUND if the place has none of its newest files, as a disk that is not mounted. */
+DR_MUST enum dr_code tier_check_presence(struct dr_queue *q, struct dr_tier_place *place,
+                                         struct dr_err *err);
+/* *out has the id 0 if the operation has no archive any more. */
+DR_MUST enum dr_code tier_find_archive(struct dr_queue *q, int64_t op_id, struct dr_op *out,
+                                       struct dr_err *err);
+
+/* ---- change.c: files that replace others ---- */
+
+/* Where an added file's rows come from. */
+struct tier_source {
+    const struct dr_tier_table *table; /* with `pile`; or NULL */
+    const struct dr_tier_pile *pile;
+    size_t removed_from, removed_count; /* or else these files of tier_change.removed */
+};
+
+struct tier_change { /* zeroed it is empty */
+    const struct dr_tier_piles *piles;
+    struct dr_tier_files added;
+    struct tier_source *source; /* one for each added file */
+    struct dr_tier_file **removed;
+    size_t removed_count;
+    bool is_loss;        /* see dr_tier_swap */
+    uint64_t raw_values; /* set by tier_change_apply */
+    size_t source_room, removed_room;
+};
+void dr_auto_change(struct tier_change *c);
+
+/* Adds a file for a pile. `part` says whose it is. */
+void tier_change_add_pile(struct tier_change *c, const struct dr_tier_table *table,
+                          const struct dr_tier_pile *pile, struct dr_tier_part part);
+/* Replaces files of one period and the same columns by one with the parts that are not dropped, if
+ * there are any. Borrows the files, whose parts are loaded. Returns the new file, or NULL. */
+struct dr_tier_file *tier_change_replace(struct tier_change *c, const struct tier_work *w,
+                                         struct dr_tier_file *const *file, size_t count);
+/* Readers see the new files before the old ones go. After a failure the record is unchanged, or
+ * only has leftovers. */
+DR_MUST enum dr_code tier_change_apply(struct tier_change *c, struct tier_work *w,
+                                       struct dr_err *err);
+DR_MUST enum dr_code tier_remove_leftovers(struct tier_work *w, struct dr_err *err);
+
+/* ---- sync.c ---- */
+
+/* Like dr_tier_sync for a purge, in a locked place, and whether or not it seems up to date. */
+DR_MUST enum dr_code tier_sync_op(struct tier_work *w, int64_t op_id, struct dr_err *err);
+
+/* ---- upkeep.c ---- */
+
+/* Removes the table's rows that have reached their age, and compacts its files. */
+DR_MUST enum dr_code tier_tidy_table(struct tier_work *w, const char *folder, struct dr_err *err);
+/* Whether the rows of a dated period have reached this age. */
+bool tier_is_aged(int32_t period, const char *keep, dr_wall_ms now);
+
+/* ---- check.c ---- */
+
+enum tier_fault { TIER_MISSING, TIER_CHANGED, TIER_UNKNOWN, TIER_LEFTOVER };
+
+struct tier_check {
+    struct dr_queue *queue;
+    const struct dr_tier_io *io;
+    bool reads_files;
+    /* `file` is one of `files` for the first two faults, and otherwise NULL. */
+    enum dr_code (*tell)(struct tier_check *check, enum tier_fault fault, const char *name,
+                         struct dr_tier_file *file, struct dr_err *err);
+    void *arg;
+    struct dr_tier_files files; /* the live ones; the caller releases them */
+};
+/* Compares a table's folder with the record. Needs no lock. */
+DR_MUST enum dr_code tier_check_table(struct tier_check *check, const char *folder,
+                                      struct dr_err *err);

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Removes the rows of a tier that have reached their age, and joins small files. Neither needs an
+ * archive. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "data/age.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/tier/tier_private.h"
+
+enum {
+    MIB = 1024 * 1024,
+    LARGE_FILE_BYTES = 128 * MIB, /* such a file is never joined again */
+    CHEAP_BYTES = 16 * MIB,
+    CLOSED_FILES_MAX = 8, /* in a period after which a later one has begun */
+    OPEN_FILES_MAX = 40,
+};
+#define OVERDUE_MS_MAX (366LL * DR_DAY_MS)
+
+/* ---- age ---- */
+
+/* Times before this have reached the age; 0: none has. */
+static int64_t cutoff_s(const char *keep, dr_wall_ms now)
+{
+    struct dr_age_span span;
+    return keep != NULL && dr_age_parse_span(keep, &span)
+               ? dr_age_cutoff_s(&(struct dr_age){.now = now}, span)
+               : 0;
+}
+
+bool tier_is_aged(int32_t period, const char *keep, dr_wall_ms now)
+{
+    const int64_t end_s = dr_tier_period_end_s(period);
+    return end_s > 0 && end_s <= cutoff_s(keep, now);
+}
+
+struct aging {
+    struct dr_queue *queue;
+    const char *place;
+    const json_t *layout;
+    dr_wall_ms now;
+    bool is_automatic;
+};
+
+/* A row without a time is as old as its deletion. */
+static bool is_due_at(const struct aging *a, const struct dr_tier_file *file,
+                      const struct dr_tier_part *part, dr_wall_ms now)
+{
+    const char *keep = dr_json_get_text(a->layout, "keep");
+    if (dr_tier_period_end_s(file->period) > 0) {
+        return tier_is_aged(file->period, keep, now);
+    }
+    return part->taken_at / DR_SECOND_MS < cutoff_s(keep, now);
+}
+
+static bool may_clock_be_wrong(const struct aging *a, const struct dr_tier_file *file,
+                               const struct dr_tier_part *part)
+{
+    const dr_wall_ms long_ago = a->now - OVERDUE_MS_MAX;
+    return part->written_at < long_ago && dr_json_get_integer(a->layout, "keep_since") < long_ago &&
+           is_due_at(a, file, part, long_ago);
+}
+
+/* DR_REFUSED if a legal hold may concern the operation's rows of this table. */
+static enum dr_code guard_holds(const struct aging *a, int64_t op_id, struct dr_err *err)
+{
+    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    struct dr_op op;
+    DR_TRY(tier_find_archive(a->queue, op_id, &op, err));
+    if (op.id != 0) {
+        return dr_legal_hold_guard_expiry(a->queue, &op, err);
+    }
+    DR_TRY(dr_queue_tier_op(a->queue, op_id, &tier, err));
+    const struct dr_legal_copy copy = {.url = dr_json_get_string(tier.facts, "store"),
+                                       .database = dr_json_get_string(tier.facts, "database"),
+                                       .schema = dr_json_get_string(a->layout, "schema"),
+                                       .table = dr_json_get_string(a->layout, "table"),
+                                       .obeyed = json_object_get(tier.facts, "legal_holds")};
+    return dr_legal_hold_guard_copy(a->queue, &copy, err);
+}
+
+/* Marks the parts that must go. */
+static enum dr_code drop_aged_parts(const struct aging *a, struct dr_tier_files *files,
+                                    struct dr_tier_file *file, bool *has_dropped_out,
+                                    struct dr_err *err)
+{
+    *has_dropped_out = false;
+    if (dr_tier_period_end_s(file->period) > 0 && !is_due_at(a, file, NULL, a->now)) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_tier_parts(a->queue, a->place, files, file, err));
+    for (struct dr_tier_part *part = file->part; part < file->part + file->part_count; part++) {
+        struct dr_err why = {0};
+        if (!is_due_at(a, file, part, a->now) ||
+            (a->is_automatic && may_clock_be_wrong(a, file, part))) {
+            continue;
+        }
+        const enum dr_code rc = guard_holds(a, part->op_id, &why);
+        if (rc != DR_OK && rc != DR_REFUSED) {
+            return dr_fail(err, rc, "%s", why.msg);
+        }
+        part->is_dropped = rc == DR_OK;
+        *has_dropped_out |= part->is_dropped;
+    }
+    return DR_OK;
+}
+
+static enum dr_code audit_removal(const struct tier_work *w, const struct dr_tier_file *file,
+                                  const char *keep, struct dr_err *err)
+{
+    uint64_t rows = 0;
+    for (size_t i = 0; i < file->part_count; i++) {
+        rows += file->part[i].is_dropped ? file->part[i].rows : 0;
+    }
+    DR_AUTO(free)
+    char *line = dr_asprintf("removed %" PRIu64 " rows older than %s from the cold tier: %s/%s",
+                             rows, keep, w->lock.place, file->name);
+    return dr_queue_audit(w->queue, 0, DR_BY_GUARD, line, err);
+}
+
+/* With `w` NULL it only sets *is_due_out. */
+static enum dr_code age_table(const struct aging *a, struct tier_work *w, const char *folder,
+                              bool *is_due_out, struct dr_err *err)
+{
+    const char *keep = dr_json_get_text(a->layout, "keep");
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    if (cutoff_s(keep, a->now) == 0) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_tier_files(a->queue, a->place, folder, &files, err));
+    for (size_t i = 0; i < files.count; i++) {
+        DR_AUTO(change) struct tier_change change = {0};
+        bool has_dropped = false;
+        DR_TRY(drop_aged_parts(a, &files, files.at[i], &has_dropped, err));
+        *is_due_out |= has_dropped;
+        if (has_dropped && w != NULL) {
+            (void)tier_change_replace(&change, w, &files.at[i], 1);
+            DR_TRY(tier_go_on(w, err));
+            DR_TRY(audit_removal(w, files.at[i], keep, err));
+            DR_TRY(tier_change_apply(&change, w, err));
+        }
+    }
+    return DR_OK;
+}
+
+/* ---- compaction ---- */
+
+/* Joining copies the largest file too, so a few late rows do not cause that every night. */
+static bool is_worth_joining(struct dr_tier_file *const *file, size_t count, bool is_closed)
+{
+    uint64_t total = 0;
+    uint64_t largest = 0;
+    for (size_t i = 0; i < count; i++) {
+        total += file[i]->bytes;
+        largest = file[i]->bytes > largest ? file[i]->bytes : largest;
+    }
+    if (count >= (is_closed ? CLOSED_FILES_MAX : OPEN_FILES_MAX)) {
+        return true;
+    }
+    return is_closed && count > 1 && (total <= CHEAP_BYTES || total - largest >= largest / 4);
+}
+
+/* A damaged file must not stop the purges; `drover tier` reports it. */
+static enum dr_code join(struct tier_work *w, struct dr_tier_files *files,
+                         struct dr_tier_file *const *file, size_t count, struct dr_err *err)
+{
+    DR_AUTO(change) struct tier_change change = {0};
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(dr_queue_tier_parts(w->queue, w->lock.place, files, file[i], err));
+    }
+    (void)tier_change_replace(&change, w, file, count);
+    const enum dr_code rc = tier_change_apply(&change, w, err);
+    if (rc != DR_CORRUPT && rc != DR_NOT_FOUND) {
+        return rc;
+    }
+    dr_err_clear(err);
+    return tier_remove_leftovers(w, err);
+}
+
+/* Moves the next small files that can be joined with files->at[from] right after it. Returns how
+ * many there are with that one. */
+static size_t gather(struct dr_tier_files *files, size_t from)
+{
+    struct dr_tier_file **at = files->at;
+    uint64_t bytes = at[from]->bytes;
+    size_t count = 1;
+    for (size_t i = from + 1; i < files->count && at[i]->period == at[from]->period; i++) {
+        if (bytes >= LARGE_FILE_BYTES) {
+            break;
+        }
+        if (at[i]->bytes < LARGE_FILE_BYTES && strcmp(at[i]->columns, at[from]->columns) == 0) {
+            struct dr_tier_file *found = at[i];
+            const size_t to = from + count++;
+            memmove(&at[to + 1], &at[to], (i - to) * sizeof(struct dr_tier_file *));
+            at[to] = found;
+            bytes += found->bytes;
+        }
+    }
+    return count;
+}
+
+static enum dr_code compact_table(struct tier_work *w, const char *folder, struct dr_err *err)
+{
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_TRY(dr_queue_tier_files(w->queue, w->lock.place, folder, &files, err));
+    for (size_t from = 0, count = 0; from < files.count; from += count) {
+        const bool is_closed = files.at[from]->period < files.at[files.count - 1]->period;
+        count = gather(&files, from);
+        if (is_worth_joining(&files.at[from], count, is_closed)) {
+            DR_TRY(join(w, &files, &files.at[from], count, err));
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code tier_tidy_table(struct tier_work *w, const char *folder, struct dr_err *err)
+{
+    const struct aging aging = {w->queue, w->lock.place, json_object_get(w->layouts, folder),
+                                dr_queue_now(w->queue), .is_automatic = true};
+    DR_TRY(age_table(&aging, w, folder, &(bool){false}, err));
+    return compact_table(w, folder, err);
+}
+
+/* ---- the sweep ---- */
+
+static enum dr_code age_tables(struct aging a, struct tier_work *w, const json_t *layouts,
+                               bool *is_due_out, struct dr_err *err)
+{
+    DR_JSON_MEMBERS (folder, layout, layouts) {
+        a.layout = layout;
+        DR_TRY(age_table(&a, w, folder, is_due_out, err));
+    }
+    return DR_OK;
+}
+
+static enum dr_code age_place(struct tier_work *w, void *aging, struct dr_err *err)
+{
+    return age_tables(*(struct aging *)aging, w, w->layouts, &(bool){false}, err);
+}
+
+/* Its own steps or clean-up do it for an operation that is at work. */
+static enum dr_code sync_ended_ops(struct dr_queue *q, const char *place,
+                                   const struct dr_tier_caller *caller, struct dr_err *err)
+{
+    int64_t op_id = 0;
+    for (;;) {
+        DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+        struct dr_op op;
+        DR_TRY(dr_queue_next_tier_op(q, op_id, true, &op_id, err));
+        if (op_id == 0) {
+            return DR_OK;
+        }
+        DR_TRY(dr_queue_tier_op(q, op_id, &tier, err));
+        DR_TRY(tier_find_archive(q, op_id, &op, err));
+        const bool is_at_work = op.id != 0 && (op.ended_at == 0 || op.needed_by != 0);
+        if (!is_at_work && strcmp(tier.place, place) == 0) {
+            DR_TRY(dr_tier_sync(q, op_id, caller, err));
+        }
+    }
+}
+
+static enum dr_code sweep_place(struct dr_queue *q, const json_t *entry,
+                                const struct dr_tier_sweep *sweep, struct dr_err *err)
+{
+    const char *place = dr_json_get_string(entry, "place");
+    struct tier_work w = {.queue = q, .caller.is_impatient = sweep->is_automatic};
+    struct aging aging = {q, place, NULL, sweep->now, sweep->is_automatic};
+    DR_AUTO(json) json_t *layouts = NULL;
+    bool is_due = dr_json_get_integer(entry, "unsettled") > 0;
+    DR_TRY(dr_queue_tier_layouts(q, place, &layouts, err));
+    DR_TRY(age_tables(aging, NULL, layouts, &is_due, err));
+    DR_TRY(is_due ? tier_work_in(&w, place, age_place, &aging, err) : DR_OK);
+    return sync_ended_ops(q, place, &w.caller, err);
+}
+
+enum dr_code dr_tier_sweep(struct dr_queue *q, const struct dr_tier_sweep *sweep,
+                           struct dr_err *err)
+{
+    DR_AUTO(json) json_t *places = NULL;
+    DR_TRY(dr_queue_tier_places(q, &places, err));
+    DR_JSON_EACH (entry, places) {
+        struct dr_err failure = {0};
+        const enum dr_code rc = sweep_place(q, entry, sweep, &failure);
+        if (rc != DR_OK && rc != DR_BUSY && sweep->tell_failure != NULL) {
+            sweep->tell_failure(sweep->arg, &failure);
+        }
+    }
+    return DR_OK;
+}

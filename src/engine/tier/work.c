@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Holds the lock of a place while a task changes its files. */
+#include "base/backoff.h"
+#include "base/fault.h"
+#include "engine/tier/tier_private.h"
+
+enum { ASK_EVERY_MS = 100, EXTEND_EVERY_MS = 5000, POLL_MS = 100, PATIENCE_MS = 70000 };
+
+static enum dr_code ask_caller(const struct tier_work *w, struct dr_err *err)
+{
+    return w->caller.go_on == NULL ? DR_OK : w->caller.go_on(w->caller.arg, err);
+}
+
+enum dr_code tier_go_on(void *work, struct dr_err *err)
+{
+    struct tier_work *w = work;
+    const dr_mono_ms now = dr_mono_now();
+    if (now - w->asked_at < ASK_EVERY_MS) {
+        return DR_OK;
+    }
+    w->asked_at = now;
+    DR_TRY(ask_caller(w, err));
+    if (now - w->locked_at < EXTEND_EVERY_MS) {
+        return DR_OK;
+    }
+    w->locked_at = now;
+    return dr_queue_tier_lock(w->queue, &w->lock, err);
+}
+
+enum dr_code tier_check_presence(struct dr_queue *q, struct dr_tier_place *place,
+                                 struct dr_err *err)
+{
+    DR_AUTO(json) json_t *names = NULL;
+    DR_TRY(dr_queue_tier_newest(q, dr_tier_place_name(place), &names, err));
+    DR_JSON_EACH (name, names) {
+        const enum dr_code rc =
+            dr_tier_place_stat(place, json_string_value(name), &(uint64_t){0}, err);
+        if (rc != DR_NOT_FOUND) {
+            dr_err_clear(rc == DR_OK ? err : NULL);
+            return rc;
+        }
+    }
+    if (json_array_size(names) == 0) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_NOT_FOUND,
+                   "the files that drover wrote there are missing. Mount the disk or correct the "
+                   "endpoint; if they were deleted, run drover tier --repair");
+}
+
+enum dr_code tier_find_archive(struct dr_queue *q, int64_t op_id, struct dr_op *out,
+                               struct dr_err *err)
+{
+    struct dr_err why = {0};
+    const enum dr_code rc = dr_queue_op(q, op_id, out, &why);
+    if (rc != DR_OK && rc != DR_NOT_FOUND) {
+        return dr_fail(err, rc, "%s", why.msg);
+    }
+    if (rc == DR_NOT_FOUND || out->is_archive_expired) {
+        out->id = 0;
+    }
+    return DR_OK;
+}
+
+/* A holder that has died on another host is waited out. */
+static enum dr_code take_lock(struct tier_work *w, struct dr_err *err)
+{
+    const dr_mono_ms until = dr_mono_now() + (w->caller.is_impatient ? 0 : PATIENCE_MS);
+    enum dr_code rc = DR_OK;
+    while ((rc = dr_queue_tier_lock(w->queue, &w->lock, err)) == DR_BUSY && dr_mono_now() < until) {
+        dr_err_clear(err);
+        DR_TRY(ask_caller(w, err));
+        (void)dr_wait_ms(POLL_MS, NULL, NULL);
+    }
+    w->locked_at = dr_mono_now();
+    return rc;
+}
+
+static enum dr_code run_locked(struct tier_work *w, tier_task task, void *arg, struct dr_err *err)
+{
+    dr_fault_point("tier.locked");
+    DR_TRY(dr_tier_place_open(w->lock.place, &w->io.place, err));
+    DR_TRY(w->is_repair ? DR_OK : tier_check_presence(w->queue, w->io.place, err));
+    DR_TRY(tier_remove_leftovers(w, err));
+    DR_TRY(dr_queue_tier_layouts(w->queue, w->lock.place, &w->layouts, err));
+    return task == NULL ? DR_OK : task(w, arg, err);
+}
+
+/* Leaves no half of a change visible, if the place still answers. */
+static void give_up(struct tier_work *w, enum dr_code rc, struct dr_err *err)
+{
+    const bool is_interrupted = rc == DR_STOPPED || rc == DR_LOST;
+    if (w->layouts != NULL && rc != DR_UNREACHABLE) {
+        DR_UNUSED const enum dr_code ignored = tier_remove_leftovers(w, &(struct dr_err){0});
+    }
+    dr_queue_tier_unlock(w->queue, &w->lock, is_interrupted ? NULL : err->msg);
+    if (!is_interrupted) {
+        dr_wrap(err, "the cold tier %s", w->lock.place);
+    }
+}
+
+enum dr_code tier_work_in(struct tier_work *w, const char *place, tier_task task, void *arg,
+                          struct dr_err *err)
+{
+    w->lock = (struct dr_tier_lock){.place = place};
+    w->io = (struct dr_tier_io){.go_on = tier_go_on, .arg = w};
+    w->layouts = NULL;
+    DR_TRY(take_lock(w, err));
+    const enum dr_code rc = run_locked(w, task, arg, err);
+    if (rc == DR_OK) {
+        dr_queue_tier_unlock(w->queue, &w->lock, "");
+    } else {
+        give_up(w, rc, err);
+    }
+    dr_tier_place_close(w->io.place);
+    json_decref(w->layouts);
+    return rc;
+}
