@@ -8,9 +8,9 @@
 #include "cli/cleanup_archives.h"
 #include "cli/history.h"
 #include "engine/address/address.h"
+#include "engine/job/cleanup.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/outcome.h"
-#include "engine/step/cleanup.h"
 
 enum { CLEANUPS_MAX = 256, HOLDER_BYTES = 256 };
 
@@ -107,7 +107,7 @@ static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, s
                                struct dr_err *err)
 {
     struct dr_err failure = {0};
-    enum dr_code rc = dr_address_clean_up(c->queue, &c->context, one, &failure);
+    enum dr_code rc = dr_job_clean_up(c->queue, &c->context, one, &failure);
     if (rc == DR_OK) {
         t->done++;
     } else {

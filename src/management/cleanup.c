@@ -9,10 +9,10 @@
 #include "engine/address/address.h"
 #include "engine/expiry/expiry.h"
 #include "engine/history/history.h"
+#include "engine/job/cleanup.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/reserve.h"
 #include "engine/rollback/rollback.h"
-#include "engine/step/cleanup.h"
 #include "management/health_private.h"
 #include "management/policy/runner.h"
 #include "tables/health/health.h"
@@ -60,7 +60,7 @@ static enum dr_code run_record(struct dr_queue *q, const struct dr_context *cont
 {
     struct dr_err failure = {0};
     char what[DR_NAME_BYTES + 64];
-    enum dr_code did = dr_address_clean_up(q, context, c, &failure);
+    enum dr_code did = dr_job_clean_up(q, context, c, &failure);
     if (did != DR_OK) {
         (void)snprintf(what, sizeof what, "operation %lld on %s", (long long)c->op_id, c->node);
         DR_TRY(add_error(errors, what, failure.msg, err));

@@ -44,8 +44,8 @@ enum rows_disposition rows_disposition_of(const struct dr_rows *r, const struct 
         return item->guess == DR_ARCHIVE_STAYED ? ROWS_STAYED : ROWS_UNCERTAIN;
     }
     /* If a finished operation never met the item again, the delete may have landed late. */
-    return item->guess == DR_ARCHIVE_STAYED && !c->segment->part->is_done ? ROWS_STAYED
-                                                                          : ROWS_IN_DOUBT;
+    const bool may_be_late = c->segment->part->is_done && !r->trusts_probes;
+    return item->guess == DR_ARCHIVE_STAYED && !may_be_late ? ROWS_STAYED : ROWS_IN_DOUBT;
 }
 
 void rows_doubts_fini(struct rows_doubts *d)

@@ -412,6 +412,11 @@ void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked)
     r->is_stop_asked = is_asked;
 }
 
+void dr_rows_trust_probes(struct dr_rows *r)
+{
+    r->trusts_probes = true;
+}
+
 void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve)
 {
     r->sieve = sieve;

@@ -107,6 +107,9 @@ void dr_rows_close(struct dr_rows *r); /* accepts NULL */
 void dr_rows_name_store(struct dr_rows *r, const char *url);
 /* Later calls end with DR_STOPPED at the next frame once *is_asked is true. Borrows it. */
 void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked);
+/* Leaves out the items that a probe has found in the store, also once their operation is done. So
+ * the rows are those that the operation has counted, and stay the same when it ends. */
+void dr_rows_trust_probes(struct dr_rows *r);
 /* Rows that nobody may see. They are left out of selections and counts. */
 struct dr_rows_sieve {
     bool (*concerns)(void *arg, const struct dr_archived_table *table);

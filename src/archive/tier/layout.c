@@ -181,6 +181,14 @@ json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_
                      "by", by, "key", strcmp(by, "none") == 0 ? "" : key, "columns");
 }
 
+void dr_tier_layout_set_keep(json_t *layout, const char *keep, dr_wall_ms now)
+{
+    if (!dr_json_has_text(layout, "keep", keep)) {
+        (void)json_object_set_new(layout, "keep", json_string(keep));
+        (void)json_object_set_new(layout, "keep_since", json_integer(now));
+    }
+}
+
 enum dr_tier_unit dr_tier_layout_unit(const json_t *layout)
 {
     enum dr_tier_unit unit = DR_TIER_BY_NONE;

@@ -2,8 +2,8 @@
 /* How the files of one table look. A layout is JSON, which the state keeps:
  *
  *   {"schema", "table", "by": UNIT, "key": the name in Hive's paths, "time": COLUMN or absent,
- *    "keep": AGE or absent, "keep_at": when a job last named it, "keep_since": when it changed,
- *    "columns": [{"name", "source": its name in the table, "type"}]}
+ *    "keep": AGE or absent, "keep_op": the last operation that named it, "keep_since": when it
+ * changed, "columns": [{"name", "source": its name in the table, "type"}]}
  *
  * Columns are only appended, and never change, so a file has the first so many. After them it has
  * DR_TIER_RAW_COLUMN. Pure. */
@@ -18,6 +18,7 @@
 enum { DR_TIER_OMITTED = -1 };
 
 json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_tier_settings *s);
+void dr_tier_layout_set_keep(json_t *layout, const char *keep, dr_wall_ms now);
 enum dr_tier_unit dr_tier_layout_unit(const json_t *layout);
 /* The table's layout among {FOLDER: layout}, or NULL. Sets *folder_out in any case: for a new
  * table to a name that is free. Free it. */

@@ -97,7 +97,8 @@ static enum dr_code check_values(const struct dr_tier_settings *s, const char *p
             return dr_fail(err, DR_INPUT, "%s.tier_omit: expected the names of columns", path);
         }
     }
-    for (const struct dr_mask *m = s->masks.mask; m < s->masks.mask + s->masks.count; m++) {
+    for (uint32_t k = 0; k < s->masks.count; k++) {
+        const struct dr_mask *m = &s->masks.mask[k];
         if (m->kind != DR_MASK_NULL && m->kind != DR_MASK_TEXT && !dr_mask_makes_token(m)) {
             return dr_fail(err, DR_INPUT, "%s.tier_mask.%s: expected null, text, hash or random",
                            path, m->name);

@@ -51,3 +51,6 @@ DR_MUST enum dr_code registry_leave_bucket(struct dr_queue *q, const struct dr_o
 /* Held while a manifest is written or an archive is removed, so that neither undoes the other. */
 void registry_lock(void);
 void registry_unlock(void);
+
+/* What is overdue by more than this goes only if a person asks, since the clock may be wrong. */
+#define DR_REGISTRY_OVERDUE_MS_MAX (366LL * DR_DAY_MS)

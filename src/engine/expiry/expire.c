@@ -65,19 +65,18 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
     return DR_OK;
 }
 
-/* The files must be complete first, unless the archive is too damaged for that. */
+/* The files must be complete first. Of a damaged archive they get what can be read. */
 static enum dr_code release_from_tier(struct dr_queue *q, const struct dr_op *op,
                                       struct dr_err *err)
 {
-    DR_TRY(dr_tier_guard_archive(q, op, err));
-    const enum dr_code rc = dr_registry_has_ended(op)
-                                ? dr_tier_sync(q, op->id, &(struct dr_tier_caller){0}, err)
-                                : DR_OK;
-    if (rc == DR_CORRUPT) {
-        dr_err_clear(err);
-        return DR_OK;
+    const struct dr_tier_caller caller = {0};
+    const enum dr_code rc =
+        dr_registry_has_ended(op) ? dr_tier_sync(q, op->id, &caller, err) : DR_OK;
+    if (rc != DR_OK && rc != DR_CORRUPT) {
+        return rc;
     }
-    return rc;
+    dr_err_clear(err);
+    return dr_tier_guard_archive(q, op, err);
 }
 
 /* The queue forbids rollbacks first. A crash after that only leaves files for the next time. The

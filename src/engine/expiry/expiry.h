@@ -15,7 +15,6 @@ bool dr_registry_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_befo
 DR_MUST enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
                                         uint64_t *bytes_out, struct dr_err *err);
 
-#define DR_REGISTRY_OVERDUE_MS_MAX (366LL * DR_DAY_MS)
 struct dr_expiry {
     dr_wall_ms now;
     const char *by;

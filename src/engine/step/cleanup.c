@@ -5,9 +5,7 @@
 #include <inttypes.h>
 
 #include "engine/address/address.h"
-#include "engine/plan/tier.h"
 #include "engine/step/reclaim_private.h"
-#include "engine/tier/tier.h"
 
 enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *context,
                                  const struct dr_cleanup *c, struct dr_err *err)
@@ -15,9 +13,6 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
     struct dr_address_plan plan;
     struct dr_session s = {0};
     struct dr_op op = {0};
-    if (dr_plan_is_tier_command(c->command)) {
-        return dr_tier_sync(q, c->op_id, &(struct dr_tier_caller){0}, err);
-    }
     const bool is_for_orphans = dr_step_is_orphans_cleanup(c);
     DR_TRY(is_for_orphans ? dr_queue_op(q, c->op_id, &op, err) : DR_OK);
     if (is_for_orphans && op.status != DR_O_STOPPED) {

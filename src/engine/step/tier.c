@@ -34,7 +34,8 @@ enum dr_code dr_step_note_returns(struct dr_step_run *run, uint64_t n, bool is_g
     const struct dr_batch *b = run->env->batch;
     DR_AUTO(tier_returns) struct dr_tier_returns returns = dr_tier_returns_of(run->lease, n);
     returns.is_guess = is_guess;
-    for (const struct dr_item *item = b->item; item < b->item + b->count; item++) {
+    for (uint64_t i = 0; i < b->count; i++) {
+        const struct dr_item *item = &b->item[i];
         if (is_guess ? item->has_stayed : dr_tier_is_back(item->reject)) {
             dr_tier_returns_add(&returns, item->number);
         }

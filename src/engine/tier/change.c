@@ -94,7 +94,8 @@ static enum dr_code write_file(struct tier_change *c, const struct tier_work *w,
     const enum dr_code rc =
         dr_tier_copy_parts(&w->io, c->removed + s->removed_from, s->removed_count, file, err);
     if (rc == DR_CORRUPT || rc == DR_NOT_FOUND) {
-        dr_wrap(err, "run drover tier --repair");
+        const struct dr_err why = *err;
+        return dr_fail(err, DR_CONFLICT, "%s; run drover tier --repair", why.msg);
     }
     return rc;
 }

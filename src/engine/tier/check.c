@@ -136,7 +136,8 @@ static enum dr_code give_up_file(struct tier_check *check, enum tier_fault fault
         return DR_OK;
     }
     DR_TRY(dr_queue_tier_parts(w->queue, w->lock.place, &check->files, file, err));
-    for (struct dr_tier_part *part = file->part; part < file->part + file->part_count; part++) {
+    for (size_t i = 0; i < file->part_count; i++) {
+        struct dr_tier_part *part = &file->part[i];
         struct dr_op op;
         if (fault == TIER_CHANGED && !has_whole_archive(w, part->op_id)) {
             return DR_OK;
@@ -155,17 +156,10 @@ static enum dr_code give_up_file(struct tier_check *check, enum tier_fault fault
     return tier_change_apply(&change, w, err);
 }
 
-static enum dr_code sync_stale_ops(struct tier_work *w, struct dr_err *err)
+static enum dr_code sync_op(void *work, const struct dr_tier_op *tier, const struct dr_op *op,
+                            struct dr_err *err)
 {
-    for (int64_t op_id = 0;;) {
-        DR_AUTO(tier_op) struct dr_tier_op tier = {0};
-        DR_TRY(dr_queue_next_tier_op(w->queue, op_id, true, &op_id, err));
-        if (op_id == 0) {
-            return DR_OK;
-        }
-        DR_TRY(dr_queue_tier_op(w->queue, op_id, &tier, err));
-        DR_TRY(strcmp(tier.place, w->lock.place) == 0 ? tier_sync_op(w, op_id, err) : DR_OK);
-    }
+    return tier_sync_op(work, tier->id, err);
 }
 
 static enum dr_code repair_place(struct tier_work *w, void *repair, struct dr_err *err)
@@ -177,7 +171,7 @@ static enum dr_code repair_place(struct tier_work *w, void *repair, struct dr_er
         dr_tier_files_fini(&check.files);
         DR_TRY(rc);
     }
-    return sync_stale_ops(w, err);
+    return tier_each_op(w->queue, w->lock.place, sync_op, w, err);
 }
 
 enum dr_code dr_tier_repair(struct dr_queue *q, const char *place, const char *by,

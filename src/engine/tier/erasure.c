@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "engine/archive_registry/certificate.h"
 #include "engine/operation/show.h"
 #include "engine/privacy/erasure/trace.h"
 #include "engine/tier/tier_private.h"
@@ -71,7 +72,7 @@ static enum dr_code find_files(struct dr_queue *q, struct tombstones *m,
 struct search {
     struct dr_queue *queue;
     const struct dr_erasure *erasure;
-    struct tombstones *tombstones;
+    struct tombstones *tombstones; /* loaded for the first operation */
     json_t *found;
     struct dr_set named;  /* the files in `found` */
     struct dr_set listed; /* the folders that were compared with the record */
@@ -85,29 +86,34 @@ static void dr_auto_search(struct search *s)
     dr_set_fini(&s->listed);
 }
 
-typedef enum dr_code (*op_visit)(struct search *s, const struct dr_tier_op *tier,
-                                 const struct dr_op *op, const struct dr_tier_files *files,
-                                 struct dr_err *err);
-
-/* Visits every operation with a tier, and gives it the files that the erasure concerns. */
-static enum dr_code each_op(struct search *s, op_visit visit, struct dr_err *err)
+static enum dr_code search_op(struct search *s, const struct dr_tier_op *tier,
+                              const struct dr_op *op, struct dr_tier_files *out, struct dr_err *err)
 {
-    for (int64_t op_id = 0;;) {
-        DR_AUTO(tier_op) struct dr_tier_op tier = {0};
-        DR_AUTO(tier_files) struct dr_tier_files files = {0};
-        struct dr_op op;
-        DR_TRY(dr_queue_next_tier_op(s->queue, op_id, false, &op_id, err));
-        if (op_id == 0) {
-            return DR_OK;
-        }
-        if (s->tombstones == NULL) {
-            DR_TRY(tombstones_add(s->queue, s->erasure, false, &s->tombstones, err));
-        }
-        DR_TRY(dr_queue_tier_op(s->queue, op_id, &tier, err));
-        DR_TRY(tier_find_archive(s->queue, op_id, &op, err));
-        DR_TRY(find_files(s->queue, s->tombstones, &tier, &op, &files, err));
-        DR_TRY(visit(s, &tier, &op, &files, err));
+    if (s->tombstones == NULL) {
+        DR_TRY(tombstones_add(s->queue, s->erasure, false, &s->tombstones, err));
     }
+    return find_files(s->queue, s->tombstones, tier, op, out, err);
+}
+
+static void name_file(struct search *s, const char *place, const char *name, const char *reason)
+{
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", place, name);
+    if (!dr_set_add_text(&s->named, path) || s->named.count > NAMED_FILES_MAX) {
+        return;
+    }
+    dr_json_push(&s->found, json_pack("{s:o, s:o}", "file", dr_show_text_json(path), "reason",
+                                      dr_show_text_json(reason)));
+}
+
+static json_t *take_found(struct search *s)
+{
+    if (s->named.count > NAMED_FILES_MAX) {
+        dr_json_push(&s->found,
+                     json_pack("{s:o, s:s}", "file",
+                               json_sprintf("%zu more", s->named.count - NAMED_FILES_MAX), "reason",
+                               "drover tier --files lists them"));
+    }
+    return json_incref(s->found);
 }
 
 /* ---- erasing ---- */
@@ -119,19 +125,31 @@ static enum dr_code sync_op(struct tier_work *w, void *op_id, struct dr_err *err
 
 /* A stale operation may have unfinished files, or be about to commit some that lack this erasure.
  */
-static enum dr_code erase_in_op(struct search *s, const struct dr_tier_op *tier,
-                                const struct dr_op *op, const struct dr_tier_files *files,
+static enum dr_code erase_in_op(void *arg, const struct dr_tier_op *tier, const struct dr_op *op,
                                 struct dr_err *err)
 {
+    struct search *s = arg;
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
     struct tier_work w = {.queue = s->queue};
     int64_t op_id = op->id;
     int64_t erasures = 0;
-    const bool is_stale = tier->changes > 0 && s->tombstones->nearby != NULL;
+    DR_TRY(search_op(s, tier, op, &files, err));
     DR_TRY(dr_queue_tier_erasures(s->queue, &erasures, err));
-    if (op_id == 0 || tier->erasures == erasures || (files->count == 0 && !is_stale)) {
+    const bool is_stale = tier->changes > 0 && s->tombstones->nearby != NULL;
+    if (op_id == 0 || tier->erasures == erasures || (files.count == 0 && !is_stale)) {
         return DR_OK;
     }
-    return tier_work_in(&w, tier->place, sync_op, &op_id, err);
+    const enum dr_code rc = tier_work_in(&w, tier->place, sync_op, &op_id, err);
+    if (rc != DR_CORRUPT) {
+        return rc;
+    }
+    DR_AUTO(free)
+    char *reason = dr_asprintf("the archive of operation %" PRId64 " is damaged", op_id);
+    for (size_t i = 0; i < files.count; i++) {
+        name_file(s, tier->place, files.at[i]->name, reason);
+    }
+    dr_err_clear(err);
+    return DR_OK;
 }
 
 /* A replaced file that a crash has left may still have the people. */
@@ -148,24 +166,39 @@ static enum dr_code remove_leftovers(const struct search *s, struct dr_err *err)
     return DR_OK;
 }
 
+static bool doubt_certificate(void *files, json_t *facts)
+{
+    (void)json_object_del(facts, "stores_verified");
+    (void)json_object_del(facts, "stores_result");
+    int bad = json_object_set_new(facts, "verified", json_false());
+    bad |= json_object_set_new(facts, "result", json_string(DR_TIER_DOUBT));
+    if (json_object_get(facts, "tier_files") == NULL) {
+        bad |= json_object_set_new(facts, "tier_files", json_array());
+    }
+    json_t *named = json_object_get(facts, "tier_files");
+    DR_JSON_EACH (file, files) {
+        size_t i = 0;
+        while (i < json_array_size(named) && !json_equal(json_array_get(named, i), file)) {
+            i++;
+        }
+        bad |= i == json_array_size(named) ? json_array_append(named, file) : 0;
+    }
+    return bad == 0;
+}
+
 enum dr_code dr_tier_erase(struct dr_queue *q, const struct dr_erasure *e, struct dr_err *err)
 {
-    DR_AUTO(search) struct search s = {.queue = q, .erasure = e};
-    DR_TRY(each_op(&s, erase_in_op, err));
+    DR_AUTO(search) struct search s = {.queue = q, .erasure = e, .found = json_array()};
+    DR_TRY(tier_each_op(q, NULL, erase_in_op, &s, err));
+    DR_AUTO(json) json_t *unerased = take_found(&s);
+    if (json_array_size(unerased) > 0) {
+        DR_TRY(dr_queue_judge_erasure(q, e->op_id, false, err));
+        DR_TRY(dr_certificate_edit(q, e->op_id, doubt_certificate, unerased, err));
+    }
     return remove_leftovers(&s, err);
 }
 
 /* ---- what cannot be erased ---- */
-
-static void name_file(struct search *s, const char *place, const char *name, const char *reason)
-{
-    DR_AUTO(free) char *path = dr_asprintf("%s/%s", place, name);
-    if (!dr_set_add_text(&s->named, path) || s->named.count > NAMED_FILES_MAX) {
-        return;
-    }
-    dr_json_push(&s->found, json_pack("{s:o, s:o}", "file", dr_show_text_json(path), "reason",
-                                      dr_show_text_json(reason)));
-}
 
 /* An archive that was due before the erasure began is about to go. */
 static bool will_wait_for(const struct dr_op *op, const struct dr_erasure *e)
@@ -183,26 +216,28 @@ static enum dr_code name_stray(struct tier_check *check, enum tier_fault fault, 
     return DR_OK;
 }
 
-/* A place that does not answer keeps the erasure from becoming final, so that is no doubt here. */
-static void name_strays(struct search *s, const char *place_name, const char *folder)
+static enum dr_code name_strays(struct search *s, const char *place_name, const char *folder,
+                                struct dr_err *err)
 {
     DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", place_name, folder);
-    struct dr_err why = {0};
-    if (!dr_set_add_text(&s->listed, path) ||
-        dr_tier_place_open(place_name, &place, &why) != DR_OK) {
-        return;
+    if (!dr_set_add_text(&s->listed, path)) {
+        return DR_OK;
     }
+    DR_TRY(dr_tier_place_open(place_name, &place, err));
     const struct dr_tier_io io = {.place = place};
     struct tier_check check = {s->queue, &io, .tell = name_stray, .arg = s};
-    DR_UNUSED const enum dr_code ignored = tier_check_table(&check, folder, &why);
+    const enum dr_code rc = tier_check_table(&check, folder, err);
     dr_tier_files_fini(&check.files);
+    return rc;
 }
 
-static enum dr_code name_unerasable(struct search *s, const struct dr_tier_op *tier,
-                                    const struct dr_op *op, const struct dr_tier_files *files,
-                                    struct dr_err *err)
+static enum dr_code name_unerasable(void *arg, const struct dr_tier_op *tier,
+                                    const struct dr_op *op, struct dr_err *err)
 {
+    struct search *s = arg;
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_TRY(search_op(s, tier, op, &files, err));
     DR_AUTO(free)
     char *reason =
         dr_asprintf(tier->is_imported ? "operation %" PRId64 " was imported without them"
@@ -211,11 +246,14 @@ static enum dr_code name_unerasable(struct search *s, const struct dr_tier_op *t
     if (tier->is_imported && s->tombstones->nearby != NULL) {
         name_file(s, tier->place, "*", reason);
     }
-    for (size_t i = 0; i < files->count; i++) {
+    for (size_t i = 0; i < files.count; i++) {
+        struct dr_err why = {0};
         if (!will_wait_for(op, s->erasure)) {
-            name_file(s, tier->place, files->at[i]->name, reason);
+            name_file(s, tier->place, files.at[i]->name, reason);
         }
-        name_strays(s, tier->place, files->at[i]->folder);
+        if (name_strays(s, tier->place, files.at[i]->folder, &why) != DR_OK) {
+            name_file(s, tier->place, files.at[i]->folder, why.msg);
+        }
     }
     return DR_OK;
 }
@@ -224,13 +262,8 @@ enum dr_code dr_tier_find_unerasable(struct dr_queue *q, const struct dr_erasure
                                      struct dr_err *err)
 {
     DR_AUTO(search) struct search s = {.queue = q, .erasure = e, .found = json_array()};
-    const enum dr_code rc = each_op(&s, name_unerasable, err);
-    if (s.named.count > NAMED_FILES_MAX) {
-        dr_json_push(&s.found, json_pack("{s:o, s:s}", "file",
-                                         json_sprintf("%zu more", s.named.count - NAMED_FILES_MAX),
-                                         "reason", "drover tier --files lists them"));
-    }
-    *out = json_incref(s.found);
+    const enum dr_code rc = tier_each_op(q, NULL, name_unerasable, &s, err);
+    *out = take_found(&s);
     return rc;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks a purge's tier before any row goes, and tells the plan what its files will be. Runs on the
- * planner's thread, and changes no record. */
+ * planner's thread, and changes no record but for a longer age. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
@@ -24,7 +24,8 @@ struct planner {
     struct dr_plan *plan;
     const struct dr_tier_settings *settings;
     json_t *layouts;
-    const char *time; /* the column that gives the periods, or NULL */
+    json_t *prolonged; /* the folders whose age this job makes longer */
+    const char *time;  /* the column that gives the periods, or NULL */
     const char *root_folder, *by;
     const char *keep;      /* as it will be */
     struct dr_set matched; /* the omitted and masked names that some table has */
@@ -33,6 +34,7 @@ struct planner {
 static void dr_auto_planner(struct planner *g)
 {
     json_decref(g->layouts);
+    json_decref(g->prolonged);
     dr_set_fini(&g->matched);
 }
 
@@ -183,7 +185,8 @@ static void match_names(struct planner *g, const struct dr_sql_shape *shape)
                 (void)dr_set_add_text(&g->matched, json_string_value(name));
             }
         }
-        for (const struct dr_mask *m = s->masks.mask; m < s->masks.mask + s->masks.count; m++) {
+        for (uint32_t k = 0; k < s->masks.count; k++) {
+            const struct dr_mask *m = &s->masks.mask[k];
             if (dr_tier_names_column(m->name, shape->table, shape->column[i].name)) {
                 (void)dr_set_add_text(&g->matched, m->name);
             }
@@ -201,7 +204,8 @@ static enum dr_code check_names(const struct planner *g, struct dr_err *err)
                            json_string_value(name));
         }
     }
-    for (const struct dr_mask *m = s->masks.mask; m < s->masks.mask + s->masks.count; m++) {
+    for (uint32_t k = 0; k < s->masks.count; k++) {
+        const struct dr_mask *m = &s->masks.mask[k];
         if (!dr_set_has_text(&g->matched, m->name)) {
             return dr_fail(err, DR_INPUT, "--tier-mask: no table of this purge has the column %s",
                            m->name);
@@ -287,6 +291,10 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
     json_t *layout = dr_tier_layout_find(g->layouts, shape, &folder);
     const bool is_root = g->root_folder == NULL;
     match_names(g, shape);
+    if (s->keep != NULL &&
+        tier_is_longer(s->keep, dr_json_get_text(layout, "keep"), g->plan->request->planned_at)) {
+        dr_json_push(&g->prolonged, json_string(folder));
+    }
     if (!is_root && !loses_rows) {
         return DR_OK;
     }
@@ -394,6 +402,29 @@ static void describe(const struct planner *g)
     }
 }
 
+static enum dr_code save_longer_age(struct tier_work *w, void *planner, struct dr_err *err)
+{
+    const struct planner *g = planner;
+    DR_JSON_EACH (name, g->prolonged) {
+        const char *folder = json_string_value(name);
+        json_t *layout = json_object_get(w->layouts, folder);
+        dr_tier_layout_set_keep(layout, g->settings->keep, dr_queue_now(g->queue));
+        DR_TRY(dr_queue_tier_save_layout(g->queue, &w->lock, folder, layout, err));
+    }
+    return DR_OK;
+}
+
+/* A job with nothing due stores no operation, and files must not go at the old age meanwhile. */
+static enum dr_code prolong(struct planner *g, struct dr_err *err)
+{
+    const struct dr_request *r = g->plan->request;
+    struct tier_work w = {.queue = g->queue};
+    if (json_array_size(g->prolonged) == 0 || r->is_dry_run || r->assumes_consent) {
+        return DR_OK;
+    }
+    return tier_work_in(&w, g->settings->place, save_longer_age, g, err);
+}
+
 static enum dr_code note_facts(const struct planner *g, const struct dr_store_identity *store,
                                struct dr_err *err)
 {
@@ -422,6 +453,7 @@ enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_
     DR_AUTO(planner)
     struct planner g = {.queue = context == NULL ? NULL : context->queue,
                         .plan = plan,
+                        .prolonged = json_array(),
                         .settings = plan->request->tier};
     if (g.settings == NULL) {
         return DR_OK;
@@ -440,5 +472,6 @@ enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_
     DR_TRY(plan_tables(&g, err));
     describe(&g);
     DR_TRY(check_encryption(&g, err));
+    DR_TRY(prolong(&g, err));
     return note_facts(&g, store, err);
 }

@@ -63,23 +63,22 @@ static enum dr_code compare_files(struct reporter *r, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code add_stale_op(const struct reporter *r, int64_t op_id, struct dr_err *err)
+static enum dr_code add_stale_op(void *arg, const struct dr_tier_op *tier, const struct dr_op *op,
+                                 struct dr_err *err)
 {
-    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
-    struct dr_op op;
-    DR_TRY(dr_queue_tier_op(r->queue, op_id, &tier, err));
-    DR_TRY(tier_find_archive(r->queue, op_id, &op, err));
-    if (op.id == 0 || strcmp(tier.place, r->place) != 0) {
+    const struct reporter *r = arg;
+    if (op->id == 0) {
         return DR_OK;
     }
+    const char *advice =
+        op->ended_at != 0 ? "drover tier --repair writes them" : "they are written at its end";
     DR_AUTO(free)
-    char *message = dr_asprintf(
-        "the files of operation %" PRId64 " are not up to date (it is %s); %s", op_id,
-        dr_show_status(r->queue, &op),
-        op.ended_at != 0 ? "drover tier --repair writes them" : "they are written at its end");
+    char *message =
+        dr_asprintf("the files of operation %" PRId64 " are not up to date (it is %s); %s", op->id,
+                    dr_show_status(r->queue, op), advice);
     return dr_json_add(r->problems,
                        json_pack("{s:s, s:I, s:s}", "code", "behind", "operation",
-                                 (json_int_t)op_id, "message", message),
+                                 (json_int_t)op->id, "message", message),
                        err);
 }
 
@@ -92,13 +91,7 @@ static enum dr_code find_problems(struct reporter *r, struct dr_err *err)
             json_pack("{s:s, s:o}", "code", "unreachable", "message", dr_show_text_json(why.msg)),
             err));
     }
-    for (int64_t op_id = 0;;) {
-        DR_TRY(dr_queue_next_tier_op(r->queue, op_id, true, &op_id, err));
-        if (op_id == 0) {
-            return DR_OK;
-        }
-        DR_TRY(add_stale_op(r, op_id, err));
-    }
+    return tier_each_op(r->queue, r->place, add_stale_op, r, err);
 }
 
 /* ---- tables ---- */

@@ -66,16 +66,12 @@ static void apply_settings(const struct sync *s, const struct dr_sql_shape *shap
 {
     const int time_at = dr_tier_find_column(shape, dr_json_get_text(s->tier.facts, "time"));
     const bool has_time = dr_tier_find_column(shape, dr_json_get_text(layout, "time")) >= 0;
-    const dr_wall_ms planned_at = dr_json_get_integer(s->tier.facts, "at");
     if (time_at >= 0 && !has_time) {
         (void)json_object_set_new(layout, "time", json_string(shape->column[time_at].name));
     }
-    if (s->settings->keep != NULL && planned_at > dr_json_get_integer(layout, "keep_at")) {
-        if (!dr_json_has_text(layout, "keep", s->settings->keep)) {
-            (void)json_object_set_new(layout, "keep_since", json_integer(planned_at));
-        }
-        (void)json_object_set_new(layout, "keep", json_string(s->settings->keep));
-        (void)json_object_set_new(layout, "keep_at", json_integer(planned_at));
+    if (s->settings->keep != NULL && s->op.id > dr_json_get_integer(layout, "keep_op")) {
+        dr_tier_layout_set_keep(layout, s->settings->keep, dr_queue_now(s->work->queue));
+        (void)json_object_set_new(layout, "keep_op", json_integer(s->op.id));
     }
 }
 
@@ -128,6 +124,7 @@ static enum dr_code open_archive(struct sync *s, struct dr_err *err)
     DR_TRY(dr_erasure_find_final(q, &s->op, &s->sieve, err));
     DR_TRY(dr_queue_tier_has_returns(q, s->op.id, &s->has_returns, err));
     DR_TRY(dr_archive_view_open_whole(q, &s->op, &s->rows, err));
+    dr_rows_trust_probes(s->rows);
     const uint32_t count = dr_rows_table_count(s->rows);
     s->table = dr_arena_alloc(s->arena, (count + 1) * sizeof *s->table);
     for (uint32_t i = 0; i < count; i++) {
@@ -177,38 +174,47 @@ static const struct dr_tier_pile *find_pile(const struct sync *s, const struct d
     return NULL;
 }
 
-/* Drops the file's parts of this round that no pile equals, and marks the piles that one does.
- * Returns whether it has dropped any. */
+/* What the record has for a pile. */
+enum recorded { RECORDED_NOTHING, RECORDED_OTHER, RECORDED_ENOUGH };
+
+static bool is_damaged(const struct sync *s)
+{
+    const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
+    return gaps.damaged_frames + gaps.damaged_items > 0;
+}
+
+/* Drops the file's parts of this round that no pile equals, and returns whether there were any. A
+ * part may be the only good copy of what a damaged archive has lost, so then all stay. */
 static bool compare_file(const struct sync *s, struct dr_tier_file *file, int64_t upto,
-                         bool *is_written)
+                         enum recorded *recorded)
 {
     bool has_dropped = false;
-    for (struct dr_tier_part *part = file->part; part < file->part + file->part_count; part++) {
+    for (size_t i = 0; i < file->part_count; i++) {
+        struct dr_tier_part *part = &file->part[i];
         if (part->op_id != s->op.id || part->round < s->round || part->round >= upto) {
             continue;
         }
         const struct dr_tier_pile *pile = part->round == s->round ? find_pile(s, file) : NULL;
-        part->is_dropped =
-            pile == NULL || pile->digest != part->digest || pile->count != part->rows;
+        const bool is_equal =
+            pile != NULL && pile->digest == part->digest && pile->count == part->rows;
+        part->is_dropped = !is_equal && !is_damaged(s);
         has_dropped |= part->is_dropped;
-        if (!part->is_dropped) {
-            is_written[pile - s->piles.pile] = true;
+        if (pile != NULL) {
+            recorded[pile - s->piles.pile] = part->is_dropped ? RECORDED_OTHER : RECORDED_ENOUGH;
         }
     }
     return has_dropped;
 }
 
-/* The files may have the only good copy of what a damaged archive has lost. */
-static enum dr_code check_archive(const struct sync *s, struct dr_err *err)
+/* A period that has reached the tier's age is only still there if a hold keeps it. */
+static bool must_write(const struct sync *s, const struct dr_tier_pile *pile,
+                       enum recorded recorded)
 {
-    const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
-    if (gaps.damaged_frames + gaps.damaged_items == 0) {
-        return DR_OK;
+    const char *keep = dr_json_get_text(s->table[dr_tier_pile_table(pile)].layout, "keep");
+    if (recorded != RECORDED_NOTHING || s->work->is_repair) {
+        return recorded != RECORDED_ENOUGH;
     }
-    return dr_fail(err, DR_CORRUPT,
-                   "the archive of operation %" PRId64 " is damaged, so its files were left as "
-                   "they are; drover archive verify %" PRId64 " shows where",
-                   s->op.id, s->op.id);
+    return !tier_is_aged(dr_tier_pile_period(pile), keep, dr_queue_now(s->work->queue));
 }
 
 /* Makes the recorded parts from this round up to `upto` equal to the piles. */
@@ -216,21 +222,20 @@ static enum dr_code end_round(struct sync *s, int64_t upto, struct dr_err *err)
 {
     DR_AUTO(tier_files) struct dr_tier_files files = {0};
     DR_AUTO(change) struct tier_change change = {.piles = &s->piles};
-    DR_AUTO(free) bool *is_written = dr_calloc(s->piles.count + 1, sizeof *is_written);
+    DR_AUTO(free) enum recorded *recorded = dr_calloc(s->piles.count + 1, sizeof *recorded);
     const struct dr_tier_part part = {.op_id = s->op.id,
                                       .round = s->round,
                                       .taken_at = s->op.started_at,
                                       .written_at = dr_queue_now(s->work->queue)};
-    DR_TRY(check_archive(s, err));
     DR_TRY(s->start_count > 0 ? read_own_files(s, &files, err) : DR_OK);
     for (size_t i = 0; i < files.count; i++) {
-        if (compare_file(s, files.at[i], upto, is_written)) {
+        if (compare_file(s, files.at[i], upto, recorded)) {
             (void)tier_change_replace(&change, s->work, &files.at[i], 1);
         }
     }
     for (size_t i = 0; i < s->piles.count; i++) {
         const struct dr_tier_pile *pile = &s->piles.pile[i];
-        if (!is_written[i]) {
+        if (must_write(s, pile, recorded[i])) {
             tier_change_add_pile(&change, &s->table[dr_tier_pile_table(pile)], pile, part);
         }
     }
@@ -292,7 +297,14 @@ static enum dr_code project(struct sync *s, struct dr_err *err)
         DR_TRY(dr_rows_next(s->rows, &row, err));
     }
     DR_TRY(dr_tier_sorter_end_frame(s->sorter, true, &(bool){false}, err));
-    return end_round(s, INT64_MAX, err);
+    DR_TRY(end_round(s, INT64_MAX, err));
+    if (is_damaged(s)) {
+        return dr_fail(err, DR_CORRUPT,
+                       "the archive of operation %" PRId64 " is damaged, so its files may lack "
+                       "rows, or have too many; drover archive verify %" PRId64 " shows where",
+                       s->op.id, s->op.id);
+    }
+    return DR_OK;
 }
 
 static enum dr_code note_raw_values(const struct sync *s, struct dr_err *err)

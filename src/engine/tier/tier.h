@@ -26,7 +26,7 @@ DR_MUST enum dr_code dr_tier_plan(const struct dr_context *context,
 /* ---- sync.c ---- */
 
 /* Makes the files match the archive of this purge, or of this restore's source. Does nothing for an
- * operation without a tier, or whose files are up to date. */
+ * operation without a tier, or whose files are up to date. DR_CORRUPT means a damaged archive. */
 DR_MUST enum dr_code dr_tier_sync(struct dr_queue *q, int64_t op_id,
                                   const struct dr_tier_caller *caller, struct dr_err *err);
 
@@ -56,7 +56,13 @@ DR_MUST enum dr_code dr_tier_sweep(struct dr_queue *q, const struct dr_tier_swee
 
 /* ---- erasure.c ---- */
 
-/* Takes the people of an erasure that is becoming final out of all files that have an archive. */
+/* The result of a certificate that lists such files. */
+#define DR_TIER_DOUBT                                                                              \
+    "NOT VERIFIED. Files of a cold tier may have the person, and drover cannot write them again. " \
+    "Rewrite or delete them, and settle the erasure."
+
+/* Takes the people of an erasure that is becoming final out of all files that have an archive. If
+ * that is damaged, it adds the files to the certificate instead. */
 DR_MUST enum dr_code dr_tier_erase(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err);
 /* The files that may have its people, and that nothing could be written again from:

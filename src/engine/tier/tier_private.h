@@ -30,6 +30,14 @@ DR_MUST enum dr_code tier_check_presence(struct dr_queue *q, struct dr_tier_plac
 DR_MUST enum dr_code tier_find_archive(struct dr_queue *q, int64_t op_id, struct dr_op *out,
                                        struct dr_err *err);
 
+/* `op` has the id 0 if its archive is gone. */
+typedef enum dr_code (*tier_op_visit)(void *arg, const struct dr_tier_op *tier,
+                                      const struct dr_op *op, struct dr_err *err);
+/* Visits the stale purges of a place, or with `place` NULL all that may have files anywhere. One
+ * that fails with an error of its own does not hold up the others. Returns the first failure. */
+DR_MUST enum dr_code tier_each_op(struct dr_queue *q, const char *place, tier_op_visit visit,
+                                  void *arg, struct dr_err *err);
+
 /* ---- change.c: files that replace others ---- */
 
 /* Where an added file's rows come from. */
@@ -59,7 +67,7 @@ void tier_change_add_pile(struct tier_change *c, const struct dr_tier_table *tab
 struct dr_tier_file *tier_change_replace(struct tier_change *c, const struct tier_work *w,
                                          struct dr_tier_file *const *file, size_t count);
 /* Readers see the new files before the old ones go. After a failure the record is unchanged, or
- * only has leftovers. */
+ * only has leftovers. DR_CONFLICT if a file to copy from is missing or has changed. */
 DR_MUST enum dr_code tier_change_apply(struct tier_change *c, struct tier_work *w,
                                        struct dr_err *err);
 DR_MUST enum dr_code tier_remove_leftovers(struct tier_work *w, struct dr_err *err);
@@ -73,6 +81,8 @@ DR_MUST enum dr_code tier_sync_op(struct tier_work *w, int64_t op_id, struct dr_
 
 /* Removes the table's rows that have reached their age, and compacts its files. */
 DR_MUST enum dr_code tier_tidy_table(struct tier_work *w, const char *folder, struct dr_err *err);
+/* Whether rows stay longer under one age than under another, which may be NULL. */
+bool tier_is_longer(const char *keep, const char *other, dr_wall_ms now);
 /* Whether the rows of a dated period have reached this age. */
 bool tier_is_aged(int32_t period, const char *keep, dr_wall_ms now);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "data/age.h"
+#include "engine/archive_registry/registry.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/tier/tier_private.h"
 
@@ -15,7 +16,6 @@ enum {
     CLOSED_FILES_MAX = 8, /* in a period after which a later one has begun */
     OPEN_FILES_MAX = 40,
 };
-#define OVERDUE_MS_MAX (366LL * DR_DAY_MS)
 
 /* ---- age ---- */
 
@@ -26,6 +26,11 @@ static int64_t cutoff_s(const char *keep, dr_wall_ms now)
     return keep != NULL && dr_age_parse_span(keep, &span)
                ? dr_age_cutoff_s(&(struct dr_age){.now = now}, span)
                : 0;
+}
+
+bool tier_is_longer(const char *keep, const char *other, dr_wall_ms now)
+{
+    return cutoff_s(keep, now) < cutoff_s(other, now);
 }
 
 bool tier_is_aged(int32_t period, const char *keep, dr_wall_ms now)
@@ -53,10 +58,10 @@ static bool is_due_at(const struct aging *a, const struct dr_tier_file *file,
     return part->taken_at / DR_SECOND_MS < cutoff_s(keep, now);
 }
 
-static bool may_clock_be_wrong(const struct aging *a, const struct dr_tier_file *file,
-                               const struct dr_tier_part *part)
+static bool is_long_overdue(const struct aging *a, const struct dr_tier_file *file,
+                            const struct dr_tier_part *part)
 {
-    const dr_wall_ms long_ago = a->now - OVERDUE_MS_MAX;
+    const dr_wall_ms long_ago = a->now - DR_REGISTRY_OVERDUE_MS_MAX;
     return part->written_at < long_ago && dr_json_get_integer(a->layout, "keep_since") < long_ago &&
            is_due_at(a, file, part, long_ago);
 }
@@ -79,20 +84,24 @@ static enum dr_code guard_holds(const struct aging *a, int64_t op_id, struct dr_
     return dr_legal_hold_guard_copy(a->queue, &copy, err);
 }
 
+struct verdict {
+    bool has_due_parts;
+    bool may_clock_be_wrong; /* so none of the table's may go, since each could be young */
+};
+
 /* Marks the parts that must go. */
 static enum dr_code drop_aged_parts(const struct aging *a, struct dr_tier_files *files,
-                                    struct dr_tier_file *file, bool *has_dropped_out,
+                                    struct dr_tier_file *file, struct verdict *verdict,
                                     struct dr_err *err)
 {
-    *has_dropped_out = false;
     if (dr_tier_period_end_s(file->period) > 0 && !is_due_at(a, file, NULL, a->now)) {
         return DR_OK;
     }
     DR_TRY(dr_queue_tier_parts(a->queue, a->place, files, file, err));
-    for (struct dr_tier_part *part = file->part; part < file->part + file->part_count; part++) {
+    for (size_t i = 0; i < file->part_count; i++) {
+        struct dr_tier_part *part = &file->part[i];
         struct dr_err why = {0};
-        if (!is_due_at(a, file, part, a->now) ||
-            (a->is_automatic && may_clock_be_wrong(a, file, part))) {
+        if (!is_due_at(a, file, part, a->now)) {
             continue;
         }
         const enum dr_code rc = guard_holds(a, part->op_id, &why);
@@ -100,45 +109,55 @@ static enum dr_code drop_aged_parts(const struct aging *a, struct dr_tier_files 
             return dr_fail(err, rc, "%s", why.msg);
         }
         part->is_dropped = rc == DR_OK;
-        *has_dropped_out |= part->is_dropped;
+        verdict->has_due_parts |= part->is_dropped;
+        verdict->may_clock_be_wrong |=
+            part->is_dropped && a->is_automatic && is_long_overdue(a, file, part);
     }
     return DR_OK;
 }
 
-static enum dr_code audit_removal(const struct tier_work *w, const struct dr_tier_file *file,
-                                  const char *keep, struct dr_err *err)
+static uint64_t count_dropped_rows(const struct dr_tier_file *file)
 {
     uint64_t rows = 0;
     for (size_t i = 0; i < file->part_count; i++) {
         rows += file->part[i].is_dropped ? file->part[i].rows : 0;
     }
-    DR_AUTO(free)
-    char *line = dr_asprintf("removed %" PRIu64 " rows older than %s from the cold tier: %s/%s",
-                             rows, keep, w->lock.place, file->name);
-    return dr_queue_audit(w->queue, 0, DR_BY_GUARD, line, err);
+    return rows;
 }
 
-/* With `w` NULL it only sets *is_due_out. */
+static enum dr_code remove_dropped_parts(struct tier_work *w, struct dr_tier_file *file,
+                                         const char *keep, struct dr_err *err)
+{
+    DR_AUTO(change) struct tier_change change = {0};
+    const uint64_t rows = count_dropped_rows(file);
+    if (rows == 0) {
+        return DR_OK;
+    }
+    DR_AUTO(free)
+    char *line = dr_asprintf("removing %" PRIu64 " rows older than %s from the cold tier: %s/%s",
+                             rows, keep, w->lock.place, file->name);
+    (void)tier_change_replace(&change, w, &file, 1);
+    DR_TRY(tier_go_on(w, err));
+    DR_TRY(dr_queue_audit(w->queue, 0, DR_BY_GUARD, line, err));
+    return tier_change_apply(&change, w, err);
+}
+
+/* With `w` NULL it only gives the verdict. */
 static enum dr_code age_table(const struct aging *a, struct tier_work *w, const char *folder,
-                              bool *is_due_out, struct dr_err *err)
+                              struct verdict *out, struct dr_err *err)
 {
     const char *keep = dr_json_get_text(a->layout, "keep");
     DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    *out = (struct verdict){0};
     if (cutoff_s(keep, a->now) == 0) {
         return DR_OK;
     }
     DR_TRY(dr_queue_tier_files(a->queue, a->place, folder, &files, err));
     for (size_t i = 0; i < files.count; i++) {
-        DR_AUTO(change) struct tier_change change = {0};
-        bool has_dropped = false;
-        DR_TRY(drop_aged_parts(a, &files, files.at[i], &has_dropped, err));
-        *is_due_out |= has_dropped;
-        if (has_dropped && w != NULL) {
-            (void)tier_change_replace(&change, w, &files.at[i], 1);
-            DR_TRY(tier_go_on(w, err));
-            DR_TRY(audit_removal(w, files.at[i], keep, err));
-            DR_TRY(tier_change_apply(&change, w, err));
-        }
+        DR_TRY(drop_aged_parts(a, &files, files.at[i], out, err));
+    }
+    for (size_t i = 0; w != NULL && !out->may_clock_be_wrong && i < files.count; i++) {
+        DR_TRY(remove_dropped_parts(w, files.at[i], keep, err));
     }
     return DR_OK;
 }
@@ -170,7 +189,7 @@ static enum dr_code join(struct tier_work *w, struct dr_tier_files *files,
     }
     (void)tier_change_replace(&change, w, file, count);
     const enum dr_code rc = tier_change_apply(&change, w, err);
-    if (rc != DR_CORRUPT && rc != DR_NOT_FOUND) {
+    if (rc != DR_CONFLICT) {
         return rc;
     }
     dr_err_clear(err);
@@ -217,46 +236,46 @@ enum dr_code tier_tidy_table(struct tier_work *w, const char *folder, struct dr_
 {
     const struct aging aging = {w->queue, w->lock.place, json_object_get(w->layouts, folder),
                                 dr_queue_now(w->queue), .is_automatic = true};
-    DR_TRY(age_table(&aging, w, folder, &(bool){false}, err));
+    DR_TRY(age_table(&aging, w, folder, &(struct verdict){0}, err));
     return compact_table(w, folder, err);
 }
 
 /* ---- the sweep ---- */
 
+/* *out has what holds for any table. */
 static enum dr_code age_tables(struct aging a, struct tier_work *w, const json_t *layouts,
-                               bool *is_due_out, struct dr_err *err)
+                               struct verdict *out, struct dr_err *err)
 {
+    *out = (struct verdict){0};
     DR_JSON_MEMBERS (folder, layout, layouts) {
+        struct verdict own;
         a.layout = layout;
-        DR_TRY(age_table(&a, w, folder, is_due_out, err));
+        DR_TRY(age_table(&a, w, folder, &own, err));
+        out->has_due_parts |= own.has_due_parts;
+        out->may_clock_be_wrong |= own.may_clock_be_wrong;
     }
     return DR_OK;
 }
 
 static enum dr_code age_place(struct tier_work *w, void *aging, struct dr_err *err)
 {
-    return age_tables(*(struct aging *)aging, w, w->layouts, &(bool){false}, err);
+    struct verdict verdict;
+    DR_TRY(age_tables(*(struct aging *)aging, w, w->layouts, &verdict, err));
+    if (verdict.may_clock_be_wrong) {
+        return dr_fail(err, DR_REFUSED,
+                       "some files should have gone more than a year ago. If the clock is right, "
+                       "drover cleanup --archives removes them");
+    }
+    return DR_OK;
 }
 
 /* Its own steps or clean-up do it for an operation that is at work. */
-static enum dr_code sync_ended_ops(struct dr_queue *q, const char *place,
-                                   const struct dr_tier_caller *caller, struct dr_err *err)
+static enum dr_code sync_ended_op(void *work, const struct dr_tier_op *tier, const struct dr_op *op,
+                                  struct dr_err *err)
 {
-    int64_t op_id = 0;
-    for (;;) {
-        DR_AUTO(tier_op) struct dr_tier_op tier = {0};
-        struct dr_op op;
-        DR_TRY(dr_queue_next_tier_op(q, op_id, true, &op_id, err));
-        if (op_id == 0) {
-            return DR_OK;
-        }
-        DR_TRY(dr_queue_tier_op(q, op_id, &tier, err));
-        DR_TRY(tier_find_archive(q, op_id, &op, err));
-        const bool is_at_work = op.id != 0 && (op.ended_at == 0 || op.needed_by != 0);
-        if (!is_at_work && strcmp(tier.place, place) == 0) {
-            DR_TRY(dr_tier_sync(q, op_id, caller, err));
-        }
-    }
+    const struct tier_work *w = work;
+    const bool is_at_work = op->id != 0 && (op->ended_at == 0 || op->needed_by != 0);
+    return is_at_work ? DR_OK : dr_tier_sync(w->queue, tier->id, &w->caller, err);
 }
 
 static enum dr_code sweep_place(struct dr_queue *q, const json_t *entry,
@@ -266,11 +285,16 @@ static enum dr_code sweep_place(struct dr_queue *q, const json_t *entry,
     struct tier_work w = {.queue = q, .caller.is_impatient = sweep->is_automatic};
     struct aging aging = {q, place, NULL, sweep->now, sweep->is_automatic};
     DR_AUTO(json) json_t *layouts = NULL;
-    bool is_due = dr_json_get_integer(entry, "unsettled") > 0;
+    struct verdict verdict;
     DR_TRY(dr_queue_tier_layouts(q, place, &layouts, err));
-    DR_TRY(age_tables(aging, NULL, layouts, &is_due, err));
-    DR_TRY(is_due ? tier_work_in(&w, place, age_place, &aging, err) : DR_OK);
-    return sync_ended_ops(q, place, &w.caller, err);
+    DR_TRY(age_tables(aging, NULL, layouts, &verdict, err));
+    const bool is_due = verdict.has_due_parts || dr_json_get_integer(entry, "unsettled") > 0;
+    const enum dr_code aged = is_due ? tier_work_in(&w, place, age_place, &aging, err) : DR_OK;
+    if (aged != DR_OK && aged != DR_REFUSED) {
+        return aged;
+    }
+    DR_TRY(tier_each_op(q, place, sync_ended_op, &w, err));
+    return aged;
 }
 
 enum dr_code dr_tier_sweep(struct dr_queue *q, const struct dr_tier_sweep *sweep,

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Holds the lock of a place while a task changes its files. */
+#include <string.h>
+
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "engine/tier/tier_private.h"
@@ -60,6 +62,31 @@ enum dr_code tier_find_archive(struct dr_queue *q, int64_t op_id, struct dr_op *
         out->id = 0;
     }
     return DR_OK;
+}
+
+enum dr_code tier_each_op(struct dr_queue *q, const char *place, tier_op_visit visit, void *arg,
+                          struct dr_err *err)
+{
+    struct dr_err first = {0};
+    int64_t op_id = 0;
+    DR_TRY(dr_queue_next_tier_op(q, op_id, place != NULL, &op_id, err));
+    while (op_id != 0) {
+        DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+        struct dr_err failure = {0};
+        struct dr_op op;
+        DR_TRY(dr_queue_tier_op(q, op_id, &tier, err));
+        DR_TRY(tier_find_archive(q, op_id, &op, err));
+        const bool is_wanted = place == NULL || strcmp(tier.place, place) == 0;
+        const enum dr_code rc = is_wanted ? visit(arg, &tier, &op, &failure) : DR_OK;
+        if (rc != DR_OK && first.code == DR_OK) {
+            (void)dr_fail(&first, rc, "%s", failure.msg);
+        }
+        if (dr_code_retry(rc) != DR_RETRY_NEVER) { /* each further one would wait for the same */
+            break;
+        }
+        DR_TRY(dr_queue_next_tier_op(q, op_id, place != NULL, &op_id, err));
+    }
+    return first.code == DR_OK ? DR_OK : dr_fail(err, first.code, "%s", first.msg);
 }
 
 /* A holder that has died on another host is waited out. */

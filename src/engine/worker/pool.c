@@ -10,11 +10,11 @@
 #include "engine/archive_registry/registry.h"
 #include "engine/expiry/expiry.h"
 #include "engine/history/history.h"
+#include "engine/job/cleanup.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/reserve.h"
-#include "engine/step/cleanup.h"
 #include "engine/worker/admit.h"
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_spare.h"
@@ -137,7 +137,7 @@ static bool run_cleanups(struct pool *p)
     DR_AUTO(free) struct dr_cleanup *c = dr_malloc(CLEANUPS_MAX * sizeof *c);
     enum dr_code rc = dr_queue_cleanups(p->config->queue, true, c, CLEANUPS_MAX, &count, &err);
     for (uint32_t i = 0; rc == DR_OK && i < count && dr_member_may_work(p, term); i++) {
-        enum dr_code did = dr_address_clean_up(p->config->queue, p->config->context, &c[i], &err);
+        enum dr_code did = dr_job_clean_up(p->config->queue, p->config->context, &c[i], &err);
         dr_log(p->config->log, did == DR_OK ? DR_LOG_INFO : DR_LOG_WARN, "cleanup",
                "op=%lld step=%lld node=%s result=%s", (long long)c[i].op_id,
                (long long)c[i].step_id, c[i].node, did == DR_OK ? "done" : err.msg);

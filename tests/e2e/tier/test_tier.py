@@ -80,7 +80,10 @@ class Lake(Site):
         path = pathlib.Path(f"{self.folder}-map.json")
         places = {"events": {"store": self.url, "find": {"email": "email"}}}
         path.write_text(json.dumps({"identities": ["email"], "places": places}))
-        number = self.json("subject", "erase", "email=ann@example.org", "--map", path, "--yes", **how)["id"]
+        erasure = self.json("subject", "erase", "email=ann@example.org", "--map", path, "--yes", **how)
+        return self.certificate(erasure["id"])
+
+    def certificate(self, number):
         return json.loads(pathlib.Path(f"{self.data}/certificates/op-{number}.json").read_text())
 
     def archive(self, operation=1):
@@ -152,6 +155,16 @@ def a_stopped_purge_has_the_rows_that_it_deleted(site):
     site.add_notes()
     kill_and_stop(site, "family.changed", "--with-children")
     kill_and_stop(site, "family.committed", "--with-children")
+
+
+@case("sqlite")
+def a_row_that_stopped_matching_after_a_crash_is_not_in_the_tier(site):
+    site.move(fault="erase.archived=kill", code=KILLED)
+    site.sql("UPDATE events SET created = '2030-01-01' WHERE id = 3;")
+    site.run("run", 1, "--yes")
+    site.check()
+    site.run("restore", 1, "id=7", "--yes")
+    site.check()
 
 
 @case("sqlite", "postgres", long=ALL)
@@ -286,6 +299,33 @@ def old_months_go_unless_they_are_held(site):
     site.run("archive", "expire", "--due", "--yes", days=500)
     same(site.files(), [])
     assert site.archive(1)["archive_expired"]
+
+
+@case("sqlite")
+def a_longer_age_counts_even_if_nothing_is_due(site):
+    site.sql("UPDATE events SET created = datetime('now', '-40 days');")
+    site.move("--tier-keep", "1y", where="id <= 300")
+    site.move("--tier-keep", "3y", where="id <= 300")
+    site.run("restore", 1, "id=7", "--yes")
+    site.run("archive", "expire", "--due", "--yes", days=500)
+    site.check()
+    site.run("sql", "purge", "--url", site.url, "--table", "events", "--where", "id = 600", "--yes", days=1200)
+    same(site.files(), [])
+    assert site.archive()["archive_expired"]
+
+
+@case("sqlite")
+def a_damaged_archive_takes_nothing_out_of_the_tier(site):
+    site.move()
+    erasure = site.erase_ann()["operation"]
+    segment = max(pathlib.Path(site.data, "archive/op-1").glob("*.dra"), key=lambda path: path.stat().st_size)
+    with segment.open("r+b") as file:
+        file.seek(segment.stat().st_size // 2)
+        file.write(bytes(200))
+    site.run("subject", "finalize", erasure, "--yes", code=None)
+    same(len(site.tiered()), 484)
+    certificate = site.certificate(erasure)
+    same((certificate["verified"], len(certificate["tier_files"])), (False, 4))
 
 
 @case("sqlite")

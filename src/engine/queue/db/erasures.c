@@ -305,7 +305,11 @@ static enum dr_code run_import(struct dr_queue *q, struct queue_job *job, struct
     const struct dr_erasure_draft *d = w->draft;
     DR_TRY(dr_q_int(&q->w, &w->known, 0, err, sql, "issi", d->record.received_at, d->key, d->hashes,
                     d->record.done_at));
-    return w->known == 0 ? dr_q_insert_erasure(q, d, 0, err) : DR_OK;
+    if (w->known != 0) {
+        return DR_OK;
+    }
+    DR_TRY(dr_q_insert_erasure(q, d, 0, err));
+    return dr_q_outdate_tiers(q, err);
 }
 
 enum dr_code dr_queue_import_erasure(struct dr_queue *q, const struct dr_erasure_draft *d,

@@ -325,6 +325,8 @@ DR_MUST enum dr_code dr_q_insert_tier(struct dr_queue *q, const struct dr_put *p
 /* A step that is about to delete or restore rows makes their tier stale. */
 DR_MUST enum dr_code dr_q_note_tier_lease(struct dr_queue *q, const struct dr_lease *l,
                                           struct dr_err *err);
+/* For an erasure that is final from the start: the next sweep projects every archive again. */
+DR_MUST enum dr_code dr_q_outdate_tiers(struct dr_queue *q, struct dr_err *err);
 /* Keeps the archive while the tier has its rows, and afterwards for the usual time. Leaves it alone
  * if the job has named a time. */
 DR_MUST enum dr_code dr_q_fit_tier_archive(struct dr_queue *q, int64_t op_id, struct dr_err *err);

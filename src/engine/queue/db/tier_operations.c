@@ -113,6 +113,13 @@ enum dr_code dr_q_note_tier_lease(struct dr_queue *q, const struct dr_lease *l, 
     return mark_stale(q, l->op_id, err);
 }
 
+enum dr_code dr_q_outdate_tiers(struct dr_queue *q, struct dr_err *err)
+{
+    static const char sql[] = "UPDATE tier_operations SET changes=changes+1 WHERE"
+                              " op_id IN (SELECT op_id FROM tier_parts)";
+    return dr_q_run(&q->w, err, sql, "");
+}
+
 /* ---- settling ---- */
 
 enum dr_code dr_q_fit_tier_archive(struct dr_queue *q, int64_t op_id, struct dr_err *err)
@@ -120,9 +127,10 @@ enum dr_code dr_q_fit_tier_archive(struct dr_queue *q, int64_t op_id, struct dr_
     static const char days[] =
         "SELECT CASE WHEN changes>0 OR " HAS_PARTS " THEN 1 ELSE 0 END FROM tier_operations t WHERE"
         " op_id=? AND facts LIKE '%\"keeps_archive\":true%'";
-    static const char set[] = "UPDATE operations SET archive_days=?2, manifest_ended_at=0,"
-                              " archive_until=?3 + CASE WHEN ended_at>0 THEN ended_at ELSE ?4 END"
-                              " WHERE id=?1 AND archive_expired=0 AND archive_days<>?2";
+    static const char set[] =
+        "UPDATE operations SET archive_days=?2, manifest_ended_at=0,"
+        " archive_until=greatest(?4, ?3 + CASE WHEN ended_at>0 THEN ended_at ELSE ?4 END)"
+        " WHERE id=?1 AND archive_expired=0 AND archive_days<>?2";
     int64_t is_needed = 0;
     uint64_t changed = 0;
     DR_TRY(dr_q_int(&q->w, &is_needed, -1, err, days, "i", op_id));

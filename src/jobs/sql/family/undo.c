@@ -450,9 +450,9 @@ static void note_returns(struct family_run *r, uint64_t n, const struct family_s
         return;
     }
     DR_AUTO(tier_returns) struct dr_tier_returns returns = dr_tier_returns_of(r->lease, n);
-    for (const struct family_section *s = all->at; s < all->at + all->count; s++) {
-        for (const struct dr_sql_row *row = s->row; s->reset == NULL && row < s->row + s->count;
-             row++) {
+    for (size_t i = 0; i < all->count; i++) {
+        for (size_t k = 0; all->at[i].reset == NULL && k < all->at[i].count; k++) {
+            const struct dr_sql_row *row = &all->at[i].row[k];
             const struct dr_reject *reject = row->outcome == DR_ROW_REJECTED ? &row->reject : NULL;
             if (row->outcome != DR_ROW_PENDING && dr_tier_is_back(reject)) {
                 dr_tier_returns_add(&returns, row->number);

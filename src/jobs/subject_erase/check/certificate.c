@@ -330,9 +330,7 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "too or list them under \"not_personal\", and erase again.";
     }
     if (json_array_size(c->tier_files) > 0) {
-        return "NOT VERIFIED. Files of a cold tier may have the person, and their archives are "
-               "gone, so drover cannot write them again. Rewrite or delete them, and settle the "
-               "erasure.";
+        return DR_TIER_DOUBT;
     }
     if (!is_all_kept) {
         return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
