@@ -80,7 +80,7 @@ def build(name, variant, targets, is_configured=False):
 
 def fetch_npm_clients():
     """Tests have no network: they install their clients from npm's cache, which this fills."""
-    locks = " ".join(lock for lock in map(str, sorted(Path("tests/e2e").rglob("package-lock.json")))
+    locks = " ".join(lock for lock in map(str, sorted(Path("tests").rglob("package-lock.json")))
                      if "node_modules" not in lock)
     return Task("fetch npm clients",
                 ["sh", "-c", f"mkdir -p build/npm && cd build/npm && for lock in {locks}; do "

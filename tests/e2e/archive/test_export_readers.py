@@ -5,40 +5,20 @@
 What the database says of its own values is the truth."""
 import decimal
 import json
-import os
 import pathlib
-import shutil
-import struct
-import subprocess
 import sys
 
 import paths  # noqa: F401
 from sql_site import open_site
 import column_types
 from column_types import BAD_TEXT
+from parquet_readers import (BYTES, INSTANT, TIMES, both_readers, check_equal, check_statistics, duckdb, duckdb_form,
+                             held_by, hyparquet, parquet_by_hyparquet, to_rows)
 from peak import run_within
 import snapshot
-from harness import ALL, DROVER, SUPPORT, case, run_cases, run_command, skip_suite_if
+from harness import ALL, DROVER, case, run_cases
 
-READ_JS = SUPPORT.parent / "e2e/archive/parquet/read.js"
-INSTANT = "TIMESTAMP WITH TIME ZONE"
-TIMES = ("DATE", "TIME", "TIMESTAMP", INSTANT)
-BYTES = ("VARCHAR", "JSON", "BLOB", BAD_TEXT)
 MEMORY_MIB_MAX = 128
-decimal.getcontext().prec = 100
-
-
-def duckdb(query):
-    """Returns the rows as lists."""
-    setup = "SET autoinstall_known_extensions = false; SET threads = 1; SET timezone = 'Asia/Tokyo';"
-    run = subprocess.run([os.environ["DUCKDB"], "-no-init", "-bail", "-json"], input=f"{setup}\n{query};",
-                         capture_output=True, text=True, check=False)
-    assert run.returncode == 0, run.stderr
-    return json.loads(run.stdout or "[]", object_pairs_hook=lambda pairs: [v for _, v in pairs])
-
-
-def hyparquet(path):
-    return json.loads(subprocess.run(["node", READ_JS, path], stdout=subprocess.PIPE, check=True).stdout)
 
 
 def export(site, form, *options):
@@ -49,80 +29,6 @@ def export(site, form, *options):
     return path
 
 
-# ---- values in one form: numbers, days or microseconds since 1970, and bytes in hexadecimal ----
-
-def comparable(column, text):
-    kind = column.parquet
-    if text is None:
-        return None
-    if kind in BYTES:
-        return bytes.fromhex(text)
-    if kind in ("FLOAT", "DOUBLE"):
-        code = "f" if kind == "FLOAT" else "d"
-        return repr(struct.unpack(code, struct.pack(code, float(text)))[0])
-    if kind == "BOOLEAN":
-        return {"true": True, "false": False}[text]
-    return text if kind == "UUID" else decimal.Decimal(text)
-
-
-def postgres_form(column):
-    name, kind = column.name, column.parquet
-    if kind == "BLOB":
-        return f"encode({name}, 'hex')"
-    if kind in BYTES:
-        return f"CASE WHEN num_nulls({name}) = 0 THEN encode(convert_to(format('%s', {name}), 'UTF8'), 'hex') END"
-    if kind in TIMES:
-        return f"({name} - '1970-01-01')::text" if kind == "DATE" else f"(extract(epoch FROM {name}) * 1000000)::text"
-    return f"{name}::text"
-
-
-def innodb_form(column):
-    name, kind = column.name, column.parquet
-    if kind in ("BLOB", BAD_TEXT):
-        return f"HEX(CAST({name} AS BINARY))"
-    if kind in BYTES:
-        return f"HEX(CAST({name} AS CHAR CHARACTER SET utf8mb4))"
-    since_1970 = f"TIMESTAMPDIFF(MICROSECOND, '1970-01-01', {name})"
-    forms = {"DATE": f"DATEDIFF({name}, '1970-01-01')", "TIMESTAMP": since_1970, INSTANT: since_1970,
-             "TIME": f"FLOOR(TIME_TO_SEC({name})) * 1000000 + MICROSECOND({name})", "FLOAT": f"CAST({name} AS DOUBLE)"}
-    return f"CAST({forms.get(kind, name)} AS CHAR)"
-
-
-def sqlite_form(column):
-    name = column.name
-    if column.parquet in BYTES:
-        return f"iif({name} IS NULL, NULL, hex({name}))"
-    return f"nullif(quote({name}), 'NULL')"
-
-
-def duckdb_form(column, value):
-    kind = column.parquet
-    if kind in BYTES:
-        return f"hex({value})"
-    if kind == "DATE":
-        return f"({value} - DATE '1970-01-01')::VARCHAR"
-    return f"epoch_us({value})::VARCHAR" if kind in TIMES else f"{value}::VARCHAR"
-
-
-def to_rows(columns, rows):
-    return [[comparable(column, text) for column, text in zip(columns, row, strict=True)] for row in rows]
-
-
-def held_by(site, table, columns):
-    form = {"postgres": postgres_form, "mariadb": innodb_form, "sqlite": sqlite_form}[site.dialect]
-    forms = ", ".join(f"COALESCE({form(column)}, '~')" for column in columns)
-    lines = site.sql(f"{column_types.SESSION[site.kind]} SELECT {forms} FROM {table} ORDER BY id;").splitlines()
-    separator = "|" if site.kind == "sqlite" else "\t"
-    return to_rows(columns, [[None if text == "~" else text for text in line.split(separator)] for line in lines])
-
-
-def check_equal(reader, columns, got, held):
-    wrong = [f"{column.name} {column.declared}, row {i + 1}: {str(a)[:80]} instead of {str(b)[:80]}"
-             for i, rows in enumerate(zip(got, held, strict=True)) for column, a, b in zip(columns, *rows, strict=True)
-             if a != b]
-    assert not wrong, "\n".join([reader, *wrong])
-
-
 # ---- the readers ----
 
 def parquet_by_duckdb(path, columns):
@@ -130,14 +36,6 @@ def parquet_by_duckdb(path, columns):
     check_equal("types", columns, [types], [["BLOB" if c.parquet == BAD_TEXT else c.parquet for c in columns]])
     forms = ", ".join(duckdb_form(column, column.name) for column in columns)
     return to_rows(columns, duckdb(f"SELECT {forms} FROM '{path}' ORDER BY id"))
-
-
-def parquet_by_hyparquet(path, columns):
-    file = hyparquet(path)
-    scales = [element.get("scale") for element in file["columns"]]
-    rows = [[f"{text}e-{scale}" if scale and text else text for text, scale in zip(row, scales)]
-            for row in file["rows"]]
-    return to_rows(columns, [row[1:] for row in sorted(rows, key=lambda row: int(row[0]))])
 
 
 def unwrap(column, data, is_json):
@@ -179,27 +77,10 @@ def check_csv(site, columns, held):
     check_equal("CSV", columns, text_by_duckdb(source, columns, is_json=False), held)
 
 
-def check_statistics(path, columns):
-    """Readers skip row groups by these, so a wrong bound would hide rows. Returns how many chunks have bounds."""
-    groups = f"SELECT *, sum(row_group_num_rows) OVER (PARTITION BY column_id ORDER BY row_group_id) AS upto" \
-             f" FROM parquet_metadata('{path}')"
-    checks = [f"""SELECT '{name}', (stats_min_value IS NOT NULL)::VARCHAR,
-                         (stats_null_count = count(*) - count({name}) AND
-                         (stats_min_value IS NULL OR
-                          [min({name}), max({name})] = [stats_min_value::{kind}, stats_max_value::{kind}]))::VARCHAR
-                  FROM groups JOIN data ON file_row_number < upto AND file_row_number >= upto - row_group_num_rows
-                  WHERE path_in_schema = '{name}' GROUP BY upto, stats_null_count, stats_min_value, stats_max_value"""
-              for name, kind in columns]
-    rows = duckdb(f"CREATE TABLE groups AS {groups}; CREATE TABLE data AS FROM read_parquet('{path}',"
-                  f" file_row_number = true); {' UNION ALL '.join(checks)}")
-    assert all(is_right == "true" for _, _, is_right in rows), [row for row in rows if row[2] != "true"]
-    return sum(has_bounds == "true" for _, has_bounds, _ in rows)
-
-
 def check_parquet(site, columns, held):
     path = export(site, "parquet")
     check_equal("Parquet by DuckDB", columns, parquet_by_duckdb(path, columns), held)
-    check_equal("Parquet by hyparquet", columns, parquet_by_hyparquet(path, columns), held)
+    check_equal("Parquet by hyparquet", columns, parquet_by_hyparquet([path], columns), held)
     return path
 
 
@@ -313,10 +194,5 @@ def a_wide_table_needs_little_memory(site):
 
 
 if __name__ == "__main__":
-    found = run_command([SUPPORT / "conda.sh", "bin", "duckdb"], code=None)
-    reason = found.stdout.strip() if found.returncode else not shutil.which("npm") and "npm is not installed"
-    skip_suite_if(reason, "exports read by DuckDB and hyparquet")
-    run_command("npm ci --loglevel=error --ignore-scripts --no-audit --no-fund --prefer-offline".split(),
-                cwd=READ_JS.parent)
-    os.environ["DUCKDB"] = f"{found.stdout.strip()}/duckdb"
-    sys.exit(run_cases(open_site))
+    with both_readers("exports read by DuckDB and hyparquet"):
+        sys.exit(run_cases(open_site))
