@@ -124,7 +124,10 @@ static int32_t day_of_text(const char *text, size_t bytes)
         return day_of_number(number);
     }
     dr_wall_ms at = 0;
-    return dr_parse_instant(copy, &at) && at >= 0 ? day_of_seconds(at / 1000) : written;
+    if (!dr_parse_instant(copy, &at)) {
+        return written;
+    }
+    return day_of_seconds(at / 1000 - (at % 1000 < 0)); /* rounds down before 1970 too */
 }
 
 int32_t dr_tier_day_of(const struct dr_value *v)
