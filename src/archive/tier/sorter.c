@@ -13,6 +13,7 @@
 #include "base/hash.h"
 
 enum { WAITING_BYTES_MAX = 8 * 1024 * 1024, PARENTS_MAX = 500000, LINK_COLUMNS_MAX = 32 };
+enum { GENERATIONS_MAX = 1000 };
 
 /* What a waiting row's values begin with. */
 struct mark {
@@ -283,15 +284,61 @@ enum dr_code dr_tier_sorter_add(struct dr_tier_sorter *s, const struct dr_archiv
     return place(s, s->current, row->value, &mark, day, err);
 }
 
+static enum dr_code decode_waiting(struct dr_tier_sorter *s, const void *record, size_t bytes,
+                                   struct dr_err *err)
+{
+    uint32_t count = s->table[s->current].archived->shape.column_count;
+    return dr_values_decode((const char *)record + sizeof(struct mark), bytes - sizeof(struct mark),
+                            s->decoded, count, &count, err);
+}
+
+static enum dr_code note_waiting(void *arg, const void *record, size_t bytes, struct dr_err *err)
+{
+    struct dr_tier_sorter *s = arg;
+    DR_TRY(decode_waiting(s, record, bytes, err));
+    note_parent(s, s->current, s->decoded, day_of_parent(s, s->current, s->decoded));
+    return DR_OK;
+}
+
 static enum dr_code place_waiting(void *arg, const void *record, size_t bytes, struct dr_err *err)
 {
     struct dr_tier_sorter *s = arg;
     struct mark mark;
-    uint32_t count = s->table[s->current].archived->shape.column_count;
     memcpy(&mark, record, sizeof mark);
-    DR_TRY(dr_values_decode((const char *)record + sizeof mark, bytes - sizeof mark, s->decoded,
-                            count, &count, err));
+    DR_TRY(decode_waiting(s, record, bytes, err));
     return place(s, s->current, s->decoded, &mark, day_of_parent(s, s->current, s->decoded), err);
+}
+
+static enum dr_code read_waiting(struct dr_tier_sorter *s, dr_tier_take take, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct dr_tier_pile *pile = dr_tier_piles_find(&s->waiting, i);
+        s->current = i;
+        DR_TRY(pile == NULL ? DR_OK : dr_tier_piles_read(&s->waiting, pile, take, s, err));
+    }
+    return DR_OK;
+}
+
+static bool may_precede_parent(const struct dr_tier_sorter *s)
+{
+    for (const struct link *link = s->link; link < s->link + s->link_count; link++) {
+        if (link->parent.table >= link->child.table && s->state[link->parent.table].waits) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* In a table that refers to itself, a row may wait before its parent. Each pass finds the days of
+ * at least one more generation. */
+static enum dr_code find_late_parents(struct dr_tier_sorter *s, struct dr_err *err)
+{
+    size_t known = 0;
+    for (int pass = 0; pass < GENERATIONS_MAX && s->days.count > known; pass++) {
+        known = s->days.count;
+        DR_TRY(read_waiting(s, note_waiting, err));
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_tier_sorter_end_frame(struct dr_tier_sorter *s, bool is_last, bool *is_settled_out,
@@ -302,11 +349,8 @@ enum dr_code dr_tier_sorter_end_frame(struct dr_tier_sorter *s, bool is_last, bo
     if (!*is_settled_out) {
         return DR_OK;
     }
-    for (uint32_t i = 0; i < s->count; i++) {
-        const struct dr_tier_pile *pile = dr_tier_piles_find(&s->waiting, i);
-        s->current = i;
-        DR_TRY(pile == NULL ? DR_OK : dr_tier_piles_read(&s->waiting, pile, place_waiting, s, err));
-    }
+    DR_TRY(may_precede_parent(s) ? find_late_parents(s, err) : DR_OK);
+    DR_TRY(read_waiting(s, place_waiting, err));
     dr_tier_piles_clear(&s->waiting);
     dr_set_fini(&s->days);
     return DR_OK;

@@ -288,6 +288,24 @@ def children_land_in_their_parents_month(site):
 
 
 @case("sqlite", long=ALL)
+def rows_that_are_reached_through_their_own_table_land_in_their_roots_month(site):
+    """Only the first comment of a thread names its post. The others are replies, each to the one before."""
+    lake = Lake(site)
+    site.fill("posts", "id integer PRIMARY KEY, created date", f"n, {day_of_2020(site, '(n - 1) * 31')}", rows=3)
+    site.fill("comments", "id integer PRIMARY KEY, post integer, up integer, FOREIGN KEY (post) REFERENCES posts (id),"
+              " FOREIGN KEY (up) REFERENCES comments (id)",
+              "n, CASE WHEN n <= 3 THEN n END, CASE WHEN n > 3 THEN n - 3 END", rows=12)
+    site.fill("votes", "id integer PRIMARY KEY, up integer, FOREIGN KEY (up) REFERENCES comments (id)", "n, n", rows=12)
+    site.sql("CREATE INDEX by_post ON comments (post); CREATE INDEX by_up ON comments (up);"
+             " CREATE INDEX by_comment ON votes (up);")
+    site.sql("UPDATE comments SET post = NULL, up = id + 3 WHERE id IN (1, 4, 7);"  # this thread has falling keys
+             " UPDATE comments SET post = 1, up = NULL WHERE id = 10;")
+    lake.purge("posts", "id > 0", "--with-children", batch=3)
+    for table in "comments", "votes":
+        same(ids_by_period(lake, table), {f"2020-0{n}": [*range(n, 13, 3)] for n in (1, 2, 3)}, table)
+
+
+@case("sqlite", long=ALL)
 def a_child_of_a_table_that_is_reached_twice_lands_in_its_roots_month(site):
     """A refund belongs to an order, or to a parcel of a shipment of one."""
     lake = Lake(site)
