@@ -381,9 +381,7 @@ void dr_rows_close(struct dr_rows *r)
     if (r == NULL) {
         return;
     }
-    if (r->sieve.destroy != NULL) {
-        r->sieve.destroy(r->sieve.arg);
-    }
+    dr_rows_sieve_fini(&r->sieve);
     rows_walk_destroy(r);
     rows_doubts_fini(&r->doubts);
     dr_set_fini(&r->bad_items);
@@ -415,6 +413,13 @@ void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked)
 void dr_rows_trust_probes(struct dr_rows *r)
 {
     r->trusts_probes = true;
+}
+
+void dr_rows_sieve_fini(const struct dr_rows_sieve *sieve)
+{
+    if (sieve->destroy != NULL) {
+        sieve->destroy(sieve->arg);
+    }
 }
 
 void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve)

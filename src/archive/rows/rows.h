@@ -119,6 +119,7 @@ struct dr_rows_sieve {
     void *arg;
 };
 void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve);
+void dr_rows_sieve_fini(const struct dr_rows_sieve *sieve); /* accepts a zeroed one */
 /* NULL for items that are in no archive. */
 const struct dr_archive_location *dr_rows_location(const struct dr_rows *r);
 /* The members of the manifest, valid until the reader is closed. NULL without one. */

@@ -162,6 +162,9 @@ void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_
         const struct dr_sql_column *c = &shape->column[i];
         const struct dr_mask *mask = dr_tier_mask_of(s, shape->table, c->name);
         const bool becomes_text = mask != NULL && mask->kind != DR_MASK_NULL;
+        if (mask != NULL || dr_tier_omits(s, shape->table, c->name)) {
+            (void)json_object_set_new(json_object_get(layout, "hidden"), c->name, json_true());
+        }
         index_out[i] = DR_TIER_OMITTED;
         if (!dr_tier_omits(s, shape->table, c->name)) {
             index_out[i] =
@@ -177,8 +180,9 @@ json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_
     const char *by = s->by != NULL ? s->by : "month";
     const bool is_column = dr_tier_find_column(shape, by) >= 0;
     DR_AUTO(free) char *key = dr_asprintf("%s%s", is_column ? "tier_" : "", by);
-    return json_pack("{s:s, s:s, s:s, s:s, s:[]}", "schema", shape->schema, "table", shape->table,
-                     "by", by, "key", strcmp(by, "none") == 0 ? "" : key, "columns");
+    return json_pack("{s:s, s:s, s:s, s:s, s:{}, s:[]}", "schema", shape->schema, "table",
+                     shape->table, "by", by, "key", strcmp(by, "none") == 0 ? "" : key, "hidden",
+                     "columns");
 }
 
 void dr_tier_layout_set_keep(json_t *layout, const char *keep, dr_wall_ms now)

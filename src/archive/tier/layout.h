@@ -3,7 +3,9 @@
  *
  *   {"schema", "table", "by": UNIT, "key": the name in Hive's paths, "time": COLUMN or absent,
  *    "keep": AGE or absent, "keep_op": the last operation that named it, "keep_since": when it
- * changed, "columns": [{"name", "source": its name in the table, "type"}]}
+ * changed, "root": the folder of the table that it was last a child of,
+ *    "hidden": {COLUMN: true} that was ever masked or omitted,
+ *    "columns": [{"name", "source": its name in the table, "type"}]}
  *
  * Columns are only appended, and never change, so a file has the first so many. After them it has
  * DR_TIER_RAW_COLUMN. Pure. */

@@ -268,6 +268,7 @@ static enum dr_code destroy_all(struct dr_queue *q, const struct dr_erasure *e, 
 {
     DR_AUTO(tombstones) struct tombstones *tombstones = NULL;
     DR_TRY(dr_erasure_check_final(q, e, err));
+    DR_TRY(erasure_is_done(e) && !e->is_closing ? dr_tier_guard_erasure(q, e, err) : DR_OK);
     DR_TRY(erasure_is_done(e) ? dr_outside_recover(q, e->op_id, err) : DR_OK);
     DR_TRY(erasure_keep_verdict(q, e, err));
     DR_TRY(destroy_family(q, e, r, err));

@@ -145,6 +145,8 @@ static enum dr_code give_up_file(struct tier_check *check, enum tier_fault fault
         DR_TRY(tier_find_archive(w->queue, part->op_id, &op, err));
         lost_rows += op.id == 0 ? part->rows : 0;
         part->is_dropped = true;
+        DR_AUTO(free) char *key = tier_name_part(part->op_id, file->folder, file->period);
+        (void)dr_set_add_text(&w->lost, key);
     }
     DR_AUTO(free)
     char *line = dr_asprintf("gave up a file of the cold tier, of which %" PRIu64
@@ -181,5 +183,6 @@ enum dr_code dr_tier_repair(struct dr_queue *q, const char *place, const char *b
     struct repair r = {.work = &w, .by = by};
     const enum dr_code rc = tier_work_in(&w, place, repair_place, &r, err);
     *lost_rows += r.lost_rows;
+    dr_set_fini(&w.lost);
     return rc;
 }

@@ -31,18 +31,18 @@ static enum dr_code select_places(struct dr_queue *q, struct tombstones *m,
     return DR_OK;
 }
 
-static bool has_table(struct erasure_place *places, const json_t *layout)
+/* A bit for the action of each place in that table. */
+static unsigned find_actions(struct erasure_place *places, const json_t *layout)
 {
+    unsigned actions = 0;
     const struct dr_archived_table table = {
         .shown = dr_json_get_string(layout, "table"),
         .shape = {.schema = dr_json_get_string(layout, "schema"),
                   .table = dr_json_get_string(layout, "table")}};
     DR_EACH_PLACE (place, places) {
-        if (place->action != ERASURE_KEEP && erasure_place_has_table(place, &table)) {
-            return true;
-        }
+        actions |= erasure_place_has_table(place, &table) ? 1U << place->action : 0;
     }
-    return false;
+    return actions;
 }
 
 /* The operation's files in the tables of the erasure's places. `op` has the id 0 without an
@@ -61,7 +61,9 @@ static enum dr_code find_files(struct dr_queue *q, struct tombstones *m,
     DR_TRY(dr_queue_tier_layouts(q, tier->place, &layouts, err));
     DR_TRY(dr_queue_tier_files_of(q, tier->id, out, err));
     for (size_t i = 0; i < out->count; i++) {
-        if (has_table(m->nearby, json_object_get(layouts, out->at[i]->folder))) {
+        const unsigned actions =
+            find_actions(m->nearby, json_object_get(layouts, out->at[i]->folder));
+        if ((actions & ~(1U << ERASURE_KEEP)) != 0) {
             out->at[kept++] = out->at[i];
         }
     }
@@ -73,6 +75,8 @@ struct search {
     struct dr_queue *queue;
     const struct dr_erasure *erasure;
     struct tombstones *tombstones; /* loaded for the first operation */
+    bool is_held;                  /* so no further archive need be read */
+    bool has_files;                /* some tier has files that the erasure concerns */
     json_t *found;
     struct dr_set named;  /* the files in `found` */
     struct dr_set listed; /* the folders that were compared with the record */
@@ -117,6 +121,27 @@ static json_t *take_found(struct search *s)
 }
 
 /* ---- erasing ---- */
+
+static enum dr_code guard_op(void *arg, const struct dr_tier_op *tier, const struct dr_op *op,
+                             struct dr_err *err)
+{
+    struct search *s = arg;
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_TRY(search_op(s, tier, op, &files, err));
+    if (op->id == 0 || files.count == 0 || s->is_held) {
+        return DR_OK;
+    }
+    const enum dr_code rc = tier_guard_held_rows(s->queue, op, s->erasure, err);
+    s->is_held = rc != DR_OK;
+    return rc;
+}
+
+enum dr_code dr_tier_guard_erasure(struct dr_queue *q, const struct dr_erasure *e,
+                                   struct dr_err *err)
+{
+    DR_AUTO(search) struct search s = {.queue = q, .erasure = e};
+    return tier_each_op(q, NULL, guard_op, &s, err);
+}
 
 static enum dr_code sync_op(struct tier_work *w, void *op_id, struct dr_err *err)
 {
@@ -232,6 +257,33 @@ static enum dr_code name_strays(struct search *s, const char *place_name, const 
     return rc;
 }
 
+/* Every child of a table that the erasure deletes from is one of its places. So this one had
+ * another name then, and no row of it is recognised. */
+static bool is_unknown_child(struct erasure_place *places, const json_t *layouts,
+                             const char *folder)
+{
+    const json_t *layout = json_object_get(layouts, folder);
+    const json_t *root = json_object_get(layouts, dr_json_get_string(layout, "root"));
+    return root != NULL && find_actions(places, layout) == 0 &&
+           (find_actions(places, root) & 1U << ERASURE_DELETE) != 0;
+}
+
+static enum dr_code name_unknown_children(struct search *s, const struct dr_tier_op *tier,
+                                          struct dr_err *err)
+{
+    DR_AUTO(json) json_t *layouts = NULL;
+    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_TRY(dr_queue_tier_layouts(s->queue, tier->place, &layouts, err));
+    DR_TRY(dr_queue_tier_files_of(s->queue, tier->id, &files, err));
+    for (size_t i = 0; i < files.count; i++) {
+        if (is_unknown_child(s->tombstones->nearby, layouts, files.at[i]->folder)) {
+            name_file(s, tier->place, files.at[i]->name,
+                      "its table is a child of one in the map, but was renamed or dropped");
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code name_unerasable(void *arg, const struct dr_tier_op *tier,
                                     const struct dr_op *op, struct dr_err *err)
 {
@@ -255,15 +307,17 @@ static enum dr_code name_unerasable(void *arg, const struct dr_tier_op *tier,
             name_file(s, tier->place, files.at[i]->folder, why.msg);
         }
     }
-    return DR_OK;
+    s->has_files |= files.count > 0;
+    return files.count > 0 ? name_unknown_children(s, tier, err) : DR_OK;
 }
 
 enum dr_code dr_tier_find_unerasable(struct dr_queue *q, const struct dr_erasure *e, json_t **out,
-                                     struct dr_err *err)
+                                     bool *has_files_out, struct dr_err *err)
 {
     DR_AUTO(search) struct search s = {.queue = q, .erasure = e, .found = json_array()};
     const enum dr_code rc = tier_each_op(q, NULL, name_unerasable, &s, err);
     *out = take_found(&s);
+    *has_files_out = s.has_files;
     return rc;
 }
 

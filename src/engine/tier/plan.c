@@ -24,8 +24,7 @@ struct planner {
     struct dr_plan *plan;
     const struct dr_tier_settings *settings;
     json_t *layouts;
-    json_t *prolonged; /* the folders whose age this job makes longer */
-    const char *time;  /* the column that gives the periods, or NULL */
+    const char *time; /* the column that gives the periods, or NULL */
     const char *root_folder, *by;
     const char *keep;      /* as it will be */
     struct dr_set matched; /* the omitted and masked names that some table has */
@@ -34,7 +33,6 @@ struct planner {
 static void dr_auto_planner(struct planner *g)
 {
     json_decref(g->layouts);
-    json_decref(g->prolonged);
     dr_set_fini(&g->matched);
 }
 
@@ -214,6 +212,42 @@ static enum dr_code check_names(const struct planner *g, struct dr_err *err)
     return DR_OK;
 }
 
+static bool is_hidden(const struct dr_tier_settings *s, const char *table, const char *column)
+{
+    return dr_tier_omits(s, table, column) || dr_tier_mask_of(s, table, column) != NULL;
+}
+
+/* The name of a hidden column that is gone, although the job still asks for it; or NULL. Another
+ * table may have that name too, so check_names does not notice. */
+static const char *find_lost_name(const struct planner *g, const struct dr_sql_shape *shape,
+                                  const json_t *layout)
+{
+    DR_JSON_MEMBERS (name, flag, json_object_get(layout, "hidden")) {
+        if (dr_tier_find_column(shape, name) < 0 && is_hidden(g->settings, shape->table, name)) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
+static enum dr_code check_renames(const struct planner *g, const struct dr_sql_shape *shape,
+                                  const json_t *layout, const int *index, size_t known,
+                                  struct dr_err *err)
+{
+    const char *lost = find_lost_name(g, shape, layout);
+    for (uint32_t i = 0; lost != NULL && i < shape->column_count; i++) {
+        const char *name = shape->column[i].name;
+        if (index[i] >= (int)known && !is_hidden(g->settings, shape->table, name)) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s has lost the hidden column %s, and its new column %s would be "
+                           "readable in the cold tier. Mask or omit that too, or name the hidden "
+                           "columns with their tables, as TABLE.%s",
+                           shape->table, lost, name, lost);
+        }
+    }
+    return DR_OK;
+}
+
 static void tell_new_columns(const struct planner *g, const char *folder, const json_t *layout,
                              size_t known)
 {
@@ -229,7 +263,7 @@ static void tell_new_columns(const struct planner *g, const char *folder, const 
         } else {
             dr_warn(g->plan->warnings, DR_WARN_TIER_SCHEMA,
                     "%s.%s is now %s, which older files cannot be read as, so new files have it "
-                    "as %s; the view of drover tier --sql duckdb joins both",
+                    "as %s. Print the views again with drover tier --sql, or sums will miss it",
                     folder, dr_json_get_string(c, "source"), dr_json_get_string(c, "type"), name);
         }
     }
@@ -276,7 +310,8 @@ static enum dr_code tell_shorter_age(const struct planner *g, const char *folder
     }
     if (rows > 0) {
         dr_warn(g->plan->warnings, DR_WARN_DATA_AT_RISK,
-                "the cold tier has %s rows of %s that are older than %s; they will be removed too",
+                "the cold tier has %s rows of %s that are older than %s; they will be removed too, "
+                "unless a legal hold keeps them",
                 dr_plan_count_text(g->plan, rows), folder, g->settings->keep);
     }
     return DR_OK;
@@ -291,10 +326,6 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
     json_t *layout = dr_tier_layout_find(g->layouts, shape, &folder);
     const bool is_root = g->root_folder == NULL;
     match_names(g, shape);
-    if (s->keep != NULL &&
-        tier_is_longer(s->keep, dr_json_get_text(layout, "keep"), g->plan->request->planned_at)) {
-        dr_json_push(&g->prolonged, json_string(folder));
-    }
     if (!is_root && !loses_rows) {
         return DR_OK;
     }
@@ -320,7 +351,7 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
     const size_t known = dr_json_get_length(layout, "columns");
     dr_tier_layout_fit(layout, engine, shape, s, index);
     tell_new_columns(g, folder, layout, known);
-    return DR_OK;
+    return check_renames(g, shape, layout, index, known, err);
 }
 
 static enum dr_code describe_table(struct planner *g, struct dr_sqldb *db,
@@ -350,6 +381,11 @@ static enum dr_code plan_tables(struct planner *g, struct dr_err *err)
     }
     DR_TRY(dr_sqldb_borrow(p->request->store_url, &db, err));
     enum dr_code rc = DR_OK;
+    if (p->reached_count == 0 && p->request->collections.count == 1) { /* nothing is due */
+        const struct dr_plan_table root = {.schema = p->request->database,
+                                           .table = p->request->collections.name[0]};
+        rc = describe_table(g, db, &root, err);
+    }
     for (size_t i = 0; rc == DR_OK && i < p->reached_count; i++) {
         rc = describe_table(g, db, &p->reached[i], err);
     }
@@ -366,7 +402,7 @@ static void tell_hidden_columns(const struct planner *g)
         dr_str_addf(&text, "%s%s", text.len > 0 ? ", " : "without ", json_string_value(name));
     }
     if (g->settings->masks.count > 0) {
-        dr_str_add(&text, text.len > 0 ? "; masks " : "masks ");
+        dr_str_add(&text, text.len > 0 ? "; " : "");
         dr_masks_print(&g->settings->masks, &text);
     }
     if (text.len > 0) {
@@ -402,14 +438,22 @@ static void describe(const struct planner *g)
     }
 }
 
+static bool gets_longer_age(const struct planner *g, const char *folder, const json_t *layout)
+{
+    const bool is_reached =
+        strcmp(folder, g->root_folder) == 0 || dr_json_has_text(layout, "root", g->root_folder);
+    return is_reached && tier_is_longer(g->settings->keep, dr_json_get_text(layout, "keep"),
+                                        g->plan->request->planned_at);
+}
+
 static enum dr_code save_longer_age(struct tier_work *w, void *planner, struct dr_err *err)
 {
     const struct planner *g = planner;
-    DR_JSON_EACH (name, g->prolonged) {
-        const char *folder = json_string_value(name);
-        json_t *layout = json_object_get(w->layouts, folder);
-        dr_tier_layout_set_keep(layout, g->settings->keep, dr_queue_now(g->queue));
-        DR_TRY(dr_queue_tier_save_layout(g->queue, &w->lock, folder, layout, err));
+    DR_JSON_MEMBERS (folder, layout, w->layouts) {
+        if (gets_longer_age(g, folder, layout)) {
+            dr_tier_layout_set_keep(layout, g->settings->keep, dr_queue_now(g->queue));
+            DR_TRY(dr_queue_tier_save_layout(g->queue, &w->lock, folder, layout, err));
+        }
     }
     return DR_OK;
 }
@@ -419,10 +463,16 @@ static enum dr_code prolong(struct planner *g, struct dr_err *err)
 {
     const struct dr_request *r = g->plan->request;
     struct tier_work w = {.queue = g->queue};
-    if (json_array_size(g->prolonged) == 0 || r->is_dry_run || r->assumes_consent) {
+    if (g->settings->keep == NULL || g->root_folder == NULL || r->is_dry_run ||
+        r->assumes_consent) {
         return DR_OK;
     }
-    return tier_work_in(&w, g->settings->place, save_longer_age, g, err);
+    DR_JSON_MEMBERS (folder, layout, g->layouts) {
+        if (gets_longer_age(g, folder, layout)) {
+            return tier_work_in(&w, g->settings->place, save_longer_age, g, err);
+        }
+    }
+    return DR_OK;
 }
 
 static enum dr_code note_facts(const struct planner *g, const struct dr_store_identity *store,
@@ -453,7 +503,7 @@ enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_
     DR_AUTO(planner)
     struct planner g = {.queue = context == NULL ? NULL : context->queue,
                         .plan = plan,
-                        .prolonged = json_array(),
+
                         .settings = plan->request->tier};
     if (g.settings == NULL) {
         return DR_OK;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/operation/show.h"
 #include "engine/tier/tier_private.h"
 
@@ -135,6 +136,12 @@ static json_t *find_widest_columns(const struct dr_tier_files *files)
     return dr_json_parse_stored(widest, strlen(widest));
 }
 
+static json_t *source_json(const json_t *layout)
+{
+    return json_sprintf("%s.%s", dr_json_get_string(layout, "schema"),
+                        dr_json_get_string(layout, "table"));
+}
+
 static json_t *table_json(const char *folder, const json_t *layout,
                           const struct dr_tier_files *files)
 {
@@ -148,14 +155,12 @@ static json_t *table_json(const char *folder, const json_t *layout,
         last = files->at[i]->period;
         first = first == DR_TIER_UNDATED ? last : first;
     }
-    return json_pack(
-        "{s:s, s:o, s:O, s:o, s:o, s:I, s:I, s:I, s:o, s:o, s:o}", "table", folder, "source",
-        json_sprintf("%s.%s", dr_json_get_string(layout, "schema"),
-                     dr_json_get_string(layout, "table")),
-        "by", json_object_get(layout, "by"), "time", dr_json_share(layout, "time"), "keep",
-        dr_json_share(layout, "keep"), "rows", (json_int_t)rows, "bytes", (json_int_t)bytes,
-        "file_count", (json_int_t)files->count, "first", period_json(first), "last",
-        period_json(last), "columns", find_widest_columns(files));
+    return json_pack("{s:s, s:o, s:O, s:o, s:o, s:I, s:I, s:I, s:o, s:o, s:o}", "table", folder,
+                     "source", source_json(layout), "by", json_object_get(layout, "by"), "time",
+                     dr_json_share(layout, "time"), "keep", dr_json_share(layout, "keep"), "rows",
+                     (json_int_t)rows, "bytes", (json_int_t)bytes, "file_count",
+                     (json_int_t)files->count, "first", period_json(first), "last",
+                     period_json(last), "columns", find_widest_columns(files));
 }
 
 static enum dr_code add_table(struct reporter *r, const char *folder, const json_t *layout,
@@ -187,7 +192,9 @@ static enum dr_code add_place(struct dr_queue *q, const struct dr_tier_question 
     DR_AUTO(json) json_t *layouts = NULL;
     DR_TRY(dr_queue_tier_layouts(q, r.place, &layouts, err));
     DR_JSON_MEMBERS (folder, layout, layouts) {
+        DR_AUTO(json) json_t *source = source_json(layout);
         if (question->table == NULL || strcmp(question->table, folder) == 0 ||
+            dr_is_same_text(question->table, json_string_value(source)) ||
             dr_json_has_text(layout, "table", question->table)) {
             DR_TRY(add_table(&r, folder, layout, err));
         }

@@ -49,9 +49,7 @@ static void dr_auto_sync(struct sync *s)
 {
     dr_tier_sorter_destroy(s->sorter);
     dr_tier_piles_clear(&s->piles);
-    if (s->sieve.destroy != NULL) {
-        s->sieve.destroy(s->sieve.arg);
-    }
+    dr_rows_sieve_fini(&s->sieve);
     dr_rows_close(s->rows);
     dr_tier_returns_fini(&s->returns);
     dr_cipher_key_wipe(&s->mask_keys.key);
@@ -92,6 +90,9 @@ static enum dr_code add_table(struct sync *s, const struct dr_archived_table *ar
         dr_arena_alloc(s->arena, (shape->column_count + 1) * sizeof(const struct dr_mask *));
     dr_tier_layout_fit(layout, archived->engine, shape, s->settings, index);
     apply_settings(s, shape, layout);
+    if (!archived->is_root && s->table_count > 0 && s->table[0].archived->is_root) {
+        (void)json_object_set_new(layout, "root", json_string(s->table[0].folder));
+    }
     for (uint32_t i = 0; i < shape->column_count; i++) {
         mask[i] = dr_tier_mask_of(s->settings, shape->table, shape->column[i].name);
     }
@@ -121,7 +122,7 @@ static enum dr_code open_archive(struct sync *s, struct dr_err *err)
     struct dr_queue *q = s->work->queue;
     DR_TRY(read_settings(s, err));
     DR_TRY(dr_queue_tier_erasures(q, &s->tier.erasures, err));
-    DR_TRY(dr_erasure_find_final(q, &s->op, &s->sieve, err));
+    DR_TRY(dr_erasure_find_final(q, &s->op, 0, &s->sieve, err));
     DR_TRY(dr_queue_tier_has_returns(q, s->op.id, &s->has_returns, err));
     DR_TRY(dr_archive_view_open_whole(q, &s->op, &s->rows, err));
     dr_rows_trust_probes(s->rows);
@@ -210,11 +211,15 @@ static bool compare_file(const struct sync *s, struct dr_tier_file *file, int64_
 static bool must_write(const struct sync *s, const struct dr_tier_pile *pile,
                        enum recorded recorded)
 {
-    const char *keep = dr_json_get_text(s->table[dr_tier_pile_table(pile)].layout, "keep");
-    if (recorded != RECORDED_NOTHING || s->work->is_repair) {
-        return recorded != RECORDED_ENOUGH;
+    const struct dr_tier_table *table = &s->table[dr_tier_pile_table(pile)];
+    const int32_t period = dr_tier_pile_period(pile);
+    if (recorded != RECORDED_NOTHING) {
+        return recorded == RECORDED_OTHER;
     }
-    return !tier_is_aged(dr_tier_pile_period(pile), keep, dr_queue_now(s->work->queue));
+    DR_AUTO(free) char *key = tier_name_part(s->op.id, table->folder, period);
+    return dr_set_has_text(&s->work->lost, key) ||
+           !tier_is_aged(period, dr_json_get_text(table->layout, "keep"),
+                         dr_queue_now(s->work->queue));
 }
 
 /* Makes the recorded parts from this round up to `upto` equal to the piles. */

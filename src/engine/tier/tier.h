@@ -61,14 +61,18 @@ DR_MUST enum dr_code dr_tier_sweep(struct dr_queue *q, const struct dr_tier_swee
     "NOT VERIFIED. Files of a cold tier may have the person, and drover cannot write them again. " \
     "Rewrite or delete them, and settle the erasure."
 
+/* Before an erasure becomes final: DR_REFUSED if rows of its people in a tier are held. */
+DR_MUST enum dr_code dr_tier_guard_erasure(struct dr_queue *q, const struct dr_erasure *e,
+                                           struct dr_err *err);
 /* Takes the people of an erasure that is becoming final out of all files that have an archive. If
  * that is damaged, it adds the files to the certificate instead. */
 DR_MUST enum dr_code dr_tier_erase(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err);
 /* The files that may have its people, and that nothing could be written again from:
- * [{"file", "reason"}]. Release *out also after a failure. */
+ * [{"file", "reason"}]. Release *out also after a failure. *has_files_out: any file may have them.
+ */
 DR_MUST enum dr_code dr_tier_find_unerasable(struct dr_queue *q, const struct dr_erasure *e,
-                                             json_t **out, struct dr_err *err);
+                                             json_t **out, bool *has_files_out, struct dr_err *err);
 /* DR_REFUSED while an erasure that is not final will need the operation's archive. */
 DR_MUST enum dr_code dr_tier_guard_archive(struct dr_queue *q, const struct dr_op *op,
                                            struct dr_err *err);

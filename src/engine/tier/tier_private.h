@@ -9,13 +9,19 @@
 struct tier_work {
     struct dr_queue *queue;
     struct dr_tier_caller caller;
-    bool is_repair; /* the place may lack the files of its record */
+    bool is_repair;     /* the place may lack the files of its record */
+    struct dr_set lost; /* in a repair: tier_name_part of each part that it has given up */
     /* Set by tier_work_in. */
     struct dr_tier_lock lock;
     struct dr_tier_io io;
     json_t *layouts; /* {FOLDER: layout} */
     dr_mono_ms asked_at, locked_at;
 };
+
+static inline char *tier_name_part(int64_t op_id, const char *folder, int32_t period)
+{
+    return dr_asprintf("%lld/%s/%d", (long long)op_id, folder, period);
+}
 
 typedef enum dr_code (*tier_task)(struct tier_work *w, void *arg, struct dr_err *err);
 /* Locks the place, removes its leftovers, runs the task, and records how that ended. */
@@ -85,6 +91,12 @@ DR_MUST enum dr_code tier_tidy_table(struct tier_work *w, const char *folder, st
 bool tier_is_longer(const char *keep, const char *other, dr_wall_ms now);
 /* Whether the rows of a dated period have reached this age. */
 bool tier_is_aged(int32_t period, const char *keep, dr_wall_ms now);
+
+/* ---- held.c ---- */
+
+/* DR_REFUSED if the erasure would take a held row out of the operation's files. */
+DR_MUST enum dr_code tier_guard_held_rows(struct dr_queue *q, const struct dr_op *op,
+                                          const struct dr_erasure *e, struct dr_err *err);
 
 /* ---- check.c ---- */
 

@@ -6,6 +6,7 @@
 #include "base/fault.h"
 #include "base/hash.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/operation/question.h"
 #include "engine/operation/show.h"
 #include "management/policy/policy_private.h"
@@ -125,9 +126,13 @@ enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out
 
 void dr_policy_tell_edit(const struct policy_edit *e, char reason_out[DR_REASON_BYTES])
 {
-    (void)snprintf(reason_out, DR_REASON_BYTES, "the edit of \"%s\" %s", e->key,
-                   e->scope == POLICY_WEAKER ? "weakens a safeguard"
-                                             : "may delete more than before");
+    const char *effect = "may delete more than before";
+    if (e->scope == POLICY_WEAKER) {
+        effect = "weakens a safeguard";
+    } else if (dr_starts_with(e->key, "tier_")) {
+        effect = "changes what the cold tier keeps";
+    }
+    (void)snprintf(reason_out, DR_REASON_BYTES, "the edit of \"%s\" %s", e->key, effect);
 }
 
 /* Only a run asks the store, so the last one tells what is known about the edit. Until then a

@@ -38,6 +38,14 @@ DR_MUST enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql
                                         const struct dr_sql_table *t, unsigned events,
                                         struct dr_err *err);
 
+/* Whether an archived row of `t`, with a value for each column of `shape`, would be held if it were
+ * still there. */
+DR_MUST enum dr_code dr_sql_legal_holds_row(struct dr_sqldb *db, const struct dr_sql_legal *l,
+                                            const struct dr_sql_table *t,
+                                            const struct dr_sql_shape *shape,
+                                            const struct dr_value *value, bool *is_held_out,
+                                            struct dr_err *err);
+
 /* For dr_sql_loader_obey. `holds` may be NULL, and is borrowed. */
 struct dr_sql_gate dr_sql_legal_gate(const struct dr_legal_holds *holds);
 

@@ -256,6 +256,45 @@ def an_erased_person_leaves_when_the_erasure_is_final(site):
     site.check(without=ANNS)
 
 
+@case(*ALL)
+def an_erasure_waits_for_a_hold_on_rows_that_are_only_in_the_tier(site):
+    site.move()
+    for name, where in (("of-bob", "id = 11 AND created < '2021-01-01'"), ("of-ann", "id = 20")):
+        site.run("legal-hold", "add", name, "--url", site.url, "--table", "events", "--where", where, "--note", "a")
+    erasure = site.erase_ann()["operation"]
+    site.run("subject", "finalize", erasure, "--yes", code=REFUSED)
+    assert 20 in site.tiered()
+    site.run("legal-hold", "release", "of-ann", "--yes")
+    site.run("subject", "finalize", erasure, "--yes")
+    site.check(without=ANNS)
+
+
+@case("sqlite")
+def children_leave_with_a_person_unless_their_table_was_renamed(site):
+    site.add_notes()
+    site.move("--with-children")
+    site.sql("ALTER TABLE notes RENAME TO remarks;")
+    same(len(site.erase_ann()["tier_files"]), len(site.files("notes")))
+    site.run("rollback", 2, "--yes")
+    site.sql("ALTER TABLE remarks RENAME TO notes;")
+    site.sql("DELETE FROM notes; DELETE FROM events WHERE email = 'ann@example.org';")  # the account is closed
+    erasure = site.erase_ann()
+    assert erasure["verified"], erasure
+    site.run("subject", "finalize", erasure["operation"], "--yes")
+    site.check(without=ANNS)
+    same([number for number, in site.read("event_id", "notes") if number in ANNS], [])
+
+
+@case("sqlite")
+def a_masked_column_that_is_renamed_does_not_become_readable(site):
+    site.add_notes()
+    site.sql("ALTER TABLE notes ADD email TEXT;")
+    site.move("--with-children", "--tier-mask", "email=hash", where="id < 50")
+    site.sql("ALTER TABLE events RENAME email TO contact;")
+    site.move("--with-children", "--tier-mask", "email=hash", code=REFUSED)
+    site.move("--with-children", "--tier-mask", "email=hash", "--tier-omit", "contact")
+
+
 @case("sqlite")
 def without_the_archive_the_certificate_names_the_files(site):
     site.move("--archive-days", 1)

@@ -27,6 +27,7 @@ struct sieve {
     struct tombstones *list;
     struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
     bool is_only_final;    /* erasures that can still be rolled back do not count */
+    int64_t due_id;        /* but for this one */
     bool needs_trace;
     const json_t *lost; /* in a rollback: see dr_undo */
     json_t *mentions;   /* in an undo: for dr_restore.mentions, by their place or document */
@@ -80,7 +81,7 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
         s->op != NULL && e->op_id != 0 && (e->op_id == s->op->id || e->op_id == s->op->parent_id);
     s->own = is_own ? *e : s->own;
     if (is_own || !erasure_is_in_force(e) ||
-        (s->is_only_final && !(e->is_closing && erasure_is_done(e)))) {
+        (s->is_only_final && e->id != s->due_id && !(e->is_closing && erasure_is_done(e)))) {
         return DR_OK;
     }
     bool is_past = false;
@@ -457,11 +458,11 @@ enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct 
     return rc;
 }
 
-enum dr_code dr_erasure_find_final(struct dr_queue *q, const struct dr_op *op,
+enum dr_code dr_erasure_find_final(struct dr_queue *q, const struct dr_op *op, int64_t due_id,
                                    struct dr_rows_sieve *out, struct dr_err *err)
 {
     const struct sieve wanted = {
-        .queue = q, .op = op, .origin.at = op->created_at, .is_only_final = true};
+        .queue = q, .op = op, .origin.at = op->created_at, .is_only_final = true, .due_id = due_id};
     struct sieve *s = NULL;
     *out = (struct dr_rows_sieve){0};
     DR_TRY(dr_erasure_check_none_lost(q, err));

@@ -14,10 +14,12 @@ struct dr_step_env;
 DR_MUST enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op,
                                      struct dr_rows *rows, struct dr_err *err);
 
-/* A sieve for SQL rows with only the erasures that are final, or becoming so. It borrows `op`, and
- * the caller destroys it. Zeroed if none concerns the archive. */
+/* A sieve for SQL rows with only the erasures that are final or becoming so, and the one with the
+ * id `due_id`, which may be 0. It borrows `op`, and the caller destroys it. Zeroed if none concerns
+ * the archive. */
 DR_MUST enum dr_code dr_erasure_find_final(struct dr_queue *q, const struct dr_op *op,
-                                           struct dr_rows_sieve *out, struct dr_err *err);
+                                           int64_t due_id, struct dr_rows_sieve *out,
+                                           struct dr_err *err);
 
 /* DR_REFUSED while a restored state lacks erasures, and nobody has accepted that. */
 DR_MUST enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err);

@@ -577,7 +577,8 @@ static enum dr_code count_archive(void *arg, const struct dr_op *op, struct dr_e
             ? tombstones_select_for(c->tombstones, c->queue, op, &is_concerned, err)
             : DR_OK;
     c->count += is_concerned;
-    c->until = is_concerned && op->archive_until > c->until ? op->archive_until : c->until;
+    const bool has_date = is_concerned && !op->is_kept_for_tier;
+    c->until = has_date && op->archive_until > c->until ? op->archive_until : c->until;
     return rc;
 }
 

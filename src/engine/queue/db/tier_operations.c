@@ -129,7 +129,7 @@ enum dr_code dr_q_fit_tier_archive(struct dr_queue *q, int64_t op_id, struct dr_
         " op_id=? AND facts LIKE '%\"keeps_archive\":true%'";
     static const char set[] =
         "UPDATE operations SET archive_days=?2, manifest_ended_at=0,"
-        " archive_until=greatest(?4, ?3 + CASE WHEN ended_at>0 THEN ended_at ELSE ?4 END)"
+        " archive_until=greatest(?5, ?3 + CASE WHEN ended_at>0 THEN ended_at ELSE ?4 END)"
         " WHERE id=?1 AND archive_expired=0 AND archive_days<>?2";
     int64_t is_needed = 0;
     uint64_t changed = 0;
@@ -137,9 +137,11 @@ enum dr_code dr_q_fit_tier_archive(struct dr_queue *q, int64_t op_id, struct dr_
     if (is_needed < 0) {
         return DR_OK;
     }
+    /* A date that is years ago would look like a wrong clock, and keep the archive. */
+    const dr_wall_ms now = dr_queue_now(q);
     const int64_t count = is_needed ? DR_ARCHIVE_DAYS_WITH_TIER : DR_ARCHIVE_DAYS_DEFAULT;
-    DR_TRY(dr_q_change(&q->w, &changed, err, set, "iiii", op_id, count, count * DR_DAY_MS,
-                       dr_queue_now(q)));
+    DR_TRY(dr_q_change(&q->w, &changed, err, set, "iiiii", op_id, count, count * DR_DAY_MS, now,
+                       now - DR_DAY_MS));
     return changed > 0 ? dr_q_revise(q, op_id, err) : DR_OK;
 }
 

@@ -47,6 +47,7 @@ struct certifier {
     json_t *links;                       /* whose rows stay by a decision */
     json_t *unreviewed;                  /* borrowed from the command; or NULL */
     size_t left_parents;                 /* so many rows of `found` come from the plan instead */
+    bool has_tier;                       /* a cold tier may have the people */
     bool has_copies;                     /* further ones are in the other copy of a reshard */
     bool has_repeated;                   /* and further ones repeat a masked value */
     json_int_t cleared, remaining, undecided;
@@ -437,7 +438,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "places_not_searched", json_integer(unsearched));
     dr_json_put(&facts, "older_archives", json_integer((json_int_t)c->older_archives));
     dr_json_put(&facts, "older_archives_until",
-                c->older_archives > 0 ? day_json(c->older_until) : json_null());
+                c->older_until > 0 ? day_json(c->older_until) : json_null());
     dr_json_put(&facts, "others", json_integer(dr_json_get_integer(command, "others")));
     dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
     (void)json_object_update(facts, json_object_get(command, "finish"));
@@ -458,6 +459,12 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "not_searched", json_incref(c->unsearched));
     dr_json_put(&facts, "partly_searched", json_incref(c->partly));
     (void)json_object_set(facts, "unreviewed", c->unreviewed);
+    if (c->has_tier) {
+        dr_json_put(
+            &facts, "cold_tier",
+            json_string(
+                "its files are written again without the person when the erasure becomes final"));
+    }
     if (json_array_size(c->tier_files) > 0) {
         dr_json_put(&facts, "tier_files", json_incref(c->tier_files));
     }
@@ -521,7 +528,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     }
     DR_TRY(
         dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
-    DR_TRY(dr_tier_find_unerasable(c->queue, &record, &c->tier_files, c->err));
+    DR_TRY(dr_tier_find_unerasable(c->queue, &record, &c->tier_files, &c->has_tier, c->err));
     DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
     if (dr_json_get_count(facts, "held") > 0 && json_object_get(command, "job") != NULL) {
         DR_TRY(save_job(c->queue, c->lease, json_object_get(command, "job"), c->err));

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps an erasure from taking held rows out of a cold tier.
+ *
+ * A hold is a condition for the database, and these rows have left it. So each row of the erased
+ * people is sent there once more, as values. That happens only while a hold keeps their archive. */
+#include <inttypes.h>
+
+#include "engine/legal/legal_hold.h"
+#include "engine/operation/stored.h"
+#include "engine/privacy/erasure/sieve.h"
+#include "engine/tier/tier_private.h"
+#include "sql/legal/legal.h"
+
+struct inquiry {
+    struct dr_queue *queue;
+    const struct dr_op *op;
+    struct dr_rows *rows;
+    struct dr_rows_sieve before, after; /* without the erasure, and with it */
+    /* From the first of its rows on. */
+    struct dr_store *store;
+    struct dr_sqldb *db;
+    struct dr_arena *arena;
+    const struct dr_archived_table *archived; /* the rest is about this one */
+    struct dr_sql_table *table;
+    struct dr_sql_legal legal;
+};
+
+static void dr_auto_inquiry(struct inquiry *n)
+{
+    dr_sql_table_destroy(n->table);
+    dr_arena_destroy(n->arena);
+    if (n->db != NULL) {
+        dr_sqldb_close(n->db);
+    }
+    dr_store_close(n->store);
+    dr_rows_sieve_fini(&n->before);
+    dr_rows_sieve_fini(&n->after);
+    dr_rows_close(n->rows);
+}
+
+static enum dr_code read_holds(struct inquiry *n, const struct dr_archived_table *archived,
+                               struct dr_err *err)
+{
+    if (n->store == NULL) {
+        DR_TRY(dr_store_open(n->op->store_url, &n->store, err));
+        DR_TRY(dr_legal_hold_apply_for(n->queue, n->op->store_url, true, n->store, err));
+        DR_TRY(dr_sqldb_open_any(n->op->store_url, &n->db, err));
+        n->arena = dr_arena_create(DR_ERR_BYTES);
+    }
+    dr_sql_table_destroy(n->table);
+    dr_arena_reset(n->arena);
+    n->table = NULL;
+    n->archived = archived;
+    DR_TRY(dr_sql_table_read(n->db, archived->shape.schema, archived->shape.table,
+                             DR_SQL_FOR_GUARDS, &n->table, err));
+    return dr_sql_legal_read(n->db, dr_store_legal_holds(n->store), n->table, n->arena, &n->legal,
+                             err);
+}
+
+static enum dr_code is_rejected(const struct dr_rows_sieve *sieve,
+                                const struct dr_archived_row *row, bool *out, struct dr_err *err)
+{
+    *out = false;
+    return sieve->rejects == NULL ? DR_OK : sieve->rejects(sieve->arg, row, out, err);
+}
+
+static enum dr_code check_row(struct inquiry *n, const struct dr_archived_row *row,
+                              bool *is_held_out, struct dr_err *err)
+{
+    bool has_left = false;
+    bool would_leave = false;
+    DR_TRY(is_rejected(&n->before, row, &has_left, err));
+    DR_TRY(has_left ? DR_OK : is_rejected(&n->after, row, &would_leave, err));
+    if (!would_leave) {
+        return DR_OK;
+    }
+    DR_TRY(n->archived == row->table ? DR_OK : read_holds(n, row->table, err));
+    return dr_sql_legal_holds_row(n->db, &n->legal, n->table, &row->table->shape, row->value,
+                                  is_held_out, err);
+}
+
+static enum dr_code find_held_row(struct inquiry *n, const struct dr_erasure *e, bool *is_held_out,
+                                  struct dr_err *err)
+{
+    const struct dr_archived_row *row = NULL;
+    DR_TRY(dr_erasure_find_final(n->queue, n->op, 0, &n->before, err));
+    DR_TRY(dr_erasure_find_final(n->queue, n->op, e->id, &n->after, err));
+    DR_TRY(dr_archive_view_open_whole(n->queue, n->op, &n->rows, err));
+    DR_TRY(dr_rows_next(n->rows, &row, err));
+    while (row != NULL && !*is_held_out) {
+        DR_TRY(check_row(n, row, is_held_out, err));
+        DR_TRY(dr_rows_next(n->rows, &row, err));
+    }
+    return DR_OK;
+}
+
+enum dr_code tier_guard_held_rows(struct dr_queue *q, const struct dr_op *op,
+                                  const struct dr_erasure *e, struct dr_err *err)
+{
+    DR_AUTO(inquiry) struct inquiry n = {.queue = q, .op = op};
+    bool is_held = false;
+    const enum dr_code rc = dr_legal_hold_guard_archive(q, op, err);
+    if (rc != DR_REFUSED) {
+        return rc;
+    }
+    dr_err_clear(err);
+    if (find_held_row(&n, e, &is_held, err) != DR_OK) {
+        dr_wrap(err,
+                "finding out whether the person's rows in the cold tier are under a legal hold");
+        return err->code;
+    }
+    if (is_held) {
+        return dr_fail(err, DR_REFUSED,
+                       "erasure %" PRId64 " cannot become final yet: rows of the person that "
+                       "operation %" PRId64 " has moved to a cold tier are under legal hold %s",
+                       e->op_id, op->id, n.legal.name != NULL ? n.legal.name : "");
+    }
+    return DR_OK;
+}
