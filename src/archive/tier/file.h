@@ -53,3 +53,19 @@ DR_MUST enum dr_code dr_tier_copy_parts(const struct dr_tier_io *io,
 /* Reads a whole file, with the same codes. */
 DR_MUST enum dr_code dr_tier_verify_file(const struct dr_tier_io *io,
                                          const struct dr_tier_file *file, struct dr_err *err);
+
+/* ---- writers.c ---- */
+
+enum { DR_TIER_WRITERS_MAX = 8 };
+
+struct dr_tier_writing {
+    size_t count;   /* of files */
+    size_t threads; /* at most DR_TIER_WRITERS_MAX */
+    /* Writes file `n` through `io`. Several threads call it at once. */
+    enum dr_code (*write)(void *arg, const struct dr_tier_io *io, size_t n, struct dr_err *err);
+    void *arg;
+};
+/* Writes all files, or gives the first failure. No write is in progress when it returns.
+ * io->go_on runs only on the calling thread. */
+DR_MUST enum dr_code dr_tier_write_files(const struct dr_tier_io *io,
+                                         const struct dr_tier_writing *writing, struct dr_err *err);

@@ -93,7 +93,11 @@ enum dr_code dr_tier_piles_add(struct dr_tier_piles *all, uint64_t key, const vo
     dr_append(&pile->tail, record, bytes);
     pile->count++;
     pile->digest = XXH3_64bits_withSeed(record, bytes, pile->digest);
+    pile->bytes += bytes;
     all->bytes += bytes;
+    if (bytes > all->longest_record_bytes) {
+        all->longest_record_bytes = bytes;
+    }
     all->memory_bytes += pile->tail.room - room_before;
     if (pile->tail.len >= CHUNK_BYTES) { /* half of the memory stays free for tails */
         const bool has_room = all->memory_bytes + pile->tail.len <= all->memory_bytes_max / 2;

@@ -10,7 +10,8 @@
 struct dr_tier_pile {
     uint64_t key;
     uint64_t count;  /* of its records */
-    uint64_t digest; /* of all of them, in their order */
+    uint64_t bytes;  /* of all of them */
+    uint64_t digest; /* of them, in their order */
     /* The rest is private. */
     struct dr_str tail; /* the records after those in `chunk` */
     struct dr_tier_chunk *chunk;
@@ -22,6 +23,7 @@ struct dr_tier_piles { /* zeroed, and with a limit, it is empty */
     struct dr_tier_pile *pile; /* in the order of their first records */
     size_t count;
     uint64_t bytes; /* of all records */
+    size_t longest_record_bytes;
     /* The rest is private. */
     size_t room, last, memory_bytes;
     struct dr_set keys;

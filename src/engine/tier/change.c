@@ -5,6 +5,8 @@
 #include "base/fault.h"
 #include "engine/tier/tier_private.h"
 
+enum { MIB = 1024 * 1024, LONG_ROW_BYTES = MIB, SMALL_PILE_BYTES = MIB, LARGE_FILE_WRITERS = 2 };
+
 void dr_auto_change(struct tier_change *c)
 {
     dr_tier_files_fini(&c->added);
@@ -83,20 +85,56 @@ enum dr_code tier_remove_leftovers(struct tier_work *w, struct dr_err *err)
     return dr_queue_tier_forget_leftovers(w->queue, &w->lock, err);
 }
 
-static enum dr_code write_file(struct tier_change *c, const struct tier_work *w, size_t n,
-                               struct dr_err *err)
+struct writing {
+    const struct tier_change *change;
+    _Atomic uint64_t raw_values;
+};
+
+/* Runs on several threads at once. */
+static enum dr_code write_file(void *arg, const struct dr_tier_io *io, size_t n, struct dr_err *err)
 {
+    struct writing *writing = arg;
+    const struct tier_change *c = writing->change;
     const struct tier_source *s = &c->source[n];
     struct dr_tier_file *file = c->added.at[n];
     if (s->pile != NULL) {
-        return dr_tier_write_pile(&w->io, s->table, c->piles, s->pile, file, &c->raw_values, err);
+        uint64_t raw_values = 0;
+        DR_TRY(dr_tier_write_pile(io, s->table, c->piles, s->pile, file, &raw_values, err));
+        writing->raw_values += raw_values;
+        return dr_fault_pass("tier.written", err);
     }
     const enum dr_code rc =
-        dr_tier_copy_parts(&w->io, c->removed + s->removed_from, s->removed_count, file, err);
+        dr_tier_copy_parts(io, c->removed + s->removed_from, s->removed_count, file, err);
     if (rc == DR_CORRUPT || rc == DR_NOT_FOUND) {
         dr_wrap(err, "run drover tier --repair");
     }
-    return rc;
+    return rc == DR_OK ? dr_fault_pass("tier.written", err) : rc;
+}
+
+/* Memory sets the limit. Small files take little, and mostly wait for the disk or the bucket. */
+static size_t count_writers(const struct tier_change *c)
+{
+    if (c->piles != NULL && c->piles->longest_record_bytes > LONG_ROW_BYTES) {
+        return 1;
+    }
+    for (size_t i = 0; i < c->added.count; i++) {
+        const struct dr_tier_pile *pile = c->source[i].pile;
+        if (pile == NULL || pile->bytes > SMALL_PILE_BYTES) {
+            return LARGE_FILE_WRITERS;
+        }
+    }
+    return DR_TIER_WRITERS_MAX;
+}
+
+static enum dr_code write_files(struct tier_change *c, const struct tier_work *w,
+                                struct dr_err *err)
+{
+    struct writing writing = {.change = c};
+    const struct dr_tier_writing files = {
+        .count = c->added.count, .threads = count_writers(c), .write = write_file, .arg = &writing};
+    DR_TRY(dr_tier_write_files(&w->io, &files, err));
+    c->raw_values += writing.raw_values;
+    return DR_OK;
 }
 
 enum dr_code tier_change_apply(struct tier_change *c, struct tier_work *w, struct dr_err *err)
@@ -108,10 +146,7 @@ enum dr_code tier_change_apply(struct tier_change *c, struct tier_work *w, struc
     }
     DR_TRY(dr_queue_tier_begin_swap(w->queue, &w->lock, &swap, err));
     dr_fault_point("tier.begun");
-    for (size_t i = 0; i < c->added.count; i++) {
-        DR_TRY(write_file(c, w, i, err));
-        DR_TRY(dr_fault_pass("tier.written", err));
-    }
+    DR_TRY(write_files(c, w, err));
     DR_TRY(dr_queue_tier_commit_swap(w->queue, &w->lock, &swap, err));
     dr_fault_point("tier.committed");
     return swap.removed_count > 0 ? tier_remove_leftovers(w, err) : DR_OK;
