@@ -5,13 +5,14 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "archive/tier/spill_private.h"
 #include "base/append.h"
 #include "base/array.h"
 
 enum { CHUNK_BYTES = 250 * 1024 };
 
 struct dr_tier_chunk {
-    char *data;      /* NULL: it is in the spool */
+    char *data;      /* NULL: it is in the spill */
     uint64_t number; /* there */
     size_t bytes;
 };
@@ -28,7 +29,7 @@ void dr_tier_piles_clear(struct dr_tier_piles *all)
     }
     dr_free(all->pile);
     dr_set_fini(&all->keys);
-    dr_spool_destroy(all->spool);
+    tier_spill_destroy(all->spill);
     *all = (struct dr_tier_piles){.memory_bytes_max = all->memory_bytes_max};
 }
 
@@ -62,9 +63,8 @@ static enum dr_code seal(struct dr_tier_piles *all, struct dr_tier_pile *pile, b
         chunk.data = dr_memdup(pile->tail.data, chunk.bytes);
         all->memory_bytes += chunk.bytes;
     } else {
-        all->spool = all->spool != NULL ? all->spool : dr_spool_create();
-        chunk.number = dr_spool_count(all->spool);
-        DR_TRY(dr_spool_add_bytes(all->spool, pile->tail.data, chunk.bytes, err));
+        all->spill = all->spill != NULL ? all->spill : tier_spill_create();
+        DR_TRY(tier_spill_add(all->spill, pile->tail.data, chunk.bytes, &chunk.number, err));
     }
     DR_ARRAY_GROW(pile->chunk, pile->chunk_count, pile->chunk_room);
     pile->chunk[pile->chunk_count++] = chunk;
@@ -124,7 +124,7 @@ enum dr_code dr_tier_piles_read(const struct dr_tier_piles *all, const struct dr
         const struct dr_tier_chunk *chunk = &pile->chunk[i];
         DR_AUTO(free) char *loaded = NULL;
         if (chunk->data == NULL) {
-            DR_TRY(dr_spool_read(all->spool, chunk->number, &loaded, err));
+            DR_TRY(tier_spill_read(all->spill, chunk->number, &loaded, err));
         }
         DR_TRY(read_records(loaded != NULL ? loaded : chunk->data, chunk->bytes, take, arg, err));
     }

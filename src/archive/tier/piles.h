@@ -3,8 +3,8 @@
  * file (base/spool.h). One thread at a time. */
 #pragma once
 
+#include "base/err.h"
 #include "base/set.h"
-#include "base/spool.h"
 #include "base/str.h"
 
 struct dr_tier_pile {
@@ -27,7 +27,7 @@ struct dr_tier_piles { /* zeroed, and with a limit, it is empty */
     /* The rest is private. */
     size_t room, last, memory_bytes;
     struct dr_set keys;
-    struct dr_spool *spool;
+    struct tier_spill *spill;
 };
 void dr_tier_piles_clear(struct dr_tier_piles *all); /* frees the memory, and keeps the limit */
 
