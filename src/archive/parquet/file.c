@@ -32,6 +32,8 @@ struct parquet_writer {
     bool is_row_huge;
     size_t group_count;
     struct dr_str groups; /* the footer's RowGroup of each */
+    parquet_drain drain;  /* may be NULL */
+    void *drain_arg;
 };
 
 void parquet_destroy(struct parquet_writer *w)
@@ -75,6 +77,12 @@ struct parquet_writer *parquet_create(const struct parquet_field *field, uint32_
     return w;
 }
 
+void parquet_set_drain(struct parquet_writer *w, parquet_drain drain, void *arg)
+{
+    w->drain = drain;
+    w->drain_arg = arg;
+}
+
 /* ---- row groups ---- */
 
 /* Adds the row group whose chunks have been written to the footer. */
@@ -114,6 +122,7 @@ enum dr_code parquet_end_group(struct parquet_writer *w, struct dr_str *out, str
     }
     for (uint32_t i = 0; i < w->column_count; i++) {
         parquet_column_write(&w->column[i], &w->packer, out);
+        DR_TRY(w->drain == NULL ? DR_OK : w->drain(w->drain_arg, err));
     }
     return describe_group(w, err);
 }

@@ -90,6 +90,11 @@ struct parquet_writer *parquet_create(const struct parquet_field *field, uint32_
 void parquet_destroy(struct parquet_writer *w); /* accepts NULL */
 DR_DEFINE_AUTO(parquet, struct parquet_writer *, parquet_destroy)
 
+/* Lets the caller empty `out` after each column of a row group, so that the group is not in memory
+ * twice. A failure ends the call that was writing the group. */
+typedef enum dr_code (*parquet_drain)(void *arg, struct dr_err *err);
+void parquet_set_drain(struct parquet_writer *w, parquet_drain drain, void *arg);
+
 /* A row is parquet_begin_row, parquet_add_value for each column in order, and parquet_end_row.
  * `bytes` is roughly the size of its values. `v` is NULL for NULL. */
 DR_MUST enum dr_code parquet_begin_row(struct parquet_writer *w, size_t bytes, struct dr_str *out,

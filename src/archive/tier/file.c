@@ -5,7 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-enum { MIB = 1024 * 1024, MAGIC_BYTES = 4, FOOTER_BYTES_MAX = 64 * MIB };
+enum { MIB = 1024 * 1024, MAGIC_BYTES = 4, FOOTER_BYTES_MAX = 64 * MIB, DRAIN_BYTES_MIN = MIB / 8 };
 
 /* DuckDB's own size of a row group, which is what it skips and what it gives to one thread. */
 static const struct parquet_limits limits = {.group_rows = 122880, .group_bytes = 6UL * MIB};
@@ -54,6 +54,13 @@ static enum dr_code flush(struct output *o, struct dr_err *err)
     return DR_OK;
 }
 
+/* Small columns wait for the next, which saves writes. */
+static enum dr_code drain(void *output, struct dr_err *err)
+{
+    struct output *o = output;
+    return o->pending.len >= DRAIN_BYTES_MIN ? flush(o, err) : DR_OK;
+}
+
 static uint64_t take_checksum(struct output *o)
 {
     const uint64_t checksum = XXH3_64bits_digest(o->hash);
@@ -78,6 +85,7 @@ static enum dr_code begin_file(struct output *o, struct dr_err *err)
     if (o->writer == NULL || o->hash == NULL) {
         return dr_fail_nomem(err);
     }
+    parquet_set_drain(o->writer, drain, o);
     (void)XXH3_64bits_reset(o->hash);
     o->file->bytes = 0;
     DR_TRY(dr_tier_upload_create(o->io->place, o->file->name, &o->upload, err));
