@@ -123,10 +123,12 @@ enum dr_code dr_tier_piles_read(const struct dr_tier_piles *all, const struct dr
     for (size_t i = 0; i < pile->chunk_count; i++) {
         const struct dr_tier_chunk *chunk = &pile->chunk[i];
         DR_AUTO(free) char *loaded = NULL;
-        if (chunk->data == NULL) {
+        const char *data = chunk->data;
+        if (data == NULL) {
             DR_TRY(tier_spill_read(all->spill, chunk->number, &loaded, err));
+            data = loaded;
         }
-        DR_TRY(read_records(loaded != NULL ? loaded : chunk->data, chunk->bytes, take, arg, err));
+        DR_TRY(read_records(data, chunk->bytes, take, arg, err));
     }
     return read_records(pile->tail.data, pile->tail.len, take, arg, err);
 }
