@@ -5,13 +5,14 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "archive/tier/spill_private.h"
 #include "base/append.h"
 #include "base/array.h"
 
 enum { CHUNK_BYTES = 250 * 1024 };
 
 struct dr_tier_chunk {
-    char *data;      /* NULL: it is in the spool */
+    char *data;      /* NULL: it is in the spill */
     uint64_t number; /* there */
     size_t bytes;
 };
@@ -28,7 +29,7 @@ void dr_tier_piles_clear(struct dr_tier_piles *all)
     }
     dr_free(all->pile);
     dr_set_fini(&all->keys);
-    dr_spool_destroy(all->spool);
+    tier_spill_destroy(all->spill);
     *all = (struct dr_tier_piles){.memory_bytes_max = all->memory_bytes_max};
 }
 
@@ -62,9 +63,8 @@ static enum dr_code seal(struct dr_tier_piles *all, struct dr_tier_pile *pile, b
         chunk.data = dr_memdup(pile->tail.data, chunk.bytes);
         all->memory_bytes += chunk.bytes;
     } else {
-        all->spool = all->spool != NULL ? all->spool : dr_spool_create();
-        chunk.number = dr_spool_count(all->spool);
-        DR_TRY(dr_spool_add_bytes(all->spool, pile->tail.data, chunk.bytes, err));
+        all->spill = all->spill != NULL ? all->spill : tier_spill_create();
+        DR_TRY(tier_spill_add(all->spill, pile->tail.data, chunk.bytes, &chunk.number, err));
     }
     DR_ARRAY_GROW(pile->chunk, pile->chunk_count, pile->chunk_room);
     pile->chunk[pile->chunk_count++] = chunk;
@@ -93,7 +93,11 @@ enum dr_code dr_tier_piles_add(struct dr_tier_piles *all, uint64_t key, const vo
     dr_append(&pile->tail, record, bytes);
     pile->count++;
     pile->digest = XXH3_64bits_withSeed(record, bytes, pile->digest);
+    pile->bytes += bytes;
     all->bytes += bytes;
+    if (bytes > all->longest_record_bytes) {
+        all->longest_record_bytes = bytes;
+    }
     all->memory_bytes += pile->tail.room - room_before;
     if (pile->tail.len >= CHUNK_BYTES) { /* half of the memory stays free for tails */
         const bool has_room = all->memory_bytes + pile->tail.len <= all->memory_bytes_max / 2;
@@ -119,10 +123,12 @@ enum dr_code dr_tier_piles_read(const struct dr_tier_piles *all, const struct dr
     for (size_t i = 0; i < pile->chunk_count; i++) {
         const struct dr_tier_chunk *chunk = &pile->chunk[i];
         DR_AUTO(free) char *loaded = NULL;
-        if (chunk->data == NULL) {
-            DR_TRY(dr_spool_read(all->spool, chunk->number, &loaded, err));
+        const char *data = chunk->data;
+        if (data == NULL) {
+            DR_TRY(tier_spill_read(all->spill, chunk->number, &loaded, err));
+            data = loaded;
         }
-        DR_TRY(read_records(loaded != NULL ? loaded : chunk->data, chunk->bytes, take, arg, err));
+        DR_TRY(read_records(data, chunk->bytes, take, arg, err));
     }
     return read_records(pile->tail.data, pile->tail.len, take, arg, err);
 }
