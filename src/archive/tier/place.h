@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The files of a tier, in a folder or a bucket. A file appears whole or not at all, and is never
- * changed. Names are relative to the place. Calls block; one thread per place. */
+ * changed. Names are relative to the place. Calls block. Threads may share a place, but not an
+ * upload. */
 #pragma once
 
 #include "base/err.h"

@@ -12,7 +12,6 @@
 struct team {
     const struct dr_tier_io *io;
     const struct dr_tier_writing *writing;
-    const char *place_name;
     pthread_mutex_t mutex; /* for all that follows */
     pthread_cond_t has_news, has_answer;
     size_t next_file, running;
@@ -57,9 +56,7 @@ static bool take_file(struct team *t, size_t *n_out)
 
 static enum dr_code write_share(struct team *t, struct dr_err *err)
 {
-    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
-    DR_TRY(dr_tier_place_open(t->place_name, &place, err));
-    const struct dr_tier_io io = {.place = place, .go_on = ask_caller, .arg = t};
+    const struct dr_tier_io io = {.place = t->io->place, .go_on = ask_caller, .arg = t};
     for (size_t n = 0; take_file(t, &n);) {
         DR_TRY(t->writing->write(t->writing->arg, &io, n, err));
     }
@@ -124,7 +121,6 @@ enum dr_code dr_tier_write_files(const struct dr_tier_io *io, const struct dr_ti
 {
     struct team t = {.io = io,
                      .writing = writing,
-                     .place_name = dr_tier_place_name(io->place),
                      .mutex = PTHREAD_MUTEX_INITIALIZER,
                      .has_news = PTHREAD_COND_INITIALIZER,
                      .has_answer = PTHREAD_COND_INITIALIZER};

@@ -73,9 +73,8 @@ struct dr_request {
     struct dr_child_rehearsals children; /* set by the survey */
 
     const struct dr_tier_settings *tier; /* NULL: it has no cold tier */
-    bool allow_unencrypted_tier;
 
-    bool allow_scan;
+    bool allow_scan, allow_unencrypted_tier;
     /* See dr_request_read_sql_consent. */
     bool allow_triggers, allow_row_security, allow_misfits, analyze;
     bool undo_without_triggers;

@@ -326,7 +326,7 @@ enum dr_code tier_sync_op(struct tier_work *w, int64_t op_id, struct dr_err *err
     DR_AUTO(sync)
     struct sync s = {.work = w,
                      .arena = dr_arena_create(ARENA_BYTES),
-                     .piles.memory_bytes_max = PILES_BYTES_MAX};
+                     .piles.memory_bytes_max = dr_fault_limit("tier.piles_bytes", PILES_BYTES_MAX)};
     DR_TRY(dr_queue_tier_op(w->queue, op_id, &s.tier, err));
     DR_TRY(tier_find_archive(w->queue, op_id, &s.op, err));
     if (s.op.id != 0 && s.op.started_at != 0) {

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: long tsan=outgrow threads=src/archive/tier/writers.c threads=src/archive/tier/spill.c
 """A cold tier in a folder has each deleted row once, among kills, stops, rollbacks, erasures, holds and ages.
 DuckDB reads the files."""
 import json
@@ -12,8 +12,9 @@ import sys
 import paths  # noqa: F401
 from sql_site import Site
 from fake_clock import later
-from harness import (ALL, DAMAGED, DROVER, INPUT, KILLED, REFUSED, SUPPORT, USAGE, ask, ask_json, case, run_cases,
-                     run_command, run_drover, same, serving, skip_suite_if, start_command, until)
+from parquet_readers import duckdb, find_duckdb
+from harness import (ALL, DAMAGED, DROVER, INPUT, KILLED, REFUSED, USAGE, ask, ask_json, case, run_cases, run_drover,
+                     same, serving, start_command, until)
 
 ROWS = 600
 OLD = "created < '2020-05-01'"  # 484 rows, in four months
@@ -21,12 +22,7 @@ ANNS = range(10, ROWS + 1, 10)
 TIER_POINTS = ("tier.locked", "tier.begun", "tier.written@2", "tier.committed", "tier.projected")
 
 
-def duckdb(query):
-    said = run_command([os.environ["DUCKDB"], "-no-init", "-bail", "-json"], input=query).stdout
-    return json.loads(said or "[]", object_pairs_hook=lambda pairs: [value for _, value in pairs])
-
-
-class Lake(Site):
+class Events(Site):
     """Four events a day from 1 January 2020 on. Every tenth is Ann's."""
 
     def reset(self):
@@ -90,8 +86,8 @@ class Lake(Site):
         return self.json("status", operation)
 
 
-def open_lake(kind, folder):
-    return Lake(kind, os.path.join(folder, kind))
+def open_events(kind, folder):
+    return Events(kind, os.path.join(folder, kind))
 
 
 # ---- each row once ----
@@ -115,6 +111,14 @@ def rows_go_to_their_month_and_come_back(site):
     same(site.tiered(), [7])
     site.check()
     assert "kept_for_tier" not in site.archive(1) and site.archive(4)["kept_for_tier"]
+
+
+@case("sqlite")
+def rows_that_outgrow_the_memory_wait_in_a_temporary_file(site):
+    site.sql("UPDATE events SET email = hex(randomblob(3000));")
+    twin = sorted(site.rows("events", OLD, "email"))
+    site.move(fault="tier.piles_bytes=limit:100000")
+    same([email for email, in site.read("email")], twin)
 
 
 @case("sqlite", long=["postgres"])
@@ -228,7 +232,8 @@ def encrypted_archives_need_consent_and_columns_can_be_hidden(site):
     site.run("key", "create", key)
     refusal = json.loads(site.move("--key-file", key, "--json", code=REFUSED).stderr.splitlines()[-1])
     assert "allow_unencrypted_tier" in [one["key"] for one in refusal["error"]["refusals"]], refusal
-    site.move("--key-file", key, "--allow-unencrypted-tier", "--tier-mask", "events.email=hash", "--tier-omit", "created")
+    site.move("--key-file", key, "--allow-unencrypted-tier", "--tier-mask", "events.email=hash",
+              "--tier-omit", "created")
     same([name for name, *_ in duckdb(f"FROM (DESCRIBE FROM '{site.files()[0]}')")],
          ["id", "email", "drover_raw", "month"])
     tokens = site.read("DISTINCT email")
@@ -434,7 +439,5 @@ def a_policy_has_its_tier_beside_its_file(site):
 
 
 if __name__ == "__main__":
-    found = run_command([SUPPORT / "conda.sh", "bin", "duckdb"], code=None)
-    skip_suite_if(found.returncode and found.stdout.strip(), "the cold tier, read by DuckDB")
-    os.environ["DUCKDB"] = f"{found.stdout.strip()}/duckdb"
-    sys.exit(run_cases(open_lake))
+    find_duckdb("the cold tier, read by DuckDB")
+    sys.exit(run_cases(open_events))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_tier long npm
+# labels: long npm
 """Cold tiers as other programs read them. For DuckDB and for hyparquet, table plus tier equals a twin that was never
 purged: with every type and form of time, after compaction and migrations, and with children and whole partitions."""
 import json
