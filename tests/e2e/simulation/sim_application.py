@@ -16,12 +16,13 @@ POLICY, POLICY_AGE_DAYS = "old-log", 30
 # ask for the same work instead.
 CONFIGURATION = """\
 maintenance: {enabled: false, expire_archives: true}
+tiers: ["$PWD/tier"]
 stores:
   app: {url: "$URL"}
 """
 POLICIES = """\
 policies:
-  {name}: {{store: app, table: log, older_than: {{column: created, age: {age}d}}, schedule: "0 0 1 {month} *"}}
+  {name}: {{store: app, table: log, older_than: {{column: created, age: {age}d}}, schedule: "0 0 1 {month} *"{more}}}
 """
 MAP = """\
 version: 2
@@ -169,12 +170,18 @@ class Application:
         return self.database.read() | {(place.TABLE, row["id"]): row for place in self.places for row in place.read()}
 
     def write_files(self):
-        last_month = (datetime.date.today().month - 2) % 12 + 1  # so that no daemon finds the policy due
-        addresses = {"URL": self.database.url} | {place.VARIABLE: place.url for place in self.places}
+        addresses = {"URL": self.database.url, "PWD": self.terminal.folder}
+        addresses |= {place.VARIABLE: place.url for place in self.places}
         stores = "".join(f'  {place.TABLE}: {{url: "${place.VARIABLE}"}}\n' for place in self.places)
         self.terminal.write("data/drover.yaml", CONFIGURATION + stores, addresses)
-        self.terminal.write("data/policies.yaml", POLICIES.format(name=POLICY, age=POLICY_AGE_DAYS, month=last_month))
+        self.write_policy({})
         self.write_map(MAP)
+
+    def write_policy(self, keys):
+        last_month = (datetime.date.today().month - 2) % 12 + 1  # so that no daemon finds the policy due
+        more = "".join(f", {key}: {value}" for key, value in keys.items())
+        self.terminal.write("data/policies.yaml",
+                            POLICIES.format(name=POLICY, age=POLICY_AGE_DAYS, month=last_month, more=more))
 
     def write_map(self, text):
         places = "".join(f"  {place.TABLE}: {place.PLACE}\n" for place in self.places)

@@ -9,6 +9,7 @@ INVARIANTS = {
     5: 'Every "done", "verified" and count equals the model\'s.',
     6: "Whatever waits for a person shows in health, and nothing else does.",
     7: "A command does nothing lasting that its plan did not announce.",
+    8: "The cold tier has each deleted row once, until the row is put back or its person is finally erased.",
 }
 
 

@@ -10,10 +10,22 @@ from sim_history import History
 
 STEPS_PER_HISTORY = 24
 SHARE_WITH_LINKS = 0.5  # of the histories; the others begin with a map of version 2
+SHARE_WITH_A_TIER = 0.4  # of the histories
+SHARE_OF_TIER_KILLS = 0.25  # of their steps that can write to it
 SHRINK_SECONDS_MAX = 120
 
 
-def draw(seed):
+def with_a_tier(moves, dice):
+    def perhaps_killed(function, choices):
+        if function in sim_steps.STEPS_THAT_WRITE_A_TIER and dice.random() < SHARE_OF_TIER_KILLS:
+            return function, choices | {"way": dice.choice(sim_steps.TIER_KILLS)}
+        return function, choices
+
+    settings = {"archive_days": dice.choice([None, None, 30]), "has_small_rounds": dice.choice([False, True])}
+    return [(sim_steps.begin_with_a_tier, settings), *(perhaps_killed(*move) for move in moves)]
+
+
+def draw(seed, always_has_a_tier=False):
     """A history is a list of moves, and a move is a step with its choices. As in swarm testing, each history prefers
     some steps and leaves out others, so that rare steps meet each other."""
     dice = random.Random(seed)
@@ -22,7 +34,8 @@ def draw(seed):
              for step in dice.choices(sim_steps.STEPS, weights, k=STEPS_PER_HISTORY)]
     if dice.random() < SHARE_WITH_LINKS:
         moves[0] = sim_steps.begin_with_links, {}
-    return moves
+    has_a_tier = dice.random() < SHARE_WITH_A_TIER
+    return with_a_tier(moves, dice) if has_a_tier or always_has_a_tier else moves
 
 
 class Game:

@@ -8,14 +8,15 @@ import shutil
 from harness import until
 from sim_application import Application
 from sim_database import ENGINES
-from sim_model import Model
+from sim_model import ARCHIVE_DAYS, Model
 from sim_places import Visits
 from sim_reports import Reports
 from sim_rows import keys_of, orphans, with_descendants
 from sim_shapes import shapes_met
 from sim_terminal import Terminal
+from sim_tier import Tier
 
-UNDO_LINE = re.compile(r"undo until (\S+ \S+)Z: drover (rollback .*)")  # wording: the line is pasted as printed
+UNDO_LINE = re.compile(r"undo(?: until (\S+ \S+)Z)?: drover (rollback .*)")  # wording: it is pasted as printed
 AT_WORK = ("queued", "running", "pausing", "stopping", "rolling back")
 
 
@@ -33,7 +34,8 @@ class History:
         self.terminal.run("subject", "review", "--quiet")
         self.terminal.record("# The history begins.")
         self.model = Model(self.read_rows(), violate)
-        self.reports = Reports(self.model, self.terminal, places)
+        self.tier = Tier(self.model, self.terminal)
+        self.reports = Reports(self.model, self.terminal, places, self.tier)
         self.schema = self.database.read_schema()
         self.numbers = set()  # of all operations that there have been
         self.copy = None  # a backup, or a replica that lags
@@ -58,8 +60,8 @@ class History:
         until(is_idle, seconds=60, pause=0.05, what="an idle daemon", ignoring=(OSError, http.client.HTTPException))
 
     def has_cleanups_due(self):
-        """Only a purge of a blocked index has one. A daemon runs it a moment after the operation's end."""
-        if not any(place.generation for place in self.search_places()):
+        """Only a purge with a tier or of a blocked index has one. A daemon runs it a moment after the purge's end."""
+        if not self.tier.is_used and not any(place.generation for place in self.search_places()):
             return False
         warnings = self.terminal.ask("health", "--json").json.get("warnings", [])
         return any(warning["type"] == "orphaned_resources" for warning in warnings)
@@ -129,7 +131,7 @@ class History:
     def check_answers(self):
         self.reports.check_health()
         self.reports.check_export()
-        self.met |= set(shapes_met(self))
+        self.met |= set(shapes_met(self)) | self.tier.check()
 
     def adopt(self, new, listed):
         numbers = sorted(listed.keys() - self.numbers)
@@ -143,13 +145,18 @@ class History:
         return [new] if new.is_wanted else []
 
     def read_undo_line(self, answer):
+        """A purge with a tier prints no date. Its archive lasts at least the usual time."""
+        usual_date = self.model.now() + datetime.timedelta(ARCHIVE_DAYS)
         for date, line in UNDO_LINE.findall(answer.errors):
             for operation in self.model.operations:
-                if line.split()[1] == str(operation.number):
-                    operation.undo_line, operation.undo_until = line, datetime.datetime.fromisoformat(date)
+                if line.split()[1] == str(operation.number) and (date or self.tier.takes(operation.job)):
+                    operation.undo_line = line
+                    operation.undo_until = datetime.datetime.fromisoformat(date) if date else usual_date
 
     def judge_status(self, operation, shown, has_worked, may_expire):
         earlier, operation.shown = operation.shown, shown
+        operation.last_status = operation.status or operation.last_status
+        operation.was_told_to_expire |= may_expire
         if has_worked and (shown.get("status") != earlier.get("status") or operation.is_unfinished()):
             operation.stopped_at = self.model.now()
         if (has_worked or shown.get("status") != earlier.get("status")) and shown and not operation.is_rolling_back:

@@ -7,6 +7,8 @@ import datetime
 from sim_rows import changed_keys
 from sim_undo import Undo
 
+ARCHIVE_DAYS = 30
+
 
 class Model:
     def __init__(self, rows, violate):
@@ -19,6 +21,9 @@ class Model:
 
     def now(self):
         return datetime.datetime.utcnow() + datetime.timedelta(self.days)
+
+    def is_past_its_date(self, operation):
+        return self.now() >= (operation.undo_until or operation.planned_at + datetime.timedelta(ARCHIVE_DAYS))
 
     def held(self):
         return {key for hold in self.holds.values() for key in hold.held(self.rows)}

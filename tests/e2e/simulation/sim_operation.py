@@ -19,6 +19,7 @@ class Change:
     before: dict
     after: dict  # None if the row was deleted
     is_doubtful: bool = False  # perhaps it is archived without having happened, or a failover has lost it
+    is_lost: bool = False  # by a failover
     is_undone: bool = False
     has_new_stamp: bool = False  # its undo has fired a trigger, so it may count as a conflict
     was_in_place: bool = False  # an undo has found the row as it was before, whoever made it so
@@ -44,11 +45,12 @@ class Operation:
         self.has_met_changes = False  # while it was unfinished, others have changed its rows or the schema
         self.is_disturbed = False  # something else has happened since its rollback was interrupted
         self.shown = {}  # what `drover status` last said
+        self.last_status = None  # outlasts the operation's records
         self.undo_line, self.undo_until = None, None
         self.planned_at = now
         self.stopped_at = now  # when it last worked
         self.work_days = {now.date()}  # from its plan to its end, without its rollback
-        self.is_expired = False
+        self.is_expired = self.was_told_to_expire = False
         self.took_most = False  # of its table
         self.is_verified = None  # of an erasure that is done. It outlasts the operation's records.
         self.is_settled = False
@@ -149,6 +151,6 @@ class Operation:
         """These tables have gone back to an earlier moment."""
         for change in self.changes:
             if change.order > order and change.key[0] in tables and not change.is_doubtful:
-                change.is_doubtful, self.is_exact = True, False
+                change.is_doubtful, change.is_lost, self.is_exact = True, True, False
                 if must_repeat and (change.key, id(change.stage)) in self.planned:
                     self.pending.add((change.key, id(change.stage)))

@@ -10,7 +10,7 @@ from harness import DONE, NOT_FOUND, UNHEALTHY
 from sim_application import LATE_LINKS
 from sim_undo import is_back, with_mention
 
-ARCHIVE_DAYS, ERASURE_DAYS_MAX = 30, 31
+ERASURE_DAYS_MAX = 31
 INTERRUPTED = {"owner_missing", "stuck_operations", "dead_workers"}
 BLOCKED = {"failed_operations", "quarantine"}
 ROLLBACK_BLOCKED = {"incomplete_rollbacks", "rollback_failures"}
@@ -32,8 +32,9 @@ def must_settle(repeat, erasure):
 
 
 class Reports:
-    def __init__(self, model, terminal, places):
+    def __init__(self, model, terminal, places, tier):
         self.model, self.terminal, self.violate = model, terminal, model.violate
+        self.tier = tier
         self.places = {place.TABLE: place for place in places}
 
     def ask(self, *words, codes=(DONE,)):
@@ -49,9 +50,7 @@ class Reports:
         return (self.model.now() - moment) / datetime.timedelta(1)
 
     def is_past_its_date(self, operation):
-        if operation.undo_until:
-            return self.model.now() >= operation.undo_until
-        return self.days_since(operation.planned_at) >= ARCHIVE_DAYS
+        return self.model.is_past_its_date(operation) and not self.tier.must_keep_archive(operation)
 
     # Counts
 

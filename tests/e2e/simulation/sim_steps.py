@@ -39,6 +39,8 @@ KILLS = [",".join(f"{point}@{n}=kill" for point in points) for points, count in 
 PRUNE_KILLS = ["queue.prune.uncommitted=kill", "queue.summaries.uncommitted=kill",
                *(f"queue.commit.after@{n}=kill" for n in range(1, 5))]
 MOVE_KILLS = ["migrate.closed=kill", "migrate.copied=kill"]
+TIER_KILLS = ["tier.locked=kill", "tier.projected=kill",
+              *(f"tier.{point}@{n}=kill" for point in ("begun", "written", "committed", "removed") for n in (1, 2))]
 CTRL_C, HTTP = "Ctrl-C", "HTTP"
 WAYS = [None] * 40 + KILLS + [HTTP] * 15 + [CTRL_C] * 5  # in which a command is given
 BACK = [0, 0, 0, 0, 1, 1, 2, 3]  # how far an operation is from the newest that fits
@@ -77,20 +79,20 @@ def expect(history, answer, codes, name, invariant=5):
 def fault_of(history, way):
     """One operation at a time is interrupted, or the model could not tell whose work a daemon does."""
     is_alone = not history.terminal.has_daemon() and not history.model.unfinished()
-    return way if way in KILLS and is_alone else None
+    return way if way in KILLS + TIER_KILLS and is_alone else None
 
 
 # Jobs
 
 def give_job(history, job, way):
-    terminal = history.terminal
+    terminal, words = history.terminal, [*job.words(), *history.tier.words(job)]
     job.prepare(terminal, history.database.site.dialect)
     if way == HTTP and terminal.has_daemon() and job.as_json():
-        return terminal.post("/operations", job.as_json())
+        return terminal.post("/operations", job.as_json() | history.tier.keys(job))
     if way == CTRL_C and type(job) is Purge and not history.model.unfinished():
-        slow_job = [*job.words(), "--rate", "3"]
+        slow_job = [*words, "--rate", "3"]
         return terminal.run_until_ctrl_c(slow_job, lambda: history.read_rows() != history.model.rows)
-    return terminal.run(*job.words(), fault=fault_of(history, way))
+    return terminal.run(*words, fault=fault_of(history, way))
 
 
 def takes_everything(history, operation):
@@ -265,7 +267,7 @@ def save_plan(history, job):
     operation = Operation(job, model.rows, model.now())
     operation.begin(model.rows, model.spared())
     operation.is_wanted = False
-    history.terminal.write("job.json", json.dumps(job.as_json()) + "\n")
+    history.terminal.write("job.json", json.dumps(job.as_json() | history.tier.keys(job)) + "\n")
     answer = history.terminal.run("plan", "job.json", "--save")
     history.conclude(answer, [], operation)
     expect(history, answer, [DONE, REFUSED], "a plan")
@@ -391,10 +393,13 @@ def resume_the_policy(history):
 # The end of archives
 
 @step(3, which=[LAST, 0, 1])
-def finalize(history, which):
+def finalize(history, which, way=None):
+    """If it is killed, the operator types it again."""
     operation, name = meant_by(history, which, lambda each: each.subjects)
     if operation and history.model.erasures():
-        answer = history.terminal.run("subject", "finalize", name, "--yes")
+        answer = history.terminal.run("subject", "finalize", name, "--yes", fault=fault_of(history, way))
+        if answer.code == KILLED:
+            answer = history.terminal.run("subject", "finalize", name, "--yes")
         withdrawn = [each for each in history.model.erasures()  # their archives have the same people
                      if each.status == "rolled back" and each.people() & operation.people()]
         history.conclude(answer, expiring=[operation, *withdrawn] if operation.subjects else [])
@@ -415,7 +420,8 @@ def clean_up(history, options):
     if not known(history):
         return
     due = [each for each in known(history) if each.status == "done" and each.undo_line and not each.subjects
-           and history.reports.is_past_its_date(each) and not each.is_expired]
+           and history.reports.is_past_its_date(each) and not each.is_expired
+           and not history.tier.may_keep_archive(each)]
     if history.terminal.has_daemon():
         answer = history.terminal.post("/cleanup", {"what": ["all" if options else "archives"]})
     else:
@@ -567,6 +573,20 @@ def stop_daemon(history, how):
     if history.terminal.has_daemon():
         history.terminal.stop_daemon(how)
         history.conclude()
+
+
+# The cold tier
+
+def begin_with_a_tier(history, archive_days=None, has_small_rounds=False):
+    """Only ever before the first job. From now on, every SQL purge has a tier; files of statements have none."""
+    history.tier.is_used, history.tier.archive_days = True, archive_days
+    history.application.write_policy(history.tier.keys(PolicyRun()))
+    if has_small_rounds:
+        history.terminal.set_limit("tier.round_bytes=limit:100")
+
+
+STEPS_THAT_WRITE_A_TIER = (purge, purge_a_long_list, purge_a_linked_table, purge_with_children, run_policy, resume,
+                           roll_back, restore_a_row, finalize, start_daemon)
 
 
 # The world

@@ -38,6 +38,7 @@ class Terminal:
         self.variables = {"DROVER_DATA": f"{folder}/data", "TZ": "UTC"}
         self.daemon, self.port = None, None
         self.has_seen_a_kill = False
+        self.limit = None  # a fault that every command gets
         os.makedirs(f"{folder}/data")
 
     def record(self, *lines):
@@ -49,7 +50,7 @@ class Terminal:
 
     def write(self, name, text, addresses=None):
         """`text` names the addresses of servers as $NAME, so that the script works with other servers."""
-        self.record(f"cat >{name} <<END", text.rstrip("\n"), "END")
+        self.record(f"cat >{name} <<END", text.rstrip("\n").replace(self.folder, "$PWD"), "END")
         for variable, value in (addresses or {}).items():
             text = text.replace(f"${variable}", value)
         with open(f"{self.folder}/{name}", "w") as file:
@@ -74,17 +75,25 @@ class Terminal:
         self.record(f"mv {name} {new_name}")
         os.replace(f"{self.folder}/{name}", f"{self.folder}/{new_name}")
 
+    def set_limit(self, limit):
+        self.record(f"export DROVER_FAULT={limit}")
+        self.limit = limit
+
+    def with_limit(self, fault):
+        return ",".join(filter(None, (self.limit, fault))) or None
+
     def start(self, words, fault=None, **options):
+        fault = self.with_limit(fault)
         return start_command([DROVER, *words], variables=self.variables, fault=fault, cwd=self.folder, **options)
 
     def ask(self, *words, fault=None):
         """Runs a command without recording it. That is for questions, which change nothing."""
         run = run_command([DROVER, *words], code=None, timeout=COMMAND_SECONDS_MAX, variables=self.variables,
-                          fault=fault, cwd=self.folder)
+                          fault=self.with_limit(fault), cwd=self.folder)
         return Answer(run.returncode, run.stdout, run.stderr)
 
     def run(self, *words, fault=None):
-        self.record(command_line(words, fault))
+        self.record(command_line(words, fault and self.with_limit(fault)))
         answer = self.ask(*words, "--json", fault=fault)
         self.has_seen_a_kill |= answer.code == KILLED
         if answer.code != 0:
@@ -101,7 +110,7 @@ class Terminal:
 
     def start_daemon(self, fault=None):
         self.port = reserve_port()
-        self.record(f"{command_line(['serve', '--allow-rows'], fault)} & sleep 2")
+        self.record(f"{command_line(['serve', '--allow-rows'], fault and self.with_limit(fault))} & sleep 2")
         with open(f"{self.folder}/daemon.log", "a") as log:
             self.daemon = self.start(["serve", "--allow-rows", "--listen", f"127.0.0.1:{self.port}"], fault,
                                      stdout=log, stderr=log)
@@ -119,7 +128,8 @@ class Terminal:
         return json.loads(ask(self.port, "GET", path)[1])
 
     def post(self, path, body):
-        self.record(f"curl -s 127.0.0.1:8350{path} --json {shlex.quote(json.dumps(body))}; sleep 1")
+        text = shlex.quote(json.dumps(body)).replace(self.folder, "'$PWD'")
+        self.record(f"curl -s 127.0.0.1:8350{path} --json {text}; sleep 1")
         status, text = ask(self.port, "POST", path, body)
         return Answer(EXIT_CODE_OF_STATUS.get(status, status), text)
 

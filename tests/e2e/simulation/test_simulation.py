@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # labels: long='--long --seed={seed}'
-"""The promises hold together: test_simulation.py BUILD [--long] [--seed=N] [--histories=N] [--survey] [NAME...]
+"""The promises hold: test_simulation.py BUILD [--long] [--seed=N] [--histories=N] [--survey] [--tier] [NAME...]
 
 Each seed draws one history of an installation: jobs, legal holds, erasures, rollbacks, kills, daemons, migrations,
-failovers and passing days (sim_steps.py). After each step, a model judges seven invariants (sim_findings.py).
+failovers and passing days (sim_steps.py). After each step, a model judges eight invariants (sim_findings.py).
 
 A history that breaks one is shrunk, and printed as a shell script. `--seed=N --histories=1 KIND` plays it again.
-`--survey` does not stop or shrink, and lists every kind of violation with its first seed. That suits an older build."""
+`--survey` does not stop or shrink, and lists every kind of violation with its first seed. That suits an older build.
+`--tier` gives every history a cold tier."""
 import argparse
 import collections
 import itertools
@@ -23,6 +24,7 @@ parser = argparse.ArgumentParser(allow_abbrev=False)
 parser.add_argument("--seed", type=int, default=1)
 parser.add_argument("--histories", type=int)
 parser.add_argument("--survey", action="store_true")
+parser.add_argument("--tier", action="store_true")
 OPTIONS, sys.argv[1:] = parser.parse_known_args()  # the harness reads the rest when it is imported
 
 import sim_steps  # noqa: E402
@@ -67,7 +69,7 @@ def fail(site, seed, game):
 def simulate(site, seconds, places=()):
     first_seeds, counts, met = {}, collections.Counter(), collections.Counter()
     for seed in seeds(site, seconds):
-        game = Game(site, draw(seed), lambda name: OPTIONS.survey or name in KNOWN_FAULTS, places)
+        game = Game(site, draw(seed, OPTIONS.tier), lambda name: OPTIONS.survey or name in KNOWN_FAULTS, places)
         if game.violation and not OPTIONS.survey:
             fail(site, seed, shrink(site, game, places))
         for name in game.passed | ({game.violation.name} if game.violation else set()):
@@ -161,6 +163,24 @@ def totals_outlast_the_records(site):
         game = Game(site, moves + prunes, lambda name: name in KNOWN_FAULTS)
         same(game.violation, None, game.script)
         must("totals are judged after records are pruned" in game.met, game.script)
+
+
+@case("sqlite", long=("postgres", "mariadb"))
+def the_tier_follows_undos_and_erasures(site):
+    """Few seeds make an erasure final while the tier has the person."""
+    def run(step, way=None, **choices):
+        return step, {**choices, "way": way}
+
+    purge, family = run(sim_steps.purge, job=PURGES[1]), run(sim_steps.purge_with_children, job=FAMILY_PURGES[2])
+    killed, resume = run(sim_steps.purge, "tier.written@1=kill", job=PURGES[1]), run(sim_steps.resume, back=0)
+    erase, restore = run(sim_steps.erase, job=ERASURES[0]), run(sim_steps.restore_a_row, which=0, row=0)
+    finalize, expire = run(sim_steps.finalize, "tier.committed@1=kill", which=0), (sim_steps.expire, {"which": 0})
+    for moves, shape in (([family, restore, killed, resume], "rows come back from the tier"),
+                         ([purge, family, erase, finalize], "an erased person leaves the tier"),
+                         ([purge, expire, erase, finalize], "a certificate names files of the tier")):
+        game = Game(site, [(sim_steps.begin_with_a_tier, {}), *moves], lambda name: name in KNOWN_FAULTS)
+        same(game.violation, None, game.script)
+        must(shape in game.met, game.script)
 
 
 @case("sqlite")
