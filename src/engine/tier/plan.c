@@ -297,7 +297,9 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
     } else {
         DR_TRY(tell_shorter_age(g, folder, layout, err));
     }
-    if (s->by != NULL && !dr_json_has_text(layout, "by", s->by)) {
+    /* A child keeps the layout that it has, or a root without a time could never take it along. */
+    const bool is_child = !is_root && json_object_get(g->plan->request->json, "table") != NULL;
+    if (s->by != NULL && !is_child && !dr_json_has_text(layout, "by", s->by)) {
         return dr_fail(err, DR_REFUSED,
                        "the files of %s in %s are laid out by %s; leave out --tier-by, or choose "
                        "another place",

@@ -171,7 +171,7 @@ def the_tier_follows_undos_and_erasures(site):
     def run(step, way=None, **choices):
         return step, {**choices, "way": way}
 
-    purge, family = run(sim_steps.purge, job=PURGES[1]), run(sim_steps.purge_with_children, job=FAMILY_PURGES[2])
+    purge, family = run(sim_steps.purge, job=PURGES[1]), run(sim_steps.purge_with_children, job=FAMILY_PURGES[1])
     killed, resume = run(sim_steps.purge, "tier.written@1=kill", job=PURGES[1]), run(sim_steps.resume, back=0)
     erase, restore = run(sim_steps.erase, job=ERASURES[0]), run(sim_steps.restore_a_row, which=0, row=0)
     finalize, expire = run(sim_steps.finalize, "tier.committed@1=kill", which=0), (sim_steps.expire, {"which": 0})
