@@ -7,6 +7,7 @@ import time
 import sim_steps
 from sim_findings import Violation
 from sim_history import History
+from sim_jobs import ERASURES
 
 STEPS_PER_HISTORY = 24
 SHARE_WITH_LINKS = 0.5  # of the histories; the others begin with a map of version 2
@@ -16,11 +17,17 @@ SHRINK_SECONDS_MAX = 120
 
 
 def with_a_tier(moves, dice):
+    """Few histories would make an erasure final while the tier has the person, so half of them get one more."""
     def perhaps_killed(function, choices):
         if function in sim_steps.STEPS_THAT_WRITE_A_TIER and dice.random() < SHARE_OF_TIER_KILLS:
             return function, choices | {"way": dice.choice(sim_steps.TIER_KILLS)}
         return function, choices
 
+    if dice.choice([False, True]):
+        moves = list(moves)
+        erased_at, final_at = sorted(dice.sample(range(len(moves) // 2, len(moves)), 2))
+        moves[erased_at] = sim_steps.erase, {"job": dice.choice(ERASURES), "way": None}
+        moves[final_at] = sim_steps.finalize, {"which": 0}
     settings = {"archive_days": dice.choice([None, None, 30]), "has_small_rounds": dice.choice([False, True])}
     return [(sim_steps.begin_with_a_tier, settings), *(perhaps_killed(*move) for move in moves)]
 

@@ -15,7 +15,6 @@ from sim_subject import Subject
 
 SMALL_BATCHES = ("--batch-min", "1", "--batch-max", "2")
 CONSENT = ("--allow-scan", "--allow-triggers")
-MASKED_POST = {"person_id": None, "title": "erased"}  # by an erasure
 VARIABLE = "<one>"  # in a file. Each dialect has its own way to set it and to use it; SQLite has none.
 VARIABLES = {"postgres": ("\\set one 1\n", ":one"), "mariadb": ("SET @one = 1;\n", "@one"), "sqlite": ("", "1")}
 
@@ -350,7 +349,8 @@ class Erasure(Job):
             people = {("people", subject.person) for subject in subjects} & rows.keys()
             return {key for key in people if ("profiles", rows[key].get("profile_id")) in profiles}
 
-        return [take_listed(lambda rows: keys_of(items(rows), "posts"), lambda row: MASKED_POST),
+        masked = {"person_id": None, "title": "erased"}
+        return [take_listed(lambda rows: keys_of(items(rows), "posts"), lambda row: masked),
                 take_listed(mentions, unlink, is_counted=False),
                 take_listed(losing_their_profile, lambda row: {"profile_id": None}, is_counted=False),
                 take_listed(lambda rows: {key for key in items(rows) if key[0] != "posts"})]

@@ -11,7 +11,7 @@ import json
 import pathlib
 
 from harness import DONE, SUPPORT, run_command
-from sim_jobs import MASKED_POST, PolicyRun, Purge, PurgeElsewhere
+from sim_jobs import PolicyRun, Purge, PurgeElsewhere
 from sim_rows import ANYTHING, STAMP, OneOf, matches, mention_in, with_descendants
 
 PLACE = "tier"
@@ -40,24 +40,19 @@ class Entry:
     erasure: object  # a final one, which should have taken the row out, or None
     erased: set  # the keys that an erasure may have taken out
 
-    def forms(self):
-        """An erasure removes the mentions of its people, and masks their posts. A purge with children may have
-        unlinked a row before it deleted that."""
-        row = with_parsed_times(self.change.before)
-        column = mention_in(row)
-        if column and row[column] is None:
-            row[column] = ANYTHING
-        elif column and ("people", row[column]) in self.erased:
-            row[column] = OneOf([row[column], None])
-        is_maskable = self.change.key[0] == "posts" and self.change.key in self.erased
-        return [row, row | MASKED_POST] if is_maskable else [row]
-
     def fits(self, key, row):
+        """An erasure removes the mentions of its people. A purge with children may unlink a row before it deletes."""
+        expected = with_parsed_times(self.change.before)
+        column = mention_in(expected)
+        if column and expected[column] is None:
+            expected[column] = ANYTHING
+        elif column and ("people", expected[column]) in self.erased:
+            expected[column] = OneOf([expected[column], None])
         values = {column: value for column, value in row.items() if value is not None}
-        return key == self.change.key and any(matches(form, values) for form in self.forms())
+        return key == self.change.key and matches(expected, values)
 
     def may_be_there(self):
-        return not self.objection and (not self.erasure or self.operation.is_expired or len(self.forms()) > 1)
+        return not self.objection and (not self.erasure or self.operation.is_expired)
 
     def __repr__(self):
         return f"{self.change.key} of {self.operation}"
@@ -115,10 +110,10 @@ class Tier:
         is_due = erasure.is_expired or erasure.was_told_to_expire or self.model.is_past_its_date(erasure)
         return is_due and erasure.last_status == "done"
 
-    def final_erasure_of(self, change, row):
+    def final_erasure_of(self, change):
         return next((erasure for erasure in self.model.erasures()
                      if erasure.is_expired and erasure.last_status == "done" and change.order < erasure.order
-                     and any(subject.owns(change.key, row) for subject in erasure.subjects)), None)
+                     and any(subject.owns(change.key, change.before) for subject in erasure.subjects)), None)
 
     def is_taken_by_another(self, purge, change):
         return any(self.takes(other.job) and later.after is None and not later.is_doubtful
@@ -139,7 +134,7 @@ class Tier:
             if change.after is None:
                 is_open = change.is_doubtful or change.is_undone or change.was_in_place or change.key in erased
                 objection = None if is_behind else self.objection_to(purge, change)
-                erasure = self.final_erasure_of(change, change.before)
+                erasure = self.final_erasure_of(change)
                 yield Entry(purge, change, not (is_open or is_behind), objection, erasure, erased)
 
     def must_keep_archive(self, operation):
@@ -186,7 +181,7 @@ class Tier:
             if entry:
                 unmatched.remove(entry)
                 if is_settled:
-                    self.check_entry(entry, row, file)
+                    self.check_entry(entry, file)
             elif not any(entry.fits(key, row) for entry in entries):
                 if is_settled:
                     self.violate(8, "the tier has a row that no purge has deleted", row)
@@ -201,12 +196,11 @@ class Tier:
         if row["drover_raw"] is not None:
             self.violate(8, "a value does not fit its column in the tier", row)
 
-    def check_entry(self, entry, row, file):
-        erasure = self.final_erasure_of(entry.change, row)
+    def check_entry(self, entry, file):
         if entry.objection:
             self.violate(8, entry.objection, f"{entry} in {file}")
-        elif erasure and not self.is_admitted(erasure, entry.operation, file):
-            self.violate(8, "an erased person stays in the tier", f"{entry} in {file}, after {erasure}")
+        elif entry.erasure and not self.is_admitted(entry.erasure, entry.operation, file):
+            self.violate(8, "an erased person stays in the tier", f"{entry} in {file}, after {entry.erasure}")
 
     def is_admitted(self, erasure, purge, file):
         """Whether the certificate names the file. Compaction may have given that another name in its folder."""
