@@ -4,6 +4,7 @@
 #include "engine/expiry/expiry_private.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/tier.h"
 
 struct search {
     struct dr_queue *queue;
@@ -16,8 +17,9 @@ static enum dr_code check_step(void *arg, const struct dr_step *step, bool *more
                                struct dr_err *err)
 {
     bool *is_plain = arg;
-    *is_plain = *more =
-        step->kind == DR_STEP_ERASE || step->kind == DR_STEP_VERIFY || step->kind == DR_STEP_COPY;
+    const bool writes_tier = step->kind == DR_STEP_COMMAND && step->stage == DR_STAGE_TIER;
+    *is_plain = *more = step->kind == DR_STEP_ERASE || step->kind == DR_STEP_VERIFY ||
+                        step->kind == DR_STEP_COPY || writes_tier;
     return DR_OK;
 }
 
