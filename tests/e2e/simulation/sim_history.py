@@ -93,6 +93,8 @@ class History:
         for worker in workers:
             if worker.subjects and worker not in undos:
                 self.judge_blocked_accounts(worker, earlier_rows)
+        for operation in expiring:
+            operation.was_told_to_expire = True
         for operation in self.model.operations:
             self.judge_status(operation, listed.get(operation.number, {}), operation in workers, operation in expiring)
         for operation, undo in undos.items():
@@ -156,7 +158,6 @@ class History:
     def judge_status(self, operation, shown, has_worked, may_expire):
         earlier, operation.shown = operation.shown, shown
         operation.last_status = operation.status or operation.last_status
-        operation.was_told_to_expire |= may_expire
         if has_worked and (shown.get("status") != earlier.get("status") or operation.is_unfinished()):
             operation.stopped_at = self.model.now()
         if (has_worked or shown.get("status") != earlier.get("status")) and shown and not operation.is_rolling_back:

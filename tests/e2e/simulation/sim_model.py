@@ -4,7 +4,7 @@
 It knows the database only by its rows, and the operations only by what the operator has typed."""
 import datetime
 
-from sim_rows import changed_keys
+from sim_rows import changed_keys, with_descendants
 from sim_undo import Undo
 
 ARCHIVE_DAYS = 30
@@ -39,6 +39,20 @@ class Model:
         returning = {each.person for erasure in self.erasures() if erasure.is_rolling_back for each in erasure.subjects}
         return [erasure for erasure in self.erasures()
                 if erasure.status == "done" and not returning & {subject.person for subject in erasure.subjects}]
+
+    def may_be_final(self, erasure):
+        is_due = erasure.is_expired or erasure.was_told_to_expire or self.is_past_its_date(erasure)
+        return is_due and erasure.last_status == "done"
+
+    def perhaps_erased(self, source):
+        """The keys in the archive of `source` that a final erasure may claim, with what hangs below a person's row."""
+        subjects = [subject.truly() for erasure in self.erasures() if self.may_be_final(erasure)
+                    for subject in erasure.subjects]
+        rows = self.rows | {change.key: change.before for operation in reversed(self.operations)
+                            for change in reversed(operation.changes)}
+        forms = [*rows.items(), *((change.key, change.before) for change in source.changes)]
+        owned = [key for key, row in forms if any(each.owns(key, row) for each in subjects)]
+        return with_descendants(rows, [*owned, *(("people", each.person) for each in subjects)])
 
     def verified_repeats(self, erasure):
         """The later erasures and replays that have all of its people."""

@@ -194,9 +194,11 @@ class Reports:
                     self.fail_for_leak(words, erasure, hit["row"])
 
     def check_expiry(self, operation, is_asked_for):
-        """Its archive has just gone."""
+        """Its archive has just gone. One that has only erased people goes when their erasure becomes final."""
         words = "status", operation.number
-        if not is_asked_for and not self.is_past_its_date(operation):
+        keys = {change.key for change in operation.certain_changes()}
+        is_emptied = not operation.subjects and keys <= self.model.perhaps_erased(operation)
+        if not is_asked_for and not is_emptied and not self.is_past_its_date(operation):
             self.fail(words, 3, "an archive goes before its date", operation)
         earlier = {change.key: change.before for change in operation.certain_changes() if not change.is_undone}
         for name, hold in self.model.holds.items():

@@ -12,11 +12,13 @@ import pathlib
 
 from harness import DONE, SUPPORT, run_command
 from sim_jobs import PolicyRun, Purge, PurgeElsewhere
-from sim_rows import ANYTHING, STAMP, OneOf, matches, mention_in, with_descendants
+from sim_rows import ANYTHING, STAMP, OneOf, matches, mention_in
 
 PLACE = "tier"
 TIME_COLUMN, TABLES_WITH_TIME = "created", ("orders", "log")
 SETTLED = ("done", "stopped", "rolled back", "rollback blocked", "planned", None)  # None: its records are pruned
+IN_DOUBT = "a batch in doubt puts a row into the tier twice"
+STOPPED_RESTORE = "a stopped restore leaves its last batch in the tier"
 
 
 @functools.cache
@@ -96,20 +98,6 @@ class Tier:
         restores = [each for each in self.model.operations if each.source is purge]
         return purge.status not in SETTLED or any(restore.is_unfinished() for restore in restores)
 
-    def perhaps_erased(self, purge):
-        """The keys that an erasure may have taken out of the files. What hangs below a person's row may go too."""
-        subjects = [subject.truly() for erasure in self.model.erasures() if self.may_be_final(erasure)
-                    for subject in erasure.subjects]
-        rows = self.model.rows | {change.key: change.before for operation in reversed(self.model.operations)
-                                  for change in reversed(operation.changes)}
-        forms = [*rows.items(), *((change.key, change.before) for change in purge.changes)]
-        owned = [key for key, row in forms if any(each.owns(key, row) for each in subjects)]
-        return with_descendants(rows, [*owned, *(("people", each.person) for each in subjects)])
-
-    def may_be_final(self, erasure):
-        is_due = erasure.is_expired or erasure.was_told_to_expire or self.model.is_past_its_date(erasure)
-        return is_due and erasure.last_status == "done"
-
     def final_erasure_of(self, change):
         return next((erasure for erasure in self.model.erasures()
                      if erasure.is_expired and erasure.last_status == "done" and change.order < erasure.order
@@ -121,15 +109,17 @@ class Tier:
 
     def objection_to(self, purge, change):
         if change.is_undone:
-            return "a row that is back in its table is still in the tier"
+            is_stopped = any(each.source is purge and each.last_status == "stopped" and change.key in each.scope
+                             for each in self.model.operations)
+            return STOPPED_RESTORE if is_stopped else "a row that is back in its table is still in the tier"
         if not change.is_doubtful or change.is_lost:
             return None
         if purge.is_exact:
             return "a row that was never deleted is in the tier"
-        return "a batch in doubt puts a row into the tier twice" if self.is_taken_by_another(purge, change) else None
+        return IN_DOUBT if self.is_taken_by_another(purge, change) else None
 
     def entries_of(self, purge):
-        erased, is_behind = self.perhaps_erased(purge), self.is_behind(purge)
+        erased, is_behind = self.model.perhaps_erased(purge), self.is_behind(purge)
         for change in purge.changes:
             if change.after is None:
                 is_open = change.is_doubtful or change.is_undone or change.was_in_place or change.key in erased
@@ -224,6 +214,10 @@ class Tier:
         most = collections.Counter(entry.change.key[0] for entry in entries if entry.may_be_there())
         if find_duckdb():  # check_rows says more about a difference from the model
             least = most = collections.Counter(key[0] for key, _, _ in self.rows)
+        for entry in entries:  # the known faults keep their names
+            if entry.objection in (IN_DOUBT, STOPPED_RESTORE) and entry.change.key[0] in counts - most:
+                self.violate(8, entry.objection, entry)
+                most[entry.change.key[0]] += 1
         if not least <= counts <= most:
             self.violate(8, "the counts of drover tier are wrong", f"{counts}, not {least} to {most}")
 

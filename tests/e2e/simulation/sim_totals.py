@@ -22,7 +22,11 @@ class Expected:
     def __init__(self, model, query, places):
         self.least, self.most, self.unknown = collections.Counter(), collections.Counter(), set()
         self.query, self.places, self.today = query, places, model.now().date()
-        is_restoring = {each.source for each in model.operations if each.source and each.is_unfinished()}
+        is_restoring = {each.source for each in model.operations  # a stop does not count a restore's last batch
+                        if each.source and (each.is_unfinished() or each.last_status == "stopped")}
+        # A rollback counts anew, and leaves out a restored row whose person has been erased since.
+        self.recounted = {(each.source, key) for each in model.operations
+                          if each.source and each.source.is_rolling_back and model.erasures() for key in each.scope}
         for operation in model.operations:
             if operation.job:
                 self.add(operation, operation.is_unfinished() or operation in is_restoring)
@@ -44,7 +48,8 @@ class Expected:
         for change in operation.counted_changes():
             if self.has_table(change.key[0]):
                 items, put_back = ((*sum_of(operation, change), count) for count in ("items", "put_back"))
-                self.least.update({items: 1, put_back: int(change.is_undone and not change.has_new_stamp)})
+                may_be_missed = change.has_new_stamp or (operation, change.key) in self.recounted
+                self.least.update({items: 1, put_back: int(change.is_undone and not may_be_missed)})
                 self.most.update({items: 1, put_back: int(change.is_undone or change.was_in_place)})
 
 

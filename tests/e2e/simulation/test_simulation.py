@@ -181,6 +181,9 @@ def the_tier_follows_undos_and_erasures(site):
         game = Game(site, [(sim_steps.begin_with_a_tier, {}), *moves], lambda name: name in KNOWN_FAULTS)
         same(game.violation, None, game.script)
         must(shape in game.met, game.script)
+    only_theirs = run(sim_steps.purge, job=PURGES[2])
+    game = Game(site, [(sim_steps.begin_with_a_tier, {}), only_theirs, erase, finalize], lambda name: False)
+    same((game.violation, "drover rollback 1" in game.script), (None, False), "the archive goes with the person")
 
 
 @case("sqlite")
