@@ -98,9 +98,15 @@ class Tier:
         restores = [each for each in self.model.operations if each.source is purge]
         return purge.status not in SETTLED or any(restore.is_unfinished() for restore in restores)
 
+    def final_erasures(self):
+        """A repeat does not learn what an earlier erasure hides in the archives, so it counts only with that one."""
+        final = [each for each in self.model.erasures() if each.is_expired and each.last_status == "done"]
+        others = [each for each in self.model.erasures() if each not in final]
+        return [erasure for erasure in final
+                if not any(each.order < erasure.order and each.people() & erasure.people() for each in others)]
+
     def final_erasure_of(self, change):
-        return next((erasure for erasure in self.model.erasures()
-                     if erasure.is_expired and erasure.last_status == "done" and change.order < erasure.order
+        return next((erasure for erasure in self.final_erasures() if change.order < erasure.order
                      and any(subject.owns(change.key, change.before) for subject in erasure.subjects)), None)
 
     def is_taken_by_another(self, purge, change):
