@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "archive/export/export.h"
 #include "archive/parquet/parquet.h"
 #include "base/bytes.h"
 

@@ -41,6 +41,7 @@ OTHER_WRITERS = {
                                                "cli/draft_cmd.c:2 cli/policy_report_cmd.c management/report.c "
                                                "management/draft/review.c",
     "the last release does not look for these files": "management/reloads.c jobs/sql/run/steps.c",
+    "a cold tier, which the last release does not know": "archive/tier/folder.c:2 archive/tier/place.c",
     # Add nothing here. No case reads these yet.
     "untried": "collections/peer/bootstrap.c collections/peer/promotions.c collections/storage/shard_sql_pool.c "
                "engine/undo/undo.c jobs/qdrant/promote/live.c jobs/sql/family/twins.c management/access/urls.c "

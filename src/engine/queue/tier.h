@@ -46,7 +46,7 @@ DR_MUST enum dr_code dr_queue_tier_settle(struct dr_queue *q, const struct dr_ti
 struct dr_tier_returns {
     int64_t op_id, segment;
     uint64_t frame;
-    bool is_guess; /* they seem never to have left it; this ends when their step goes on */
+    bool have_stayed; /* a recount has found that they never left it */
     struct dr_str bits;
 };
 /* Adds them to those that are recorded. */

@@ -381,9 +381,9 @@ const char *dr_step_trace_parents(struct dr_step_run *run);
 /* ---- tier.c ---- */
 
 DR_MUST enum dr_code dr_step_sync_tier(struct dr_step_run *run, struct dr_err *err);
-/* Records which items of env->batch, the frame `n`, are back. With `is_guess`, it takes those that
- * a probe has found. */
-DR_MUST enum dr_code dr_step_note_returns(struct dr_step_run *run, uint64_t n, bool is_guess,
+/* Records which items of env->batch, the frame `n`, are back. With `have_stayed`, it takes those
+ * that a probe has found. */
+DR_MUST enum dr_code dr_step_note_returns(struct dr_step_run *run, uint64_t n, bool have_stayed,
                                           struct dr_err *err);
 /* After the last batch of any step: the rollback's last one takes the rows out of the tier. */
 DR_MUST enum dr_code dr_step_end_tier_undo(struct dr_step_run *run, struct dr_err *err);

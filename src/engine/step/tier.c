@@ -28,15 +28,15 @@ bool dr_step_changes_tier(const struct dr_step_env *env, const struct dr_lease *
            (undo->choice == NULL || !undo->choice->aim.is_copy);
 }
 
-enum dr_code dr_step_note_returns(struct dr_step_run *run, uint64_t n, bool is_guess,
+enum dr_code dr_step_note_returns(struct dr_step_run *run, uint64_t n, bool have_stayed,
                                   struct dr_err *err)
 {
     const struct dr_batch *b = run->env->batch;
     DR_AUTO(tier_returns) struct dr_tier_returns returns = dr_tier_returns_of(run->lease, n);
-    returns.is_guess = is_guess;
+    returns.have_stayed = have_stayed;
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_item *item = &b->item[i];
-        if (is_guess ? item->has_stayed : dr_tier_is_back(item->reject)) {
+        if (have_stayed ? item->has_stayed : dr_tier_is_back(item->reject)) {
             dr_tier_returns_add(&returns, item->number);
         }
     }

@@ -15,9 +15,10 @@ class Lake:
     def __init__(self, site, place=None):
         self.site, self.folder = site, pathlib.Path(f"{site.folder}-lake")
         self.place = place or str(self.folder)
+        self.data, self.options = site.data, ()  # for every command
 
     def run(self, *words, **how):
-        return run_drover(self.site.data, *words, **how).stdout
+        return run_drover(self.data, *self.options, *words, **how).stdout
 
     def ask(self, *words, **how):
         return json.loads(self.run("--json", *words, **how))

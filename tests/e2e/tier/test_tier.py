@@ -10,6 +10,7 @@ import shutil
 import sys
 
 import paths  # noqa: F401
+from advice import Advice, dry_runs, follow
 from sql_site import Site
 from fake_clock import later
 from parquet_readers import duckdb, find_duckdb
@@ -230,8 +231,9 @@ def a_plan_that_cannot_be_kept_is_refused(site):
 def encrypted_archives_need_consent_and_columns_can_be_hidden(site):
     key = f"{site.folder}-key"
     site.run("key", "create", key)
-    refusal = json.loads(site.move("--key-file", key, "--json", code=REFUSED).stderr.splitlines()[-1])
-    assert "allow_unencrypted_tier" in [one["key"] for one in refusal["error"]["refusals"]], refusal
+    advice = Advice("engine/tier/plan.c", "allow_unencrypted_tier",
+                    "sql purge --url $URL --table events --where 'id < 9' --tier-to $PLACE")
+    follow(dry_runs(site.data), advice, URL=site.url, PLACE=site.place)
     site.move("--key-file", key, "--allow-unencrypted-tier", "--tier-mask", "events.email=hash",
               "--tier-omit", "created")
     same([name for name, *_ in duckdb(f"FROM (DESCRIBE FROM '{site.files()[0]}')")],

@@ -156,7 +156,25 @@ def a_file_of_several_parts_is_written_and_copied(site):
     assert lake.keys(uploads="") == []
 
 
-CASES = [rows_go_to_the_bucket_and_come_back, a_bucket_that_cannot_be_written_refuses_the_plan,
+def the_record_moves_to_shared_state(site):
+    lake = BucketLake(site)
+    lake.purge("events", "id <= 20")
+    with contextlib.closing(open_site("postgres", os.path.dirname(site.folder))) as state:
+        shared = ("--state", state.url, "--archive", f"s3://lake/archives-{lake.prefix}")
+        lake.run("state", "migrate", *shared, "--yes")
+        lake.data = f"{site.data}-other"
+        lake.options = shared
+        lake.purge("events", "id <= 70", "--tier-keep", "50y")
+        lake.run("restore", "1", "--key", "5", "--yes")
+        lake.check_events(51)
+        lake.run("rollback", "2", "--yes")
+        lake.run("archive", "expire", "--due", "--yes")
+        lake.run("tier", "--repair")
+        lake.check_events(101)
+
+
+CASES = [the_record_moves_to_shared_state,
+         rows_go_to_the_bucket_and_come_back, a_bucket_that_cannot_be_written_refuses_the_plan,
          the_operation_and_its_archive_wait_for_an_absent_bucket,
          the_archive_of_a_stopped_purge_stays_until_its_files_are_written, lost_replies_repeat_no_row,
          no_old_version_of_a_file_remains, *[a_file_of_several_parts_is_written_and_copied] * IS_LONG]

@@ -102,15 +102,8 @@ static enum dr_code mark_stale(struct dr_queue *q, int64_t op_id, struct dr_err 
 
 enum dr_code dr_q_note_tier_lease(struct dr_queue *q, const struct dr_lease *l, struct dr_err *err)
 {
-    static const char forget[] =
-        "DELETE FROM tier_returns WHERE op_id=? AND segment=? AND is_guess=1";
-    if (!l->has_tier || (l->kind != DR_STEP_ERASE && l->kind != DR_STEP_COPY)) {
-        return DR_OK;
-    }
-    if (!l->is_undo) {
-        DR_TRY(dr_q_run(&q->w, err, forget, "ii", l->op_id, l->step_id - l->origin.step_shift));
-    }
-    return mark_stale(q, l->op_id, err);
+    const bool moves_rows = l->kind == DR_STEP_ERASE || l->kind == DR_STEP_COPY;
+    return l->has_tier && moves_rows ? mark_stale(q, l->op_id, err) : DR_OK;
 }
 
 enum dr_code dr_q_outdate_tiers(struct dr_queue *q, struct dr_err *err)
@@ -180,22 +173,29 @@ static void take_bits(struct queue_statement *st, void *bits)
     add_bits(column.data, column.len, bits);
 }
 
+static enum dr_code read_bits(struct queue_conn *c, const struct dr_tier_returns *r,
+                              struct dr_str *bits, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT bits FROM tier_returns WHERE op_id=? AND segment=? AND frame=?";
+    return dr_q_each(c, take_bits, bits, err, sql, "iii", r->op_id, r->segment, (int64_t)r->frame);
+}
+
+/* An undo's own operation has a clean-up already. */
 static enum dr_code run_add_returns(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char get[] =
-        "SELECT bits FROM tier_returns WHERE op_id=? AND segment=? AND frame=? AND is_guess=?";
     static const char set[] =
-        "INSERT INTO tier_returns(op_id, segment, frame, is_guess, bits) VALUES(?,?,?,?,?)"
-        " ON CONFLICT(op_id, segment, frame, is_guess) DO UPDATE SET bits=excluded.bits";
+        "INSERT INTO tier_returns(op_id, segment, frame, bits) VALUES(?,?,?,?)"
+        " ON CONFLICT(op_id, segment, frame) DO UPDATE SET bits=excluded.bits";
     static const char count[] = "UPDATE tier_operations SET changes=changes+1 WHERE op_id=?";
     const struct dr_tier_returns *r = job->arg;
     DR_AUTO(str) struct dr_str bits = {0};
     add_bits(r->bits.data, r->bits.len, &bits);
-    DR_TRY(dr_q_each(&q->w, take_bits, &bits, err, get, "iiii", r->op_id, r->segment,
-                     (int64_t)r->frame, (int64_t)r->is_guess));
-    DR_TRY(dr_q_run(&q->w, err, set, "iiiib", r->op_id, r->segment, (int64_t)r->frame,
-                    (int64_t)r->is_guess, bits.data, bits.len));
-    return r->is_guess ? mark_stale(q, r->op_id, err) : dr_q_run(&q->w, err, count, "i", r->op_id);
+    DR_TRY(read_bits(&q->w, r, &bits, err));
+    DR_TRY(dr_q_run(&q->w, err, set, "iiib", r->op_id, r->segment, (int64_t)r->frame, bits.data,
+                    bits.len));
+    return r->have_stayed ? mark_stale(q, r->op_id, err)
+                          : dr_q_run(&q->w, err, count, "i", r->op_id);
 }
 
 enum dr_code dr_queue_tier_add_returns(struct dr_queue *q, const struct dr_tier_returns *r,
@@ -217,9 +217,6 @@ enum dr_code dr_queue_tier_has_returns(struct dr_queue *q, int64_t op_id, bool *
 enum dr_code dr_queue_tier_read_returns(struct dr_queue *q, struct dr_tier_returns *r,
                                         struct dr_err *err)
 {
-    static const char sql[] =
-        "SELECT bits FROM tier_returns WHERE op_id=? AND segment=? AND frame=?";
     dr_str_clear(&r->bits);
-    return dr_q_each(&q->r, take_bits, &r->bits, err, sql, "iii", r->op_id, r->segment,
-                     (int64_t)r->frame);
+    return read_bits(&q->r, r, &r->bits, err);
 }

@@ -156,7 +156,7 @@ static void note_void_frame(struct family_run *r)
 {
     const uint64_t n = r->frame_count - 1;
     DR_AUTO(tier_returns) struct dr_tier_returns returns = dr_tier_returns_of(r->lease, n);
-    returns.is_guess = true;
+    returns.have_stayed = true;
     for (uint64_t i = 0; i < dr_archive_frame_at(r->reader, n).count; i++) {
         dr_tier_returns_add(&returns, i);
     }

@@ -171,7 +171,6 @@ CREATE TABLE tier_returns(
     op_id INTEGER NOT NULL,
     segment INTEGER NOT NULL,
     frame INTEGER NOT NULL,
-    is_guess INTEGER NOT NULL,
     bits BLOB NOT NULL,
-    PRIMARY KEY(op_id, segment, frame, is_guess)
+    PRIMARY KEY(op_id, segment, frame)
 );
