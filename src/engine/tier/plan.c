@@ -54,6 +54,17 @@ static enum dr_code check_allowed(const struct dr_job_rules *rules, const char *
                    place);
 }
 
+enum dr_code dr_tier_guard_daemon(const struct dr_context *context, int64_t op_id,
+                                  struct dr_err *err)
+{
+    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    if (context == NULL || !context->is_daemon) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_tier_op(context->queue, op_id, &tier, err));
+    return check_allowed(context->rules, tier.place, err);
+}
+
 static enum dr_code check_place(const struct planner *g, struct dr_err *err)
 {
     DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
@@ -359,8 +370,6 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
 static enum dr_code describe_table(struct planner *g, struct dr_sqldb *db,
                                    const struct dr_plan_table *t, struct dr_err *err)
 {
-    static const char *const engines[] = {
-        [DR_SQL_MARIADB] = "mariadb", [DR_SQL_POSTGRES] = "postgresql", [DR_SQL_SQLITE] = "sqlite"};
     DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
     DR_TRY(dr_sql_table_describe(db, t->schema, t->table, &table, err));
     struct dr_sql_shape shape = {.schema = table->schema, .table = table->name};
@@ -370,7 +379,7 @@ static enum dr_code describe_table(struct planner *g, struct dr_sqldb *db,
             shape.column[shape.column_count++] = table->column[i];
         }
     }
-    return plan_table(g, &shape, engines[table->dialect], t->rows > 0, err);
+    return plan_table(g, &shape, dr_sql_dialect_name(table->dialect), t->rows > 0, err);
 }
 
 static enum dr_code plan_tables(struct planner *g, struct dr_err *err)

@@ -23,6 +23,11 @@ DR_MUST enum dr_code dr_tier_plan(const struct dr_context *context,
                                   const struct dr_job_rules *rules, struct dr_plan *plan,
                                   const struct dr_store_identity *store, struct dr_err *err);
 
+/* The same check of the place, for a purge that somebody else has planned, and a daemon is to run.
+ */
+DR_MUST enum dr_code dr_tier_guard_daemon(const struct dr_context *context, int64_t op_id,
+                                          struct dr_err *err);
+
 /* ---- sync.c ---- */
 
 /* Makes the files match the archive of this purge, or of this restore's source. Does nothing for an

@@ -12,6 +12,7 @@
 #include "engine/legal/counts.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/policies.h"
+#include "engine/tier/tier.h"
 #include "engine/undo/history.h"
 #include "engine/undo/later.h"
 #include "engine/undo/lost.h"
@@ -658,6 +659,9 @@ static enum dr_code run_lease(struct worker *w, struct dr_lease *l, struct dr_er
     struct ask ask = {.worker = w, .lease = l};
     DR_TRY(dr_control_load(w->pool->control, l->op_id, err));
     DR_TRY(dr_worker_check_superseded(w, l, err));
+    if (l->has_tier && l->kind == DR_STEP_ERASE && !l->is_undo) {
+        DR_TRY(dr_tier_guard_daemon(w->pool->config->context, l->op_id, err));
+    }
     if (l->crash_count >= w->pool->retry.tries_max) {
         /* The step itself may be what crashes its workers. */
         return dr_fail(err, DR_CONFLICT,

@@ -65,11 +65,8 @@ json_t *dr_sql_table_json(const struct dr_sql_table *t)
 json_t *dr_sql_schema_json(const struct dr_sqldb *db, json_t *tables)
 {
     const struct dr_sqldb_info *info = dr_sqldb_info(db);
-    static const char *const engines[] = {
-        [DR_SQL_MARIADB] = "mariadb", [DR_SQL_POSTGRES] = "postgresql", [DR_SQL_SQLITE] = "sqlite"};
-    json_t *schema =
-        json_pack("{s:s, s:s}", "engine", info->is_mysql ? "mysql" : engines[info->dialect],
-                  "encoding", "sql-row");
+    const char *engine = info->is_mysql ? "mysql" : dr_sql_dialect_name(info->dialect);
+    json_t *schema = json_pack("{s:s, s:s}", "engine", engine, "encoding", "sql-row");
     dr_json_put(&schema, "tables", tables);
     return schema;
 }

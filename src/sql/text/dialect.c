@@ -2,7 +2,7 @@
 /* The dialect table, and quoting. Pure. */
 #include "sql/text/dialect.h"
 
-#include "base/words.h"
+#include <string.h>
 
 static const struct dr_sql_syntax mariadb = {
     .only = "",
@@ -72,13 +72,18 @@ const struct dr_sql_syntax *dr_sql_syntax(enum dr_dialect dialect)
     return all[dialect];
 }
 
+const char *dr_sql_dialect_name(enum dr_dialect dialect)
+{
+    static const char *const names[] = {
+        [DR_SQL_MARIADB] = "mariadb", [DR_SQL_POSTGRES] = "postgresql", [DR_SQL_SQLITE] = "sqlite"};
+    return names[dialect];
+}
+
 bool dr_sql_find_dialect(const char *engine, enum dr_dialect *out)
 {
-    static const char *const engines[] = {[DR_SQL_MARIADB] = "mariadb mysql",
-                                          [DR_SQL_POSTGRES] = "postgresql",
-                                          [DR_SQL_SQLITE] = "sqlite"};
     for (int d = 0; engine != NULL && d < DR_SQL_DIALECTS; d++) {
-        if (dr_is_listed(engine, engines[d])) {
+        if (strcmp(engine, dr_sql_dialect_name((enum dr_dialect)d)) == 0 ||
+            (d == DR_SQL_MARIADB && strcmp(engine, "mysql") == 0)) {
             *out = (enum dr_dialect)d;
             return true;
         }

@@ -26,6 +26,7 @@ struct dr_sql_syntax {
     const char *create_scratch, *drop_scratch;
 };
 const struct dr_sql_syntax *dr_sql_syntax(enum dr_dialect dialect);
+const char *dr_sql_dialect_name(enum dr_dialect dialect);
 /* By the name that archives give an engine. False for any other name, and for NULL. */
 bool dr_sql_find_dialect(const char *engine, enum dr_dialect *out);
 

@@ -14,8 +14,8 @@ from advice import Advice, dry_runs, follow
 from sql_site import Site
 from fake_clock import later
 from parquet_readers import duckdb, find_duckdb
-from harness import (ALL, DAMAGED, DROVER, INPUT, KILLED, REFUSED, USAGE, ask, ask_json, case, run_cases, run_drover,
-                     same, serving, start_command, until)
+from harness import (ALL, BLOCKED, DAMAGED, DROVER, INPUT, KILLED, REFUSED, USAGE, ask, ask_json, case, run_cases,
+                     run_drover, same, serving, start_command, until)
 
 ROWS = 600
 OLD = "created < '2020-05-01'"  # 484 rows, in four months
@@ -160,6 +160,13 @@ def a_stopped_purge_has_the_rows_that_it_deleted(site):
     site.add_notes()
     kill_and_stop(site, "family.changed", "--with-children")
     kill_and_stop(site, "family.committed", "--with-children")
+
+
+@case("sqlite")
+def a_purge_whose_run_time_is_over_writes_what_it_has_deleted(site):
+    site.move("--run-time", "1s", "--rate", 100)
+    assert 0 < len(site.tiered()) < 484
+    site.check()
 
 
 @case("sqlite")
@@ -419,6 +426,9 @@ def a_daemon_writes_only_where_it_may(site):
         for place in (f"{site.place}2", f"{site.place}/../x", "s3://lake/shop"):
             status, text = ask(daemon.port, "POST", "/operations", {**job, "tier_to": place})
             assert status in (400, 409, 422), (status, text)
+        site.run(*site.words(place=f"{site.place}2"), code=(BLOCKED, REFUSED))  # planned here, and left to the daemon
+        same(len(site.rows("events")), ROWS)
+        site.run("stop", "last", "--yes", code=None)
         options = {"url": site.url, "table": "events", "where": OLD, "tier-to": str(site.place),
                    "tier-mask": ["email=null"]}
         planned = ask_json(daemon.port, "/plans", {"kind": "sql.purge", "options": options})
