@@ -5,7 +5,7 @@ Each has the name of its violation, and the engine and the moves that show it. A
 the fault is gone."""
 from sim_jobs import ERASURES, HOLDS, PURGES
 from sim_steps import KILLS, add_hold, begin_with_a_tier, erase, purge, restore_a_row, resume, roll_back, stop
-from sim_tier import IN_DOUBT, STOPPED_RESTORE
+from sim_tier import STOPPED_RESTORE
 
 KILL_BEFORE_THE_DELETE = next(kill for kill in KILLS if "erase.begun" in kill)
 KILL_AFTER_THE_COMMIT = next(kill for kill in KILLS if "restore.after" in kill)
@@ -22,13 +22,6 @@ KNOWN_FAULTS = {
         (purge, {"job": PURGES[0], "way": KILL_BEFORE_THE_DELETE}),
         (purge, {"job": PURGES[0], "way": None}),
         (roll_back, {"which": 1, "way": None})]),
-
-    # The first purge finds the rows of its last batch gone, and takes that for its own work. Both archives have them.
-    IN_DOUBT: ("sqlite", [
-        (begin_with_a_tier, {}),
-        (purge, {"job": PURGES[1], "way": KILL_BEFORE_THE_DELETE}),
-        (purge, {"job": PURGES[0], "way": None}),
-        (resume, {"back": 0, "way": None})]),
 
     # Rows are recorded as back after their commit, and a stop does not look for them (engine/step/restore.c).
     STOPPED_RESTORE: ("sqlite", [

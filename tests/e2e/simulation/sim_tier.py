@@ -17,7 +17,6 @@ from sim_rows import ANYTHING, STAMP, OneOf, matches, mention_in
 PLACE = "tier"
 TIME_COLUMN, TABLES_WITH_TIME = "created", ("orders", "log")
 SETTLED = ("done", "stopped", "rolled back", "rollback blocked", "planned", None)  # None: its records are pruned
-IN_DOUBT = "a batch in doubt puts a row into the tier twice"
 STOPPED_RESTORE = "a stopped restore leaves its last batch in the tier"
 
 
@@ -122,7 +121,7 @@ class Tier:
             return None
         if purge.is_exact:
             return "a row that was never deleted is in the tier"
-        return IN_DOUBT if self.is_taken_by_another(purge, change) else None
+        return "a batch in doubt puts a row into the tier twice" if self.is_taken_by_another(purge, change) else None
 
     def entries_of(self, purge):
         erased, is_behind = self.model.perhaps_erased(purge), self.is_behind(purge)
@@ -220,8 +219,8 @@ class Tier:
         most = collections.Counter(entry.change.key[0] for entry in entries if entry.may_be_there())
         if find_duckdb():  # check_rows says more about a difference from the model
             least = most = collections.Counter(key[0] for key, _, _ in self.rows)
-        for entry in entries:  # the known faults keep their names
-            if entry.objection in (IN_DOUBT, STOPPED_RESTORE) and entry.change.key[0] in counts - most:
+        for entry in entries:  # the known fault keeps its name
+            if entry.objection == STOPPED_RESTORE and entry.change.key[0] in counts - most:
                 self.violate(8, entry.objection, entry)
                 most[entry.change.key[0]] += 1
         if not least <= counts <= most:
