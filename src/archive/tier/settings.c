@@ -57,6 +57,7 @@ enum dr_code dr_tier_parse_place(const char *text, char out[DR_TIER_PLACE_BYTES]
     if (text[0] != '/') {
         return dr_fail(err, DR_INPUT, "expected the full path of a folder, or s3://bucket/prefix");
     }
+    out[0] = '\0';
     DR_TRY(copy_path(text, out, err));
     return out[0] != '\0' ? DR_OK : dr_fail(err, DR_INPUT, "the place must not be /");
 }

@@ -165,7 +165,8 @@ static uint64_t hash_end(struct dr_tier_sorter *s, size_t link, const struct lin
             dr_cells_get(&s->state[end->table].cells, column, &value[column]);
         for (size_t k = 0; k < cell.len; k++) {
             const char c = cell.data[k];
-            hash = dr_fnv1a(hash, &(char){c >= 'A' && c <= 'Z' ? (char)(c | 0x20) : c}, 1);
+            const char lower = (char)(c >= 'A' && c <= 'Z' ? c | 0x20 : c);
+            hash = dr_fnv1a(hash, &lower, 1);
         }
         hash = dr_fnv1a(hash, &(bool){cell.kind == DR_CELL_NULL}, 1);
     }

@@ -82,8 +82,8 @@ struct dr_request {
     bool whole_collection;
     uint64_t max_items;  /* 0: no limit */
     uint32_t run_time_s; /* it is stopped this long after it was asked to run; 0: never */
-    double drift;
     uint32_t archive_days;
+    double drift;
     const char *note; /* may be NULL */
     struct dr_tuning tuning;
     json_t *json;           /* the job as given, for the record; times normalised to seconds */

@@ -5,14 +5,15 @@
 #include <string.h>
 
 #include "archive/tier/settings.h"
-#include "base/url.h"
 #include "base/words.h"
+#include "store/description.h"
 
 /* Why the job cannot have one, or NULL. */
 static const char *find_obstacle(const struct dr_request *r, const json_t *job)
 {
     const char *mode = dr_json_get_text(job, "mode");
-    if (!dr_is_listed(dr_or_empty(dr_url_engine(r->store_url)), "mysql postgres sqlite")) {
+    const struct dr_store_description *store = dr_store_describe(r->store_url);
+    if (store == NULL || store->sql == NULL || store->is_internal) {
         return "a table that drover has sharded cannot have a cold tier; gather it first";
     }
     if (r->irreversible || (mode != NULL && strcmp(mode, "rows") != 0)) {

@@ -94,7 +94,8 @@ static enum dr_code drop_aged_parts(const struct aging *a, struct dr_tier_files 
                                     struct dr_tier_file *file, struct verdict *verdict,
                                     struct dr_err *err)
 {
-    if (dr_tier_period_end_s(file->period) > 0 && !is_due_at(a, file, NULL, a->now)) {
+    if (dr_tier_period_end_s(file->period) > 0 &&
+        !tier_is_aged(file->period, dr_json_get_text(a->layout, "keep"), a->now)) {
         return DR_OK;
     }
     DR_TRY(dr_queue_tier_parts(a->queue, a->place, files, file, err));

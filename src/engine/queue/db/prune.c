@@ -56,8 +56,8 @@ static enum dr_code forget_operations(struct dr_queue *q, const struct dr_id_lis
         "DELETE FROM slices WHERE op_id IN {list_1}",
         "DELETE FROM left_out WHERE op_id IN {list_1}",
         "DELETE FROM tier_returns WHERE op_id IN {list_1}",
-        "DELETE FROM tier_operations WHERE op_id IN {list_1} AND step_id>0 AND"
-        " NOT EXISTS(SELECT 1 FROM tier_parts p WHERE p.op_id=tier_operations.op_id)",
+        ("DELETE FROM tier_operations WHERE op_id IN {list_1} AND step_id>0 AND"
+         " NOT EXISTS(SELECT 1 FROM tier_parts p WHERE p.op_id=tier_operations.op_id)"),
         "DELETE FROM operations WHERE id IN {list_1}",
     };
     DR_AUTO(free) char *list = dr_id_list_json(ids);
