@@ -168,7 +168,8 @@ static uint64_t hash_end(struct dr_tier_sorter *s, size_t link, const struct lin
             const char lower = (char)(c >= 'A' && c <= 'Z' ? c | 0x20 : c);
             hash = dr_fnv1a(hash, &lower, 1);
         }
-        hash = dr_fnv1a(hash, &(bool){cell.kind == DR_CELL_NULL}, 1);
+        const bool is_null = cell.kind == DR_CELL_NULL;
+        hash = dr_fnv1a(hash, &is_null, 1);
     }
     return hash;
 }

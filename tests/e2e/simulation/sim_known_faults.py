@@ -4,7 +4,7 @@
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
 from sim_jobs import ERASURES, HOLDS, PURGES
-from sim_steps import KILLS, add_hold, begin_with_a_tier, erase, purge, restore_a_row, resume, roll_back, stop
+from sim_steps import KILLS, add_hold, begin_with_a_tier, erase, purge, restore_a_row, roll_back, stop
 from sim_tier import STOPPED_RESTORE
 
 KILL_BEFORE_THE_DELETE = next(kill for kill in KILLS if "erase.begun" in kill)
