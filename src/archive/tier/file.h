@@ -38,12 +38,17 @@ struct dr_tier_io {
     void *arg;
 };
 
-/* Writes a pile as the only part of `file`, which has its name. Sets the sizes and checksums of
+/* The rows of one part: first those in packs (packer.h), then those that are still in the pile. */
+struct dr_tier_rows {
+    const struct dr_tier_table *table;
+    const struct dr_tier_piles *piles, *packs;
+    const struct dr_tier_pile *pile;
+};
+
+/* Writes the rows as the only part of `file`, which has its name. Sets the sizes and checksums of
  * both, and adds the number of values that went to DR_TIER_RAW_COLUMN to *raw_values. */
 DR_MUST enum dr_code dr_tier_write_pile(const struct dr_tier_io *io,
-                                        const struct dr_tier_table *table,
-                                        const struct dr_tier_piles *piles,
-                                        const struct dr_tier_pile *pile, struct dr_tier_file *file,
+                                        const struct dr_tier_rows *rows, struct dr_tier_file *file,
                                         uint64_t *raw_values, struct dr_err *err);
 /* Writes `file` from the parts of others with the same columns, and sets its size and checksum.
  * DR_CORRUPT or DR_NOT_FOUND if one of those is not as it was written. */

@@ -2,6 +2,7 @@
 /* Keeps each pile as chunks of records, each with its length before it. */
 #include "archive/tier/piles.h"
 
+#include <assert.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -63,7 +64,10 @@ static enum dr_code seal(struct dr_tier_piles *all, struct dr_tier_pile *pile, b
         chunk.data = dr_memdup(pile->tail.data, chunk.bytes);
         all->memory_bytes += chunk.bytes;
     } else {
-        all->spill = all->spill != NULL ? all->spill : tier_spill_create();
+        if (all->spill == NULL) {
+            all->spill = tier_spill_create();
+        }
+        pile->has_spilled = true;
         DR_TRY(tier_spill_add(all->spill, pile->tail.data, chunk.bytes, &chunk.number, err));
     }
     DR_ARRAY_GROW(pile->chunk, pile->chunk_count, pile->chunk_room);
@@ -76,7 +80,9 @@ static enum dr_code spill_tails(struct dr_tier_piles *all, struct dr_err *err)
 {
     for (size_t i = 0; i < all->count; i++) {
         struct dr_tier_pile *pile = &all->pile[i];
-        DR_TRY(pile->tail.len > 0 ? seal(all, pile, false, err) : DR_OK);
+        if (pile->tail.len > 0) {
+            DR_TRY(seal(all, pile, false, err));
+        }
         all->memory_bytes -= pile->tail.room;
         dr_str_fini(&pile->tail);
     }
@@ -104,6 +110,22 @@ enum dr_code dr_tier_piles_add(struct dr_tier_piles *all, uint64_t key, const vo
         DR_TRY(seal(all, pile, has_room, err));
     }
     return all->memory_bytes > all->memory_bytes_max ? spill_tails(all, err) : DR_OK;
+}
+
+void dr_tier_piles_take_out(struct dr_tier_piles *all, struct dr_tier_pile *pile,
+                            struct dr_tier_piles *out)
+{
+    assert(!pile->has_spilled);
+    *out = (struct dr_tier_piles){.pile = dr_memdup(pile, sizeof *pile), .count = 1, .room = 1};
+    for (size_t i = 0; i < pile->chunk_count; i++) {
+        all->memory_bytes -= pile->chunk[i].bytes;
+    }
+    all->memory_bytes -= pile->tail.room;
+    *pile = (struct dr_tier_pile){.key = pile->key,
+                                  .count = pile->count,
+                                  .bytes = pile->bytes,
+                                  .digest = pile->digest,
+                                  .taken_bytes = pile->bytes};
 }
 
 static enum dr_code read_records(const char *data, size_t bytes, dr_tier_take take, void *arg,

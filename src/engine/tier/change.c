@@ -99,7 +99,9 @@ static enum dr_code write_file(void *arg, const struct dr_tier_io *io, size_t n,
     struct dr_tier_file *file = c->added.at[n];
     if (s->pile != NULL) {
         uint64_t raw_values = 0;
-        DR_TRY(dr_tier_write_pile(io, s->table, c->piles, s->pile, file, &raw_values, err));
+        const struct dr_tier_rows rows = {
+            .table = s->table, .piles = c->piles, .packs = c->packs, .pile = s->pile};
+        DR_TRY(dr_tier_write_pile(io, &rows, file, &raw_values, err));
         writing->raw_values += raw_values;
         return dr_fault_pass("tier.written", err);
     }

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "archive/tier/packer.h"
 #include "base/array.h"
 #include "base/compare.h"
 #include "base/fault.h"
@@ -20,7 +21,7 @@
 #include "engine/privacy/erasure/sieve.h"
 #include "engine/tier/tier_private.h"
 
-enum { MIB = 1024 * 1024, PILES_BYTES_MAX = 24 * MIB, ARENA_BYTES = 16 * 1024 };
+enum { MIB = 1024 * 1024, PILES_BYTES_MAX = 24 * MIB, PILES_TO_PACKS = 2, ARENA_BYTES = 16 * 1024 };
 
 static const uint64_t round_bytes = UINT64_C(256) * MIB; /* of temporary disk space */
 
@@ -35,8 +36,10 @@ struct sync {
     struct dr_rows_sieve sieve;
     struct dr_tier_table *table;
     uint32_t table_count;
-    struct dr_tier_piles piles;
+    struct dr_tier_piles piles, packs;
     struct dr_tier_sorter *sorter;
+    struct dr_tier_packer
+        *packer; /* NULL if parts are recorded, since most will stay as they are */
     bool has_returns;
     struct dr_tier_returns returns; /* of the current frame */
     int64_t *start;                 /* of the recorded rounds, ascending */
@@ -47,8 +50,10 @@ struct sync {
 
 static void dr_auto_sync(struct sync *s)
 {
+    dr_tier_packer_destroy(s->packer);
     dr_tier_sorter_destroy(s->sorter);
     dr_tier_piles_clear(&s->piles);
+    dr_tier_piles_clear(&s->packs);
     dr_rows_sieve_fini(&s->sieve);
     dr_rows_close(s->rows);
     dr_tier_returns_fini(&s->returns);
@@ -226,13 +231,18 @@ static bool must_write(const struct sync *s, const struct dr_tier_pile *pile,
 static enum dr_code end_round(struct sync *s, int64_t upto, struct dr_err *err)
 {
     DR_AUTO(tier_files) struct dr_tier_files files = {0};
-    DR_AUTO(change) struct tier_change change = {.piles = &s->piles};
+    DR_AUTO(change) struct tier_change change = {.piles = &s->piles, .packs = &s->packs};
     DR_AUTO(free) enum recorded *recorded = dr_calloc(s->piles.count + 1, sizeof *recorded);
     const struct dr_tier_part part = {.op_id = s->op.id,
                                       .round = s->round,
                                       .taken_at = s->op.started_at,
                                       .written_at = dr_queue_now(s->work->queue)};
-    DR_TRY(s->start_count > 0 ? read_own_files(s, &files, err) : DR_OK);
+    if (s->packer != NULL) {
+        DR_TRY(dr_tier_packer_flush(s->packer, &s->raw_values, err));
+    }
+    if (s->start_count > 0) {
+        DR_TRY(read_own_files(s, &files, err));
+    }
     for (size_t i = 0; i < files.count; i++) {
         if (compare_file(s, files.at[i], upto, recorded)) {
             (void)tier_change_replace(&change, s->work, &files.at[i], 1);
@@ -247,6 +257,7 @@ static enum dr_code end_round(struct sync *s, int64_t upto, struct dr_err *err)
     DR_TRY(tier_change_apply(&change, s->work, err));
     s->raw_values += change.raw_values;
     dr_tier_piles_clear(&s->piles);
+    dr_tier_piles_clear(&s->packs);
     s->round = upto;
     return DR_OK;
 }
@@ -289,13 +300,20 @@ static enum dr_code take_row(struct sync *s, const struct dr_archived_row *row, 
     if (!is_left_out && s->sieve.rejects != NULL) {
         DR_TRY(s->sieve.rejects(s->sieve.arg, row, &is_left_out, err));
     }
-    return dr_tier_sorter_add(s->sorter, row, is_left_out, err);
+    DR_TRY(dr_tier_sorter_add(s->sorter, row, is_left_out, err));
+    if (s->packer != NULL) {
+        DR_TRY(dr_tier_packer_poll(s->packer, err));
+    }
+    return DR_OK;
 }
 
 static enum dr_code project(struct sync *s, struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
     DR_TRY(find_rounds(s, err));
+    if (s->start_count == 0) {
+        s->packer = dr_tier_packer_create(s->table, &s->piles, &s->packs);
+    }
     DR_TRY(dr_rows_next(s->rows, &row, err));
     while (row != NULL) {
         DR_TRY(take_row(s, row, err));
@@ -323,10 +341,12 @@ static enum dr_code note_raw_values(const struct sync *s, struct dr_err *err)
 
 enum dr_code tier_sync_op(struct tier_work *w, int64_t op_id, struct dr_err *err)
 {
+    const size_t piles_bytes = dr_fault_limit("tier.piles_bytes", PILES_BYTES_MAX);
     DR_AUTO(sync)
     struct sync s = {.work = w,
                      .arena = dr_arena_create(ARENA_BYTES),
-                     .piles.memory_bytes_max = dr_fault_limit("tier.piles_bytes", PILES_BYTES_MAX)};
+                     .piles.memory_bytes_max = piles_bytes,
+                     .packs.memory_bytes_max = piles_bytes / PILES_TO_PACKS};
     DR_TRY(dr_queue_tier_op(w->queue, op_id, &s.tier, err));
     DR_TRY(tier_find_archive(w->queue, op_id, &s.op, err));
     if (s.op.id != 0 && s.op.started_at != 0) {

@@ -54,7 +54,7 @@ struct tier_source {
 };
 
 struct tier_change { /* zeroed it is empty */
-    const struct dr_tier_piles *piles;
+    const struct dr_tier_piles *piles, *packs;
     struct dr_tier_files added;
     struct tier_source *source; /* one for each added file */
     struct dr_tier_file **removed;

@@ -122,6 +122,21 @@ def rows_that_outgrow_the_memory_wait_in_a_temporary_file(site):
     same([email for email, in site.read("email")], twin)
 
 
+@case("sqlite")
+def large_periods_are_encoded_while_the_archive_is_read(site):
+    site.sql("UPDATE events SET email = hex(randomblob(500));")
+    twin = sorted(site.rows("events", OLD, "email"))
+    site.move(fault="tier.piles_bytes=limit:100000,tier.round_bytes=limit:300000")
+    same([email for email, in site.read("email")], twin)
+    groups = f"SELECT count(DISTINCT (file_name, row_group_id)) FROM parquet_metadata('{site.place}/**/*.parquet')"
+    assert duckdb(groups)[0][0] > 2 * len(site.files()), "no file has several packs"
+    site.check()
+    before = site.files()
+    site.run("restore", 1, "id=7", "--yes")
+    same(len(set(site.files()) - set(before)), 1, "the other parts are known to be equal")
+    site.check()
+
+
 @case("sqlite", long=["postgres"])
 def a_killed_purge_and_a_killed_rollback_go_on(site):
     for point in TIER_POINTS:
