@@ -59,7 +59,7 @@ struct dr_runner {
     enum dr_code (*batch)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
                           const struct dr_budget *budget, struct dr_cursor *cursor,
                           struct dr_step_report *report, struct dr_err *err);
-    /* As dr_step_recount, for its erase steps. May be NULL. */
+    /* As dr_step_recount, for its steps that count items. May be NULL. */
     enum dr_code (*recount)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
                             struct dr_err *err);
     /* As dr_step_find_fate, for its erase steps. May be NULL. */

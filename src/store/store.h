@@ -219,7 +219,8 @@ struct dr_item {
     uint32_t value_len;
     uint32_t number; /* in its frame, if it comes from an archive */
     /* Set by the call that got the batch. */
-    /* erase: this call did not remove it; probe: it is there; a restore of GridFS: it was there */
+    /* Erase: this call did not remove it. Probe: it is there. A restore of GridFS, and the dry run
+     * of an SQL restore: it was there. */
     bool has_stayed;
     const struct dr_reject *reject; /* restore: why it failed; NULL on success */
 };

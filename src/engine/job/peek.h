@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Opens an erase step for looking at it, without a lease and with a connection of its own. Blocks;
- * any thread. */
+/* Opens an erase step, or the step of a restore, for looking at it, without a lease and with a
+ * connection of its own. Blocks; any thread. */
 #pragma once
 
 #include "engine/step/step.h"
@@ -9,6 +9,7 @@ struct dr_peek { /* zeroed it is closed */
     struct dr_lease lease;
     struct dr_step_env env; /* its undo is a dry run */
     struct dr_undo undo;
+    struct dr_context context;
     char *request;
 };
 

@@ -20,7 +20,8 @@ static enum dr_code recount_step(struct dr_queue *q, const struct dr_op *op, int
 static enum dr_code recount_steps(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
     int64_t step_id = 0;
-    if (op->is_irreversible || op->is_archive_expired || op->origin.op_id != 0) {
+    const bool has_archive = !op->is_irreversible && !op->is_archive_expired;
+    if ((op->source_op == 0 && !has_archive) || op->origin.op_id != 0) {
         return DR_OK;
     }
     if (op->needed_by != 0 && op->needed_by != op->parent_id) {

@@ -5,6 +5,8 @@
  * A probe cannot tell who removed an item. So it is made when the operation is stopped, or before
  * another one works on the store, whichever comes first.
  *
+ * A restore has no frames of its own. Its next batches are tried as in a dry run instead.
+ *
  * Nothing is written to the store or the archive, so no lease is needed. A failure is not reported:
  * the count stays uncertain (queue/recount.h). Any thread. Calls block. */
 #pragma once

@@ -16,6 +16,9 @@ DR_MUST enum dr_code dr_queue_next_interrupted(struct dr_queue *q, const struct 
  * later operation has changed the store, because a probe cannot tell their work apart. */
 DR_MUST enum dr_code dr_queue_next_uncounted(struct dr_queue *q, int64_t op_id, int64_t after,
                                              int64_t *step_id_out, struct dr_err *err);
+/* As dr_queue_peek_undo, for a restore's own steps. The checkpoint is as it was saved. */
+DR_MUST enum dr_code dr_queue_peek_restore(struct dr_queue *q, const struct dr_op *op,
+                                           int64_t after, struct dr_lease *out, struct dr_err *err);
 /* Records the `done` of a peeked lease, unless its step has a recount or was leased since. Durable;
  * in the audit. */
 DR_MUST enum dr_code dr_queue_note_recount(struct dr_queue *q, const struct dr_lease *peeked,

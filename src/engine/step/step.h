@@ -31,8 +31,9 @@ DR_MUST enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budg
                                    struct dr_step_report *report, struct dr_err *err);
 void dr_step_end(struct dr_step_run *run); /* accepts NULL */
 
-/* Sets checkpoint.done to what an interrupted erase step has really done. `lease` is from
- * dr_queue_peek_undo, and env->undo is a dry run. Changes nothing else. Fails if it cannot tell. */
+/* Sets checkpoint.done to what an interrupted step has really done. `env` and `lease` are from
+ * dr_peek_open. Tells a cold tier which items are in the store, and changes nothing else. Fails if
+ * it cannot tell. */
 DR_MUST enum dr_code dr_step_recount(const struct dr_step_env *env, struct dr_lease *lease,
                                      struct dr_err *err);
 

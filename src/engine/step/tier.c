@@ -24,19 +24,23 @@ enum dr_code dr_step_sync_tier(struct dr_step_run *run, struct dr_err *err)
 bool dr_step_changes_tier(const struct dr_step_env *env, const struct dr_lease *l)
 {
     const struct dr_undo *undo = env->undo;
-    return l->has_tier && l->is_undo && undo != NULL && undo->restore.mode == DR_RESTORE_WRITE &&
-           (undo->choice == NULL || !undo->choice->aim.is_copy);
+    if (!l->has_tier || !l->is_undo || undo == NULL) {
+        return false;
+    }
+    const bool is_copy = undo->choice != NULL && undo->choice->aim.is_copy;
+    return !is_copy && (undo->restore.mode == DR_RESTORE_WRITE || undo->is_recount);
 }
 
 enum dr_code dr_step_note_returns(struct dr_step_run *run, uint64_t n, bool have_stayed,
                                   struct dr_err *err)
 {
     const struct dr_batch *b = run->env->batch;
+    const bool was_only_looked_for = run->env->undo->restore.mode != DR_RESTORE_WRITE;
     DR_AUTO(tier_returns) struct dr_tier_returns returns = dr_tier_returns_of(run->lease, n);
     returns.have_stayed = have_stayed;
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_item *item = &b->item[i];
-        if (have_stayed ? item->has_stayed : dr_tier_is_back(item->reject)) {
+        if (was_only_looked_for ? item->has_stayed : dr_tier_is_back(item->reject)) {
             dr_tier_returns_add(&returns, item->number);
         }
     }

@@ -30,8 +30,9 @@ struct dr_undo {
     struct dr_cipher_key key; /* seals the lines, if it is set */
     /* A dry run has not undone the steps that dropped tables, so a missing table is no misfit. */
     bool creates_tables;
-    uint64_t written;    /* the step adds the items that were missing and are back now */
-    uint64_t left_out;   /* and those of erased people (engine/privacy/erasure/sieve.h) */
+    bool is_recount;   /* a dry run that tells a cold tier which items it has found in the store */
+    uint64_t written;  /* the step adds the items that were missing and are back now */
+    uint64_t left_out; /* and those of erased people (engine/privacy/erasure/sieve.h) */
     struct dr_str lines; /* listed, but not saved yet */
     bool has_failed;     /* a line is missing */
     struct dr_str

@@ -15,6 +15,7 @@
 #include "engine/step/step.h"
 
 enum { RESTARTS_MAX = 8, SKIPPING_MS_MAX = 200, WHEN_BYTES = 40 };
+enum { RECOUNT_ITEMS_MAX = 1000, RECOUNT_BYTES_MAX = 4 * 1024 * 1024, RECOUNT_MS_MAX = 500 };
 
 struct counts {
     uint64_t restored, conflicts, misfits, damaged;
@@ -195,14 +196,15 @@ static enum dr_code check_epoch(struct restorer *x, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code begin_step(struct restorer *x, const struct dr_cursor *cursor,
-                               struct dr_err *err)
+/* Reads the position and the selection, and aims env->undo at the latter. */
+static enum dr_code open_step(struct restorer *x, const void *cursor, size_t cursor_bytes,
+                              struct dr_err *err)
 {
     const struct dr_lease *l = x->lease;
     struct dr_undo *undo = x->env->undo;
     x->at = (struct position){0};
-    if (cursor->len == sizeof x->at) {
-        memcpy(&x->at, cursor->data, sizeof x->at);
+    if (cursor_bytes == sizeof x->at) {
+        memcpy(&x->at, cursor, sizeof x->at);
     }
     DR_TRY(dr_json_parse("step", l->query, strlen(l->query), &x->command, err));
     if (x->op_id != l->op_id || l->tries > 0) {
@@ -217,6 +219,13 @@ static enum dr_code begin_step(struct restorer *x, const struct dr_cursor *curso
     undo->choice = &x->selection.choice;
     undo->restore.fit = json_object_get(x->request->json, "options");
     undo->is_repeat_possible |= l->token > 1;
+    return DR_OK;
+}
+
+static enum dr_code begin_step(struct restorer *x, const struct dr_cursor *cursor,
+                               struct dr_err *err)
+{
+    DR_TRY(open_step(x, cursor->data, cursor->len, err));
     DR_TRY(amend(x, false, err));
     return check_epoch(x, err);
 }
@@ -324,22 +333,17 @@ static enum dr_code note_present(const struct restorer *x, struct dr_err *err)
     return dr_queue_note(x->context->queue, x->op_id, DR_NOTE_WARNING, note, err);
 }
 
-static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
-                            struct dr_step_report *report, struct dr_err *err)
+/* Runs one batch of the source's step, and moves the position and the lease's counts past it. */
+static enum dr_code run_source_batch(struct restorer *x, int64_t step_id,
+                                     const struct dr_budget *budget, struct dr_step_report *report,
+                                     struct dr_err *err)
 {
     struct dr_step_report frame = {0};
-    const int64_t step_id = find_source_step(x);
-    if (step_id == 0) {
-        DR_TRY(check_epoch(x, err));
-        report->is_done = find_source_step(x) == 0;
-        DR_TRY(report->is_done ? note_present(x, err) : DR_OK);
-        return report->is_done ? amend(x, true, err) : DR_OK;
-    }
     if (x->run == NULL) {
         DR_TRY(begin_source_step(x, step_id, err));
     }
     DR_TRY(dr_step_batch(x->run, budget, &frame, err));
-    if (frame.note_code == DR_NOTE_WARNING) {
+    if (frame.note_code == DR_NOTE_WARNING && !x->env->undo->is_recount) {
         DR_TRY(dr_queue_note(x->context->queue, x->op_id, frame.note_code, frame.note, err));
     }
     note_progress(x, report);
@@ -350,6 +354,22 @@ static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
         x->at.counts = (struct counts){0};
     }
     return DR_OK;
+}
+
+static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
+                            struct dr_step_report *report, struct dr_err *err)
+{
+    const int64_t step_id = find_source_step(x);
+    if (step_id != 0) {
+        return run_source_batch(x, step_id, budget, report, err);
+    }
+    DR_TRY(check_epoch(x, err)); /* may move the position back to the start */
+    report->is_done = find_source_step(x) == 0;
+    if (!report->is_done) {
+        return DR_OK;
+    }
+    DR_TRY(note_present(x, err));
+    return amend(x, true, err);
 }
 
 /* A batch is one frame with chosen items, and the frames without any before it. The mark is saved
@@ -383,11 +403,48 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     return DR_OK;
 }
 
+/* ---- after a crash ---- */
+
+/* Tries the batches after the cursor, up to the first that would write an item. */
+static enum dr_code try_next_batches(struct restorer *x, struct dr_err *err)
+{
+    const struct dr_budget budget = {
+        .items_max = RECOUNT_ITEMS_MAX, .bytes_max = RECOUNT_BYTES_MAX, .ms_max = RECOUNT_MS_MAX};
+    struct dr_step_report ignored = {0};
+    const struct dr_checkpoint *saved = &x->lease->checkpoint;
+    DR_TRY(open_step(x, saved->cursor, saved->cursor_len, err));
+    int64_t step_id = find_source_step(x);
+    while (step_id != 0 && x->env->undo->written == 0) {
+        DR_TRY(run_source_batch(x, step_id, &budget, &ignored, err));
+        step_id = find_source_step(x);
+    }
+    return DR_OK;
+}
+
+/* Adds the chosen items after the cursor that are in the store to lease->checkpoint.done. If the
+ * source has a cold tier, it also records them as back, so that they leave the files. */
+static enum dr_code recount(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                            struct dr_err *err)
+{
+    struct restorer *x = impl;
+    const uint64_t saved = lease->checkpoint.done;
+    x->env = env;
+    x->lease = lease;
+    env->undo->is_recount = true;
+    const enum dr_code rc = try_next_batches(x, err);
+    const uint64_t tried = lease->checkpoint.done - saved;
+    const uint64_t missing = env->undo->written < tried ? env->undo->written : tried;
+    lease->checkpoint.done -= missing;
+    end_step(x);
+    return rc;
+}
+
 const struct dr_runner restore_runner = {
     .obeys_legal_holds = true,
     .name = RESTORE_RUNNER,
     .open = open_runner,
     .close = close_runner,
     .batch = run_batch,
+    .recount = recount,
     .end = end_step,
 };

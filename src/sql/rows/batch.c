@@ -214,6 +214,9 @@ static enum dr_code load_rows(struct dr_sql_batch *b, struct dr_tally *tally, st
         const struct dr_sql_row *row = &b->row[i];
         tally->restored += row->outcome == DR_ROW_RESTORED;
         tally->same += row->outcome == DR_ROW_SAME;
+        if (mode == DR_RESTORE_DRY_RUN) {
+            b->batch->item[i].has_stayed = row->outcome == DR_ROW_SAME;
+        }
         if (row->outcome == DR_ROW_REJECTED) {
             bool is_conflict = dr_reject_disposition(row->reject.cause) == DR_DISPOSITION_CONFLICT;
             tally->conflicts += is_conflict;

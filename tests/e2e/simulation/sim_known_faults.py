@@ -4,11 +4,9 @@
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
 from sim_jobs import ERASURES, HOLDS, PURGES
-from sim_steps import KILLS, add_hold, begin_with_a_tier, erase, purge, restore_a_row, roll_back, stop
-from sim_tier import STOPPED_RESTORE
+from sim_steps import KILLS, add_hold, erase, purge, roll_back
 
 KILL_BEFORE_THE_DELETE = next(kill for kill in KILLS if "erase.begun" in kill)
-KILL_AFTER_THE_COMMIT = next(kill for kill in KILLS if "restore.after" in kill)
 
 KNOWN_FAULTS = {
     # The account has stayed without its addresses, so it looks like a newcomer's with the same id.
@@ -22,11 +20,4 @@ KNOWN_FAULTS = {
         (purge, {"job": PURGES[0], "way": KILL_BEFORE_THE_DELETE}),
         (purge, {"job": PURGES[0], "way": None}),
         (roll_back, {"which": 1, "way": None})]),
-
-    # Rows are recorded as back after their commit, and a stop does not look for them (engine/step/restore.c).
-    STOPPED_RESTORE: ("sqlite", [
-        (begin_with_a_tier, {}),
-        (purge, {"job": PURGES[1], "way": None}),
-        (restore_a_row, {"which": 0, "row": 0, "way": KILL_AFTER_THE_COMMIT}),
-        (stop, {})]),
 }

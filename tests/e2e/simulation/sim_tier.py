@@ -17,7 +17,6 @@ from sim_rows import ANYTHING, STAMP, OneOf, matches, mention_in
 PLACE = "tier"
 TIME_COLUMN, TABLES_WITH_TIME = "created", ("orders", "log")
 SETTLED = ("done", "stopped", "rolled back", "rollback blocked", "planned", None)  # None: its records are pruned
-STOPPED_RESTORE = "a stopped restore leaves its last batch in the tier"
 
 
 @functools.cache
@@ -114,9 +113,7 @@ class Tier:
 
     def objection_to(self, purge, change):
         if change.is_undone:
-            is_stopped = any(each.source is purge and each.last_status == "stopped" and change.key in each.scope
-                             for each in self.model.operations)
-            return STOPPED_RESTORE if is_stopped else "a row that is back in its table is still in the tier"
+            return "a row that is back in its table is still in the tier"
         if not change.is_doubtful or change.is_lost:
             return None
         if purge.is_exact:
@@ -219,10 +216,6 @@ class Tier:
         most = collections.Counter(entry.change.key[0] for entry in entries if entry.may_be_there())
         if find_duckdb():  # check_rows says more about a difference from the model
             least = most = collections.Counter(key[0] for key, _, _ in self.rows)
-        for entry in entries:  # the known fault keeps its name
-            if entry.objection == STOPPED_RESTORE and entry.change.key[0] in counts - most:
-                self.violate(8, entry.objection, entry)
-                most[entry.change.key[0]] += 1
         if not least <= counts <= most:
             self.violate(8, "the counts of drover tier are wrong", f"{counts}, not {least} to {most}")
 

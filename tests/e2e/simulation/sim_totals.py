@@ -22,7 +22,7 @@ class Expected:
     def __init__(self, model, query, places):
         self.least, self.most, self.unknown = collections.Counter(), collections.Counter(), set()
         self.query, self.places, self.today = query, places, model.now().date()
-        is_restoring = {each.source for each in model.operations  # a stop does not count a restore's last batch
+        is_restoring = {each.source for each in model.operations  # a stop may fail to count a restore's last batch
                         if each.source and (each.is_unfinished() or each.last_status == "stopped")}
         # A rollback counts anew, and leaves out a restored row whose person has been erased since.
         self.recounted = {(each.source, key) for each in model.operations

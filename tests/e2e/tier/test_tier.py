@@ -177,6 +177,34 @@ def a_stopped_purge_has_the_rows_that_it_deleted(site):
     kill_and_stop(site, "family.committed", "--with-children")
 
 
+def kill_and_stop_a_restore(site, point, *options):
+    """Returns how many events the restore has put back."""
+    site.move(*options)
+    site.run("restore", 1, "--table", "events", "--yes", fault=f"{point}@2=kill", code=KILLED)
+    site.run("stop", 2, "--yes")
+    site.run("cleanup", "--yes")
+    site.check()
+    back = 484 - len(site.tiered())
+    if options:
+        site.check("notes", 200)
+    else:
+        same(site.json("status", 2)["items"]["done"], back)
+    site.run("run", 2, "--yes")
+    same(site.tiered(), [])
+    site.check()
+    shutil.rmtree(site.data)
+    return back
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_stopped_restore_takes_out_the_rows_that_it_put_back(site):
+    uncommitted = kill_and_stop_a_restore(site, "restore.before")
+    assert 0 < uncommitted < kill_and_stop_a_restore(site, "restore.after") < 484
+    site.add_notes()
+    uncommitted = kill_and_stop_a_restore(site, "family.changed", "--with-children")
+    assert uncommitted < kill_and_stop_a_restore(site, "family.committed", "--with-children") < 484
+
+
 @case("sqlite")
 def a_purge_whose_run_time_is_over_writes_what_it_has_deleted(site):
     site.move("--run-time", "1s", "--rate", 100)

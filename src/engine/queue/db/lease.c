@@ -10,6 +10,7 @@
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
+#include "engine/queue/recount.h"
 
 enum { ACTIVE_MAX = 64 };
 
@@ -121,8 +122,9 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
     return rc;
 }
 
-enum dr_code dr_queue_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,
-                                struct dr_lease *out, struct dr_err *err)
+/* Copies the next step of this kind that has begun. Leaves *out zeroed if there is none. */
+static enum dr_code peek_step(struct dr_queue *q, const struct dr_op *op, enum dr_step_kind kind,
+                              int64_t after, struct dr_lease *out, struct dr_err *err)
 {
     static const char next[] = "SELECT id FROM steps WHERE " QUEUE_STEPS_OF_1_AFTER_2
                                " AND kind=?3 AND touched=1 ORDER BY id LIMIT 1";
@@ -133,17 +135,29 @@ enum dr_code dr_queue_peek_undo(struct dr_queue *q, const struct dr_op *op, int6
     *out = (struct dr_lease){0};
     dr_copy_text(active.store_url, sizeof active.store_url, op->store_url);
     (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc =
-        dr_q_int(&q->r, &step_id, 0, err, next, "iii", op->id, after, (int64_t)DR_STEP_ERASE);
+    enum dr_code rc = dr_q_int(&q->r, &step_id, 0, err, next, "iii", op->id, after, (int64_t)kind);
     if (rc == DR_OK && step_id != 0) {
         rc = load_step(&q->r, &active, step_id, out, &status, &stage, err);
     }
     (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc;
+}
+
+enum dr_code dr_queue_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,
+                                struct dr_lease *out, struct dr_err *err)
+{
+    const enum dr_code rc = peek_step(q, op, DR_STEP_ERASE, after, out, err);
     struct dr_checkpoint *m = &out->checkpoint;
     m->undone = m->conflicts = m->misfits = m->damaged = m->undo_position = 0;
     out->is_undo = true;
     out->undo_round++;
     return rc;
+}
+
+enum dr_code dr_queue_peek_restore(struct dr_queue *q, const struct dr_op *op, int64_t after,
+                                   struct dr_lease *out, struct dr_err *err)
+{
+    return peek_step(q, op, DR_STEP_COPY, after, out, err);
 }
 
 /* The removal of what the step is about to make goes on record before it runs; again when a

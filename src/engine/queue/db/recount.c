@@ -13,6 +13,9 @@
     " AND a.event='recount' AND a.step_id=steps.id AND a.mark=CAST(steps.lease_token AS TEXT))"
 #define IS_AT_REST "status IN ({created},{waiting},{unknown},{cancelled})"
 
+/* Whether a step of operation `o` counts items. A restore has copy steps for that. */
+#define COUNTS_ITEMS "(steps.kind={kind_erase} OR (steps.kind={kind_copy} AND o.source_op<>0))"
+
 /* Another operation has begun since the last progress of `o`, and has changed its store. One
  * database may have several URLs, so the same target counts too. */
 #define IS_OVERTAKEN                                                                               \
@@ -40,19 +43,19 @@ enum dr_code dr_queue_next_uncounted(struct dr_queue *q, int64_t op_id, int64_t 
                                      int64_t *step_id_out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1_AFTER_2 " AND kind={kind_erase} AND"
-        " touched=1 AND " IS_AT_REST " AND " IS_UNCOUNTED
-        " AND NOT EXISTS(SELECT 1 FROM operations o WHERE o.id=?1 AND " IS_OVERTAKEN ")";
+        "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1_AFTER_2 " AND touched=1 AND " IS_AT_REST
+        " AND " IS_UNCOUNTED
+        " AND EXISTS(SELECT 1 FROM operations o WHERE o.id=?1 AND " COUNTS_ITEMS
+        " AND NOT " IS_OVERTAKEN ")";
     return dr_q_int(&q->r, step_id_out, 0, err, sql, "ii", op_id, after);
 }
 
-/* The steps of a restore count items too. */
 bool dr_queue_lacks_last_batch(struct dr_queue *q, const struct dr_op *op)
 {
     static const char sql[] =
         "SELECT count(*) FROM operations o JOIN steps ON steps.id>=o.first_step AND"
-        " steps.id<o.first_step+o.steps WHERE (o.id=?1 OR (o.parent_id=?1 AND o.parent_id>0)) AND"
-        " (steps.kind={kind_erase} OR o.source_op<>0) AND " IS_UNCOUNTED;
+        " steps.id<o.first_step+o.steps WHERE (o.id=?1 OR (o.parent_id=?1 AND o.parent_id>0)) "
+        "AND " COUNTS_ITEMS " AND " IS_UNCOUNTED;
     int64_t count = 0;
     if (op->status != DR_O_STOPPED) {
         return false;

@@ -22,6 +22,7 @@ static const struct {
     {"{wish_stop}", DR_DESIRED_STOP},
     {"{wish_rollback}", DR_DESIRED_ROLLBACK},
     {"{kind_erase}", DR_STEP_ERASE},
+    {"{kind_copy}", DR_STEP_COPY},
     {"{kind_verify}", DR_STEP_VERIFY},
     {"{unverified}", DR_ERASURE_UNVERIFIED},
     {"{format}", DROVER_FORMAT},

@@ -444,6 +444,16 @@ static bool must_split(const struct family_run *r)
            x->piece_rows != 1 && !x->is_void && !x->had_triggers && !x->has_triggers;
 }
 
+/* A dry run takes back what it has written. */
+static bool is_in_table(const struct family_run *r, const struct dr_sql_row *row)
+{
+    if (!is_writing(r)) {
+        return row->outcome == DR_ROW_SAME;
+    }
+    const struct dr_reject *reject = row->outcome == DR_ROW_REJECTED ? &row->reject : NULL;
+    return row->outcome != DR_ROW_PENDING && dr_tier_is_back(reject);
+}
+
 static void note_returns(struct family_run *r, uint64_t n, const struct family_sections *all)
 {
     if (!family_ok(&r->db) || !dr_step_changes_tier(r->env, r->lease)) {
@@ -453,8 +463,7 @@ static void note_returns(struct family_run *r, uint64_t n, const struct family_s
     for (size_t i = 0; i < all->count; i++) {
         for (size_t k = 0; all->at[i].reset == NULL && k < all->at[i].count; k++) {
             const struct dr_sql_row *row = &all->at[i].row[k];
-            const struct dr_reject *reject = row->outcome == DR_ROW_REJECTED ? &row->reject : NULL;
-            if (row->outcome != DR_ROW_PENDING && dr_tier_is_back(reject)) {
+            if (is_in_table(r, row)) {
                 dr_tier_returns_add(&returns, row->number);
             }
         }
