@@ -177,7 +177,9 @@ static enum dr_code read_part(struct input *in, const struct dr_tier_part *part,
         DR_TRY(go_on(in->io, err));
         DR_TRY(dr_tier_place_read(in->io->place, in->file->name, at, piece, bytes, err));
         (void)XXH3_64bits_update(in->hash, piece, bytes);
-        DR_TRY(to == NULL ? DR_OK : write_bytes(to, piece, bytes, err));
+        if (to != NULL) {
+            DR_TRY(write_bytes(to, piece, bytes, err));
+        }
     }
     for (const struct parquet_group *group = first; to != NULL && group <= last; group++) {
         parquet_adopt_group(to->parquet.writer, group);
@@ -199,7 +201,9 @@ static enum dr_code read_parts(const struct dr_tier_io *io, const struct dr_tier
         if (part->groups == 0 || part->groups > in.group_count - at) {
             return fail_changed(&in, err);
         }
-        DR_TRY(part->is_dropped ? DR_OK : read_part(&in, part, &in.group[at], to, err));
+        if (!part->is_dropped) {
+            DR_TRY(read_part(&in, part, &in.group[at], to, err));
+        }
         at += part->groups;
     }
     return at == in.group_count ? DR_OK : fail_changed(&in, err);

@@ -13,6 +13,7 @@
 
 #include "base/backoff.h"
 #include "base/words.h"
+#include "sql/text/dialect.h"
 
 enum { TYPE_BYTES = 32, FOLDER_BYTES_MAX = 200 };
 
@@ -48,7 +49,9 @@ static const char *sqlite_type(const struct dr_sql_column *c, const char *declar
 static const char *type_of(const char *engine, const struct dr_sql_column *c, char buf[TYPE_BYTES])
 {
     const char *declared = dr_or_empty(c->type);
-    if (strcmp(engine, "sqlite") == 0) {
+    enum dr_dialect dialect = DR_SQL_MARIADB;
+    (void)dr_sql_find_dialect(engine, &dialect);
+    if (dialect == DR_SQL_SQLITE) {
         return sqlite_type(c, declared);
     }
     switch (c->logical) {
@@ -73,8 +76,7 @@ static const char *type_of(const char *engine, const struct dr_sql_column *c, ch
     case DR_LOGICAL_BINARY:
         return "binary";
     case DR_LOGICAL_OTHER:
-        return strcmp(engine, "postgresql") != 0 && parquet_is_spatial(declared) ? "binary"
-                                                                                 : "string";
+        return dialect == DR_SQL_MARIADB && parquet_is_spatial(declared) ? "binary" : "string";
     case DR_LOGICAL_TEXT:
     case DR_LOGICAL_TIME:
     case DR_LOGICAL_JSON:
@@ -117,7 +119,9 @@ int dr_tier_find_column(const struct dr_sql_shape *shape, const char *name)
         if (strcmp(shape->column[i].name, name) == 0) {
             return (int)i;
         }
-        found = strcasecmp(shape->column[i].name, name) == 0 ? (int)i : found;
+        if (strcasecmp(shape->column[i].name, name) == 0) {
+            found = (int)i;
+        }
     }
     return found;
 }

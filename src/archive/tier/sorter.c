@@ -316,7 +316,9 @@ static enum dr_code read_waiting(struct dr_tier_sorter *s, dr_tier_take take, st
     for (uint32_t i = 0; i < s->count; i++) {
         const struct dr_tier_pile *pile = dr_tier_piles_find(&s->waiting, i);
         s->current = i;
-        DR_TRY(pile == NULL ? DR_OK : dr_tier_piles_read(&s->waiting, pile, take, s, err));
+        if (pile != NULL) {
+            DR_TRY(dr_tier_piles_read(&s->waiting, pile, take, s, err));
+        }
     }
     return DR_OK;
 }
@@ -351,7 +353,9 @@ enum dr_code dr_tier_sorter_end_frame(struct dr_tier_sorter *s, bool is_last, bo
     if (!*is_settled_out) {
         return DR_OK;
     }
-    DR_TRY(may_precede_parent(s) ? find_late_parents(s, err) : DR_OK);
+    if (may_precede_parent(s)) {
+        DR_TRY(find_late_parents(s, err));
+    }
     DR_TRY(read_waiting(s, place_waiting, err));
     dr_tier_piles_clear(&s->waiting);
     dr_set_fini(&s->days);

@@ -13,6 +13,11 @@ struct table {
     size_t column_count;
 };
 
+static bool has_periods(const struct table *t)
+{
+    return t->key[0] != '\0';
+}
+
 static void add_quoted(const char *text, char quote, struct dr_str *out)
 {
     dr_str_addc(out, quote);
@@ -33,15 +38,17 @@ static const char *member(const struct table *t, size_t column, const char *key)
 /* ---- DuckDB ---- */
 
 /* DuckDB finds a type that holds all values of such a family. */
-static int family_of(const char *type)
+enum family { FAMILY_NONE, FAMILY_EXACT, FAMILY_FLOAT, FAMILY_TIME };
+
+static enum family family_of(const char *type)
 {
     if (strcmp(type, "bigint") == 0 || dr_starts_with(type, "decimal(18")) {
-        return 1;
+        return FAMILY_EXACT;
     }
     if (dr_is_listed(type, "float double")) {
-        return 2;
+        return FAMILY_FLOAT;
     }
-    return dr_is_listed(type, "date timestamp") ? 3 : 0;
+    return dr_is_listed(type, "date timestamp") ? FAMILY_TIME : FAMILY_NONE;
 }
 
 static bool is_version_of(const struct table *t, size_t column, size_t other)
@@ -52,13 +59,13 @@ static bool is_version_of(const struct table *t, size_t column, size_t other)
 /* Joins the columns that the table's column has become by changes of its type. */
 static void add_versions(const struct table *t, size_t first, struct dr_str *out)
 {
-    const int family = family_of(member(t, first, "type"));
+    const enum family family = family_of(member(t, first, "type"));
     size_t versions = 1;
     bool needs_text = false;
     for (size_t i = first + 1; i < t->column_count; i++) {
         if (is_version_of(t, i, first)) {
             versions++;
-            needs_text |= family == 0 || family_of(member(t, i, "type")) != family;
+            needs_text |= family == FAMILY_NONE || family_of(member(t, i, "type")) != family;
         }
     }
     for (size_t i = first; versions > 1 && i < t->column_count; i++) {
@@ -87,7 +94,7 @@ static void add_glob(const struct table *t, struct dr_str *out)
     for (const char *at = t->location; *at != '\0'; at++) {
         dr_str_addf(&glob, strchr("*?[", *at) != NULL ? "[%c]" : "%c", *at);
     }
-    dr_str_add(&glob, t->key[0] != '\0' ? "*/*.parquet" : "*.parquet");
+    dr_str_add(&glob, has_periods(t) ? "*/*.parquet" : "*.parquet");
     add_quoted(dr_str_text(&glob), '\'', out);
 }
 
@@ -103,27 +110,29 @@ static void add_duckdb(const struct table *t, struct dr_str *out)
         }
     }
     dr_str_add(out, DR_TIER_RAW_COLUMN);
-    if (t->key[0] != '\0') {
+    if (has_periods(t)) {
         dr_str_addf(out, ", \"%s\"", t->key);
     }
     dr_str_add(out, "\nFROM read_parquet(");
     add_glob(t, out);
     dr_str_addf(out, ", hive_partitioning = %s, union_by_name = true);\n",
-                t->key[0] != '\0' ? "true" : "false");
+                has_periods(t) ? "true" : "false");
 }
 
 /* ---- Athena and Trino ---- */
 
 static const char *hive_type(const char *type, bool is_trino)
 {
-    static const char *const names[][3] = {
+    static const struct {
+        const char *own, *athena, *trino;
+    } names[] = {
         {"float", "float", "real"},      {"timestamptz", "timestamp", "timestamp"},
         {"uuid", "binary", "varbinary"}, {"binary", "binary", "varbinary"},
         {"string", "string", "varchar"},
     };
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (strcmp(type, names[i][0]) == 0) {
-            return names[i][is_trino ? 2 : 1];
+        if (strcmp(type, names[i].own) == 0) {
+            return is_trino ? names[i].trino : names[i].athena;
         }
     }
     return type;
@@ -145,13 +154,13 @@ static void add_athena(const struct table *t, struct dr_str *out)
     add_quoted(t->name, '`', out);
     add_hive_columns(t, false, out);
     dr_str_add(out, "\n)\n");
-    if (t->key[0] != '\0') {
+    if (has_periods(t)) {
         dr_str_addf(out, "PARTITIONED BY (`%s` string)\n", t->key);
     }
     dr_str_add(out, "STORED AS PARQUET\nLOCATION ");
     add_quoted(t->location, '\'', out);
     dr_str_add(out, ";\n");
-    if (t->key[0] != '\0') {
+    if (has_periods(t)) {
         dr_str_add(out, "MSCK REPAIR TABLE ");
         add_quoted(t->name, '`', out);
         dr_str_add(out, ";\n");
@@ -165,12 +174,12 @@ static void add_trino(const struct table *t, struct dr_str *out)
     dr_str_add(out, "CREATE TABLE ");
     add_quoted(t->name, '"', out);
     add_hive_columns(t, true, out);
-    if (t->key[0] != '\0') {
+    if (has_periods(t)) {
         dr_str_addf(out, ",\n  \"%s\" varchar", t->key);
     }
     dr_str_add(out, "\n)\nWITH (format = 'PARQUET', external_location = ");
     add_quoted(url, '\'', out);
-    if (t->key[0] != '\0') {
+    if (has_periods(t)) {
         dr_str_addf(out, ", partitioned_by = ARRAY['%s']);\n", t->key);
         dr_str_add(out, "CALL system.sync_partition_metadata(current_schema, ");
         add_quoted(t->name, '\'', out);

@@ -70,11 +70,15 @@ static enum dr_code check_row(struct inquiry *n, const struct dr_archived_row *r
     bool has_left = false;
     bool would_leave = false;
     DR_TRY(is_rejected(&n->before, row, &has_left, err));
-    DR_TRY(has_left ? DR_OK : is_rejected(&n->after, row, &would_leave, err));
+    if (!has_left) {
+        DR_TRY(is_rejected(&n->after, row, &would_leave, err));
+    }
     if (!would_leave) {
         return DR_OK;
     }
-    DR_TRY(n->archived == row->table ? DR_OK : read_holds(n, row->table, err));
+    if (n->archived != row->table) {
+        DR_TRY(read_holds(n, row->table, err));
+    }
     return dr_sql_legal_holds_row(n->db, &n->legal, n->table, &row->table->shape, row->value,
                                   is_held_out, err);
 }

@@ -202,7 +202,9 @@ static enum dr_code add_place(struct dr_queue *q, const struct dr_tier_question 
     if (question->table != NULL && json_array_size(r.tables) == 0) {
         return DR_OK;
     }
-    DR_TRY(question->skips_check ? DR_OK : find_problems(&r, err));
+    if (!question->skips_check) {
+        DR_TRY(find_problems(&r, err));
+    }
     return dr_json_add(
         list,
         json_pack("{s:s, s:O, s:O}", "place", r.place, "tables", r.tables, "problems", r.problems),
@@ -214,7 +216,9 @@ enum dr_code dr_tier_report(struct dr_queue *q, const struct dr_tier_question *q
 {
     DR_AUTO(json) json_t *places = NULL;
     *out = json_array();
-    DR_TRY(q == NULL ? DR_OK : dr_queue_tier_places(q, &places, err));
+    if (q != NULL) {
+        DR_TRY(dr_queue_tier_places(q, &places, err));
+    }
     DR_JSON_EACH (entry, places) {
         if (question->place == NULL || dr_json_has_text(entry, "place", question->place)) {
             DR_TRY(add_place(q, question, entry, *out, err));

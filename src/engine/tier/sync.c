@@ -283,7 +283,9 @@ static enum dr_code begin_frame(struct sync *s, struct dr_archived_position at, 
     bool is_settled = false;
     DR_TRY(tier_go_on(s->work, err));
     DR_TRY(dr_tier_sorter_end_frame(s->sorter, false, &is_settled, err));
-    DR_TRY(is_settled ? cut_round(s, at, err) : DR_OK);
+    if (is_settled) {
+        DR_TRY(cut_round(s, at, err));
+    }
     s->returns.op_id = s->op.id;
     s->returns.segment = at.step_id;
     s->returns.frame = at.frame;
@@ -376,7 +378,9 @@ enum dr_code dr_tier_sync(struct dr_queue *q, int64_t op_id, const struct dr_tie
     DR_AUTO(tier_op) struct dr_tier_op source = {0};
     struct tier_work w = {.queue = q, .caller = *caller};
     DR_TRY(dr_queue_tier_op(q, op_id, &own, err));
-    DR_TRY(own.id == 0 ? DR_OK : dr_queue_tier_op(q, own.source_op, &source, err));
+    if (own.id != 0) {
+        DR_TRY(dr_queue_tier_op(q, own.source_op, &source, err));
+    }
     return source.changes > 0 ? tier_work_in(&w, source.place, sync_if_stale, &source.id, err)
                               : DR_OK;
 }

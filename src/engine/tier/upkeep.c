@@ -47,15 +47,24 @@ struct aging {
     bool is_automatic;
 };
 
+static const char *keep_of(const struct aging *a)
+{
+    return dr_json_get_text(a->layout, "keep");
+}
+
+static bool is_dated(const struct dr_tier_file *file)
+{
+    return dr_tier_period_end_s(file->period) > 0;
+}
+
 /* A row without a time is as old as its deletion. */
 static bool is_due_at(const struct aging *a, const struct dr_tier_file *file,
                       const struct dr_tier_part *part, dr_wall_ms now)
 {
-    const char *keep = dr_json_get_text(a->layout, "keep");
-    if (dr_tier_period_end_s(file->period) > 0) {
-        return tier_is_aged(file->period, keep, now);
+    if (is_dated(file)) {
+        return tier_is_aged(file->period, keep_of(a), now);
     }
-    return part->taken_at / DR_SECOND_MS < cutoff_s(keep, now);
+    return part->taken_at / DR_SECOND_MS < cutoff_s(keep_of(a), now);
 }
 
 static bool is_long_overdue(const struct aging *a, const struct dr_tier_file *file,
@@ -89,15 +98,11 @@ struct verdict {
     bool may_clock_be_wrong; /* so none of the table's may go, since each could be young */
 };
 
-/* Marks the parts that must go. */
-static enum dr_code drop_aged_parts(const struct aging *a, struct dr_tier_files *files,
-                                    struct dr_tier_file *file, struct verdict *verdict,
-                                    struct dr_err *err)
+/* Loads the file's parts, sets is_dropped in those that must go, and adds to the verdict. */
+static enum dr_code judge_file(const struct aging *a, struct dr_tier_files *files,
+                               struct dr_tier_file *file, struct verdict *verdict,
+                               struct dr_err *err)
 {
-    if (dr_tier_period_end_s(file->period) > 0 &&
-        !tier_is_aged(file->period, dr_json_get_text(a->layout, "keep"), a->now)) {
-        return DR_OK;
-    }
     DR_TRY(dr_queue_tier_parts(a->queue, a->place, files, file, err));
     for (size_t i = 0; i < file->part_count; i++) {
         struct dr_tier_part *part = &file->part[i];
@@ -143,22 +148,38 @@ static enum dr_code remove_dropped_parts(struct tier_work *w, struct dr_tier_fil
     return tier_change_apply(&change, w, err);
 }
 
-/* With `w` NULL it only gives the verdict. */
+/* Reads the table's files into the empty `files`, and marks the parts that must go. Changes nothing
+ * that is stored, so it needs no lock. */
+static enum dr_code judge_table(const struct aging *a, const char *folder,
+                                struct dr_tier_files *files, struct verdict *out,
+                                struct dr_err *err)
+{
+    *out = (struct verdict){0};
+    if (cutoff_s(keep_of(a), a->now) == 0) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_tier_files(a->queue, a->place, folder, files, err));
+    for (size_t i = 0; i < files->count; i++) {
+        struct dr_tier_file *file = files->at[i];
+        const bool is_young = is_dated(file) && !tier_is_aged(file->period, keep_of(a), a->now);
+        if (!is_young) { /* which spares reading the parts of most files */
+            DR_TRY(judge_file(a, files, file, out, err));
+        }
+    }
+    return DR_OK;
+}
+
+/* Removes the parts that have reached the age, unless the verdict doubts the clock. */
 static enum dr_code age_table(const struct aging *a, struct tier_work *w, const char *folder,
                               struct verdict *out, struct dr_err *err)
 {
-    const char *keep = dr_json_get_text(a->layout, "keep");
     DR_AUTO(tier_files) struct dr_tier_files files = {0};
-    *out = (struct verdict){0};
-    if (cutoff_s(keep, a->now) == 0) {
+    DR_TRY(judge_table(a, folder, &files, out, err));
+    if (out->may_clock_be_wrong) {
         return DR_OK;
     }
-    DR_TRY(dr_queue_tier_files(a->queue, a->place, folder, &files, err));
     for (size_t i = 0; i < files.count; i++) {
-        DR_TRY(drop_aged_parts(a, &files, files.at[i], out, err));
-    }
-    for (size_t i = 0; w != NULL && !out->may_clock_be_wrong && i < files.count; i++) {
-        DR_TRY(remove_dropped_parts(w, files.at[i], keep, err));
+        DR_TRY(remove_dropped_parts(w, files.at[i], keep_of(a), err));
     }
     return DR_OK;
 }
@@ -243,26 +264,36 @@ enum dr_code tier_tidy_table(struct tier_work *w, const char *folder, struct dr_
 
 /* ---- the sweep ---- */
 
-/* *out has what holds for any table. */
-static enum dr_code age_tables(struct aging a, struct tier_work *w, const json_t *layouts,
-                               struct verdict *out, struct dr_err *err)
+/* Looks without the lock, so that a sweep with nothing to do never opens the place. */
+static enum dr_code find_due_parts(struct aging a, bool *has_out, struct dr_err *err)
 {
-    *out = (struct verdict){0};
+    DR_AUTO(json) json_t *layouts = NULL;
+    *has_out = false;
+    DR_TRY(dr_queue_tier_layouts(a.queue, a.place, &layouts, err));
     DR_JSON_MEMBERS (folder, layout, layouts) {
-        struct verdict own;
+        DR_AUTO(tier_files) struct dr_tier_files files = {0};
+        struct verdict verdict;
         a.layout = layout;
-        DR_TRY(age_table(&a, w, folder, &own, err));
-        out->has_due_parts |= own.has_due_parts;
-        out->may_clock_be_wrong |= own.may_clock_be_wrong;
+        DR_TRY(judge_table(&a, folder, &files, &verdict, err));
+        if (verdict.has_due_parts) {
+            *has_out = true;
+            break;
+        }
     }
     return DR_OK;
 }
 
 static enum dr_code age_place(struct tier_work *w, void *aging, struct dr_err *err)
 {
-    struct verdict verdict;
-    DR_TRY(age_tables(*(struct aging *)aging, w, w->layouts, &verdict, err));
-    if (verdict.may_clock_be_wrong) {
+    struct aging a = *(struct aging *)aging;
+    bool may_clock_be_wrong = false;
+    DR_JSON_MEMBERS (folder, layout, w->layouts) {
+        struct verdict verdict;
+        a.layout = layout;
+        DR_TRY(age_table(&a, w, folder, &verdict, err));
+        may_clock_be_wrong |= verdict.may_clock_be_wrong;
+    }
+    if (may_clock_be_wrong) {
         return dr_fail(err, DR_REFUSED,
                        "some files should have gone more than a year ago. If the clock is right, "
                        "drover cleanup --archives removes them");
@@ -285,12 +316,12 @@ static enum dr_code sweep_place(struct dr_queue *q, const json_t *entry,
     const char *place = dr_json_get_string(entry, "place");
     struct tier_work w = {.queue = q, .caller.is_impatient = sweep->is_automatic};
     struct aging aging = {q, place, NULL, sweep->now, sweep->is_automatic};
-    DR_AUTO(json) json_t *layouts = NULL;
-    struct verdict verdict;
-    DR_TRY(dr_queue_tier_layouts(q, place, &layouts, err));
-    DR_TRY(age_tables(aging, NULL, layouts, &verdict, err));
-    const bool is_due = verdict.has_due_parts || dr_json_get_integer(entry, "unsettled") > 0;
-    const enum dr_code aged = is_due ? tier_work_in(&w, place, age_place, &aging, err) : DR_OK;
+    bool has_due_parts = false;
+    DR_TRY(find_due_parts(aging, &has_due_parts, err));
+    enum dr_code aged = DR_OK;
+    if (has_due_parts || dr_json_get_integer(entry, "unsettled") > 0) {
+        aged = tier_work_in(&w, place, age_place, &aging, err);
+    }
     if (aged != DR_OK && aged != DR_REFUSED) {
         return aged;
     }

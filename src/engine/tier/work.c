@@ -37,8 +37,10 @@ enum dr_code tier_check_presence(struct dr_queue *q, struct dr_tier_place *place
     DR_JSON_EACH (name, names) {
         const enum dr_code rc =
             dr_tier_place_stat(place, json_string_value(name), &(uint64_t){0}, err);
+        if (rc == DR_OK) {
+            dr_err_clear(err); /* of the files that were missing */
+        }
         if (rc != DR_NOT_FOUND) {
-            dr_err_clear(rc == DR_OK ? err : NULL);
             return rc;
         }
     }
@@ -67,24 +69,27 @@ enum dr_code tier_find_archive(struct dr_queue *q, int64_t op_id, struct dr_op *
 enum dr_code tier_each_op(struct dr_queue *q, const char *place, tier_op_visit visit, void *arg,
                           struct dr_err *err)
 {
+    const bool is_only_stale = place != NULL;
     struct dr_err first = {0};
     int64_t op_id = 0;
-    DR_TRY(dr_queue_next_tier_op(q, op_id, place != NULL, &op_id, err));
+    DR_TRY(dr_queue_next_tier_op(q, op_id, is_only_stale, &op_id, err));
     while (op_id != 0) {
         DR_AUTO(tier_op) struct dr_tier_op tier = {0};
         struct dr_err failure = {0};
         struct dr_op op;
         DR_TRY(dr_queue_tier_op(q, op_id, &tier, err));
         DR_TRY(tier_find_archive(q, op_id, &op, err));
-        const bool is_wanted = place == NULL || strcmp(tier.place, place) == 0;
-        const enum dr_code rc = is_wanted ? visit(arg, &tier, &op, &failure) : DR_OK;
+        enum dr_code rc = DR_OK;
+        if (place == NULL || strcmp(tier.place, place) == 0) {
+            rc = visit(arg, &tier, &op, &failure);
+        }
         if (rc != DR_OK && first.code == DR_OK) {
             (void)dr_fail(&first, rc, "%s", failure.msg);
         }
         if (dr_code_retry(rc) != DR_RETRY_NEVER) { /* each further one would wait for the same */
             break;
         }
-        DR_TRY(dr_queue_next_tier_op(q, op_id, place != NULL, &op_id, err));
+        DR_TRY(dr_queue_next_tier_op(q, op_id, is_only_stale, &op_id, err));
     }
     return first.code == DR_OK ? DR_OK : dr_fail(err, first.code, "%s", first.msg);
 }
@@ -107,7 +112,9 @@ static enum dr_code run_locked(struct tier_work *w, tier_task task, void *arg, s
 {
     dr_fault_point("tier.locked");
     DR_TRY(dr_tier_place_open(w->lock.place, &w->io.place, err));
-    DR_TRY(w->is_repair ? DR_OK : tier_check_presence(w->queue, w->io.place, err));
+    if (!w->is_repair) {
+        DR_TRY(tier_check_presence(w->queue, w->io.place, err));
+    }
     DR_TRY(tier_remove_leftovers(w, err));
     DR_TRY(dr_queue_tier_layouts(w->queue, w->lock.place, &w->layouts, err));
     return task == NULL ? DR_OK : task(w, arg, err);

@@ -82,8 +82,10 @@ enum dr_code dr_q_insert_tier(struct dr_queue *q, const struct dr_put *put, int6
     static const char sql[] =
         "INSERT INTO tier_operations(op_id, source_op, step_id, place, facts) VALUES(?,?,?,?,?)";
     const int64_t number = put->tier->step_number;
-    return dr_q_run(&q->w, err, sql, "iiiss", op_id, put->source_op != 0 ? put->source_op : op_id,
-                    number > 0 ? step_base + number : 0, put->tier->place, put->tier->facts);
+    const int64_t source_op = put->source_op != 0 ? put->source_op : op_id;
+    const int64_t step_id = number > 0 ? step_base + number : 0;
+    return dr_q_run(&q->w, err, sql, "iiiss", op_id, source_op, step_id, put->tier->place,
+                    put->tier->facts);
 }
 
 /* The clean-up updates the files of an operation that is stopped before its last step. */
