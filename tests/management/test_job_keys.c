@@ -76,6 +76,14 @@ static void an_undecided_key_is_on_the_safe_side(void **state)
     }
 }
 
+static void a_comment_does_not_end_its_section(void **state)
+{
+    (void)state;
+    struct dr_access_rule mark;
+    assert_true(dr_access_find("health", "keep", &mark));
+    assert_int_equal(mark.role, DR_ROLE_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -83,6 +91,7 @@ int main(void)
         cmocka_unit_test(the_rows_of_one_name_agree),
         cmocka_unit_test(an_option_that_takes_a_path_is_marked_so),
         cmocka_unit_test(an_undecided_key_is_on_the_safe_side),
+        cmocka_unit_test(a_comment_does_not_end_its_section),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -36,8 +36,11 @@ size_t access_list(const char *scope, const char *name, size_t count_max,
     const char *text = store != NULL && store->url_access != NULL ? store->url_access : rules_txt;
     for (struct dr_url_part rest = {text, strlen(text)}; rest.len > 0;) {
         struct dr_url_part line = dr_url_next(&rest, '\n');
-        if (line.at[0] == '[' || line.at[0] == '#') {
-            is_in_scope = line.at[0] == '[' && names_scope(line, scope);
+        if (line.at[0] == '#') {
+            continue;
+        }
+        if (line.at[0] == '[') {
+            is_in_scope = names_scope(line, scope);
             continue;
         }
         const struct dr_url_part touches = dr_url_next(&line, ' ');
