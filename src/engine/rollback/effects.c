@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Announces what a rollback or a restore does to policies, certificates and erasures. Any
- * thread. */
+/* Announces what a rollback or a restore does to policies, cold tiers, certificates and erasures.
+ * Any thread. */
 #include "engine/rollback/effects.h"
 
 #include <inttypes.h>
@@ -9,6 +9,7 @@
 #include "engine/expiry/erasures.h"
 #include "engine/outside/outside.h"
 #include "engine/queue/policies.h"
+#include "engine/queue/tier.h"
 
 enum { BLOCK_BYTES = 4096 };
 
@@ -48,6 +49,21 @@ static enum dr_code warn_of_certificate(struct dr_queue *q, int64_t op_id, struc
     return DR_OK;
 }
 
+/* An archive does not list its tier's files, and drover changes only files that it has recorded. */
+static enum dr_code warn_of_tier(struct dr_queue *q, int64_t op_id, struct dr_warnings *list,
+                                 struct dr_err *err)
+{
+    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_TRY(dr_queue_tier_op(q, op_id, &tier, err));
+    if (tier.is_imported) {
+        (void)dr_warn(list, DR_WARN_INCOMPLETE_UNDO,
+                      "the rows also stay in the cold tier %s, because operation %" PRId64
+                      " was imported without the record of its files; remove them there yourself",
+                      tier.place, op_id);
+    }
+    return DR_OK;
+}
+
 static enum dr_code warn_of_erasure(struct dr_queue *q, int64_t erasure, struct dr_return how,
                                     struct dr_warnings *list, struct dr_err *err)
 {
@@ -67,6 +83,9 @@ enum dr_code dr_rollback_warn_of_effects(struct dr_queue *q, const struct dr_op 
     int64_t erasure = 0;
     if (!how.spares_policy) {
         DR_TRY(warn_of_policy(q, op->id, list, err));
+    }
+    if (!how.is_copy) {
+        DR_TRY(warn_of_tier(q, op->id, list, err));
     }
     DR_TRY(warn_of_certificate(q, op->id, how, list, err));
     DR_TRY(dr_erasure_keeps(q, op, &erasure, err));

@@ -268,6 +268,9 @@ def a_plan_that_cannot_be_kept_is_refused(site):
     job.write_text(json.dumps({"kind": "sql.mask", "store": site.url, "table": "events", "where": OLD,
                                "mask": {"email": None}, "tier_to": str(site.place)}))
     site.run("run", job, "--yes", code=INPUT)
+    job.write_text(json.dumps({"kind": "sql.purge", "store": "catalog:tables", "table": "events", "where": OLD,
+                               "tier_to": str(site.place)}))
+    assert "cold tier" in site.run("run", job, "--yes", code=INPUT).stderr, "a sharded table"
     same(len(site.rows("events")), ROWS)
     assert not site.place.exists()
     site.move(where="id < 9")
@@ -369,6 +372,8 @@ def an_imported_archive_does_not_hide_its_tier(site):
     site.run("archive", "import", f"{lost}/archive", "--yes")
     assert not site.erase_ann()["verified"]
     before = site.files()
+    for words in ("restore", 1, "id=7"), ("rollback", 1):
+        assert any(str(site.place) in str(warning) for warning in site.json(*words, "--dry-run")["warnings"]), words
     site.run("restore", 1, "id=7", "--yes")
     same(site.files(), before)
 
