@@ -266,14 +266,20 @@ def check_keys(program, new_drover, store, name):
 
 
 def check_notes(program, new_drover, store, name):
-    """What `health` and the alerts remember must not hide a loss."""
+    """What `health` and the alerts remember must not hide a loss. If the older release cannot read the hold, the
+    build must find the loss again."""
     site = Upgraded(program, new_drover, store, "seed")
     site.drover.run("legal-hold", "add", "case", "--url", STORE, "--table", "log", "--where", "id < 3", "--note", "why")
     snapshot.load_sqlite(site.drover.folder / "app.db", "DELETE FROM log WHERE id = 1;")
     for command in ("health",), ("alerts", "check"):
         assert site.drover.exit_code(*command) != 0, "the build does not notice the loss"
     site.downgrade()
-    assert site.drover.exit_code("health") != 0, "the loss of a held row is forgotten"
+    if site.drover.exit_code("health") == 0:
+        assert site.drover.exit_code(*site.job(cases.ROWS), "--yes") != 0, "it neither knows the hold nor refuses"
+        site.drover.program = site.new
+        site.drover.run("legal-hold", "list")
+        report = json.loads(site.drover.run("health", "--json", code=None))
+        assert report["checks"]["shrunken_holds"]["count"], "the loss of a held row is forgotten"
 
 
 # Name: the store's seed, a job, and the selection of a hold.
@@ -289,7 +295,8 @@ HOLDS = {
     "qdrant-hold-filter": ("seed", cases.POINTS, ("--table", *cases.HELD_POINT[1:])),
 }
 ARCHIVES = {"rows": ("seed", cases.ROWS), "mask": ("seed", cases.TEMPLATE), "update": ("seed", cases.UPDATE),
-            "statements": ("seed", cases.STATEMENTS), "family": ("seed_shop", cases.UNLINK)}
+            "statements": ("seed", cases.STATEMENTS), "family": ("seed_shop", cases.UNLINK),
+            "tier": ("seed", cases.ROWS | {"tier_to": "lake", "tier_by": "none"})}
 
 
 def all_cases(program):
