@@ -4,38 +4,69 @@
 #include "sql/select/assign.h"
 
 #include "base/array.h"
-#include "base/json_build.h"
 #include "base/words.h"
 #include "sql/db/script.h"
-#include "sql/rows/update.h"
 #include "sql/select/select_private.h"
 #include "sql/text/sqlscan.h"
 
-/* A default is spelled out if it reads the clock, and for SQLite, which lacks the word. */
+/* Stands for each kept value in s->text. No server knows it, so the text needs a slice to run. */
+#define KEPT_PLACEHOLDER "drover_kept"
+
+/* ---- reading ---- */
+
+/* The SQL for "column = DEFAULT". The default is spelled out if it reads the clock, so that the
+ * plan can fix the time, and for SQLite, which lacks the word. */
 static const char *spell_default(const struct dr_sql_set *s, const char *column)
 {
     static const char clocks[] = DR_SQL_CLOCKS " " DR_SQL_DAYTIME_CLOCKS " " DR_SQL_EPOCH_CLOCKS;
-    const struct dr_sql_reading own = {.dialect = s->dialect, .quotes_enclose_names = true};
-    const struct dr_sql_column *c = s->table == NULL ? NULL : dr_sql_table_column(s->table, column);
-    const char *sql = c != NULL && c->default_sql != NULL ? c->default_sql : "NULL";
+    const struct dr_sql_column *c = NULL;
+    if (s->table != NULL) {
+        c = dr_sql_table_column(s->table, column);
+    }
+    const char *sql = "NULL";
+    if (c != NULL && c->default_sql != NULL) {
+        sql = c->default_sql;
+    }
+
     /* MySQL lists a text without its quotes. */
     const bool is_text = c != NULL && c->logical == DR_LOGICAL_TEXT && strstr(sql, "()") == NULL;
     const bool is_clock = !is_text && dr_sql_scan_find(s->dialect, sql, clocks) != NULL;
-    return (is_clock || s->dialect == DR_SQL_SQLITE) &&
-                   dr_sql_translate(&own, "", sql, s->arena, &sql, NULL) == DR_OK
-               ? sql
-               : "DEFAULT";
+    if (!is_clock && s->dialect != DR_SQL_SQLITE) {
+        return "DEFAULT";
+    }
+    const struct dr_sql_reading own = {.dialect = s->dialect, .quotes_enclose_names = true};
+    const char *spelled = NULL;
+    const enum dr_code rc = dr_sql_translate(&own, "", sql, s->arena, &spelled, NULL);
+    return rc == DR_OK ? spelled : "DEFAULT";
 }
 
-static void note_value(struct dr_sql_set *s, const char *column, const char *value, bool is_whole)
+/* Whether the value names a column that an earlier assignment sets. */
+static bool reads_assigned_column(const struct dr_sql_set *s, const char *value)
 {
-    bool reads_earlier = false; /* MariaDB gives such a value the new ones */
-    for (void *at = json_object_iter(s->columns); at; at = json_object_iter_next(s->columns, at)) {
-        reads_earlier |= dr_sql_has_name(value, json_object_iter_key(at));
+    DR_JSON_MEMBERS (name, earlier_value, s->columns) {
+        if (dr_sql_has_name(value, name)) {
+            return true;
+        }
     }
-    s->builds_up |= dr_sql_has_name(value, column) || reads_earlier;
-    is_whole &= strcmp(value, "DEFAULT") != 0 && !(reads_earlier && s->dialect == DR_SQL_MARIADB);
-    (void)json_object_set_new(s->columns, column, is_whole ? json_string(value) : json_null());
+    return false;
+}
+
+/* Adds the column to s->columns, and may set s->builds_up. `is_selectable`: as far as the caller
+ * knows, a SELECT of `value` gives the column's new value. */
+static void note_value(struct dr_sql_set *s, const char *column, const char *value,
+                       bool is_selectable)
+{
+    const bool reads_assigned = reads_assigned_column(s, value);
+    if (reads_assigned || dr_sql_has_name(value, column)) {
+        s->builds_up = true;
+    }
+    /* MariaDB's UPDATE would read the new value of that column, but a SELECT reads the old one. */
+    const bool reads_new_value = reads_assigned && s->dialect == DR_SQL_MARIADB;
+    json_t *sql = json_null();
+    if (is_selectable && !reads_new_value && strcmp(value, "DEFAULT") != 0) {
+        sql = json_string(value);
+    }
+    (void)json_object_set_new(s->columns, column, sql);
 }
 
 static void add_assignment(struct dr_sql_set *s, struct dr_sql_assignment a)
@@ -49,40 +80,90 @@ static const char *join_assignments(const struct dr_sql_set *s, const char *kept
 {
     DR_AUTO(str) struct dr_str text = {0};
     for (size_t i = 0; i < s->count; i++) {
-        dr_str_addf(&text, "%s%s = %s", i > 0 ? ", " : "", s->at[i].target,
-                    s->at[i].is_kept ? kept : s->at[i].value);
+        const struct dr_sql_assignment *a = &s->at[i];
+        if (i > 0) {
+            dr_str_add(&text, ", ");
+        }
+        dr_str_addf(&text, "%s = %s", a->target, a->is_kept ? kept : a->value);
     }
     return dr_arena_strdup(s->arena, dr_str_text(&text));
 }
 
-/* Reads "a = 1" or "(a, b) = (...)". A column may be a[1] or a.field, or in MariaDB table.a. */
+/* SQLite has no now(). For a column that is not a number, it can only mean CURRENT_TIMESTAMP. */
+static bool means_sqlite_timestamp(const struct dr_sql_set *s, const struct dr_sql_column *c,
+                                   const char *value)
+{
+    if (c == NULL || s->dialect != DR_SQL_SQLITE) {
+        return false;
+    }
+    const bool is_number = c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_FLOAT;
+    return !is_number && strcasecmp(value, "(now())") == 0;
+}
+
+/* Adds "a = 1" or "(a, b) = (...)" to s->at, and its columns to s->columns. A column may be a[1] or
+ * a.field, or in MariaDB table.a. */
 static void read_assignment(struct dr_sql_set *s, const struct dr_syntax *syntax,
                             const struct dr_node *n)
 {
     const struct dr_node *value = n->last;
+    const long equals_sign = value->from - 1;
     const bool is_default =
         value->upto == value->from + 1 && dr_syntax_is(syntax, value->from, "default");
-    struct dr_sql_assignment a = {
-        .target = dr_syntax_text(syntax, n->from, value->from - 1),
-        .value =
-            dr_arena_printf(s->arena, "(%s)", dr_syntax_text(syntax, value->from, value->upto))};
+    const bool sets_one_whole_column = s->dialect == DR_SQL_MARIADB || equals_sign == n->from + 1;
+
+    struct dr_sql_assignment a = {.target = dr_syntax_text(syntax, n->from, equals_sign)};
+    a.value = dr_arena_printf(s->arena, "(%s)", dr_syntax_text(syntax, value->from, value->upto));
     a.is_kept = dr_starts_with(a.value, "(" DR_SQL_KEPT_VALUE);
+
     for (const struct dr_node *target = n->first; target != value; target = target->next) {
         const char *column = dr_syntax_name(syntax, target->name);
-        const struct dr_sql_column *c = s->db ? dr_sql_table_column(s->table, column) : NULL;
+        const struct dr_sql_column *c = NULL;
+        if (s->db != NULL) {
+            c = dr_sql_table_column(s->table, column);
+        }
         if (is_default) {
             a.value = spell_default(s, column);
         }
-        if (c != NULL && s->dialect == DR_SQL_SQLITE && c->logical != DR_LOGICAL_INTEGER &&
-            c->logical != DR_LOGICAL_FLOAT && strcasecmp(a.value, "(now())") == 0) {
-            a.value = "CURRENT_TIMESTAMP"; /* SQLite's name for it */
+        if (means_sqlite_timestamp(s, c, a.value)) {
+            a.value = "CURRENT_TIMESTAMP";
         }
-        column = c != NULL ? c->name : column;
-        a.column = a.column != NULL ? a.column : column;
-        const bool is_whole = s->dialect == DR_SQL_MARIADB || value->from == n->from + 2;
-        note_value(s, column, a.value, is_whole && !a.is_kept);
+        if (c != NULL) {
+            column = c->name; /* in the table's own upper and lower case */
+        }
+        if (a.column == NULL) {
+            a.column = column;
+        }
+        note_value(s, column, a.value, sets_one_whole_column && !a.is_kept);
     }
     add_assignment(s, a);
+}
+
+/* Whether this child of a SET is the empty text after a last comma, which does no harm. */
+static bool follows_last_comma(const struct dr_node *set, const struct dr_node *n)
+{
+    return n->from >= n->upto && n->next == NULL && n != set->first;
+}
+
+/* Adds the assignments of one checked text, which commas separate. */
+static enum dr_code read_assignments(struct dr_sql_set *s, const char *text, struct dr_err *err)
+{
+    struct dr_syntax syntax;
+    const enum dr_code rc = dr_syntax_read_assignments(s->dialect, text, s->arena, &syntax, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "set");
+        return DR_INPUT;
+    }
+    DR_NODE_CHILDREN (n, syntax.root) {
+        if (n->kind == DR_NODE_ASSIGNMENT) {
+            read_assignment(s, &syntax, n);
+        } else if (!follows_last_comma(syntax.root, n)) {
+            return dr_fail(err, DR_INPUT,
+                           "set: expected COLUMN = EXPRESSION, found \"%.80s\"; for a whole "
+                           "statement, use drover sql run",
+                           dr_syntax_text(&syntax, n->from, syntax.count));
+        }
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, struct dr_err *err)
@@ -90,35 +171,24 @@ enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, struct dr
     const bool has_settings = s->db != NULL && s->dialect != DR_SQL_SQLITE;
     struct dr_sql_reading reading;
     DR_TRY(selection_read_set_settings(s->db, s->dialect, s->arena, &reading, err));
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *text = json_string_value(json_array_get(list, i));
-        struct dr_syntax syntax;
-        DR_TRY(has_settings
-                   ? dr_sql_translate(&reading, "set", text, s->arena, &text, err)
-                   : dr_sql_translate_loosely(s->dialect, "set", text, s->arena, &text, err));
-        if (dr_syntax_read_assignments(s->dialect, text, s->arena, &syntax, err) != DR_OK) {
-            dr_wrap(err, "set");
-            return DR_INPUT;
+    DR_JSON_EACH (item, list) {
+        const char *given = json_string_value(item);
+        const char *checked = NULL;
+        if (has_settings) {
+            DR_TRY(dr_sql_translate(&reading, "set", given, s->arena, &checked, err));
+        } else {
+            DR_TRY(dr_sql_translate_loosely(s->dialect, "set", given, s->arena, &checked, err));
         }
-        DR_NODE_CHILDREN (n, syntax.root) {
-            if (n->kind == DR_NODE_ASSIGNMENT) {
-                read_assignment(s, &syntax, n);
-            } else if (n->from < n->upto || n->next != NULL || n == syntax.root->first) {
-                return dr_fail(err, DR_INPUT, /* but a comma at the end does no harm */
-                               "set: expected COLUMN = EXPRESSION, found \"%.80s\"; for a whole "
-                               "statement, use drover sql run",
-                               dr_syntax_text(&syntax, n->from, syntax.count));
-            }
-        }
+        DR_TRY(read_assignments(s, checked, err));
     }
-    s->text = join_assignments(s, "drover_kept");
+    s->text = join_assignments(s, KEPT_PLACEHOLDER);
     return DR_OK;
 }
 
 struct dr_masks dr_sql_set_masks(const struct dr_sql_set *s)
 {
-    struct dr_masks m = {0,
-                         dr_arena_alloc(s->arena, json_object_size(s->columns) * sizeof *m.mask)};
+    struct dr_masks m = {0};
+    m.mask = dr_arena_alloc(s->arena, json_object_size(s->columns) * sizeof *m.mask);
     DR_JSON_MEMBERS (name, value, s->columns) {
         m.mask[m.count++] =
             (struct dr_mask){dr_arena_strdup(s->arena, name), DR_MASK_COMPUTED, .text = ""};
@@ -134,32 +204,49 @@ enum dr_code dr_sql_set_judge(const struct dr_sql_set *s, const char *mask, cons
     return selection_judge_values(s, s->text, mask, why_out, err);
 }
 
-/* Appends a kept assignment for each column of `a`. */
-static enum dr_code add_kept(struct dr_sql_set *s, struct dr_sql_assignment a, struct dr_err *err)
+/* MariaDB's UPDATE gives a value the new values of the columns that are set before it, which a
+ * query cannot do. DR_REFUSED if `value`, that of `column`, may read one of those in s->at. */
+static enum dr_code refuse_chained_value(const struct dr_sql_set *s, const struct dr_syntax *syntax,
+                                         const struct dr_node *value, const char *column,
+                                         struct dr_err *err)
 {
-    struct dr_syntax syntax;
-    const char *text = dr_arena_printf(s->arena, "%s = %s", a.target, a.value);
-    DR_TRY(dr_syntax_read_assignments(s->dialect, text, s->arena, &syntax, err));
-    const struct dr_node *n = syntax.root->first;
-    for (size_t i = 0; s->dialect == DR_SQL_MARIADB && i < s->count; i++) {
-        if (dr_sql_may_read_column(&syntax, n->last, NULL, s->table->name, s->at[i].column)) {
+    for (size_t i = 0; i < s->count; i++) {
+        const char *earlier = s->at[i].column;
+        if (dr_sql_may_read_column(syntax, value, NULL, s->table->name, earlier)) {
             return dr_fail(err, DR_REFUSED,
                            "set: %s is computed once, so it cannot read the new value of %s; use "
                            "two updates",
-                           a.column, s->at[i].column);
+                           column, earlier);
         }
+    }
+    return DR_OK;
+}
+
+/* Adds to s->at a kept assignment for each column of `given`. */
+static enum dr_code add_kept(struct dr_sql_set *s, const struct dr_sql_assignment *given,
+                             struct dr_err *err)
+{
+    struct dr_syntax syntax;
+    const char *text = dr_arena_printf(s->arena, "%s = %s", given->target, given->value);
+    DR_TRY(dr_syntax_read_assignments(s->dialect, text, s->arena, &syntax, err));
+    const struct dr_node *n = syntax.root->first;
+    if (s->dialect == DR_SQL_MARIADB) {
+        DR_TRY(refuse_chained_value(s, &syntax, n->last, given->column, err));
     }
     size_t k = 0;
     for (const struct dr_node *target = n->first; target != n->last; target = target->next, k++) {
+        const char *column = dr_syntax_name(&syntax, target->name);
         const struct dr_node *value = dr_sql_value_for(&syntax, n, k);
-        a.target = dr_syntax_text(&syntax, target->from, target->upto);
-        a.column = dr_syntax_name(&syntax, target->name);
-        a.value =
-            dr_sql_single_value(&syntax, n, k, dr_syntax_text(&syntax, value->from, value->upto));
-        a.value =
-            dr_sql_keep_value(&syntax, value, dr_sql_table_column(s->table, a.column), a.value);
-        a.is_kept = true;
-        add_assignment(s, a);
+        const char *sql = dr_syntax_text(&syntax, value->from, value->upto);
+        sql = dr_sql_single_value(&syntax, n, k, sql);
+        sql = dr_sql_keep_value(&syntax, value, dr_sql_table_column(s->table, column), sql);
+        const struct dr_sql_assignment kept = {
+            .target = dr_syntax_text(&syntax, target->from, target->upto),
+            .column = column,
+            .value = sql,
+            .is_kept = true,
+        };
+        add_assignment(s, kept);
     }
     return DR_OK;
 }
@@ -168,32 +255,37 @@ enum dr_code dr_sql_set_keep(struct dr_sql_set *s, const char *mask, struct dr_e
 {
     const struct dr_sql_set given = *s;
     s->at = NULL;
-    s->count = s->room = 0;
+    s->count = 0;
+    s->room = 0;
     for (size_t i = 0; i < given.count; i++) {
         const char *why = NULL;
         DR_TRY(selection_judge_values(s, given.at[i].value, mask, &why, err));
         if (why == NULL) {
             add_assignment(s, given.at[i]);
         } else {
-            DR_TRY(add_kept(s, given.at[i], err));
+            DR_TRY(add_kept(s, &given.at[i], err));
         }
     }
-    s->text = join_assignments(s, "drover_kept");
+    s->text = join_assignments(s, KEPT_PLACEHOLDER);
     return DR_OK;
 }
 
 /* ---- the moment ---- */
 
-/* EXPLAIN checks names, types and then privileges, and runs no trigger. */
+/* Has the server check the assignments in `text`. EXPLAIN checks names, types and then privileges,
+ * and runs no trigger. An unknown name is DR_INPUT. */
 static enum dr_code explain(const struct dr_sql_set *s, const char *text, struct dr_err *err)
 {
     struct dr_err why = {0};
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, &why);
     x.is_verbatim = true;
     (void)dr_sql_number(&x, "EXPLAIN UPDATE %s SET %s", s->table->quoted, text);
-    (void)dr_sql_ignore_error(&x, DR_READONLY); /* the run waits for that */
-    return x.rc == DR_OK ? DR_OK
-                         : dr_fail(err, x.rc == DR_NOT_FOUND ? DR_INPUT : x.rc, "set: %s", why.msg);
+    (void)dr_sql_ignore_error(&x, DR_READONLY); /* the run waits until the server takes writes */
+    if (x.rc == DR_OK) {
+        return DR_OK;
+    }
+    const enum dr_code code = x.rc == DR_NOT_FOUND ? DR_INPUT : x.rc;
+    return dr_fail(err, code, "set: %s", why.msg);
 }
 
 struct fixing_value {
@@ -201,25 +293,28 @@ struct fixing_value {
     const char *target;
 };
 
-static enum dr_code accepts(void *arg, const char *value, bool *out, struct dr_err *err)
+/* As dr_sql_clock.accepts. A missing privilege shows that the value has passed the other checks. */
+static enum dr_code accepts_value(void *arg, const char *value, bool *is_accepted_out,
+                                  struct dr_err *err)
 {
     const struct fixing_value *f = arg;
     DR_AUTO(free) char *text = dr_asprintf("%s = %s", f->target, value);
     const enum dr_code rc = explain(f->set, text, err);
-    *out = rc == DR_OK || rc == DR_DENIED;
-    return *out || rc == DR_INPUT ? DR_OK : rc;
+    *is_accepted_out = rc == DR_OK || rc == DR_DENIED;
+    const bool has_answer = *is_accepted_out || rc == DR_INPUT;
+    return has_answer ? DR_OK : rc;
 }
 
 enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const json_t *moment, struct dr_err *err)
 {
-    struct fixing_value f = {s, NULL};
-    struct dr_sql_clock clock = {.dialect = s->dialect, .accepts = accepts, .arg = &f};
+    struct fixing_value f = {.set = s};
+    struct dr_sql_clock clock = {.dialect = s->dialect, .accepts = accepts_value, .arg = &f};
     DR_TRY(selection_read_clock(moment, &clock, err));
     for (size_t i = 0; i < s->count; i++) {
         f.target = s->at[i].target;
         DR_TRY(dr_sql_clock_fix(&clock, s->at[i].value, s->arena, &s->at[i].value, err));
     }
-    s->text = join_assignments(s, "drover_kept");
+    s->text = join_assignments(s, KEPT_PLACEHOLDER);
     return explain(s, join_assignments(s, "NULL"), err);
 }
 
@@ -229,7 +324,11 @@ enum dr_code selection_read_clock(const json_t *moment, struct dr_sql_clock *clo
     const char *offset = strrchr(dr_json_get_string(moment, "local"), ' ');
     clock->zone = dr_json_get_text(moment, "timezone");
     clock->at_us = dr_json_get_integer(moment, "at_us");
-    if (offset == NULL || !dr_parse_utc_offset(offset + 1, &clock->offset_s)) {
+    bool has_offset = false;
+    if (offset != NULL) {
+        has_offset = dr_parse_utc_offset(offset + 1, &clock->offset_s);
+    }
+    if (!has_offset) {
         return dr_fail(err, DR_INTERNAL, "the survey has no moment");
     }
     return DR_OK;
@@ -239,73 +338,10 @@ enum dr_code selection_read_set_settings(struct dr_sqldb *db, enum dr_dialect di
                                          struct dr_arena *a, struct dr_sql_reading *out,
                                          struct dr_err *err)
 {
-    const struct dr_sql_moment m = {.db = db, .clock.dialect = dialect};
     *out = (struct dr_sql_reading){.dialect = dialect};
-    return db == NULL || dialect == DR_SQL_SQLITE ? DR_OK
-                                                  : selection_read_settings(&m, a, out, err);
-}
-
-/* ---- predictions ---- */
-
-/* Sends x->text in a read-only transaction, because a value may call a function that writes. */
-static struct dr_sql_rows read_only(struct dr_sql_script *x)
-{
-    x->is_verbatim = true;
-    dr_sql_command(x, x->dialect == DR_SQL_SQLITE ? "BEGIN" : "START TRANSACTION READ ONLY");
-    const struct dr_sql_rows rows = dr_sql_send_rows(x);
-    dr_sql_finally(x, "ROLLBACK");
-    return rows;
-}
-
-bool dr_sql_set_ends_match(const struct dr_sql_set *s, const char *where)
-{
-    struct dr_syntax syntax;
-    struct dr_nodes terms = {0};
-    if (dr_syntax_read_expression(s->dialect, where, s->arena, &syntax, NULL) == DR_OK) {
-        dr_nodes_add_terms(&syntax, &terms, syntax.root);
+    if (db == NULL || dialect == DR_SQL_SQLITE) {
+        return DR_OK;
     }
-    bool ends = false;
-    for (void *at = json_object_iter(s->columns); at; at = json_object_iter_next(s->columns, at)) {
-        const char *name = json_object_iter_key(at), *value = dr_json_get_text(s->columns, name);
-        for (size_t i = 0; value != NULL && !dr_sql_has_name(value, name) && i < terms.count; i++) {
-            DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, NULL);
-            const char *term = dr_syntax_text(&syntax, terms.at[i]->from, terms.at[i]->upto);
-            dr_str_addf(&x.text, "SELECT 1 FROM (SELECT %s AS %s) %s WHERE (%s) IS NOT TRUE", value,
-                        dr_sql_name(&x, name), dr_sql_name(&x, s->table->name), term);
-            ends |= dr_sql_has_name(term, name) && read_only(&x).count > 0; /* 0 after an error */
-        }
-    }
-    return ends;
-}
-
-json_t *dr_sql_set_show(const struct dr_sql_set *s, const char *where, const char *zone)
-{
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, NULL);
-    const struct dr_sql_table *t = s->table;
-    DR_AUTO(free) struct dr_sql_column *read = dr_calloc(t->column_count, 2 * sizeof *read);
-    DR_AUTO(free) struct dr_value *v = dr_calloc(t->column_count, 2 * sizeof *v);
-    struct dr_sql_shape shape = {.column_count = t->column_count, .column = read, .key = t->key};
-    const char *values = "";
-    for (uint32_t i = 0; i < t->column_count; i++) {
-        const struct dr_sql_column c = read[i] = t->column[i];
-        const char *value = dr_json_get_text(s->columns, c.name);
-        dr_str_addf(&x.text, "%s %s", i == 0 ? "SELECT" : ",", c.quoted);
-        if (value != NULL) {
-            values = dr_sql_format(&x, x.is_pg ? "%s, %s::%s" : "%s, %s", values, value, c.type);
-            read[shape.column_count++].after = c.name;
-        }
-    }
-    if (zone != NULL && x.syntax->set_zone != NULL) {
-        x.setting = dr_sql_zone_setting(&x, zone);
-    }
-    dr_str_addf(&x.text, "%s FROM %s WHERE %s LIMIT 3", values, t->quoted, where);
-    const struct dr_sql_rows rows = read_only(&x);
-    json_t *examples = json_array();
-    for (size_t n = 0; *values != '\0' && n < rows.count; n++) {
-        for (uint32_t i = 0; i < shape.column_count; i++) {
-            v[i] = rows.at[n][i].value;
-        }
-        dr_json_push(&examples, dr_sql_update_show(&shape, v, false, x.arena));
-    }
-    return examples;
+    const struct dr_sql_moment m = {.db = db, .clock.dialect = dialect};
+    return selection_read_settings(&m, a, out, err);
 }

@@ -31,17 +31,20 @@ struct dr_sql_set {
     bool builds_up; /* a value reads its own column, or one that was assigned before */
 };
 
-/* Reads a list of texts. DR_INPUT for anything but assignments. */
+/* Reads a list of texts into `at`, `columns`, `text` and `builds_up`. DR_INPUT for anything but
+ * assignments. Blocks to read the server's settings. */
 DR_MUST enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, struct dr_err *err);
 /* A computed mask for each column that is set, in the arena. */
 struct dr_masks dr_sql_set_masks(const struct dr_sql_set *s);
 /* Sets *why_out if one batch could change the values of a later one, and else to NULL. `mask` names
- * the columns. Only reads; blocks. */
+ * the columns. DR_REFUSED for a user variable. Only reads; blocks. */
 DR_MUST enum dr_code dr_sql_set_judge(const struct dr_sql_set *s, const char *mask,
                                       const char **why_out, struct dr_err *err);
-/* Marks those values as kept. DR_REFUSED if a query cannot compute one. Only reads; blocks. */
+/* Rebuilds `at` and `text` with those values marked as kept, in one assignment for each column.
+ * DR_REFUSED if a query cannot compute one. Only reads the database; blocks. */
 DR_MUST enum dr_code dr_sql_set_keep(struct dr_sql_set *s, const char *mask, struct dr_err *err);
-/* Fixes the clock at a survey's moment, and has the server check the result. Only reads; blocks. */
+/* Replaces the clock in `at` and `text` by a survey's moment, and has the server check the result.
+ * `columns` keeps the clock. DR_INPUT for a wrong name or type. Only reads the database; blocks. */
 DR_MUST enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const json_t *moment, struct dr_err *err);
 /* After that: whether a constant value makes a term of the checked condition false. Blocks. */
 bool dr_sql_set_ends_match(const struct dr_sql_set *s, const char *where);
