@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs the user's assignments on locked rows, and reads those rows before and afterwards. Reading
- * them again, rather than RETURNING, works on every engine and sees what AFTER triggers did. */
+ * them again, rather than RETURNING, works on every engine and sees what AFTER triggers did.
+ *
+ * The reads are paired by position: all are ordered by the key, so row n of one must be row n of
+ * the next. If a key has changed or a row is missing, the update is refused, because its undo could
+ * not find the row. The cost is two reads for each UPDATE, and the old values in memory. */
 #include "sql/rows/update.h"
 
 #include <inttypes.h>
@@ -16,26 +20,39 @@
 #include "sql/text/sqltext.h"
 #include "sql/walk/survey.h"
 
-enum { SINGLY_MAX = 5 }; /* so few rows get a statement each, so that a refusal names its row */
+/* In a batch of so few rows each gets its own statement, so that a refusal names its row. */
+enum { SINGLY_MAX = 5 };
 
+/* Integer keys that are spread this thinly are listed, and not named as a range. */
 enum { NUMBERS_PER_ROW_MAX = 6 };
 
 struct updating {
     struct dr_sql_script x;
     const struct dr_sql_update *u;
-    struct dr_sql_shape shape;
-    const char *old_reads, *new_reads, *key_names, *mode, *range;
-    uint32_t old_count;
-    json_t *witnesses;     /* their names */
-    struct dr_value *rows; /* of one statement, each with all columns of the shape */
-    bool skips_rows;       /* any so far */
-    bool *is_skipped;      /* for each of those */
-    uint64_t row_count, old_bytes;
-    struct dr_str key, row;
+
+    /* Of the whole batch: */
+    struct dr_sql_shape shape; /* of an archived row: the old values, and then the new ones */
+    uint32_t old_count;        /* the columns with old values */
+    const char *old_reads;     /* the select list for those */
+    const char *new_reads;     /* the select list for the key and the new values */
+    const char *key_names;     /* for ORDER BY */
+    const char *sql_mode;      /* MariaDB's, for the UPDATE */
+    const char *key_range;     /* a condition for exactly its rows, or NULL */
+    json_t *witnesses;         /* their names (update.h), or NULL */
+    uint64_t old_bytes;        /* of the old values so far */
+    bool skips_rows;           /* any so far */
+
+    /* Of the rows of one statement, in the order of the key: */
+    uint64_t row_count;
+    struct dr_value *rows; /* each with all columns of the shape */
+    bool *is_skipped;
+
+    struct dr_str key, row; /* buffers for encoding one item */
 };
 
 /* ---- the columns ---- */
 
+/* The archive's column for the new value of the column `old`. Its name is not in the table. */
 static json_t *describe_new(struct updating *w, json_t *old)
 {
     json_t *column = json_copy(old);
@@ -54,24 +71,27 @@ static bool is_named_like_reference(const char *name)
 {
     static const char *const endings[] = {"_id", "Id", "ID"};
     const size_t bytes = strlen(name);
-    bool is_found = false;
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
         const size_t ending_bytes = strlen(endings[i]);
-        is_found |= bytes > ending_bytes && strcmp(name + bytes - ending_bytes, endings[i]) == 0;
+        if (bytes > ending_bytes && strcmp(name + bytes - ending_bytes, endings[i]) == 0) {
+            return true;
+        }
     }
-    return is_found;
+    return false;
 }
 
 static bool is_reference(const struct dr_sql_table *t, uint32_t column)
 {
-    bool is_found = is_named_like_reference(t->column[column].name);
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
-        is_found |= dr_sql_columns_have(&t->foreign_key[i].columns, column);
+        if (dr_sql_columns_have(&t->foreign_key[i].columns, column)) {
+            return true;
+        }
     }
-    return is_found;
+    return is_named_like_reference(t->column[column].name);
 }
 
-/* Unless the statement sets one of those columns again, it cannot take back an earlier change. */
+/* Sets w->witnesses to the columns that only earlier statements have set. None are needed unless
+ * this statement sets a column again, because only then can it take back an earlier change. */
 static void choose_witnesses(struct updating *w, json_t *set)
 {
     const struct dr_sql_table *t = w->u->table;
@@ -80,48 +100,79 @@ static void choose_witnesses(struct updating *w, json_t *set)
     DR_JSON_MEMBERS (name, mask, set) {
         sets_again |= dr_sql_has_name(earlier, name);
     }
-    for (uint32_t i = 0; sets_again && i < t->column_count; i++) {
+    if (!sets_again) {
+        return;
+    }
+    for (uint32_t i = 0; i < t->column_count; i++) {
         const char *name = t->column[i].name;
-        if (json_object_get(set, name) == NULL && dr_sql_has_name(earlier, name)) {
-            w->witnesses = w->witnesses != NULL ? w->witnesses : json_array();
-            dr_json_push(&w->witnesses, json_string(name));
+        if (json_object_get(set, name) != NULL || !dr_sql_has_name(earlier, name)) {
+            continue;
         }
+        if (w->witnesses == NULL) {
+            w->witnesses = json_array();
+        }
+        dr_json_push(&w->witnesses, json_string(name));
     }
 }
 
-/* References tell an erasure whose row it was, even if the row has gone. A trigger may change any
+/* Returns a copy of the table in which is_archived marks the columns whose old values are archived,
+ * and is_stamped those that the UPDATE changes. Sets w->witnesses.
+ *
+ * References tell an erasure whose row it was, even if the row has gone. A trigger may change any
  * column, so all are archived then (mask_stamps.c). */
-static json_t *describe_rows(struct updating *w)
+static struct dr_sql_table choose_columns(struct updating *w)
 {
-    struct dr_sql_table t = *w->u->table;
     DR_AUTO(json) json_t *set = json_loads(w->u->range->mask, 0, NULL);
-    const bool fires = dr_sql_table_fires_users(&t, DR_SQL_ON_UPDATE);
     choose_witnesses(w, set);
+
+    struct dr_sql_table t = *w->u->table;
     t.column = dr_arena_memdup(w->x.arena, t.column, t.column_count * sizeof *t.column);
-    for (struct dr_sql_column *c = t.column; c < t.column + t.column_count; c++) {
-        c->is_stamped |= json_object_get(set, c->name) != NULL;
-        c->is_archived &= fires || c->is_stamped || dr_json_lists(w->witnesses, c->name) ||
-                          is_reference(&t, (uint32_t)(c - t.column));
+    const bool has_triggers = dr_sql_table_fires_users(&t, DR_SQL_ON_UPDATE);
+    for (uint32_t i = 0; i < t.column_count; i++) {
+        struct dr_sql_column *c = &t.column[i];
+        if (json_object_get(set, c->name) != NULL) {
+            c->is_stamped = true;
+        }
+        const bool is_needed = has_triggers || c->is_stamped ||
+                               dr_json_lists(w->witnesses, c->name) || is_reference(&t, i);
+        if (!is_needed) {
+            c->is_archived = false;
+        }
     }
     for (uint32_t k = 0; k < t.key.count; k++) {
-        struct dr_sql_column *c = &t.column[t.key.at[k]];
-        c->is_archived = true;
-        dr_sql_survey_list(&w->new_reads, c->read, w->x.arena);
-        dr_sql_survey_list(&w->key_names, dr_sql_format(&w->x, "%s.%s", t.quoted, c->quoted),
-                           w->x.arena);
+        t.column[t.key.at[k]].is_archived = true;
     }
-    json_t *entry = dr_sql_table_json(&t);
+    return t;
+}
+
+/* Returns the entry of the archive's schema for `t`, which is from choose_columns; NULL if a name
+ * is not UTF-8. Sets the matching select lists in `w`, with old_count and key_names. */
+static json_t *describe_rows(struct updating *w, const struct dr_sql_table *t)
+{
+    json_t *entry = dr_sql_table_json(t);
+    if (entry == NULL) {
+        return NULL;
+    }
+    struct dr_arena *arena = w->x.arena;
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        const struct dr_sql_column *c = &t->column[t->key.at[k]];
+        const char *qualified = dr_sql_format(&w->x, "%s.%s", t->quoted, c->quoted);
+        dr_sql_survey_list(&w->new_reads, c->read, arena);
+        dr_sql_survey_list(&w->key_names, qualified, arena);
+    }
     json_t *columns = json_object_get(entry, "columns");
-    for (struct dr_sql_column *c = t.column; entry != NULL && c < t.column + t.column_count; c++) {
-        if (c->is_archived && c->is_stamped) {
-            dr_sql_survey_list(&w->new_reads, c->read, w->x.arena);
-            (void)json_array_append_new(columns,
-                                        describe_new(w, json_array_get(columns, w->old_count)));
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        if (!c->is_archived) {
+            continue;
         }
-        if (c->is_archived) {
-            dr_sql_survey_list(&w->old_reads, c->read, w->x.arena);
-            w->old_count++;
+        if (c->is_stamped) {
+            json_t *old = json_array_get(columns, w->old_count);
+            (void)json_array_append_new(columns, describe_new(w, old));
+            dr_sql_survey_list(&w->new_reads, c->read, arena);
         }
+        dr_sql_survey_list(&w->old_reads, c->read, arena);
+        w->old_count++;
     }
     return entry;
 }
@@ -130,7 +181,8 @@ static json_t *describe_rows(struct updating *w)
 static const char *choose_mode(struct dr_sql_script *x, const char *global)
 {
     const char *mode = "ANSI_QUOTES";
-    for (struct dr_sql_token t = {global, 0}; (t = dr_sql_token_after(t)).len > 0;) {
+    const struct dr_sql_token start = {global, 0};
+    for (struct dr_sql_token t = dr_sql_token_after(start); t.len > 0; t = dr_sql_token_after(t)) {
         if (dr_sql_token_is(t, "strict_trans_tables strict_all_tables no_zero_date no_zero_in_date "
                                "allow_invalid_dates error_for_division_by_zero "
                                "no_unsigned_subtraction simultaneous_assignment "
@@ -141,86 +193,149 @@ static const char *choose_mode(struct dr_sql_script *x, const char *global)
     return mode;
 }
 
+/* Sets the schema of range->updated, and in `w` the shape, the select lists and sql_mode. The
+ * schema names the server's run and the transaction, for update_outcome.c. */
 static enum dr_code describe_batch(struct updating *w, struct dr_err *err)
 {
-    struct dr_batch *out = w->u->range->updated;
-    json_t *entry = describe_rows(w);
+    const struct dr_sql_table table = choose_columns(w);
+    json_t *entry = describe_rows(w, &table);
     DR_AUTO(json) json_t *schema = dr_sql_schema_json(w->x.db, json_pack("[o]", entry));
-    DR_TRY(schema == NULL ? dr_fail_text(err)
-                          : dr_sql_shape_parse(entry, w->x.arena, &w->shape, err));
+    if (schema == NULL) {
+        return dr_fail_text(err);
+    }
+    DR_TRY(dr_sql_shape_parse(entry, w->x.arena, &w->shape, err));
+
     const struct dr_sql_rows session = sql_update_read_session(&w->x);
-    w->mode = choose_mode(&w->x, dr_sql_cell(&session, 0, SQL_SESSION_MODE));
+    w->sql_mode = choose_mode(&w->x, dr_sql_cell(&session, 0, SQL_SESSION_MODE));
     dr_json_put(&schema, "server", json_string(dr_sql_cell(&session, 0, SQL_SESSION_SERVER)));
     dr_json_put(&schema, "transaction",
                 json_string(dr_sql_cell(&session, 0, SQL_SESSION_TRANSACTION)));
     if (w->witnesses != NULL) {
         dr_json_put(&schema, "witnesses", json_incref(w->witnesses));
     }
-    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
+
+    DR_AUTO(free) char *text = NULL;
+    if (schema != NULL) {
+        text = dr_json_text_in_order(schema);
+    }
+    struct dr_batch *out = w->u->range->updated;
     out->schema = text;
-    dr_mask_note_schema(w->u->range, out); /* makes a copy */
-    return text == NULL ? dr_fail_text(err) : w->x.rc;
+    if (text == NULL) {
+        return dr_fail_text(err);
+    }
+    dr_mask_note_schema(w->u->range, out); /* replaces `text` by a copy in the batch's arena */
+    return w->x.rc;
 }
 
-/* ---- the statements ---- */
+/* ---- naming the rows ---- */
 
-/* Integer keys that lie close together are found fastest as a range. A string with a byte for each
- * number in it names exactly these rows, whatever others insert. NULL for other keys. */
-static const char *name_range(struct dr_sql_script *x, const struct dr_sql_update *u)
+/* A condition for the picked keys among the `width` numbers from `low` on. It looks the key up in a
+ * string with a byte for each number. */
+static const char *name_marked_keys(struct dr_sql_script *x, const struct dr_sql_update *u,
+                                    int64_t low, uint64_t width)
 {
-    int64_t low = INT64_MAX, high = INT64_MIN;
-    for (uint64_t i = 0; i < u->count; i++) {
-        const struct dr_value *v = &u->key[u->pick[i]];
-        if (u->integer_key == NULL || v->type != DR_V_INT || v->i < 0) {
-            return NULL;
-        }
-        low = v->i < low ? v->i : low;
-        high = v->i > high ? v->i : high;
-    }
-    const uint64_t width = (uint64_t)(high - low) + 1;
-    const char *range =
-        dr_sql_format(x, "%s BETWEEN %" PRId64 " AND %" PRId64, u->integer_key, low, high);
-    if (width == u->count || width / u->count >= NUMBERS_PER_ROW_MAX) {
-        return width == u->count ? range : NULL;
-    }
-    char *marks = memset(dr_arena_alloc(x->arena, width), '-', width);
+    static const struct {
+        const char *before_bytes, *after_bytes; /* make a literal binary */
+        const char *after_position;             /* gives it the type that substr() takes */
+    } casts[] = {
+        [DR_SQL_POSTGRES] = {"bytea", "", "::int"},
+        [DR_SQL_MARIADB] = {"_binary", "", ""},
+        [DR_SQL_SQLITE] = {"CAST(", " AS BLOB)", ""},
+    };
+    char *marks = dr_arena_alloc(x->arena, width);
+    memset(marks, '-', width);
     for (uint64_t i = 0; i < u->count; i++) {
         marks[u->key[u->pick[i]].i - low] = '1';
     }
-    const bool is_sqlite = x->dialect == DR_SQL_SQLITE;
-    const char *open = x->is_pg ? "bytea" : is_sqlite ? "CAST(" : "_binary";
-    const char *close = is_sqlite ? " AS BLOB)" : "";
-    return dr_sql_format(x, "%s AND substr(%s'%.*s'%s, (%s - %" PRId64 ")%s, 1) <> %s'-'%s", range,
-                         open, (int)width, marks, close, u->integer_key, low - 1,
-                         x->is_pg ? "::int" : "", open, close);
+    const char *before = casts[x->dialect].before_bytes;
+    const char *after = casts[x->dialect].after_bytes;
+    const char *position = dr_sql_format(x, "(%s - %" PRId64 ")%s", u->integer_key, low - 1,
+                                         casts[x->dialect].after_position);
+    return dr_sql_format(x, "substr(%s'%.*s'%s, %s, 1) <> %s'-'%s", before, (int)width, marks,
+                         after, position, before, after);
 }
 
+/* Integer keys that lie close together are found fastest as a range. Returns a condition that names
+ * exactly these rows, whatever others insert; or NULL for other keys. */
+static const char *name_key_range(struct dr_sql_script *x, const struct dr_sql_update *u)
+{
+    if (u->integer_key == NULL) {
+        return NULL;
+    }
+    int64_t low = INT64_MAX;
+    int64_t high = INT64_MIN;
+    for (uint64_t i = 0; i < u->count; i++) {
+        const struct dr_value *key = &u->key[u->pick[i]];
+        if (key->type != DR_V_INT || key->i < 0) {
+            return NULL;
+        }
+        if (key->i < low) {
+            low = key->i;
+        }
+        if (key->i > high) {
+            high = key->i;
+        }
+    }
+    const uint64_t width = (uint64_t)(high - low) + 1;
+    if (width / u->count >= NUMBERS_PER_ROW_MAX) {
+        return NULL;
+    }
+    const char *range =
+        dr_sql_format(x, "%s BETWEEN %" PRId64 " AND %" PRId64, u->integer_key, low, high);
+    if (width == u->count) {
+        return range; /* it has no gaps */
+    }
+    return dr_sql_format(x, "%s AND %s", range, name_marked_keys(x, u, low, width));
+}
+
+/* Appends the WHERE for those rows to the next statement. With a key_range they are the whole
+ * batch. */
 static void add_keys(struct updating *w, uint64_t from, uint64_t upto)
 {
-    if (w->range != NULL) {
-        dr_str_addf(&w->x.text, " WHERE %s", w->range);
+    if (w->key_range != NULL) {
+        dr_str_addf(&w->x.text, " WHERE %s", w->key_range);
     } else {
         w->u->add_keys(w->u, &w->x, from, upto);
     }
 }
 
-static enum dr_code check_size(const struct updating *w, uint64_t bytes, struct dr_err *err)
+/* ---- reading the rows ---- */
+
+/* In a row callback: the position of that row among those of the statement. */
+static uint64_t current_row(const struct updating *w)
 {
-    return bytes > DR_UPDATE_BYTES_MAX && w->u->count > 1
-               ? dr_fail(err, DR_BUSY, "the rows are too large for one batch")
-               : DR_OK;
+    return w->x.count - 1;
 }
 
+/* In a row callback: whether the keys have found more rows than they should. */
+static bool is_extra_row(const struct updating *w)
+{
+    return w->x.count > w->row_count;
+}
+
+/* A single row may have any size. */
+static enum dr_code check_size(const struct updating *w, uint64_t bytes, struct dr_err *err)
+{
+    if (bytes > DR_UPDATE_BYTES_MAX && w->u->count > 1) {
+        return dr_fail(err, DR_BUSY, "the rows are too large for one batch");
+    }
+    return DR_OK;
+}
+
+/* Copies a row's old values to w->rows, and counts them in w->old_bytes. */
 static enum dr_code keep_old(void *arg, const struct dr_value *v, uint32_t count,
                              struct dr_err *err)
 {
     struct updating *w = arg;
-    for (uint32_t i = 0; w->x.count <= w->row_count && i < count; i++) {
-        struct dr_value *kept = &w->rows[(w->x.count - 1) * w->shape.column_count + i];
-        *kept = v[i];
-        if (dr_value_has_bytes(kept) && kept->len > 0) {
-            kept->data = dr_arena_memdup(w->x.arena, kept->data, kept->len);
-            w->old_bytes += kept->len;
+    if (is_extra_row(w)) {
+        return check_size(w, w->old_bytes, err); /* read_rows notices the row afterwards */
+    }
+    struct dr_value *row = &w->rows[current_row(w) * w->shape.column_count];
+    for (uint32_t i = 0; i < count; i++) {
+        row[i] = v[i];
+        if (dr_value_has_bytes(&v[i]) && v[i].len > 0) {
+            row[i].data = dr_arena_memdup(w->x.arena, v[i].data, v[i].len);
+            w->old_bytes += v[i].len;
         }
     }
     return check_size(w, w->old_bytes, err);
@@ -231,71 +346,107 @@ static enum dr_code fail_key(struct dr_err *err)
     return dr_fail(err, DR_CONFLICT, "its key would not find it again, so it could not be undone");
 }
 
-static enum dr_code keep_new(void *arg, const struct dr_value *v, uint32_t count,
-                             struct dr_err *err)
+/* `v` has a row's key and new values. Adds the row with its old values to the items of
+ * range->updated, or only its key to `skipped` there. */
+static enum dr_code add_updated_row(void *arg, const struct dr_value *v, uint32_t count,
+                                    struct dr_err *err)
 {
     struct updating *w = arg;
     const struct dr_sql_columns *key = &w->shape.key;
     struct dr_batch *out = w->u->range->updated;
-    DR_TRY(w->x.count > w->row_count ? fail_key(err) : check_size(w, out->bytes, err));
-    struct dr_value *row = &w->rows[(w->x.count - 1) * w->shape.column_count];
+    if (is_extra_row(w)) {
+        return fail_key(err);
+    }
+    DR_TRY(check_size(w, out->bytes, err));
+    struct dr_value *row = &w->rows[current_row(w) * w->shape.column_count];
     for (uint32_t k = 0; k < key->count; k++) {
         if (v[k].type == DR_V_NULL || dr_value_compare(&v[k], &row[key->at[k]]) != 0) {
             return fail_key(err);
         }
     }
-    if (w->is_skipped[w->x.count - 1]) {
+    if (w->is_skipped[current_row(w)]) {
         DR_ARRAY_GROW_IN(out->arena, out->skipped, out->skipped_count, out->skipped_room);
         out->skipped[out->skipped_count++] = dr_sql_row_key(&w->shape, row, out->arena);
         return DR_OK;
     }
     memcpy(row + w->old_count, v + key->count, (count - key->count) * sizeof *v);
-    w->key.len = w->row.len = 0;
+    w->key.len = 0;
+    w->row.len = 0;
     dr_values_encode(v, key->count, &w->key);
     dr_values_encode(row, w->shape.column_count, &w->row);
     return dr_batch_add(out, w->key.data, w->key.len, w->row.data, w->row.len, err);
 }
 
+/* Passes the rows to `keep` in the order of the key. DR_CONFLICT unless each key finds one row. */
 static enum dr_code read_rows(struct updating *w, const char *reads, dr_sqldb_row_fn keep,
                               uint64_t from, uint64_t upto)
 {
     dr_str_addf(&w->x.text, "SELECT %s FROM %s", reads, w->u->from);
     add_keys(w, from, upto);
     DR_TRY(dr_sql_each(&w->x, keep, w, " ORDER BY %s", w->key_names));
-    return w->x.count == w->row_count ? DR_OK : fail_key(w->x.err);
-}
-
-static enum dr_code note_unchanged(void *arg, const struct dr_value *v, uint32_t count,
-                                   struct dr_err *err)
-{
-    struct updating *w = arg;
-    DR_TRY(w->x.count > w->row_count ? fail_key(err) : DR_OK);
-    w->is_skipped[w->x.count - 1] = dr_sql_int(v) == 0;
-    w->skips_rows |= w->is_skipped[w->x.count - 1];
+    if (w->x.count != w->row_count) {
+        return fail_key(w->x.err);
+    }
     return DR_OK;
 }
 
-/* The hashes were made in the zone of the plan. */
+/* `v` is the result of u->unchanged for a row. */
+static enum dr_code note_if_skipped(void *arg, const struct dr_value *v, uint32_t count,
+                                    struct dr_err *err)
+{
+    struct updating *w = arg;
+    if (is_extra_row(w)) {
+        return fail_key(err);
+    }
+    const bool has_changed = dr_sql_int(v) == 0;
+    w->is_skipped[current_row(w)] = has_changed;
+    w->skips_rows |= has_changed;
+    return DR_OK;
+}
+
+/* Sets w->is_skipped and w->skips_rows for the rows whose kept values are out of date. The test
+ * compares hashes that were made in the zone of the plan. */
 static enum dr_code find_skipped(struct updating *w, uint64_t from, uint64_t upto)
 {
     DR_AUTO(str) struct dr_str test = {0};
     dr_sql_add_where(&test, w->u->unchanged);
     w->x.zone = w->u->zone;
-    const enum dr_code rc = read_rows(w, test.data, note_unchanged, from, upto);
+    const enum dr_code rc = read_rows(w, test.data, note_if_skipped, from, upto);
     w->x.zone = NULL;
     return rc;
 }
 
-/* SQLite's ON CONFLICT REPLACE would delete another row. InnoDB would end a deadlock at the
- * application's expense, so only a single row waits for a lock. On MySQL every batch does, as the
- * shortest timeout there is one second. */
-static enum dr_code assign(struct updating *w, uint64_t from, uint64_t upto)
+/* ---- the UPDATE ---- */
+
+/* The session's settings around MariaDB's UPDATE. InnoDB would end a deadlock at the application's
+ * expense, so only a single row waits for a lock. On MySQL every batch does, as the shortest
+ * timeout there is one second. */
+static struct dr_sqldb_setting mariadb_setting(struct updating *w)
 {
     struct dr_sql_script *x = &w->x;
-    dr_str_addf(&x->text, "UPDATE %s%s SET ", x->dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
-                w->u->from);
+    const char *zone = w->u->zone != NULL ? w->u->zone : x->syntax->utc;
+    const bool waits_for_locks = w->u->count == 1 || x->info->is_mysql;
+    const int wait_s = waits_for_locks ? 1 : 0;
+    return (struct dr_sqldb_setting){
+        .enter = dr_sql_format(
+            x,
+            "SET @drover_mode = @@sql_mode, @drover_wait = @@innodb_lock_wait_timeout, sql_mode = "
+            "'%s', time_zone = '%s', innodb_lock_wait_timeout = %d",
+            w->sql_mode, zone, wait_s),
+        .leave = "SET sql_mode = @drover_mode, time_zone = '+00:00', "
+                 "innodb_lock_wait_timeout = @drover_wait",
+    };
+}
+
+/* Changes the rows in the database, in the zone of the plan. */
+static enum dr_code send_update(struct updating *w, uint64_t from, uint64_t upto)
+{
+    struct dr_sql_script *x = &w->x;
+    /* SQLite's ON CONFLICT REPLACE would delete another row. */
+    const char *on_conflict = x->dialect == DR_SQL_SQLITE ? "OR ABORT " : "";
+    dr_str_addf(&x->text, "UPDATE %s%s SET ", on_conflict, w->u->from);
     dr_sql_scan_add(&x->text, x->dialect, w->u->assignments);
-    x->zone = w->u->zone;
+    x->zone = w->u->zone; /* before the keys, because a TIMESTAMP among them is written for it */
     add_keys(w, from, upto);
     if (w->u->where != NULL) {
         dr_str_add(&x->text, " AND ");
@@ -307,33 +458,38 @@ static enum dr_code assign(struct updating *w, uint64_t from, uint64_t upto)
     }
     if (x->dialect == DR_SQL_MARIADB) { /* the limit keeps it from locking the row after them */
         dr_str_addf(&x->text, " LIMIT %" PRIu64, upto - from);
-        x->setting.enter = dr_sql_format(
-            x,
-            "SET @drover_mode = @@sql_mode, @drover_wait = @@innodb_lock_wait_timeout, sql_mode = "
-            "'%s', time_zone = '%s', innodb_lock_wait_timeout = %d",
-            w->mode, x->zone != NULL ? x->zone : x->syntax->utc,
-            w->u->count == 1 || x->info->is_mysql);
-        x->setting.leave = "SET sql_mode = @drover_mode, time_zone = '+00:00', "
-                           "innodb_lock_wait_timeout = @drover_wait";
-        x->zone = NULL;
+        x->setting = mariadb_setting(w);
+        x->zone = NULL; /* that setting has it */
     }
     dr_sql_send(x, NULL, NULL);
     x->zone = NULL;
     return x->rc;
 }
 
+/* Whether `rc` is the fault of a row, which the other rows could be updated without. */
+static bool is_row_rejected(const struct updating *w, enum dr_code rc)
+{
+    if (rc == DR_OK || rc == DR_NOMEM) {
+        return false;
+    }
+    return rc == DR_INPUT || rc == DR_CONFLICT || w->x.refusal.kind != DR_REFUSAL_NONE;
+}
+
+/* Updates pick[from] to pick[upto - 1] with one statement, and adds them to range->updated. If a
+ * row is rejected, DR_BUSY asks for a smaller batch, and DR_REFUSED names a single row. */
 static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto,
                                 struct dr_err *err)
 {
     w->row_count = upto - from;
     DR_TRY(read_rows(w, w->old_reads, keep_old, from, upto));
-    DR_TRY(w->u->unchanged != NULL ? find_skipped(w, from, upto) : DR_OK);
-    enum dr_code rc = assign(w, from, upto);
-    if (rc == DR_OK) {
-        rc = read_rows(w, w->new_reads, keep_new, from, upto);
+    if (w->u->unchanged != NULL) {
+        DR_TRY(find_skipped(w, from, upto));
     }
-    if (rc != DR_INPUT && rc != DR_CONFLICT &&
-        (rc == DR_OK || rc == DR_NOMEM || w->x.refusal.kind == DR_REFUSAL_NONE)) {
+    enum dr_code rc = send_update(w, from, upto);
+    if (rc == DR_OK) {
+        rc = read_rows(w, w->new_reads, add_updated_row, from, upto);
+    }
+    if (!is_row_rejected(w, rc)) {
         return rc;
     }
     if (w->row_count > 1) {
@@ -346,27 +502,46 @@ static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto
                    dr_redact(dr_sql_row_key(&w->shape, w->rows, w->x.arena)), dr_redact(err->msg));
 }
 
+static uint64_t rows_per_statement(const struct updating *w)
+{
+    const struct dr_sql_update *u = w->u;
+    if (u->count <= SINGLY_MAX) {
+        return 1;
+    }
+    if (w->key_range != NULL || u->count < u->keys_max) {
+        return u->count;
+    }
+    return u->keys_max;
+}
+
 static enum dr_code update_all(struct updating *w, struct dr_err *err)
 {
     const struct dr_sql_update *u = w->u;
     const struct dr_sql_table *t = u->table;
-    if (t->key.count == 0 ||
-        (dr_sql_table_fires_users(t, DR_SQL_ON_UPDATE) && !u->range->allows_triggers)) {
+    const bool has_unapproved_trigger =
+        dr_sql_table_fires_users(t, DR_SQL_ON_UPDATE) && !u->range->allows_triggers;
+    if (t->key.count == 0 || has_unapproved_trigger) {
         return dr_fail(err, DR_REFUSED,
                        "%s has got an UPDATE trigger or lost its key since the plan was made",
                        u->range->collection);
     }
     DR_TRY(describe_batch(w, err));
     if (t->has_deferrable || t->has_deferrable_trigger) {
+        /* A row must be rejected by its UPDATE, and not by the COMMIT after it is archived. */
         DR_TRY(dr_sql_command(&w->x, "SET CONSTRAINTS ALL IMMEDIATE"));
     }
-    w->range = u->count > SINGLY_MAX ? name_range(&w->x, u) : NULL;
-    uint64_t each = w->range != NULL || u->count < u->keys_max ? u->count : u->keys_max;
-    each = u->count <= SINGLY_MAX ? 1 : each;
+    if (u->count > SINGLY_MAX) {
+        w->key_range = name_key_range(&w->x, u);
+    }
+
+    const uint64_t each = rows_per_statement(w);
     w->rows = dr_arena_alloc(w->x.arena, each * w->shape.column_count * sizeof *w->rows);
-    w->is_skipped = memset(dr_arena_alloc(w->x.arena, each), 0, each);
+    w->is_skipped = dr_arena_alloc(w->x.arena, each * sizeof *w->is_skipped);
+    memset(w->is_skipped, 0, each * sizeof *w->is_skipped);
     for (uint64_t from = 0; from < u->count; from += each) {
-        DR_TRY(update_some(w, from, u->count - from < each ? u->count : from + each, err));
+        const bool is_last = u->count - from < each;
+        const uint64_t upto = is_last ? u->count : from + each;
+        DR_TRY(update_some(w, from, upto, err));
     }
     return DR_OK;
 }
@@ -374,9 +549,16 @@ static enum dr_code update_all(struct updating *w, struct dr_err *err)
 enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *err)
 {
     struct updating w = {.x = dr_sql_script(u->db, NULL, err), .u = u};
-    u->range->updated->count = u->range->updated->bytes = 0; /* the keys stay in its arena */
-    u->range->updated->skipped_count = 0;
-    const enum dr_code rc = u->count == 0 ? DR_OK : update_all(&w, err);
+    /* Not dr_batch_reset: the caller's keys stay in the batch's arena. */
+    struct dr_batch *out = u->range->updated;
+    out->count = 0;
+    out->bytes = 0;
+    out->skipped_count = 0;
+
+    enum dr_code rc = DR_OK;
+    if (u->count > 0) {
+        rc = update_all(&w, err);
+    }
     dr_sql_script_fini(&w.x);
     dr_str_fini(&w.key);
     dr_str_fini(&w.row);
@@ -389,16 +571,19 @@ enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *e
 json_t *dr_sql_update_show(const struct dr_sql_shape *shape, const struct dr_value *v, bool is_undo,
                            struct dr_arena *a)
 {
-    json_t *side[] = {json_object(), json_object()};
+    const struct dr_sql_column *c = shape->column;
+    json_t *old_values = json_object();
+    json_t *new_values = json_object();
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        const struct dr_sql_column *c = shape->column;
         for (uint32_t old = 0; old < i; old++) {
             if (dr_is_same_text(c[i].after, c[old].name)) {
-                dr_json_put(&side[0], c[old].name, sql_rows_show_value(&c[old], v[old]));
-                dr_json_put(&side[1], c[old].name, sql_rows_show_value(&c[i], v[i]));
+                dr_json_put(&old_values, c[old].name, sql_rows_show_value(&c[old], v[old]));
+                dr_json_put(&new_values, c[old].name, sql_rows_show_value(&c[i], v[i]));
             }
         }
     }
-    return json_pack("{s:s, s:o, s:o}", "key", dr_sql_row_key(shape, v, a), "before", side[is_undo],
-                     "after", side[!is_undo]);
+    json_t *before = is_undo ? new_values : old_values;
+    json_t *after = is_undo ? old_values : new_values;
+    return json_pack("{s:s, s:o, s:o}", "key", dr_sql_row_key(shape, v, a), "before", before,
+                     "after", after);
 }

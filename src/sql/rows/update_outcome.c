@@ -14,8 +14,9 @@
 
 enum { LISTED_BYTES_MAX = 200 };
 
-/* A crash of one backend restarts PostgreSQL under the same postmaster, but resets the statistics.
- * The end of a UUID() is drawn when the server starts. */
+/* The first column identifies this run of the server. A crash of one backend restarts PostgreSQL
+ * under the same postmaster, but resets the statistics. The end of a UUID() is drawn when the
+ * server starts. */
 struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x)
 {
     static const char *const sql[] = {
@@ -29,60 +30,93 @@ struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x)
     return dr_sql_query(x, "%s", sql[x->dialect]);
 }
 
-/* "committed", "aborted" or "in progress"; NULL if the server cannot tell. */
+/* "committed", "aborted" or "in progress"; NULL if the server cannot tell. Errors go to `x`. */
 static const char *ask_status(struct dr_sql_script *x, const struct dr_sql_batch *b)
 {
     const struct dr_sql_rows session = sql_update_read_session(x);
     const char *server = dr_sql_cell(&session, 0, SQL_SESSION_SERVER);
-    if (strcmp(server, dr_json_get_string(b->schema, "server")) != 0 ||
-        (x->is_pg && server[0] == '\0')) {
-        return NULL;
+    if (x->is_pg && server[0] == '\0') {
+        return NULL; /* its run cannot be identified */
     }
-    if (b->batch->is_proven || !x->is_pg) {
-        return b->batch->is_proven ? "committed" : NULL;
+    if (strcmp(server, dr_json_get_string(b->schema, "server")) != 0) {
+        return NULL; /* a restart or a failover may have lost even an acknowledged commit */
+    }
+    if (b->batch->is_proven) {
+        return "committed";
+    }
+    if (!x->is_pg) {
+        return NULL;
     }
     dr_sql_bind_text(x, dr_json_get_string(b->schema, "transaction"));
     return dr_sql_string(
         x, "SELECT /*probe*/txid_status(id)/*else NULL*/ FROM (SELECT ?::text::bigint) t(id)");
 }
 
+/* Appends the keys of the batch's first rows and of its last one, each after a blank. */
+static void list_keys(const struct dr_sql_batch *b, struct dr_str *keys)
+{
+    const uint64_t count = b->batch->count;
+    for (uint64_t i = 0; i < count; i++) {
+        if (keys->len > LISTED_BYTES_MAX && i + 1 < count) {
+            dr_str_add(keys, " ...");
+            i = count - 1;
+        }
+        dr_str_addf(keys, " %.100s", dr_sql_row_key(&b->shape, b->row[i].value, b->arena));
+    }
+}
+
+/* Returns DR_CONFLICT, with what a person needs to decide. `rows` has a count for each state. */
 static enum dr_code report_doubt(const struct dr_sql_batch *b, const uint64_t *rows,
                                  struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str keys = {0};
-    const uint64_t count = b->batch->count;
-    for (uint64_t i = 0; i < count; i++) {
-        const bool is_cut = keys.len > LISTED_BYTES_MAX && i + 1 < count;
-        i = is_cut ? count - 1 : i;
-        dr_str_addf(&keys, "%s %.100s", is_cut ? " ..." : "",
-                    dr_sql_row_key(&b->shape, b->row[i].value, b->arena));
-    }
+    list_keys(b, &keys);
+    const char *suspicion =
+        b->batch->is_suspect ? ", but the rows before them have been rewritten" : "";
     return dr_fail(err, DR_CONFLICT,
                    "In %s, of its %" PRIu64 " rows %" PRIu64 " have the new values, %" PRIu64
                    " the old ones and %" PRIu64 " neither%s. The rows are %s",
-                   b->range->collection, count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD],
-                   rows[SQL_HAS_NEITHER],
-                   b->batch->is_suspect ? ", but the rows before them have been rewritten" : "",
-                   dr_redact(dr_str_text(&keys) + 1));
+                   b->range->collection, b->batch->count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD],
+                   rows[SQL_HAS_NEITHER], suspicion, dr_redact(dr_str_text(&keys) + 1));
 }
 
+/* An acknowledged commit stands unless the rows contradict it. Any other needs their evidence. */
+static bool shows_commit(const uint64_t *rows, bool is_acknowledged)
+{
+    if (is_acknowledged) {
+        return rows[SQL_HAS_OLD] == 0 || rows[SQL_HAS_NEW] > rows[SQL_HAS_OLD];
+    }
+    return rows[SQL_HAS_OLD] == 0 && rows[SQL_HAS_NEW] > rows[SQL_HAS_NEITHER];
+}
+
+/* Also true for a batch that changes no value, because that can be repeated. */
+static bool shows_rollback(const uint64_t *rows)
+{
+    if (rows[SQL_HAS_NEW] > 0) {
+        return false;
+    }
+    return rows[SQL_HAS_OLD] > rows[SQL_HAS_NEITHER] || rows[SQL_HAS_NEITHER] == 0;
+}
+
+/* Locks and reads the rows, and sets tally->is_undone by their values. DR_CONFLICT if they do not
+ * decide. Also then, it sets `witnesses` and `conflicts`. */
 static enum dr_code judge_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
 {
     uint64_t rows[SQL_UPDATE_STATES] = {0};
     DR_TRY(sql_mask_count_updated(b, rows, err));
-    const uint64_t updated = rows[SQL_HAS_NEW], old = rows[SQL_HAS_OLD];
-    const uint64_t other = rows[SQL_HAS_NEITHER];
-    tally->witnesses = updated;
-    tally->conflicts = old + other;
-    if (b->batch->is_suspect && updated + old > 0) {
-        return report_doubt(b, rows, err);
+    tally->witnesses = rows[SQL_HAS_NEW];
+    tally->conflicts = rows[SQL_HAS_OLD] + rows[SQL_HAS_NEITHER];
+    if (b->batch->is_suspect && rows[SQL_HAS_NEW] + rows[SQL_HAS_OLD] > 0) {
+        return report_doubt(b, rows, err); /* the application may have written those values */
     }
-    if (b->batch->is_proven ? old == 0 || updated > old : old == 0 && updated > other) {
+    if (shows_commit(rows, b->batch->is_proven)) {
         return DR_OK;
     }
-    /* A batch that changes no value can be repeated. */
-    tally->is_undone = updated == 0 && (old > other || other == 0);
-    return tally->is_undone ? DR_OK : report_doubt(b, rows, err);
+    tally->is_undone = shows_rollback(rows);
+    if (tally->is_undone) {
+        return DR_OK;
+    }
+    return report_doubt(b, rows, err);
 }
 
 static enum dr_code count_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
@@ -111,6 +145,10 @@ enum dr_code dr_sql_update_probe(struct dr_sql_batch *b, struct dr_tally *tally,
         tally->is_undone = strcmp(status, "committed") != 0;
         tally->witnesses = b->batch->count;
     }
-    *(tally->is_undone ? &tally->same : &tally->absent) = b->batch->count;
+    if (tally->is_undone) {
+        tally->same = b->batch->count;
+    } else {
+        tally->absent = b->batch->count;
+    }
     return DR_OK;
 }
