@@ -13,35 +13,77 @@
 #define CHANCE "random rand randomblob uuid uuid_short gen_random_uuid uuid_generate_v4"
 #define OTHER_NAME "drover_other"
 
+void rewrite_keep_if(struct rewriting *r, bool claim, const char *why)
+{
+    if (claim && r->why_kept == NULL) {
+        r->why_kept = why;
+    }
+}
+
+void rewrite_refuse_if(struct rewriting *r, bool claim, const char *why)
+{
+    if (claim && r->refusal == NULL) {
+        r->refusal = why;
+    }
+}
+
 const char *rewrite_text(const struct rewriting *r, const struct dr_node *n)
 {
     return statement_join(r->syntax, r->renamed, n->from, n->upto);
 }
 
-/* In PostgreSQL a table's label alone is its whole row. */
+const char *rewrite_clause(const struct rewriting *r, const char *const *text, const char *before,
+                           const struct dr_node *n)
+{
+    if (n == NULL) {
+        return "";
+    }
+    return FORMAT(r, "%s%s", before, statement_join(r->syntax, text, n->from, n->upto));
+}
+
+struct dr_nodes rewrite_terms_of(const struct rewriting *r, const struct dr_node *clause)
+{
+    struct dr_nodes terms = {0};
+    if (clause != NULL) {
+        dr_nodes_add_terms(r->syntax, &terms, clause->first);
+    }
+    return terms;
+}
+
+/* Whether that label stands alone at or below `top`. In PostgreSQL it then means the whole row. */
 static bool names_row(const struct rewriting *r, const struct dr_node *top, long label)
 {
+    if (r->syntax->dialect != DR_SQL_POSTGRES) {
+        return false;
+    }
     const char *name = dr_syntax_name(r->syntax, label);
-    DR_NODE_ALL (n, r->syntax->dialect == DR_SQL_POSTGRES ? top : NULL) {
-        if (n->kind == DR_NODE_COLUMN && n->from == n->name && n->parent->kind == DR_NODE_TERM &&
-            dr_syntax_is_named(r->syntax, n->name, name)) {
+    DR_NODE_ALL (n, top) {
+        const bool is_bare_name =
+            n->kind == DR_NODE_COLUMN && n->from == n->name && n->parent->kind == DR_NODE_TERM;
+        if (is_bare_name && dr_syntax_is_named(r->syntax, n->name, name)) {
             return true;
         }
     }
     return false;
 }
 
-/* Only the server can tell such a name from a column, so it cannot be renamed. */
+/* Whether the whole row of a target with an alias is read. Only the server can tell such a name
+ * from a column, so it cannot be renamed. */
 static bool names_renamed_row(const struct rewriting *r, const struct dr_node *top)
 {
     const struct dr_node *target = r->part->target;
-    const long labels[] = {target->alias, target->name};
-    bool names = false;
-    for (size_t i = 0; target->alias != DR_NO_TOKEN && i < sizeof labels / sizeof labels[0]; i++) {
-        names |= dr_sql_table_column(r->table, dr_syntax_name(r->syntax, labels[i])) == NULL &&
-                 names_row(r, top, labels[i]);
+    if (target->alias == DR_NO_TOKEN) {
+        return false;
     }
-    return names;
+    const long labels[] = {target->alias, target->name};
+    for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++) {
+        const char *name = dr_syntax_name(r->syntax, labels[i]);
+        const bool is_column = dr_sql_table_column(r->table, name) != NULL;
+        if (!is_column && names_row(r, top, labels[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression)
@@ -52,18 +94,25 @@ bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression)
     if (names_renamed_row(r, expression)) {
         return false;
     }
-    return r->sources.count == 1 || is_default ||
-           reader->accepts(reader->arg, r->part->from, rewrite_text(r, expression));
+    if (r->sources.count == 1 || is_default) {
+        return true;
+    }
+    return reader->accepts(reader->arg, r->part->from, rewrite_text(r, expression));
 }
 
 bool rewrite_has_chance(const struct rewriting *r, const struct dr_node *top)
 {
-    bool has_chance = false;
-    for (long i = top == NULL ? 0 : top->from; top != NULL && i < top->upto; i++) {
-        has_chance |= dr_syntax_is(r->syntax, i, "tablesample") ||
-                      (dr_syntax_is(r->syntax, i + 1, "(") && dr_syntax_is(r->syntax, i, CHANCE));
+    if (top == NULL) {
+        return false;
     }
-    return has_chance;
+    for (long i = top->from; i < top->upto; i++) {
+        const bool is_random_call =
+            dr_syntax_is(r->syntax, i + 1, "(") && dr_syntax_is(r->syntax, i, CHANCE);
+        if (is_random_call || dr_syntax_is(r->syntax, i, "tablesample")) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void rewrite_add_assignment(const struct rewriting *r, const char *target, const char *value)
@@ -73,26 +122,46 @@ void rewrite_add_assignment(const struct rewriting *r, const char *target, const
 
 /* ---- WITH ---- */
 
+/* Whether a TABLE lets the statement read columns of the CTE without writing their names. */
+static bool hides_column_names(const struct rewriting *r, const struct dr_node *cte,
+                               const struct dr_node *table)
+{
+    if (table->is_natural) {
+        return true;
+    }
+    if (dr_node_cte_of(r->syntax, table) != cte) {
+        return false;
+    }
+    if (table->columns != DR_NO_TOKEN) {
+        return true; /* it renames them */
+    }
+    return table->alias != DR_NO_TOKEN && names_row(r, r->syntax->root, table->alias);
+}
+
 /* Whether a node outside the CTE may read that column of its rows, by name or otherwise. */
 static bool may_read_returned(const struct rewriting *r, const struct dr_node *cte,
                               const struct dr_node *n, const char *name)
 {
     const struct dr_syntax *s = r->syntax;
+    if (n->kind == DR_NODE_UNKNOWN) {
+        return true;
+    }
     if (n->kind == DR_NODE_TABLE) {
-        const bool is_renamed = n->columns != DR_NO_TOKEN || n->alias != DR_NO_TOKEN;
-        return n->is_natural || (dr_node_cte_of(s, n) == cte && is_renamed &&
-                                 (n->columns != DR_NO_TOKEN || names_row(r, s->root, n->alias)));
+        return hides_column_names(r, cte, n);
     }
     if (n->kind != DR_NODE_COLUMN || n->parent->kind == DR_NODE_ASSIGNMENT) {
-        return n->kind == DR_NODE_UNKNOWN;
+        return false;
     }
     const struct dr_node *table = dr_node_table_of(s, n);
-    if (table != NULL && table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == NULL) {
+    const bool is_of_real_table =
+        table != NULL && table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == NULL;
+    if (is_of_real_table) {
         return false;
     }
     const bool is_counted = n->parent->parent->kind == DR_NODE_CALL && n->from == n->name;
-    return (dr_syntax_is(s, n->name, "*") && !is_counted) || dr_syntax_is_named(s, n->name, name) ||
-           dr_syntax_is_named(s, n->name, dr_syntax_name(s, cte->name));
+    const bool is_every_column = dr_syntax_is(s, n->name, "*") && !is_counted; /* not count(*) */
+    const bool is_whole_row = dr_syntax_is_named(s, n->name, dr_syntax_name(s, cte->name));
+    return is_every_column || is_whole_row || dr_syntax_is_named(s, n->name, name);
 }
 
 static bool is_read_outside(const struct rewriting *r, const struct dr_node *cte, const char *name)
@@ -105,52 +174,80 @@ static bool is_read_outside(const struct rewriting *r, const struct dr_node *cte
     return false;
 }
 
-static bool hands_on(const struct rewriting *r, const struct dr_node *cte, const char *name)
+/* Whether an ITEM has that column, by its name or by a star. */
+static bool has_column(const struct dr_syntax *s, const struct dr_node *item, const char *name)
 {
-    const struct dr_syntax *s = r->syntax;
-    const long label = dr_node_label(dr_node_child(cte->first, DR_NODE_TABLES)->first);
-    DR_NODE_CHILDREN (item, dr_node_child(cte->first, DR_NODE_RETURNING)) {
-        const bool keeps_name = item->alias == DR_NO_TOKEN && cte->columns == DR_NO_TOKEN &&
-                                dr_node_sole(s, item->first, DR_NODE_COLUMN) != NULL;
-        bool has_it = false;
-        DR_NODE_ALL (n, item) {
-            has_it |= n->kind == DR_NODE_COLUMN &&
-                      (dr_syntax_is(s, n->name, "*") || dr_syntax_is_named(s, n->name, name));
+    DR_NODE_ALL (n, item) {
+        if (n->kind != DR_NODE_COLUMN) {
+            continue;
         }
-        if (names_row(r, item, label) ||
-            (has_it && (!keeps_name || is_read_outside(r, cte, name)))) {
+        if (dr_syntax_is(s, n->name, "*") || dr_syntax_is_named(s, n->name, name)) {
             return true;
         }
     }
     return false;
 }
 
+/* Whether the RETURNING of the CTE may give that column to something that reads it. */
+static bool passes_on_column(const struct rewriting *r, const struct dr_node *cte, const char *name)
+{
+    const struct dr_syntax *s = r->syntax;
+    const long label = dr_node_label(dr_node_child(cte->first, DR_NODE_TABLES)->first);
+    DR_NODE_CHILDREN (item, dr_node_child(cte->first, DR_NODE_RETURNING)) {
+        if (names_row(r, item, label)) {
+            return true;
+        }
+        if (!has_column(s, item, name)) {
+            continue;
+        }
+        /* Its readers can be searched for only while it keeps its name. */
+        const bool keeps_name = item->alias == DR_NO_TOKEN && cte->columns == DR_NO_TOKEN &&
+                                dr_node_sole(s, item->first, DR_NODE_COLUMN) != NULL;
+        if (!keeps_name || is_read_outside(r, cte, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the UPDATE of that part may change its table's column number `i`. */
 static bool may_change(const struct rewriting *r, const struct dr_sql_run_part *part, uint32_t i)
 {
     const struct dr_sql_table *t = part->described;
-    bool may = t->column[i].is_generated ||
-               (dr_sql_table_fires_users(t, DR_SQL_ON_UPDATE) && !dr_sql_columns_have(&t->key, i));
-    DR_NODE_ALL (n, dr_node_child(part->change, DR_NODE_SET)) {
-        may |= n->parent->kind == DR_NODE_ASSIGNMENT &&
-               dr_syntax_is_named(r->syntax, n->name, t->column[i].name);
+    if (t->column[i].is_generated) {
+        return true;
     }
-    return may;
+    if (dr_sql_table_fires_users(t, DR_SQL_ON_UPDATE) && !dr_sql_columns_have(&t->key, i)) {
+        return true;
+    }
+    DR_NODE_ALL (n, dr_node_child(part->change, DR_NODE_SET)) {
+        if (n->parent->kind == DR_NODE_ASSIGNMENT &&
+            dr_syntax_is_named(r->syntax, n->name, t->column[i].name)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A query gives the old values, but an UPDATE returns the new ones. */
 static bool returns_new_values(const struct rewriting *r, const struct dr_node *cte)
 {
     const struct dr_sql_run_statement *s = r->statement;
-    bool returns = false;
     for (const struct dr_sql_run_part *part = s->part; part < s->part + s->part_count; part++) {
-        const bool is_it = part->change == cte->first && part->change->kind == DR_NODE_UPDATE;
-        for (uint32_t i = 0; is_it && !returns && i < part->described->column_count; i++) {
-            returns = may_change(r, part, i) && hands_on(r, cte, part->described->column[i].name);
+        if (part->change != cte->first || part->change->kind != DR_NODE_UPDATE) {
+            continue;
+        }
+        const struct dr_sql_table *t = part->described;
+        for (uint32_t i = 0; i < t->column_count; i++) {
+            if (may_change(r, part, i) && passes_on_column(r, cte, t->column[i].name)) {
+                return true;
+            }
         }
     }
-    return returns;
+    return false;
 }
 
+/* Whether the part's change, or a query before it, may read the CTE. */
 static bool is_read(const struct rewriting *r, const struct dr_node *cte)
 {
     DR_NODE_ALL (n, r->syntax->root) {
@@ -165,48 +262,56 @@ static bool is_read(const struct rewriting *r, const struct dr_node *cte)
     return false;
 }
 
-static const char *join_clause(const struct rewriting *r, const char *const *text,
-                               const char *before, const struct dr_node *n)
-{
-    return n == NULL ? ""
-                     : FORMAT(r, "%s%s", before, statement_join(r->syntax, text, n->from, n->upto));
-}
-
-/* The rows that a DELETE or UPDATE in a WITH would return. Each comes once, even from a join. */
+/* A query for the rows that a DELETE or UPDATE in a WITH would return. Each comes once, even from a
+ * join. May refuse. */
 static const char *select_returned(struct rewriting *r, const char *const *text,
                                    const struct dr_node *cte)
 {
-    const struct dr_node *change = cte->first, *tables = dr_node_child(change, DR_NODE_TABLES);
+    const struct dr_node *change = cte->first;
+    const struct dr_node *tables = dr_node_child(change, DR_NODE_TABLES);
     const struct dr_node *from = dr_node_child(change, DR_NODE_FROM);
     const struct dr_node *returned = dr_node_child(change, DR_NODE_RETURNING);
     const char *label = text[dr_node_label(tables->first)];
-    statement_note_if(&r->refusal, is_read(r, cte) && returns_new_values(r, cte),
+    rewrite_refuse_if(r, is_read(r, cte) && returns_new_values(r, cte),
                       "it reads the new values of an UPDATE in its WITH; use two statements");
-    return FORMAT(r, "SELECT %s%s FROM %s%s%s",
-                  from != NULL ? FORMAT(r, "DISTINCT ON (%s.tableoid, %s.ctid) ", label, label)
-                               : "",
-                  returned != NULL ? join_clause(r, text, "", returned) : "1",
-                  join_clause(r, text, "", tables), join_clause(r, text, ", ", from),
-                  join_clause(r, text, " WHERE ", dr_node_child(change, DR_NODE_WHERE)));
+    const char *distinct = "";
+    if (from != NULL) {
+        distinct = FORMAT(r, "DISTINCT ON (%s.tableoid, %s.ctid) ", label, label);
+    }
+    const char *items = "1";
+    if (returned != NULL) {
+        items = rewrite_clause(r, text, "", returned);
+    }
+    return FORMAT(r, "SELECT %s%s FROM %s%s%s", distinct, items,
+                  rewrite_clause(r, text, "", tables), rewrite_clause(r, text, ", ", from),
+                  rewrite_clause(r, text, " WHERE ", dr_node_child(change, DR_NODE_WHERE)));
 }
 
 const char *rewrite_with(struct rewriting *r, const char **text)
 {
     const struct dr_node *with = dr_node_child(r->syntax->root, DR_NODE_WITH);
-    const bool is_recursive = with != NULL && dr_syntax_is(r->syntax, with->from - 1, "recursive");
     DR_AUTO(str) struct dr_str list = {0};
     DR_NODE_CHILDREN (cte, with) {
-        if (cte->first == r->part->change) {
+        const struct dr_node *body = cte->first;
+        if (body == r->part->change) {
             break;
         }
-        const struct dr_node *body = cte->first;
-        dr_str_addf(&list, "%s%s%s)", list.len > 0 ? ", " : "",
-                    statement_join(r->syntax, text, cte->from, body->from),
-                    body->kind == DR_NODE_QUERY ? join_clause(r, text, "", body)
-                                                : select_returned(r, text, cte));
+        if (list.len > 0) {
+            dr_str_add(&list, ", ");
+        }
+        dr_str_add(&list, statement_join(r->syntax, text, cte->from, body->from)); /* name AS ( */
+        if (body->kind == DR_NODE_QUERY) {
+            dr_str_add(&list, rewrite_clause(r, text, "", body));
+        } else {
+            dr_str_add(&list, select_returned(r, text, cte));
+        }
+        dr_str_addc(&list, ')');
     }
-    return list.len == 0 ? ""
-                         : FORMAT(r, "WITH %s%s ", is_recursive ? "RECURSIVE " : "", list.data);
+    if (with == NULL || list.len == 0) {
+        return "";
+    }
+    const bool is_recursive = dr_syntax_is(r->syntax, with->from - 1, "recursive");
+    return FORMAT(r, "WITH %s%s ", is_recursive ? "RECURSIVE " : "", list.data);
 }
 
 /* ---- names ---- */
@@ -225,45 +330,64 @@ static const char *new_name(const struct rewriting *r, long i)
     return dr_syntax_is_named(r->syntax, i, r->part->table) ? OTHER_NAME : NULL;
 }
 
+/* Replaces the alias of a TABLE in r->renamed, or gives it one. */
 static void rename_table(const struct rewriting *r, const struct dr_node *table)
 {
     const long label = dr_node_label(table);
     const char *name = new_name(r, label);
-    if (name != NULL && label == table->alias) {
-        r->renamed[label] = name;
-    } else if (name != NULL) {
-        const long last = label == table->name ? label : table->first->upto - 1;
-        r->renamed[last] = FORMAT(r, "%s %s", r->renamed[last], name);
+    if (name == NULL) {
+        return;
     }
+    if (label == table->alias) {
+        r->renamed[label] = name;
+        return;
+    }
+    /* The alias follows the name of a table, or the call of a function. */
+    const long last = label == table->name ? label : table->first->upto - 1;
+    r->renamed[last] = FORMAT(r, "%s %s", r->renamed[last], name);
 }
 
 static void rename_column(const struct rewriting *r, const struct dr_node *column)
 {
     const long qualifier = dr_syntax_qualifier(r->syntax, column->name);
-    if (qualifier != DR_NO_TOKEN && new_name(r, qualifier) != NULL) {
-        statement_replace(r->renamed, column->from, qualifier + 1, new_name(r, qualifier));
+    if (qualifier == DR_NO_TOKEN) {
+        return;
+    }
+    const char *name = new_name(r, qualifier);
+    if (name != NULL) {
+        statement_replace(r->renamed, column->from, qualifier + 1, name);
     }
 }
 
-/* A query of the outer WITH becomes a derived table wherever the change itself reads it. */
+/* In r->renamed, a query of the outer WITH becomes a derived table wherever the change itself reads
+ * it. May refuse. */
 static void inline_queries(struct rewriting *r)
 {
     const struct dr_node *with = dr_node_child(r->syntax->root, DR_NODE_WITH);
+    if (with == NULL) {
+        return;
+    }
     const char *queries = rewrite_with(r, r->renamed);
-    DR_NODE_ALL (n, with == NULL ? NULL : r->part->change) {
-        const struct dr_node *cte = n->kind == DR_NODE_TABLE ? dr_node_cte_of(r->syntax, n) : NULL;
+    DR_NODE_ALL (n, r->part->change) {
+        if (n->kind != DR_NODE_TABLE) {
+            continue;
+        }
+        const struct dr_node *cte = dr_node_cte_of(r->syntax, n);
         const bool is_in_with = r->part->change == r->syntax->root && dr_node_contains(with, n);
         if (cte == NULL || cte->parent != with || is_in_with) {
             continue;
         }
         const char *name = r->statement->text[n->name];
-        const char *label = new_name(r, n->name) != NULL ? new_name(r, n->name) : name;
-        r->renamed[n->name] =
-            FORMAT(r, "(%sSELECT * FROM %s)%s%s", queries, name, n->alias == DR_NO_TOKEN ? " " : "",
-                   n->alias == DR_NO_TOKEN ? label : "");
+        const char *derived = FORMAT(r, "(%sSELECT * FROM %s)", queries, name);
+        if (n->alias == DR_NO_TOKEN) {
+            const char *label = new_name(r, n->name);
+            derived = FORMAT(r, "%s %s", derived, label != NULL ? label : name);
+        }
+        r->renamed[n->name] = derived;
     }
 }
 
+/* Makes r->renamed afresh from the statement's tokens. May refuse. */
 static void rename_all(struct rewriting *r)
 {
     r->renamed = statement_copy_texts(r->statement);
@@ -279,18 +403,44 @@ static void rename_all(struct rewriting *r)
 
 /* ---- the choice ---- */
 
+static bool is_inner_join_with_condition(const struct dr_node *table)
+{
+    const bool has_condition = table->is_natural || dr_node_child(table, DR_NODE_ON) != NULL ||
+                               dr_node_child(table, DR_NODE_USING) != NULL;
+    return has_condition && table->join == DR_JOIN_INNER;
+}
+
+/* Adds the TABLEs of a clause to r->sources. MySQL's join includes the target, so it may also set
+ * the job's has_condition, and why_kept. */
 static void list_sources(struct rewriting *r, const struct dr_node *tables)
 {
     DR_NODE_CHILDREN (table, tables) {
-        const struct dr_node *inner = dr_node_child(table, DR_NODE_FROM);
         dr_nodes_add(r->syntax, &r->sources, table);
-        r->job->has_condition |=
-            (dr_node_child(table, DR_NODE_ON) != NULL ||
-             dr_node_child(table, DR_NODE_USING) != NULL || table->is_natural) &&
-            table->join == DR_JOIN_INNER && r->is_mysql;
-        statement_note_if(&r->why_kept, r->is_mysql && inner != NULL, "its join has parentheses");
-        list_sources(r, r->is_mysql ? inner : NULL);
+        if (!r->is_mysql) {
+            continue;
+        }
+        if (is_inner_join_with_condition(table)) {
+            r->job->has_condition = true;
+        }
+        const struct dr_node *inner = dr_node_child(table, DR_NODE_FROM);
+        rewrite_keep_if(r, inner != NULL, "its join has parentheses");
+        list_sources(r, inner);
     }
+}
+
+/* Fills r->assignments. */
+static void list_assignments(struct rewriting *r)
+{
+    DR_NODE_CHILDREN (assignment, dr_node_child(r->part->change, DR_NODE_SET)) {
+        if (statement_part_of(r->statement, assignment) == r->part) {
+            dr_nodes_add(r->syntax, &r->assignments, assignment);
+        }
+    }
+}
+
+static bool names_partitions(const struct rewriting *r)
+{
+    return dr_syntax_is(r->syntax, r->part->target->name + 1, "partition");
 }
 
 /* Whether a query of WITH reads itself. */
@@ -300,41 +450,43 @@ static bool is_recursive(const struct rewriting *r, const struct dr_node *table)
     return cte != NULL && dr_node_contains(cte, table) && cte->parent->parent == r->syntax->root;
 }
 
-/* The reasons that hold whatever the partners and values are. */
+/* Sets r->why_kept for a reason that holds whatever the partners and values are. */
 static void find_reason_to_keep(struct rewriting *r)
 {
     const struct dr_node *change = r->part->change;
-    const char **why = &r->why_kept;
     const bool has_with = dr_node_child(r->syntax->root, DR_NODE_WITH) != NULL;
-    statement_note_if(why, r->statement->part_count > 1, "the statement changes several tables");
-    statement_note_if(why, dr_node_child(change, DR_NODE_LIMIT) != NULL,
-                      "the statement has a LIMIT");
-    statement_note_if(why, dr_syntax_is(r->syntax, r->part->target->name + 1, "partition"),
-                      "the statement names partitions");
-    statement_note_if(why, names_renamed_row(r, r->syntax->root), "the statement reads whole rows");
+    const bool has_alias = r->part->target->alias != DR_NO_TOKEN;
+    rewrite_keep_if(r, r->statement->part_count > 1, "the statement changes several tables");
+    rewrite_keep_if(r, dr_node_child(change, DR_NODE_LIMIT) != NULL, "the statement has a LIMIT");
+    rewrite_keep_if(r, names_partitions(r), "the statement names partitions");
+    rewrite_keep_if(r, names_renamed_row(r, r->syntax->root), "the statement reads whole rows");
     DR_NODE_ALL (n, r->syntax->root) {
-        statement_note_if(why, n->kind == DR_NODE_VARIABLE, "the statement assigns a variable");
-        statement_note_if(why, n->kind == DR_NODE_TABLE && is_recursive(r, n),
-                          "the statement has a recursive query");
+        rewrite_keep_if(r, n->kind == DR_NODE_VARIABLE, "the statement assigns a variable");
+        rewrite_keep_if(r, n->kind == DR_NODE_TABLE && is_recursive(r, n),
+                        "the statement has a recursive query");
         /* It may name the alias or a query of the WITH, which are not renamed there. */
-        statement_note_if(
-            why, n->kind == DR_NODE_UNKNOWN && (has_with || r->part->target->alias != DR_NO_TOKEN),
-            "drover cannot read all of the statement");
+        rewrite_keep_if(r, n->kind == DR_NODE_UNKNOWN && (has_with || has_alias),
+                        "drover cannot read all of the statement");
     }
 }
 
-/* MySQL does not define which value such a column has in a join. */
+/* Refuses a value of MySQL's join that reads a column which is set before it, or in another table.
+ * MySQL does not define whether it gets the old or the new value. */
 static void check_chained_values(struct rewriting *r)
 {
+    if (!r->is_mysql || r->sources.count <= 1) {
+        return;
+    }
     const struct dr_sql_run_statement *s = r->statement;
-    const struct dr_node *set = dr_node_child(r->part->change, DR_NODE_SET);
-    for (size_t i = 0; r->is_mysql && r->sources.count > 1 && i < r->assignments.count; i++) {
+    for (size_t i = 0; i < r->assignments.count; i++) {
         const struct dr_node *reader = r->assignments.at[i];
-        DR_NODE_CHILDREN (other, set) {
+        DR_NODE_CHILDREN (other, dr_node_child(r->part->change, DR_NODE_SET)) {
+            if (other == reader || !statement_reads(s, reader->last, other)) {
+                continue;
+            }
             const bool is_undefined =
-                other != reader && statement_reads(s, reader->last, other) &&
-                (other->from < reader->from || statement_part_of(s, other) != r->part);
-            statement_note_if(&r->refusal, is_undefined && !s->assigns_at_once,
+                other->from < reader->from || statement_part_of(s, other) != r->part;
+            rewrite_refuse_if(r, is_undefined && !s->assigns_at_once,
                               "in a join, a value cannot depend on another column that is set; use "
                               "two UPDATEs");
         }
@@ -353,35 +505,32 @@ enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t par
                                 const char *why_kept, const json_t *variables,
                                 struct dr_sql_run_job *out, struct dr_err *err)
 {
-    struct rewriting r = {s,
-                          &s->syntax,
-                          s->syntax.arena,
-                          &s->part[part],
-                          s->part[part].described,
-                          out,
-                          .is_mysql = s->syntax.dialect == DR_SQL_MARIADB,
-                          .why_kept = why_kept};
+    struct rewriting r = {
+        .statement = s,
+        .syntax = &s->syntax,
+        .arena = s->syntax.arena,
+        .part = &s->part[part],
+        .table = s->part[part].described,
+        .job = out,
+        .is_mysql = s->syntax.dialect == DR_SQL_MARIADB,
+        .why_kept = why_kept,
+    };
     const struct dr_node *change = r.part->change;
     dr_sql_run_job_fini(out);
     out->set = json_array();
     out->values = json_array();
     out->has_condition = dr_node_child(change, DR_NODE_WHERE) != NULL ||
-                         dr_node_child(change, DR_NODE_LIMIT) != NULL ||
-                         dr_syntax_is(r.syntax, r.part->target->name + 1, "partition");
+                         dr_node_child(change, DR_NODE_LIMIT) != NULL || names_partitions(&r);
     list_sources(&r, dr_node_child(change, DR_NODE_TABLES));
     list_sources(&r, dr_node_child(change, DR_NODE_FROM));
-    DR_NODE_CHILDREN (assignment, dr_node_child(change, DR_NODE_SET)) {
-        if (statement_part_of(s, assignment) == r.part) {
-            dr_nodes_add(r.syntax, &r.assignments, assignment);
-        }
-    }
+    list_assignments(&r);
     check_chained_values(&r);
     find_reason_to_keep(&r);
     rename_all(&r);
     if (r.why_kept == NULL) {
         lookup_rewrite(&r);
     }
-    if (r.why_kept != NULL) {
+    if (r.why_kept != NULL) { /* lookup.c may have found a reason, too */
         (void)json_array_clear(out->set);
         (void)json_array_clear(out->values);
         out->partners = NULL;
@@ -389,5 +538,8 @@ enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t par
         rename_all(&r); /* lookup.c has changed the tokens */
         once_rewrite(&r, variables);
     }
-    return r.refusal == NULL ? DR_OK : dr_fail(err, DR_INPUT, "%s", r.refusal);
+    if (r.refusal != NULL) {
+        return dr_fail(err, DR_INPUT, "%s", r.refusal);
+    }
+    return DR_OK;
 }

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads a DELETE or UPDATE, finds the tables that it changes, and refuses what no job can do. */
+/* Reads a DELETE or UPDATE, finds the tables that it changes, and refuses what no job can do.
+ *
+ * A check does not return its failure. The first reason stays in s->refusal, and the reading goes
+ * on, so a function that relies on an earlier check must look there first. */
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,19 +13,14 @@
 
 enum { PARTS_MAX = 64 };
 
-/* ---- texts ---- */
-
-void statement_note_if(const char **first, bool claim, const char *why)
+static void refuse_if(struct dr_sql_run_statement *s, bool is_wrong, const char *why)
 {
-    if (claim && *first == NULL) {
-        *first = why;
+    if (is_wrong && s->refusal == NULL) {
+        s->refusal = why;
     }
 }
 
-static void refuse_if(struct dr_sql_run_statement *s, bool is_wrong, const char *why)
-{
-    statement_note_if(&s->refusal, is_wrong, why);
-}
+/* ---- texts ---- */
 
 const char *statement_join(const struct dr_syntax *s, const char *const *text, long from, long upto)
 {
@@ -29,12 +28,17 @@ const char *statement_join(const struct dr_syntax *s, const char *const *text, l
     bool has_gap = false;
     for (long i = from; i < upto; i++) {
         const struct dr_sql_token before = dr_syntax_token(s, i - 1);
-        has_gap |= out.len > 0 && s->token[i].at > before.at + before.len;
-        if (*text[i] != '\0') {
-            dr_str_add(&out, has_gap ? " " : "");
-            dr_str_add(&out, text[i]);
-            has_gap = false;
+        if (out.len > 0 && s->token[i].at > before.at + before.len) {
+            has_gap = true;
         }
+        if (*text[i] == '\0') {
+            continue; /* a gap before it still separates its neighbours */
+        }
+        if (has_gap) {
+            dr_str_addc(&out, ' ');
+        }
+        dr_str_add(&out, text[i]);
+        has_gap = false;
     }
     return dr_arena_strdup(s->arena, dr_str_text(&out));
 }
@@ -52,24 +56,59 @@ const char **statement_copy_texts(const struct dr_sql_run_statement *s)
                            ((size_t)s->syntax.count + 1) * sizeof(char *));
 }
 
-/* Gives the token a text that means the same in a job's "where" and "set". */
+/* ---- tokens ---- */
+
+/* Whether the token begins a parameter or a variable that a file cannot give a value. */
+static bool is_parameter(enum dr_dialect dialect, struct dr_sql_token t, const char *text)
+{
+    static const char *const signs[] = {
+        [DR_SQL_POSTGRES] = "$",
+        [DR_SQL_MARIADB] = "? $",
+        [DR_SQL_SQLITE] = "? : @ $",
+    };
+    const bool is_system_variable = dialect == DR_SQL_MARIADB && dr_starts_with(t.at, "@@");
+    return is_system_variable || dr_is_listed(text, signs[dialect]);
+}
+
+/* With a backslash, the server's settings may end a quoted text elsewhere than the tokenizer did.
+ */
+static bool has_clear_end(const struct dr_sql_run_statement *s, const char *text)
+{
+    if (strchr(text, '\\') == NULL) {
+        return true;
+    }
+    const char *unused = NULL;
+    return dr_sql_translate(&s->reader->reading, "", text, s->syntax.arena, &unused, NULL) == DR_OK;
+}
+
+/* Whether backticks could replace the token's double quotes without any escaping. */
+static bool fits_in_backticks(const char *text)
+{
+    const size_t plain_bytes = strcspn(text + 1, "\"`");
+    return plain_bytes + 2 == strlen(text);
+}
+
+/* Sets s->text[i] to a text that means the same in a job's "where" and "set". May refuse. */
 static void read_token(struct dr_sql_run_statement *s, long i)
 {
-    const struct dr_sql_reading *r = &s->reader->reading, usual = {.dialect = r->dialect};
+    const struct dr_sql_reading *r = &s->reader->reading;
+    const bool is_mysql = r->dialect == DR_SQL_MARIADB;
     const struct dr_sql_token t = s->syntax.token[i];
     struct dr_arena *a = s->syntax.arena;
-    const char *text = dr_arena_printf(a, "%.*s", (int)t.len, t.at), *unused = NULL;
-    const bool is_mysql = r->dialect == DR_SQL_MARIADB;
-    bool is_clear = !strchr(text, '\\') || dr_sql_translate(r, "", text, a, &unused, NULL) == DR_OK;
-    const char *parameters = r->dialect == DR_SQL_POSTGRES ? "$" : is_mysql ? "? $" : "? : @ $";
-    refuse_if(s, dr_is_listed(text, parameters) || (is_mysql && dr_starts_with(t.at, "@@")),
+    const char *text = dr_arena_printf(a, "%.*s", (int)t.len, t.at);
+    refuse_if(s, is_parameter(r->dialect, t, text),
               "parameters and variables have no value here; write their values");
     refuse_if(s, is_mysql && dr_starts_with(t.at, "*/"),
               "an executable comment; write its content without the comment");
-    if (is_mysql && *text == '"' && !dr_sql_has_mode(r, "ANSI_QUOTES")) { /* not a name */
-        is_clear &= dr_sql_translate(&usual, "", text, a, &text, NULL) == DR_OK;
-    } else if (r->dialect == DR_SQL_SQLITE && *text == '"' &&
-               strcspn(text + 1, "\"`") + 2 == t.len) {
+
+    bool is_clear = has_clear_end(s, text);
+    const bool has_double_quotes = *text == '"';
+    if (has_double_quotes && is_mysql && !dr_sql_has_mode(r, "ANSI_QUOTES")) {
+        /* It is a text, and not a name, so it gets single quotes. */
+        const struct dr_sql_reading usual = {.dialect = r->dialect};
+        const enum dr_code rc = dr_sql_translate(&usual, "", text, a, &text, NULL);
+        is_clear = is_clear && rc == DR_OK;
+    } else if (has_double_quotes && r->dialect == DR_SQL_SQLITE && fits_in_backticks(text)) {
         /* SQLite would take an unknown name for a text. */
         text = dr_arena_printf(a, "`%s`", dr_syntax_name(&s->syntax, i));
     }
@@ -79,12 +118,29 @@ static void read_token(struct dr_sql_run_statement *s, long i)
 
 /* ---- variables ---- */
 
-bool statement_is_assigned(const struct dr_syntax *s, const struct dr_node *variable)
+static bool is_colon_equals(const struct dr_syntax *s, long i)
 {
-    return dr_syntax_is(s, variable->upto, ":") && dr_syntax_is(s, variable->upto + 1, "=");
+    return dr_syntax_is(s, i, ":") && dr_syntax_is(s, i + 1, "=");
 }
 
-/* The file has replaced all others by their values. */
+bool statement_is_assigned(const struct dr_syntax *s, const struct dr_node *variable)
+{
+    return is_colon_equals(s, variable->upto);
+}
+
+static bool has_same_name_in(const struct dr_syntax *s, const struct dr_node *n,
+                             const struct dr_nodes *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (dr_syntax_is_named(s, n->name, dr_syntax_name(s, list->at[i]->name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Refuses a variable that the statement does not assign. The file has replaced those that it knows
+ * by their values. */
 static void check_variables(struct dr_sql_run_statement *s)
 {
     const struct dr_syntax *syntax = &s->syntax;
@@ -95,112 +151,153 @@ static void check_variables(struct dr_sql_run_statement *s)
         }
     }
     refuse_if(s, assigned.count > PARTS_MAX, "it assigns too many variables");
-    DR_NODE_ALL (n, s->refusal == NULL ? syntax->root : NULL) {
-        bool is_known = n->kind != DR_NODE_VARIABLE;
-        for (size_t i = 0; !is_known && i < assigned.count; i++) {
-            is_known =
-                dr_syntax_is_named(syntax, n->name, dr_syntax_name(syntax, assigned.at[i]->name));
-        }
-        refuse_if(s, !is_known, "a variable has no value here; set it first, or write its value");
+    if (s->refusal != NULL) {
+        return;
+    }
+    DR_NODE_ALL (n, syntax->root) {
+        refuse_if(s, n->kind == DR_NODE_VARIABLE && !has_same_name_in(syntax, n, &assigned),
+                  "a variable has no value here; set it first, or write its value");
     }
 }
 
-/* A checked text has no :=, and to EXPLAIN a comparison is as good. */
+/* Replaces MySQL's := in s->text, because a checked text cannot have one. Sets s->explained, in
+ * which each is a comparison: to EXPLAIN that is as good. */
 static void hide_assignments(struct dr_sql_run_statement *s, const char *text)
 {
     char *explained = dr_arena_strdup(s->syntax.arena, text);
-    for (long i = 0; s->syntax.dialect == DR_SQL_MARIADB && i < s->syntax.count; i++) {
-        if (dr_syntax_is(&s->syntax, i, ":") && dr_syntax_is(&s->syntax, i + 1, "=")) {
+    s->explained = explained;
+    if (s->syntax.dialect != DR_SQL_MARIADB) {
+        return;
+    }
+    for (long i = 0; i < s->syntax.count; i++) {
+        if (is_colon_equals(&s->syntax, i)) {
             statement_replace(s->text, i, i + 2, " " DR_SQL_KEPT_BECOMES " ");
-            explained[s->syntax.token[i].at - text] = ' ';
+            const ptrdiff_t colon_at = s->syntax.token[i].at - text;
+            explained[colon_at] = ' ';
         }
     }
-    s->explained = explained;
 }
 
 /* ---- the tables that it changes ---- */
 
-static void add_part(struct dr_sql_run_statement *s, const struct dr_node *change,
-                     const struct dr_node *target)
+/* The name of a TABLE as SQL, with its schema if it has one. */
+static const char *qualified_name(const struct dr_sql_run_statement *s, const struct dr_node *table)
 {
-    const struct dr_syntax *syntax = &s->syntax;
-    refuse_if(s, target == NULL || target->name == DR_NO_TOKEN || dr_node_cte_of(syntax, target),
-              "cannot find the table to change; check the names of the table and its columns");
-    refuse_if(s, s->part_count == PARTS_MAX, "it changes too many tables");
+    const long schema = dr_syntax_qualifier(&s->syntax, table->name);
+    const long first = schema != DR_NO_TOKEN ? schema : table->name;
+    return statement_join(&s->syntax, s->text, first, table->name + 1);
+}
+
+/* The part with that target, or NULL. */
+static const struct dr_sql_run_part *find_part(const struct dr_sql_run_statement *s,
+                                               const struct dr_node *target)
+{
     for (size_t i = 0; i < s->part_count; i++) {
         if (s->part[i].target == target) {
-            return;
-        }
-    }
-    if (s->refusal != NULL || target == NULL) {
-        return;
-    }
-    const long schema = dr_syntax_qualifier(syntax, target->name);
-    const bool has_schema = schema != DR_NO_TOKEN;
-    DR_ARRAY_GROW_IN(syntax->arena, s->part, s->part_count, s->part_room);
-    s->part[s->part_count++] = (struct dr_sql_run_part){
-        .change = change,
-        .target = target,
-        .schema = has_schema ? dr_syntax_name(syntax, schema) : NULL,
-        .table = dr_syntax_name(syntax, target->name),
-        .from =
-            statement_join(syntax, s->text, has_schema ? schema : target->name, target->name + 1),
-        .qualifier = s->text[target->name]};
-}
-
-/* The TABLE of MySQL's join that has this label or, if it is NULL, that column. */
-static const struct dr_node *find_table(const struct dr_sql_run_statement *s,
-                                        const struct dr_node *tables, const char *label,
-                                        const char *column)
-{
-    const struct dr_syntax *syntax = &s->syntax;
-    DR_NODE_CHILDREN (table, tables) {
-        const struct dr_node *found =
-            find_table(s, dr_node_child(table, DR_NODE_FROM), label, column);
-        if (found != NULL) {
-            return found;
-        }
-        if (table->name == DR_NO_TOKEN) {
-            continue;
-        }
-        const long schema = dr_syntax_qualifier(syntax, table->name);
-        const char *from = statement_join(
-            syntax, s->text, schema != DR_NO_TOKEN ? schema : table->name, table->name + 1);
-        if (label != NULL ? dr_syntax_is_named(syntax, dr_node_label(table), label)
-                          : s->reader->accepts(s->reader->arg, from, column)) {
-            return table;
-        }
-    }
-    return NULL;
-}
-
-/* The TABLE that an ASSIGNMENT changes, or NULL. */
-static const struct dr_node *find_assigned(const struct dr_sql_run_statement *s,
-                                           const struct dr_node *assignment)
-{
-    const struct dr_node *tables = dr_node_child(assignment->parent->parent, DR_NODE_TABLES);
-    const struct dr_node *column = assignment->first;
-    if (tables->first == tables->last && dr_node_child(tables->first, DR_NODE_FROM) == NULL) {
-        return tables->first;
-    }
-    if (dr_syntax_qualifier(&s->syntax, column->name) != DR_NO_TOKEN) {
-        return dr_node_table_of(&s->syntax, column);
-    }
-    return find_table(s, tables, NULL, s->text[column->name]);
-}
-
-const struct dr_sql_run_part *statement_part_of(const struct dr_sql_run_statement *s,
-                                                const struct dr_node *assignment)
-{
-    const struct dr_node *target = s->part_count > 1 ? find_assigned(s, assignment) : NULL;
-    for (size_t i = 0; i < s->part_count; i++) {
-        if (target == NULL || s->part[i].target == target) {
             return &s->part[i];
         }
     }
     return NULL;
 }
 
+/* Adds `target` to s->part, unless it is there. Refuses NULL, and whatever is not a real table. */
+static void add_part(struct dr_sql_run_statement *s, const struct dr_node *change,
+                     const struct dr_node *target)
+{
+    const struct dr_syntax *syntax = &s->syntax;
+    const bool is_table =
+        target != NULL && target->name != DR_NO_TOKEN && dr_node_cte_of(syntax, target) == NULL;
+    refuse_if(s, !is_table,
+              "cannot find the table to change; check the names of the table and its columns");
+    refuse_if(s, s->part_count == PARTS_MAX, "it changes too many tables");
+    if (!is_table || s->refusal != NULL || find_part(s, target) != NULL) {
+        return;
+    }
+    struct dr_sql_run_part part = {
+        .change = change,
+        .target = target,
+        .table = dr_syntax_name(syntax, target->name),
+        .from = qualified_name(s, target),
+        .qualifier = s->text[target->name],
+    };
+    const long schema = dr_syntax_qualifier(syntax, target->name);
+    if (schema != DR_NO_TOKEN) {
+        part.schema = dr_syntax_name(syntax, schema);
+    }
+    DR_ARRAY_GROW_IN(syntax->arena, s->part, s->part_count, s->part_room);
+    s->part[s->part_count++] = part;
+}
+
+typedef bool table_test(const struct dr_sql_run_statement *s, const struct dr_node *table,
+                        const char *name);
+
+static bool has_label(const struct dr_sql_run_statement *s, const struct dr_node *table,
+                      const char *label)
+{
+    return dr_syntax_is_named(&s->syntax, dr_node_label(table), label);
+}
+
+/* Asks the server. */
+static bool has_column(const struct dr_sql_run_statement *s, const struct dr_node *table,
+                       const char *column)
+{
+    return s->reader->accepts(s->reader->arg, qualified_name(s, table), column);
+}
+
+/* The first named TABLE of MySQL's join, also in parentheses, that has `name` by the test; or NULL.
+ */
+static const struct dr_node *find_table(const struct dr_sql_run_statement *s,
+                                        const struct dr_node *tables, table_test *has,
+                                        const char *name)
+{
+    DR_NODE_CHILDREN (table, tables) {
+        const struct dr_node *nested = find_table(s, dr_node_child(table, DR_NODE_FROM), has, name);
+        if (nested != NULL) {
+            return nested;
+        }
+        if (table->name != DR_NO_TOKEN && has(s, table, name)) {
+            return table;
+        }
+    }
+    return NULL;
+}
+
+/* The TABLE that an ASSIGNMENT changes, or NULL. For an unqualified column of a join, it asks the
+ * server. */
+static const struct dr_node *find_assigned(const struct dr_sql_run_statement *s,
+                                           const struct dr_node *assignment)
+{
+    const struct dr_node *tables = dr_node_child(assignment->parent->parent, DR_NODE_TABLES);
+    const struct dr_node *column = assignment->first;
+    const bool has_one_table =
+        tables->first == tables->last && dr_node_child(tables->first, DR_NODE_FROM) == NULL;
+    if (has_one_table) {
+        return tables->first;
+    }
+    if (dr_syntax_qualifier(&s->syntax, column->name) != DR_NO_TOKEN) {
+        return dr_node_table_of(&s->syntax, column);
+    }
+    return find_table(s, tables, has_column, s->text[column->name]);
+}
+
+const struct dr_sql_run_part *statement_part_of(const struct dr_sql_run_statement *s,
+                                                const struct dr_node *assignment)
+{
+    if (s->part_count == 0) {
+        return NULL;
+    }
+    if (s->part_count == 1) {
+        return &s->part[0];
+    }
+    const struct dr_node *target = find_assigned(s, assignment);
+    if (target == NULL) {
+        return &s->part[0];
+    }
+    return find_part(s, target);
+}
+
+/* Adds the tables of one change: those whose columns an UPDATE sets, those that MySQL's DELETE
+ * lists before its join, or the only one of another DELETE. */
 static void add_parts(struct dr_sql_run_statement *s, const struct dr_node *change)
 {
     const struct dr_node *tables = dr_node_child(change, DR_NODE_TABLES);
@@ -212,35 +309,49 @@ static void add_parts(struct dr_sql_run_statement *s, const struct dr_node *chan
         }
     }
     DR_NODE_CHILDREN (name, targets) {
-        add_part(s, change, find_table(s, tables, dr_syntax_name(&s->syntax, name->name), NULL));
+        const char *label = dr_syntax_name(&s->syntax, name->name);
+        add_part(s, change, find_table(s, tables, has_label, label));
     }
-    if (change->kind == DR_NODE_DELETE && (targets == NULL || targets->first == NULL)) {
+    const bool lists_targets = targets != NULL && targets->first != NULL;
+    if (change->kind == DR_NODE_DELETE && !lists_targets) {
         add_part(s, change, tables->first);
     }
 }
 
+/* Whether IGNORE or REPLACE stands among the words before the change's first table. */
+static bool has_conflict_clause(const struct dr_syntax *s, const struct dr_node *change)
+{
+    const struct dr_node *with = dr_node_child(change, DR_NODE_WITH);
+    const struct dr_node *first_tables = dr_node_child(change, DR_NODE_TARGETS);
+    if (first_tables == NULL) {
+        first_tables = dr_node_child(change, DR_NODE_TABLES);
+    }
+    const long from = with != NULL ? with->upto : change->from;
+    const long upto = first_tables->from;
+    return dr_syntax_find(s, from, upto, "ignore replace") < upto;
+}
+
+/* Refuses the clauses of one change that batches cannot keep. */
 static void check_change(struct dr_sql_run_statement *s, const struct dr_node *change)
 {
     const struct dr_syntax *syntax = &s->syntax;
-    const struct dr_node *with = dr_node_child(change, DR_NODE_WITH);
-    const struct dr_node *tables = dr_node_child(change, DR_NODE_TABLES);
-    const struct dr_node *targets = dr_node_child(change, DR_NODE_TARGETS);
-    const struct dr_node *where = dr_node_child(change, DR_NODE_WHERE);
-    const long upto = targets != NULL ? targets->from : tables->from;
-    refuse_if(s,
-              dr_syntax_find(syntax, with != NULL ? with->upto : change->from, upto,
-                             "ignore replace") < upto,
+    refuse_if(s, has_conflict_clause(syntax, change),
               "batches cannot skip or replace rows on a conflict; leave out IGNORE or OR");
-    refuse_if(s,
-              dr_node_child(change, DR_NODE_UNKNOWN) != NULL ||
-                  (where != NULL && where->from == where->upto),
-              "cannot read its clauses");
-    refuse_if(s,
-              where != NULL && dr_syntax_is(syntax, where->from, "current") &&
-                  dr_syntax_is(syntax, where->from + 1, "of"),
-              "CURRENT OF needs a cursor of another session; write a condition");
-    refuse_if(s, with != NULL && change != syntax->root,
+
+    const struct dr_node *where = dr_node_child(change, DR_NODE_WHERE);
+    const bool has_empty_where = where != NULL && where->from == where->upto;
+    const bool has_unknown_clause = dr_node_child(change, DR_NODE_UNKNOWN) != NULL;
+    refuse_if(s, has_unknown_clause || has_empty_where, "cannot read its clauses");
+
+    const bool uses_cursor = where != NULL && dr_syntax_is(syntax, where->from, "current") &&
+                             dr_syntax_is(syntax, where->from + 1, "of");
+    refuse_if(s, uses_cursor, "CURRENT OF needs a cursor of another session; write a condition");
+
+    const bool has_with = dr_node_child(change, DR_NODE_WITH) != NULL;
+    refuse_if(s, has_with && change != syntax->root,
               "a DELETE or UPDATE in a WITH cannot have a WITH of its own");
+
+    const struct dr_node *tables = dr_node_child(change, DR_NODE_TABLES);
     const bool is_join =
         tables->first != tables->last || dr_node_child(change, DR_NODE_FROM) != NULL;
     refuse_if(s, is_join && dr_node_child(change, DR_NODE_LIMIT) != NULL,
@@ -252,11 +363,14 @@ static bool is_change(const struct dr_node *n)
     return n->kind == DR_NODE_UPDATE || n->kind == DR_NODE_DELETE;
 }
 
-/* To MySQL those are two, whereas the tree ignores case. */
+/* To MySQL, aliases that differ only in case are two, whereas the tree ignores case. */
 static bool has_alias_in_other_case(const struct dr_syntax *s, const struct dr_node *target)
 {
     const char *alias = dr_syntax_name(s, target->alias);
-    DR_NODE_ALL (n, s->dialect == DR_SQL_MARIADB && *alias != '\0' ? s->root : NULL) {
+    if (s->dialect != DR_SQL_MARIADB || *alias == '\0') {
+        return false;
+    }
+    DR_NODE_ALL (n, s->root) {
         if (n->kind == DR_NODE_TABLE && dr_syntax_is_named(s, n->alias, alias) &&
             strcmp(dr_syntax_name(s, n->alias), alias) != 0) {
             return true;
@@ -265,6 +379,24 @@ static bool has_alias_in_other_case(const struct dr_syntax *s, const struct dr_n
     return false;
 }
 
+/* Refuses a part that no job can do, alone or after the parts before it. */
+static void check_part(struct dr_sql_run_statement *s, size_t number)
+{
+    const struct dr_sql_run_part *part = &s->part[number];
+    refuse_if(s, dr_node_child(part->target, DR_NODE_UNKNOWN) != NULL,
+              "write FOR PORTION, or what else follows the table, as a condition");
+    refuse_if(s, has_alias_in_other_case(&s->syntax, part->target),
+              "two of its aliases differ only in case; rename one");
+    for (size_t i = 0; i < number; i++) {
+        const struct dr_sql_run_part *earlier = &s->part[i];
+        const bool has_update =
+            part->change->kind == DR_NODE_UPDATE || earlier->change->kind == DR_NODE_UPDATE;
+        refuse_if(s, has_update && strcmp(earlier->table, part->table) == 0,
+                  "it changes one table twice; use two statements");
+    }
+}
+
+/* Fills s->part from each DELETE and UPDATE in the statement. May refuse. */
 static void read_changes(struct dr_sql_run_statement *s)
 {
     const struct dr_node *root = s->syntax.root;
@@ -272,30 +404,23 @@ static void read_changes(struct dr_sql_run_statement *s)
         const bool is_in_with = n->parent != NULL && n->parent->kind == DR_NODE_CTE;
         refuse_if(s, is_in_with && n->kind == DR_NODE_UNKNOWN,
                   "only SELECT, DELETE and UPDATE can stand in a WITH");
-        if (is_change(n)) {
-            refuse_if(s, n != root && !(is_in_with && n->parent->parent->parent == root),
-                      "a DELETE or UPDATE can only stand in the statement's outer WITH");
-            check_change(s, n);
-            add_parts(s, n);
+        if (!is_change(n)) {
+            continue;
         }
+        /* Above it are its CTE, the WITH, and the statement that has the WITH. */
+        const bool is_in_outer_with = is_in_with && n->parent->parent->parent == root;
+        refuse_if(s, n != root && !is_in_outer_with,
+                  "a DELETE or UPDATE can only stand in the statement's outer WITH");
+        check_change(s, n);
+        add_parts(s, n);
     }
     refuse_if(s, s->part_count == 0, "only DELETE and UPDATE can be run");
     for (size_t i = 0; i < s->part_count; i++) {
-        const struct dr_sql_run_part *p = &s->part[i];
-        refuse_if(s, dr_node_child(p->target, DR_NODE_UNKNOWN) != NULL,
-                  "write FOR PORTION, or what else follows the table, as a condition");
-        refuse_if(s, has_alias_in_other_case(&s->syntax, p->target),
-                  "two of its aliases differ only in case; rename one");
-        for (const struct dr_sql_run_part *other = s->part; other < p; other++) {
-            refuse_if(
-                s,
-                strcmp(other->table, p->table) == 0 &&
-                    (p->change->kind == DR_NODE_UPDATE || other->change->kind == DR_NODE_UPDATE),
-                "it changes one table twice; use two statements");
-        }
+        check_part(s, i);
     }
 }
 
+/* Fails only if the text cannot be parsed. Any other reason is left in out->refusal. */
 static enum dr_code read_statement(const struct dr_sql_run_reader *r, const char *text,
                                    struct dr_sql_run_statement *out, struct dr_err *err)
 {
@@ -314,7 +439,11 @@ static enum dr_code read_statement(const struct dr_sql_run_reader *r, const char
 size_t dr_sql_run_count_parts(const struct dr_sql_run_reader *r, const char *text)
 {
     struct dr_sql_run_statement s;
-    return read_statement(r, text, &s, NULL) == DR_OK && s.refusal == NULL ? s.part_count : 0;
+    const enum dr_code rc = read_statement(r, text, &s, NULL);
+    if (rc != DR_OK || s.refusal != NULL) {
+        return 0;
+    }
+    return s.part_count;
 }
 
 enum dr_code dr_sql_run_read(const struct dr_sql_run_reader *r, const char *text,
@@ -322,7 +451,10 @@ enum dr_code dr_sql_run_read(const struct dr_sql_run_reader *r, const char *text
 {
     DR_TRY(read_statement(r, text, out, err));
     check_variables(out);
-    return out->refusal == NULL ? DR_OK : dr_fail(err, DR_INPUT, "%s", out->refusal);
+    if (out->refusal != NULL) {
+        return dr_fail(err, DR_INPUT, "%s", out->refusal);
+    }
+    return DR_OK;
 }
 
 /* ---- questions ---- */
@@ -335,14 +467,20 @@ bool statement_reads(const struct dr_sql_run_statement *s, const struct dr_node 
     for (long i = value->from; i < value->upto; i++) {
         is_named |= dr_syntax_is_named(&s->syntax, i, column);
     }
-    const struct dr_sql_run_part *p = is_named ? statement_part_of(s, assignment) : NULL;
+    if (!is_named) {
+        return false;
+    }
+    const struct dr_sql_run_part *p = statement_part_of(s, assignment);
     return p != NULL && dr_sql_may_read_column(&s->syntax, value, p->target, p->table, column);
 }
 
 bool dr_sql_run_has_chained_values(const struct dr_sql_run_statement *s)
 {
+    if (s->syntax.dialect != DR_SQL_MARIADB) {
+        return false;
+    }
     const struct dr_node *set = dr_node_child(s->syntax.root, DR_NODE_SET);
-    DR_NODE_CHILDREN (later, s->syntax.dialect == DR_SQL_MARIADB ? set : NULL) {
+    DR_NODE_CHILDREN (later, set) {
         for (const struct dr_node *earlier = set->first; earlier != later;
              earlier = earlier->next) {
             if (statement_reads(s, later->last, earlier)) {
@@ -353,21 +491,37 @@ bool dr_sql_run_has_chained_values(const struct dr_sql_run_statement *s)
     return false;
 }
 
+/* Whether the node is "LIMIT count", without an offset. */
+static bool is_plain_limit(const struct dr_syntax *s, const struct dr_node *n)
+{
+    return n->kind == DR_NODE_LIMIT && n->first != NULL && n->first == n->last &&
+           dr_syntax_is(s, n->from, "limit");
+}
+
+/* Whether the node is part of a query after NOT IN or NOT EXISTS. */
+static bool is_in_negated_query(const struct dr_syntax *s, const struct dr_node *n)
+{
+    enum { TOKENS_BEFORE_QUERY = 3 }; /* NOT IN ( */
+    for (const struct dr_node *up = n; up != NULL; up = up->parent) {
+        if (up->kind == DR_NODE_QUERY && dr_syntax_is(s, up->from - TOKENS_BEFORE_QUERY, "not")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *dr_sql_run_find_limit(const struct dr_sql_run_statement *s)
 {
     DR_NODE_ALL (n, s->syntax.root) {
-        if (n->kind != DR_NODE_LIMIT || n->first == NULL || n->first != n->last ||
-            dr_node_above(n, DR_NODE_SET) != NULL || !dr_syntax_is(&s->syntax, n->from, "limit")) {
+        if (!is_plain_limit(&s->syntax, n)) {
             continue;
         }
-        /* NOT IN (... LIMIT 10) keeps ten rows. */
-        bool is_negated = false;
-        for (const struct dr_node *up = n; up != NULL; up = up->parent) {
-            is_negated |=
-                up->kind == DR_NODE_QUERY && dr_syntax_is(&s->syntax, up->from - 3, "not");
+        const bool is_in_value = dr_node_above(n, DR_NODE_SET) != NULL;
+        if (is_in_value || is_in_negated_query(&s->syntax, n)) {
+            continue; /* it limits a value, or the rows that stay */
         }
         const long long rows = strtoll(s->text[n->first->from], NULL, 10);
-        if (!is_negated && rows > 1 && rows < INT32_MAX) {
+        if (rows > 1 && rows < INT32_MAX) {
             return dr_syntax_text(&s->syntax, n->from, n->upto);
         }
     }

@@ -37,7 +37,8 @@ struct dr_sql_run_statement {
     bool assigns_at_once;
 };
 
-/* Reads one statement. The result is right only if the server accepts the statement. */
+/* Reads one statement. DR_INPUT if no job can do it. The result is right only if the server accepts
+ * the statement. It keeps `r` and `text`, and lives in the reader's arena. */
 DR_MUST enum dr_code dr_sql_run_read(const struct dr_sql_run_reader *r, const char *text,
                                      struct dr_sql_run_statement *out, struct dr_err *err);
 /* The number of tables that it changes, also if its variables have no values yet; or 0. */
@@ -65,8 +66,9 @@ struct dr_sql_run_job {
 void dr_sql_run_job_fini(struct dr_sql_run_job *job);
 #define dr_auto_sql_run_job dr_sql_run_job_fini
 
-/* Makes the job of a part. The rows and values are computed once if the
- * statement needs that, or if `why_kept` is not NULL. `variables` is {NAME: SQL} or NULL. */
+/* Replaces *out by the job of a part. The rows and values are computed once if the statement needs
+ * that, or if `why_kept` is not NULL. `variables` is {NAME: SQL} or NULL. DR_INPUT if no job would
+ * give the statement's result; *out must be released then too. */
 DR_MUST enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t part,
                                         const char *why_kept, const json_t *variables,
                                         struct dr_sql_run_job *out, struct dr_err *err);

@@ -25,8 +25,6 @@ struct rewriting {
 
 /* ---- statement.c ---- */
 
-/* Sets *first to `why` if the claim holds and it is still NULL. */
-void statement_note_if(const char **first, bool claim, const char *why);
 /* Joins the texts of some tokens, with blanks where the statement has any. */
 const char *statement_join(const struct dr_syntax *s, const char *const *text, long from,
                            long upto);
@@ -34,7 +32,7 @@ const char *statement_join(const struct dr_syntax *s, const char *const *text, l
 void statement_replace(const char **text, long from, long upto, const char *with);
 /* A copy of s->text that may be changed. */
 const char **statement_copy_texts(const struct dr_sql_run_statement *s);
-/* The part that an ASSIGNMENT belongs to, or NULL. */
+/* The part that an ASSIGNMENT belongs to, or NULL. With several parts it may ask the server. */
 const struct dr_sql_run_part *statement_part_of(const struct dr_sql_run_statement *s,
                                                 const struct dr_node *assignment);
 /* Whether a value may read what an ASSIGNMENT sets. */
@@ -44,10 +42,19 @@ bool statement_is_assigned(const struct dr_syntax *s, const struct dr_node *vari
 
 /* ---- rewrite.c ---- */
 
+/* If the claim holds, these set r->why_kept or r->refusal, unless that has a reason already. */
+void rewrite_keep_if(struct rewriting *r, bool claim, const char *why);
+void rewrite_refuse_if(struct rewriting *r, bool claim, const char *why);
+
 const char *rewrite_text(const struct rewriting *r, const struct dr_node *n); /* renamed */
-/* Whether the expression needs no other table than the target. */
+/* `before`, and then the node from these tokens; or "" if `n` is NULL. */
+const char *rewrite_clause(const struct rewriting *r, const char *const *text, const char *before,
+                           const struct dr_node *n);
+/* The expressions between the outer ANDs of a WHERE or ON, which may be NULL. */
+struct dr_nodes rewrite_terms_of(const struct rewriting *r, const struct dr_node *clause);
+/* Whether the expression needs no other table than the target. In a join it asks the server. */
 bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression);
-/* "WITH ..." for the queries that the part sees, from these tokens; or "". */
+/* "WITH ..." for the queries that the part sees, from these tokens; or "". May refuse. */
 const char *rewrite_with(struct rewriting *r, const char **text);
 /* Whether something at or below `top` is left to chance. */
 bool rewrite_has_chance(const struct rewriting *r, const struct dr_node *top);
@@ -55,11 +62,12 @@ void rewrite_add_assignment(const struct rewriting *r, const char *target, const
 
 /* ---- lookup.c ---- */
 
-/* Fills the job, unless it finds a reason to set why_kept. */
+/* Fills the job, and changes r->renamed. If it sets why_kept, both are useless afterwards. */
 void lookup_rewrite(struct rewriting *r);
 
 /* ---- once.c ---- */
 
 /* Whether another order than that of its ORDER BY could fail, or give other values. */
 bool once_needs_order(const struct rewriting *r);
+/* Fills the job, with r->why_kept as its reason. May refuse. */
 void once_rewrite(struct rewriting *r, const json_t *variables);
