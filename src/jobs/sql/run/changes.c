@@ -34,6 +34,22 @@ json_t *run_child_job(const struct dr_request *r, const json_t *step)
     return job;
 }
 
+/* Copies the warnings of a statement's plan to the file's request. */
+static void pass_on_warnings(struct run *run, const struct dr_plan *plan)
+{
+    const bool follows_change = json_object_size(run->changed) > 0;
+    struct dr_warnings *warnings = dr_plan_warnings(plan, run->x.arena);
+    for (const struct dr_warning *w = dr_warnings_first(warnings); w != NULL; w = w->next) {
+        /* Earlier statements may remove the references. */
+        const bool may_be_outdated = w->code == DR_WARN_REFERENCED_ROWS && follows_change;
+        if (!w->is_hint && !may_be_outdated) {
+            dr_warn(run->request->warnings, w->code, "%s: %s", plan->target, w->text);
+        }
+    }
+}
+
+/* Plans `job` without storing it. Sets run->previewed and the current step's "rows", also after a
+ * failure. The file's request gets the plan's warnings, and what it has rehearsed. */
 static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *err)
 {
     DR_AUTO(json) json_t *child_job = run_child_job(run->request, run->current);
@@ -47,24 +63,18 @@ static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *e
     if (p.request != NULL) {
         dr_causes_add_from(run->previewed, dr_causes_first(p.request->causes), NULL);
     }
-    for (const struct dr_warning *w =
-             rc != DR_OK ? NULL : dr_warnings_first(dr_plan_warnings(p.plan, run->x.arena));
-         w != NULL; w = w->next) {
-        if (!w->is_hint &&
-            (w->code != DR_WARN_REFERENCED_ROWS || json_object_size(run->changed) == 0)) {
-            dr_warn(run->request->warnings, w->code, "%s: %s", p.plan->target, w->text);
-        }
-    }
+    json_int_t rows = 0;
     if (rc == DR_OK) {
+        pass_on_warnings(run, p.plan);
         dr_child_note_rehearsal(run->request, p.plan);
+        rows = (json_int_t)p.plan->estimated;
     }
-    (void)json_object_set_new(run->current, "rows",
-                              json_integer(rc == DR_OK ? (json_int_t)p.plan->estimated : 0));
+    (void)json_object_set_new(run->current, "rows", json_integer(rows));
     return rc;
 }
 
-/* Tells an update which columns of its table earlier statements set (sql/rows/update.h), and adds
- * its own. */
+/* Tells an update which columns of its table earlier statements set (sql/rows/update.h), by the
+ * current step's "set_earlier". Adds its own columns to run->set. */
 static enum dr_code note_set_columns(struct run *run, const json_t *job, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str columns = {0};
@@ -78,8 +88,8 @@ static enum dr_code note_set_columns(struct run *run, const json_t *job, struct 
         DR_TRY(dr_json_set(run->current, "set_earlier", json_incref(earlier), err));
     }
     dr_str_add(&columns, dr_json_get_text_or(run->set, table, "\n"));
-    for (size_t i = 0; i < json_array_size(set); i++) {
-        const char *text = json_string_value(json_array_get(set, i));
+    DR_JSON_EACH (assignment, set) {
+        const char *text = json_string_value(assignment);
         DR_AUTO(free) char *line = dr_asprintf("\n%.*s\n", (int)strcspn(text, "="), text);
         if (strstr(dr_str_text(&columns), line) == NULL) {
             dr_str_add(&columns, line + 1);
@@ -88,7 +98,8 @@ static enum dr_code note_set_columns(struct run *run, const json_t *job, struct 
     return dr_json_set(run->set, table, json_string(dr_str_text(&columns)), err);
 }
 
-/* Fails if the update is also refused for rows that no earlier statement changes. */
+/* Fails if the update is also refused for rows that no earlier statement changes. That takes
+ * another preview. */
 static enum dr_code check_untouched(struct run *run, const json_t *job, struct dr_err *err)
 {
     struct dr_err why = {0};
@@ -99,45 +110,41 @@ static enum dr_code check_untouched(struct run *run, const json_t *job, struct d
     DR_AUTO(json) json_t *narrowed = json_copy((json_t *)job);
     DR_TRY(dr_json_set(narrowed, "where", json_string(where), err));
     DR_TRY(dr_json_set(narrowed, "max_items", json_integer(0), err));
-    if (preview(run, narrowed, &why) != DR_REFUSED || why.consent != DR_CONSENT_NONE) {
+    const enum dr_code rc = preview(run, narrowed, &why);
+    if (rc != DR_REFUSED || why.consent != DR_CONSENT_NONE) {
         return DR_OK;
     }
     *err = why;
     return DR_REFUSED;
 }
 
-/* Earlier statements may remove the cause of a refusal, unless it also holds without any row. */
-static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err *err)
+/* Whether the current statement, `sql`, names a table that an earlier one changes, or uses a value
+ * that is computed only while the file runs. */
+static bool depends_on_earlier(const struct run *run, const char *sql)
 {
-    const char *sql = dr_arena_strdup(run->x.arena, dr_json_get_string(job, "sql"));
-    const enum dr_code made = run_make_job(run, job, err);
-    DR_TRY(note_set_columns(run, job, err));
-    const enum dr_code rc = made == DR_OK ? preview(run, job, err) : made;
-    const char *table, *where = dr_json_get_text(job, "where");
-    json_t *unused;
-    bool depends =
-        run_uses_late_value(run, json_object_get(json_object_get(run->current, "keys"), "uses"));
-    DR_TRY(where == NULL ? rc : run->x.rc);
-    json_object_foreach(run->changed, table, unused)
-    {
-        depends |= dr_sql_has_name(sql, table);
+    DR_JSON_MEMBERS (table, has_deleted, run->changed) {
+        if (dr_sql_has_name(sql, table)) {
+            return true;
+        }
     }
-    const bool may_pass = err->consent == DR_CONSENT_CHILDREN
-                              ? made == DR_OK && json_object_size(run->changed) > 0
-                              : err->consent == DR_CONSENT_NONE && depends;
-    if (depends) {
-        DR_TRY(dr_json_set(run->current, "is_dependent", json_true(), err));
-        dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED,
-                "later statements read what earlier ones change, so their counts may change");
-    }
-    table = dr_json_get_text(job, "table");
-    const bool has_deleted =
-        json_object_get(job, "set") == NULL || dr_json_get_flag(run->changed, table);
-    DR_TRY(dr_json_set(run->changed, table, json_boolean(has_deleted), err));
-    if (rc == DR_OK || !may_pass) {
-        return rc;
-    }
-    DR_TRY(made == DR_OK && rc == DR_REFUSED ? check_untouched(run, job, err) : DR_OK);
+    const json_t *keys = json_object_get(run->current, "keys");
+    return run_uses_late_value(run, json_object_get(keys, "uses"));
+}
+
+/* Adds the job's table to run->changed. */
+static enum dr_code note_changed_table(struct run *run, const json_t *job, struct dr_err *err)
+{
+    const char *table = dr_json_get_text(job, "table");
+    const bool is_delete = json_object_get(job, "set") == NULL;
+    const bool has_deleted = is_delete || dr_json_get_flag(run->changed, table);
+    return dr_json_set(run->changed, table, json_boolean(has_deleted), err);
+}
+
+/* Drops the refusal in `err`, with a warning that the statement is checked only at its turn. The
+ * job is changed to select no row and previewed again, which finds a refusal that holds for any
+ * rows. */
+static enum dr_code postpone_check(struct run *run, json_t *job, struct dr_err *err)
+{
     const char *unchecked = dr_sql_format(
         &run->x, "line %d can be counted and checked only after the statements before it",
         (int)dr_json_get_integer(run->current, "line"));
@@ -145,9 +152,50 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     dr_child_note_untested(run->request, unchecked);
     dr_err_clear(err);
     DR_TRY(dr_json_set(run->current, "is_dependent", json_true(), err));
-    DR_TRY(dr_json_set(job, "where", json_sprintf("1 = 0 AND %s", where), err));
+    json_t *no_rows = json_sprintf("1 = 0 AND %s", dr_json_get_text(job, "where"));
+    DR_TRY(dr_json_set(job, "where", no_rows, err));
     (void)json_object_del(job, "kept"); /* whose query would still give the rows */
     return preview(run, job, err);
+}
+
+/* Turns `job` into the job of one of several statements, and previews it. Notes what it changes in
+ * run->changed and run->set, also if it is refused. A refusal whose cause earlier statements may
+ * remove becomes a warning. */
+static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err *err)
+{
+    const char *sql = dr_arena_strdup(run->x.arena, dr_json_get_string(job, "sql"));
+    enum dr_code rc = run_make_job(run, job, err);
+    const bool is_previewed = rc == DR_OK;
+    DR_TRY(note_set_columns(run, job, err));
+    if (is_previewed) {
+        rc = preview(run, job, err);
+    }
+    if (dr_json_get_text(job, "where") == NULL) {
+        DR_TRY(rc); /* it has failed before it became a job */
+    } else {
+        DR_TRY(run->x.rc);
+    }
+
+    const bool is_dependent = depends_on_earlier(run, sql);
+    bool may_pass_later = false;
+    if (err->consent == DR_CONSENT_CHILDREN) {
+        may_pass_later = is_previewed && json_object_size(run->changed) > 0;
+    } else if (err->consent == DR_CONSENT_NONE) {
+        may_pass_later = is_dependent;
+    }
+    if (is_dependent) {
+        DR_TRY(dr_json_set(run->current, "is_dependent", json_true(), err));
+        dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED,
+                "later statements read what earlier ones change, so their counts may change");
+    }
+    DR_TRY(note_changed_table(run, job, err));
+    if (rc == DR_OK || !may_pass_later) {
+        return rc;
+    }
+    if (is_previewed && rc == DR_REFUSED) {
+        DR_TRY(check_untouched(run, job, err));
+    }
+    return postpone_check(run, job, err);
 }
 
 /* Gives the planning connection the time zone and the search path of the current statement. */
@@ -156,7 +204,7 @@ static enum dr_code enter_place(struct run *run, struct dr_err *err)
     struct dr_sql_script *x = &run->x;
     const json_t *settings = json_object_get(run->current, "settings");
     const char *path = dr_json_get_text(settings, "search_path");
-    struct dr_sql_moment m = {x->db, .named_zone = dr_json_get_text(settings, "zone")};
+    struct dr_sql_moment m = {.db = x->db, .named_zone = dr_json_get_text(settings, "zone")};
     x->zone = NULL;
     if (path != NULL && run->usual_path == NULL) {
         run->usual_path = dr_sql_string(x, RUN_SCHEMAS_SQL);
@@ -164,7 +212,9 @@ static enum dr_code enter_place(struct run *run, struct dr_err *err)
     if (run->usual_path != NULL) {
         (void)dr_sql_run(x, "SET search_path = %s", path != NULL ? path : run->usual_path);
     }
-    x->zone = x->info->zone[0] != '\0' ? x->info->zone : NULL;
+    if (x->info->zone[0] != '\0') {
+        x->zone = x->info->zone;
+    }
     if (m.named_zone != NULL && x->dialect != DR_SQL_SQLITE) {
         DR_TRY(dr_sql_moment_read_clock(&m, x->arena, err));
         x->zone = dr_purge_zone(m.clock.zone);
@@ -181,8 +231,12 @@ enum dr_code run_plan_change(struct run *run, struct dr_err *err)
     if (run->clock_us != 0) {
         DR_TRY(dr_json_set(job, "clock_us", json_integer(run->clock_us), err));
     }
-    const enum dr_code rc =
-        run->is_plain ? run_make_job(run, job, err) : check_statement(run, job, err);
+    enum dr_code rc = DR_OK;
+    if (run->is_plain) {
+        rc = run_make_job(run, job, err);
+    } else {
+        rc = check_statement(run, job, err);
+    }
     DR_TRY(run_check_ignored_keys(run, err));
     if (rc == DR_OK && run->is_plain) {
         run->plain_job = json_incref(job);

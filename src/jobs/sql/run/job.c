@@ -11,10 +11,14 @@
 #include "sql/select/assign.h"
 #include "sql/text/sqlscan.h"
 
+/* The smallest batch of a job whose partners are computed from many rows. */
 enum { GROUPED_ROWS = 5000 };
+/* Lookups are slow if TRIED_ROWS of them take TRIED_MS_MAX in each of TRIES tries. They are then
+ * refused if all of them would take more than LOOKUPS_MS_MAX. */
 enum { TRIED_ROWS = 100, TRIES = 3, TRIED_MS_MAX = 50, LOOKUPS_MS_MAX = 30000 };
 
-/* Makes a statement in the client's form the script's next one. */
+/* Makes a statement in the client's form the next one of run->x. Fails that script if the statement
+ * cannot be translated. */
 static void add_statement(struct run *run, const char *sql)
 {
     struct dr_sql_script *x = &run->x;
@@ -25,7 +29,7 @@ static void add_statement(struct run *run, const char *sql)
     dr_sql_scan_add(&x->text, x->dialect, x->dialect == DR_SQL_SQLITE ? sql : translated);
 }
 
-/* Runs such a statement. Returns its first value, or NULL. */
+/* Runs such a statement. Returns its first value, or NULL. Errors stay in run->x. */
 static const char *ask(struct run *run, const char *sql)
 {
     add_statement(run, sql);
@@ -33,21 +37,46 @@ static const char *ask(struct run *run, const char *sql)
 }
 #define ASK(run, ...) ask(run, dr_sql_format(&(run)->x, __VA_ARGS__))
 
+/* Clears the script's error if the server has found the statement wrong. Returns whether it did. */
+static bool clear_rejection(struct dr_sql_script *x)
+{
+    const bool is_rejected = x->rc == DR_INPUT || x->rc == DR_NOT_FOUND;
+    if (is_rejected) {
+        (void)dr_sql_ignore_error(x, x->rc);
+    }
+    return is_rejected;
+}
+
 bool run_accepts(void *arg, const char *from, const char *expression)
 {
     struct run *run = arg;
     (void)ASK(run, "EXPLAIN SELECT (%s) FROM %s", expression, from);
-    return !dr_sql_ignore_error(&run->x, DR_INPUT) && !dr_sql_ignore_error(&run->x, DR_NOT_FOUND);
+    const bool is_rejected = clear_rejection(&run->x);
+    return !is_rejected;
 }
 
+/* A name in the client's form. */
 static const char *quote(struct run *run, const char *name)
 {
-    return run->x.dialect == DR_SQL_MARIADB ? dr_sql_format(&run->x, "`%s`", name)
-                                            : dr_sql_name(&run->x, name);
+    if (run->x.dialect == DR_SQL_MARIADB) {
+        return dr_sql_format(&run->x, "`%s`", name);
+    }
+    return dr_sql_name(&run->x, name);
+}
+
+/* The names, quoted and with commas between them. */
+static const char *quote_list(struct run *run, const char *const *names, uint32_t count)
+{
+    DR_AUTO(str) struct dr_str list = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        dr_str_addf(&list, "%s%s", i > 0 ? "," : "", quote(run, names[i]));
+    }
+    return dr_arena_strdup(run->x.arena, dr_str_text(&list));
 }
 
 /* ---- the tables ---- */
 
+/* The caller destroys *out, also after a failure. */
 static enum dr_code read_table(struct run *run, const struct dr_sql_run_part *part,
                                struct dr_sql_table **out, struct dr_err *err)
 {
@@ -60,9 +89,12 @@ static enum dr_code read_table(struct run *run, const struct dr_sql_run_part *pa
                                dr_sql_literal(x, part->from));
     }
     DR_TRY(x->rc);
-    DR_TRY(dr_sql_table_read(x->db, schema != NULL ? schema : run->request->database, part->table,
-                             DR_SQL_FOR_GUARDS, out, err));
-    if (part->target->is_only && (*out)->heirs.count + (*out)->partitions.count > 0) {
+    if (schema == NULL) {
+        schema = run->request->database;
+    }
+    DR_TRY(dr_sql_table_read(x->db, schema, part->table, DR_SQL_FOR_GUARDS, out, err));
+    const struct dr_sql_table *t = *out;
+    if (part->target->is_only && t->heirs.count + t->partitions.count > 0) {
         return dr_fail(err, DR_INPUT, "ONLY cannot be kept, because tables inherit from %s",
                        part->table);
     }
@@ -71,21 +103,26 @@ static enum dr_code read_table(struct run *run, const struct dr_sql_run_part *pa
 
 /* ---- checks ---- */
 
-/* A condition for the child rows that the statement deletes itself. */
+/* A condition for the child rows that the statement deletes itself. Sets *has_part_out if it
+ * deletes from their table at all. */
 static const char *find_deleted(struct making *m, const struct dr_sql_foreign_key *k,
-                                const json_t *variables, bool *is_changed_out)
+                                const json_t *variables, bool *has_part_out)
 {
+    struct dr_sql_script *x = &m->run->x;
     const char *deleted = "1 = 0";
     for (size_t i = 0; i < m->statement.part_count; i++) {
-        DR_AUTO(sql_run_job) struct dr_sql_run_job other = {0};
         if (!run_is_child(k, m->table[i]) || m->statement.part[i].change->kind != DR_NODE_DELETE) {
             continue;
         }
-        *is_changed_out = true;
-        if (i == m->number ||
-            dr_sql_run_rewrite(&m->statement, i, NULL, variables, &other, NULL) == DR_OK) {
-            deleted = dr_sql_format(&m->run->x, "%s OR %s", deleted,
-                                    i == m->number ? m->job.selects : other.selects);
+        *has_part_out = true;
+        if (i == m->number) {
+            deleted = dr_sql_format(x, "%s OR %s", deleted, m->job.selects);
+            continue;
+        }
+        DR_AUTO(sql_run_job) struct dr_sql_run_job other = {0};
+        const enum dr_code rc = dr_sql_run_rewrite(&m->statement, i, NULL, variables, &other, NULL);
+        if (rc == DR_OK) {
+            deleted = dr_sql_format(x, "%s OR %s", deleted, other.selects);
         }
     }
     return deleted;
@@ -107,34 +144,28 @@ static void warn_of_later_children(const struct making *m, const struct dr_sql_f
     }
 }
 
-/* A purge leaves a row that has children, whereas a DELETE cascades or fails. */
-static enum dr_code check_children(struct making *m, const struct dr_sql_foreign_key *k,
-                                   const json_t *variables, struct dr_err *err)
+/* Whether earlier statements may delete the rows of `child`, or change their references. */
+static bool may_lose_references(const struct making *m, const struct dr_sql_foreign_key *k,
+                                const char *child, bool has_child_part)
 {
-    struct run *run = m->run;
-    const char *own = "", *other = "";
-    const char *child = k->root_table != NULL ? k->root_table : k->child_table;
-    bool is_own_part = false;
-    const char *deleted = find_deleted(m, k, variables, &is_own_part);
-    bool may_be_gone =
-        dr_json_get_flag(run->changed, child) && (!is_own_part || m->statement.part_count == 1);
+    const struct run *run = m->run;
+    /* An earlier part of this same statement is in run->changed too, but its rows are known. */
+    const bool is_changed_by_part = has_child_part && m->statement.part_count > 1;
+    if (dr_json_get_flag(run->changed, child) && !is_changed_by_part) {
+        return true;
+    }
+    const char *set_columns = dr_json_get_string(run->set, child);
     for (uint32_t i = 0; i < k->columns.count; i++) {
-        own = dr_sql_format(&run->x, "%s,%s", own, quote(run, k->parent_column[i]));
-        other = dr_sql_format(&run->x, "%s,%s", other, quote(run, k->child_column[i]));
-        may_be_gone |= dr_sql_has_name(dr_json_get_string(run->set, child), k->child_column[i]);
+        if (dr_sql_has_name(set_columns, k->child_column[i])) {
+            return true;
+        }
     }
-    const bool has_variables = json_object_get(m->job.kept, "variables") != NULL;
-    if (*own == '\0' || !k->is_readable || k->is_implied || may_be_gone || has_variables) {
-        return run->x.rc;
-    }
-    if (ASK(run,
-            "SELECT sum(1) FROM %s WHERE %s AND (%s) IN "
-            "(SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE)",
-            m->part->from, m->job.selects, own + 1, other + 1, quote(run, k->child_schema),
-            quote(run, is_own_part ? child : k->child_table), deleted) == NULL) {
-        warn_of_later_children(m, k);
-        return run->x.rc;
-    }
+    return false;
+}
+
+static enum dr_code refuse_children(const struct run *run, const struct dr_sql_foreign_key *k,
+                                    struct dr_err *err)
+{
     if (run->request->is_rehearsed) { /* the file has begun, and takes no further option */
         return dr_fail(err, DR_REFUSED,
                        "rows of %s refer to the selected rows; delete them and retry, or roll the "
@@ -149,25 +180,68 @@ static enum dr_code check_children(struct making *m, const struct dr_sql_foreign
         k->child_table, dr_sql_action_name(k->on_delete));
 }
 
-/* With LIMIT 1, PostgreSQL would expect an early hit and choose a nested loop. */
+/* A purge leaves a row that has children, whereas a DELETE cascades or fails. So this refuses the
+ * statement if the server finds a child that would stay. Otherwise it may add a warning. */
+static enum dr_code check_children(struct making *m, const struct dr_sql_foreign_key *k,
+                                   const json_t *variables, struct dr_err *err)
+{
+    struct run *run = m->run;
+    const char *child = k->root_table != NULL ? k->root_table : k->child_table;
+    bool has_child_part = false;
+    const char *deleted = find_deleted(m, k, variables, &has_child_part);
+    const char *parent_columns = quote_list(run, k->parent_column, k->columns.count);
+    const char *child_columns = quote_list(run, k->child_column, k->columns.count);
+
+    const bool has_variables = json_object_get(m->job.kept, "variables") != NULL;
+    const bool can_ask = k->columns.count > 0 && k->is_readable && !has_variables;
+    if (!can_ask || k->is_implied || may_lose_references(m, k, child, has_child_part)) {
+        return run->x.rc;
+    }
+    const char *child_table = has_child_part ? child : k->child_table;
+    const char *parents = ASK(run,
+                              "SELECT sum(1) FROM %s WHERE %s AND (%s) IN "
+                              "(SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE)",
+                              m->part->from, m->job.selects, parent_columns, child_columns,
+                              quote(run, k->child_schema), quote(run, child_table), deleted);
+    if (parents != NULL) {
+        return refuse_children(run, k, err);
+    }
+    warn_of_later_children(m, k);
+    return run->x.rc;
+}
+
+/* The columns of the target's key, each with its table; or SQLite's rowid. */
+static const char *list_key(const struct making *m)
+{
+    struct run *run = m->run;
+    const struct dr_sql_table *t = m->table[m->number];
+    if (t->key.count == 0) {
+        return dr_sql_format(&run->x, "%s.rowid", m->part->qualifier);
+    }
+    DR_AUTO(str) struct dr_str key = {0};
+    for (uint32_t i = 0; i < t->key.count; i++) {
+        const char *column = quote(run, t->column[t->key.at[i]].name);
+        dr_str_addf(&key, "%s%s.%s", i > 0 ? "," : "", m->part->qualifier, column);
+    }
+    return dr_arena_strdup(run->x.arena, dr_str_text(&key));
+}
+
+/* A lookup takes the first partner, so this refuses a join in which the partners of a row give it
+ * different values. It counts all such rows: with LIMIT 1, PostgreSQL would expect an early hit and
+ * choose a nested loop. */
 static enum dr_code check_partners(const struct making *m, struct dr_err *err)
 {
     struct run *run = m->run;
-    const struct dr_sql_run_job *s = &m->job;
-    const struct dr_sql_table *t = m->table[m->number];
-    const char *type = t->dialect == DR_SQL_MARIADB ? "BINARY" : "text";
-    const char *key =
-        t->key.count > 0 ? "" : dr_sql_format(&run->x, ",%s.rowid", m->part->qualifier);
-    for (uint32_t i = 0; i < t->key.count; i++) {
-        key = dr_sql_format(&run->x, "%s,%s.%s", key, m->part->qualifier,
-                            quote(run, t->column[t->key.at[i]].name));
-    }
-    for (size_t i = 0; i < json_array_size(s->values); i++) {
-        const char *value = json_string_value(json_array_get(s->values, i));
-        if (ASK(run,
+    const char *type = m->table[m->number]->dialect == DR_SQL_MARIADB ? "BINARY" : "text";
+    const char *key = list_key(m);
+    DR_JSON_EACH (item, m->job.values) {
+        const char *value = json_string_value(item);
+        const char *ambiguous_rows =
+            ASK(run,
                 "SELECT sum(1) FROM (SELECT 1 FROM %s GROUP BY %s HAVING count(DISTINCT "
                 "CAST((%s) AS %s)) > 1 OR count(%s) NOT IN (0, count(*))) d",
-                s->join, key + 1, value, type, value) != NULL) {
+                m->job.join, key, value, type, value);
+        if (ambiguous_rows != NULL) {
             return dr_fail(err, DR_REFUSED,
                            "a row of %s has several partners with different values of %s, and the "
                            "server would pick any; narrow the join, or use min() or max()",
@@ -177,23 +251,37 @@ static enum dr_code check_partners(const struct making *m, struct dr_err *err)
     return run->x.rc;
 }
 
-/* Partners are looked up row by row. Each try times one row and then many, and subtracts. */
+/* Has the server look up the partners of so many rows, and returns the milliseconds. */
+static int64_t time_lookups(const struct making *m, int rows)
+{
+    const dr_mono_ms began = dr_mono_now();
+    (void)ASK(m->run,
+              "SELECT (SELECT count(*) FROM %s) FROM (SELECT * FROM %s WHERE %s LIMIT %d) %s",
+              m->job.partners, m->part->from, m->job.own, rows, m->part->qualifier);
+    return dr_mono_now() - began;
+}
+
+/* Partners are looked up row by row, so this refuses a job that would take too long for that. Each
+ * try subtracts the time for one row, which leaves out the statement's fixed cost. */
 static enum dr_code check_speed(const struct making *m, struct dr_err *err)
 {
     struct run *run = m->run;
-    const struct dr_sql_run_job *s = &m->job;
     int64_t ms = 0;
-    for (int i = 0; i < 2 * TRIES && (i == 0 || i % 2 == 1 || ms >= TRIED_MS_MAX); i++) {
-        const dr_mono_ms began = dr_mono_now();
-        (void)ASK(run,
-                  "SELECT (SELECT count(*) FROM %s) FROM (SELECT * FROM %s WHERE %s LIMIT %d) %s",
-                  s->partners, m->part->from, s->own, 1 + i % 2 * TRIED_ROWS, m->part->qualifier);
-        ms = dr_mono_now() - began - i % 2 * ms;
+    for (int i = 0; i < TRIES; i++) {
+        const int64_t one_row_ms = time_lookups(m, 1);
+        ms = time_lookups(m, 1 + TRIED_ROWS) - one_row_ms;
+        if (ms < TRIED_MS_MAX) {
+            break;
+        }
     }
-    (void)(dr_sql_ignore_error(&run->x, DR_INPUT) ||
-           dr_sql_ignore_error(&run->x, DR_NOT_FOUND)); /* rowid */
-    if (ms < TRIED_MS_MAX || ASK(run, "SELECT 1 FROM %s WHERE %s LIMIT 1 OFFSET %d", m->part->from,
-                                 s->own, (int)(LOOKUPS_MS_MAX / ms) * TRIED_ROWS) == NULL) {
+    (void)clear_rejection(&run->x); /* the join may use rowid, which a derived table lacks */
+    if (ms < TRIED_MS_MAX) {
+        return run->x.rc;
+    }
+    const int rows_max = (int)(LOOKUPS_MS_MAX / ms) * TRIED_ROWS;
+    const char *further_row = ASK(run, "SELECT 1 FROM %s WHERE %s LIMIT 1 OFFSET %d", m->part->from,
+                                  m->job.own, rows_max);
+    if (further_row == NULL) {
         return run->x.rc;
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_REPEATED_SCAN, err,
@@ -221,7 +309,10 @@ static bool mariadb_buffers_changes(struct making *m)
     }
     add_statement(m->run, dr_sql_format(&m->run->x, "EXPLAIN %s", s->explained));
     const struct dr_sql_rows plan = dr_sql_send_rows(&m->run->x);
-    for (size_t i = 0; i < plan.count && strcmp(dr_sql_cell(&plan, i, ID), "1") == 0; i++) {
+    for (size_t i = 0; i < plan.count; i++) {
+        if (strcmp(dr_sql_cell(&plan, i, ID), "1") != 0) {
+            break; /* the subqueries follow the outer join */
+        }
         const char *table = dr_sql_cell(&plan, i, TABLE);
         if (dr_syntax_is_named(&s->syntax, dr_node_label(m->part->target), table)) {
             return false;
@@ -241,8 +332,14 @@ static bool assigns_at_once(struct making *m)
     if (!dr_sql_run_has_chained_values(&m->statement)) {
         return false;
     }
-    const bool buffers = x->info->is_mysql ? mysql_buffers_changes(m) : mariadb_buffers_changes(m);
-    (void)(dr_sql_ignore_error(x, DR_INPUT) || dr_sql_ignore_error(x, DR_DENIED));
+    bool buffers = false;
+    if (x->info->is_mysql) {
+        buffers = mysql_buffers_changes(m);
+    } else {
+        buffers = mariadb_buffers_changes(m);
+    }
+    (void)dr_sql_ignore_error(x, DR_INPUT);
+    (void)dr_sql_ignore_error(x, DR_DENIED);
     return buffers;
 }
 
@@ -252,7 +349,8 @@ static enum dr_code judge_values(const struct making *m, const char **why_out, s
     struct dr_arena *a = m->run->x.arena;
     const struct dr_sql_table *t = m->table[m->number];
     DR_AUTO(json) json_t *columns = json_object();
-    struct dr_sql_set set = {m->run->x.db, t, t->dialect, a, .columns = columns};
+    struct dr_sql_set set = {
+        .db = m->run->x.db, .table = t, .dialect = t->dialect, .arena = a, .columns = columns};
     const struct dr_node *assignments = dr_node_child(m->part->change, DR_NODE_SET);
     const bool reads_rows =
         json_array_size(m->job.values) > 0 || dr_node_find(assignments, DR_NODE_QUERY) != NULL;
@@ -264,6 +362,8 @@ static enum dr_code judge_values(const struct making *m, const char **why_out, s
     return dr_sql_set_judge(&set, dr_masks_text(&masks, a), why_out, err);
 }
 
+/* Sets m->job and the statement's assigns_at_once. If the server shows that batches would change
+ * each other's values, the job is made again, with those computed once. */
 static enum dr_code rewrite(struct making *m, const json_t *variables, struct dr_err *err)
 {
     const char *why = NULL;
@@ -271,12 +371,13 @@ static enum dr_code rewrite(struct making *m, const json_t *variables, struct dr
     DR_TRY(dr_sql_run_rewrite(&m->statement, m->number, NULL, variables, &m->job, err));
     DR_TRY(m->run->x.rc);
     DR_TRY(judge_values(m, &why, err));
-    DR_TRY(why == NULL
-               ? DR_OK
-               : dr_sql_run_rewrite(&m->statement, m->number, why, variables, &m->job, err));
+    if (why != NULL) {
+        DR_TRY(dr_sql_run_rewrite(&m->statement, m->number, why, variables, &m->job, err));
+    }
     return m->run->x.rc;
 }
 
+/* Adds to the request's warnings how the job differs from the statement. */
 static void add_remarks(const struct making *m)
 {
     struct dr_warnings *warnings = m->run->request->warnings;
@@ -302,13 +403,19 @@ static void add_remarks(const struct making *m)
     }
 }
 
-/* Replaces the keys of sql.run in `job`. */
+/* Replaces the keys of sql.run in `job` by those of m->job. The current step gets the new keys too,
+ * as its "job". */
 static enum dr_code write_job(const struct making *m, json_t *job, bool is_family,
                               struct dr_err *err)
 {
     const struct dr_sql_table *t = m->table[m->number];
     const bool is_update = m->part->change->kind == DR_NODE_UPDATE;
-    const char *kind = is_family ? DR_SQL_FAMILY_NAME : "sql.purge";
+    const char *kind = "sql.purge";
+    if (is_update) {
+        kind = "sql.update";
+    } else if (is_family) {
+        kind = DR_SQL_FAMILY_NAME;
+    }
     (void)json_object_del(job, "sql");
     (void)json_object_del(job, "variables");
     (void)json_object_del(job, RUN_PART_KEY);
@@ -317,9 +424,9 @@ static enum dr_code write_job(const struct making *m, json_t *job, bool is_famil
         (void)json_object_del(job, "with_children");
     }
     json_t *made =
-        json_pack("{s:s, s:s, s:s, s:O*, s:s, s:O*}", "kind", is_update ? "sql.update" : kind,
-                  "database", t->schema, "table", t->listed_name, "set",
-                  is_update ? m->job.set : NULL, "where", m->job.where, "kept", m->job.kept);
+        json_pack("{s:s, s:s, s:s, s:O*, s:s, s:O*}", "kind", kind, "database", t->schema, "table",
+                  t->listed_name, "set", is_update ? m->job.set : NULL, "where", m->job.where,
+                  "kept", m->job.kept);
     DR_TRY(dr_json_set(m->run->current, "job", made, err));
     (void)json_object_update(job, made);
     if (m->job.is_grouped && m->run->request->tuning.batch_items_max >= GROUPED_ROWS) {
@@ -331,6 +438,17 @@ static enum dr_code write_job(const struct making *m, json_t *job, bool is_famil
     return DR_OK;
 }
 
+/* Whether the statement's rows were chosen before its first part ran. Its earlier parts have then
+ * changed what a query would give now. */
+static bool has_chosen_rows(const struct run *run)
+{
+    if (run->context == NULL || run->context->early_slices == NULL) {
+        return false;
+    }
+    return run->context->early_slices->is_made;
+}
+
+/* Refuses a job that needs consent, or that would not give the statement's result. */
 static enum dr_code check_job(struct making *m, bool leaves_children, const json_t *variables,
                               struct dr_err *err)
 {
@@ -345,23 +463,27 @@ static enum dr_code check_job(struct making *m, bool leaves_children, const json
     if (m->job.partners != NULL && looks_up && !run->request->allow_scan) {
         DR_TRY(check_speed(m, err));
     }
-    /* Earlier parts have changed what the query of a later one would give now. */
-    const struct dr_early_slices *early = run->context == NULL ? NULL : run->context->early_slices;
-    const bool is_chosen = early != NULL && early->is_made;
-    for (uint32_t i = 0; leaves_children && !is_chosen && i < t->child_count; i++) {
-        DR_TRY(check_children(m, &t->child[i], variables, err));
+    if (leaves_children && !has_chosen_rows(run)) {
+        for (uint32_t i = 0; i < t->child_count; i++) {
+            DR_TRY(check_children(m, &t->child[i], variables, err));
+        }
     }
-    const bool has_key =
-        t->key.count > 0 || run->x.dialect == DR_SQL_SQLITE; /* as an update needs */
-    return has_key ? check_partners(m, err) : DR_OK;
+    const bool has_key = t->key.count > 0 || run->x.dialect == DR_SQL_SQLITE;
+    if (!has_key) {
+        return DR_OK; /* only an update has values, and it needs a key */
+    }
+    return check_partners(m, err);
 }
 
 static enum dr_code make_job(struct making *m, json_t *job, struct dr_err *err)
 {
     struct run *run = m->run;
     DR_AUTO(json) json_t *variables = json_incref(json_object_get(job, "variables"));
+    /* The server checks the statement as written. read_table returns its error. */
     (void)ASK(run, "EXPLAIN %s", m->statement.explained);
-    (void)(run->request->is_dry_run && dr_sql_ignore_error(&run->x, DR_DENIED));
+    if (run->request->is_dry_run) {
+        (void)dr_sql_ignore_error(&run->x, DR_DENIED);
+    }
     for (size_t i = 0; i < m->statement.part_count; i++) {
         DR_TRY(read_table(run, &m->statement.part[i], &m->table[i], err));
         m->statement.part[i].described = m->table[i];
@@ -380,8 +502,8 @@ static enum dr_code make_job(struct making *m, json_t *job, struct dr_err *err)
 enum dr_code run_make_job(struct run *run, json_t *job, struct dr_err *err)
 {
     struct making m = {.run = run};
-    const char *sql =
-        dr_arena_strdup(run->x.arena, dr_json_get_text(job, "sql")); /* the tree keeps it */
+    /* The tree points into the text, which write_job removes from the job. */
+    const char *sql = dr_arena_strdup(run->x.arena, dr_json_get_text(job, "sql"));
     DR_TRY(dr_sql_run_read(&run->reader, sql, &m.statement, err));
     DR_TRY(run->x.rc);
     m.table = dr_calloc(m.statement.part_count, sizeof(void *));

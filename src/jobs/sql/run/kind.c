@@ -11,6 +11,8 @@
 #include "jobs/sql/run/run_private.h"
 #include "jobs/sql/run/variables.h"
 
+/* Connects, and reads the file into r->details, with a preview of each change. If the file is one
+ * plain change, that statement's job replaces r->json. */
 static enum dr_code locate(struct dr_request *r, const struct dr_context *context,
                            struct dr_err *err)
 {
@@ -20,13 +22,22 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     DR_AUTO(json) json_t *set = json_object();
     DR_TRY(dr_sqldb_open_any(r->store_url, &db, err));
     const struct dr_sqldb_info *info = dr_sqldb_info(db);
-    *run =
-        (struct run){r, context, dr_sql_script(db, r->arena, err), .changed = changed, .set = set};
+    *run = (struct run){
+        .request = r,
+        .context = context,
+        .x = dr_sql_script(db, r->arena, err),
+        .steps = json_array(),
+        .changed = changed,
+        .set = set,
+        .values = json_object(),
+        .late_keys = json_object(),
+    };
     run->reader = (struct dr_sql_run_reader){
-        {.dialect = info->dialect, info->is_mysql, info->version}, r->arena, run_accepts, run};
-    run->steps = json_array();
-    run->values = json_object();
-    run->late_keys = json_object();
+        .reading = {.dialect = info->dialect, .is_mysql = info->is_mysql, .version = info->version},
+        .arena = r->arena,
+        .accepts = run_accepts,
+        .arg = run,
+    };
     r->why_alone = "these statements could change its rows a second time";
     if (info->dialect == DR_SQL_MARIADB) {
         run->reader.reading.sql_mode = dr_sql_string(&run->x, "SELECT @@global.sql_mode");
@@ -42,6 +53,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     return rc;
 }
 
+/* Reads nothing, because each change has its own survey. */
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
@@ -49,56 +61,87 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     return DR_OK;
 }
 
-/* "update shop.orders, 12 rows: set price = 0 where id < 13" */
+/* Appends ", 12 rows:", or as much as is known of that number. */
+static void describe_rows(struct dr_plan *p, const json_t *step, struct dr_str *text)
+{
+    const uint64_t rows = dr_json_get_count(step, "rows");
+    if (!dr_json_get_flag(step, "is_dependent")) {
+        dr_str_addf(text, ", %s row%s:", dr_plan_count_text(p, rows), rows == 1 ? "" : "s");
+    } else if (rows > 0) {
+        dr_str_addf(text, ", rows not known (%s match now):", dr_plan_count_text(p, rows));
+    } else {
+        dr_str_add(text, ", rows not known:");
+    }
+}
+
+/* Appends " set price = 0 where id < 13". */
+static void describe_job(const json_t *job, struct dr_str *text)
+{
+    const char *separator = " set";
+    DR_JSON_EACH (assignment, json_object_get(job, "set")) {
+        dr_str_addf(text, "%s %s", separator, json_string_value(assignment));
+        separator = ",";
+    }
+    const char *query = dr_json_get_text(json_object_get(job, "kept"), "query");
+    if (query != NULL) {
+        dr_str_addf(text, " computed once by %s", query);
+    } else {
+        dr_str_addf(text, " where %s", dr_json_get_string(job, "where"));
+    }
+}
+
+/* Adds to the plan's scope: "update shop.orders, 12 rows: set price = 0 where id < 13". */
 static void describe_change(struct dr_plan *p, const json_t *step, const char *title,
                             const char *table)
 {
     DR_AUTO(str) struct dr_str text = {0};
     const json_t *job = json_object_get(step, "job");
-    const json_t *set = json_object_get(job, "set");
-    const uint64_t rows = dr_json_get_count(step, "rows");
-    dr_str_addf(&text, "%s %s", set != NULL ? "update" : "delete from", table);
-    dr_str_add(&text, dr_json_has_text(job, "kind", DR_SQL_FAMILY_NAME) ? " with children" : "");
-    if (!dr_json_get_flag(step, "is_dependent")) {
-        dr_str_addf(&text, ", %s row%s:", dr_plan_count_text(p, rows), rows == 1 ? "" : "s");
-    } else if (rows > 0) {
-        dr_str_addf(&text, ", rows not known (%s match now):", dr_plan_count_text(p, rows));
+    const bool is_update = json_object_get(job, "set") != NULL;
+    dr_str_addf(&text, "%s %s", is_update ? "update" : "delete from", table);
+    if (dr_json_has_text(job, "kind", DR_SQL_FAMILY_NAME)) {
+        dr_str_add(&text, " with children");
+    }
+    describe_rows(p, step, &text);
+
+    const json_t *uses = json_object_get(json_object_get(step, "keys"), "uses");
+    if (run_uses_late_value(p->request->details, uses)) {
+        /* The job has only a preview of that value, so show the statement with its variable. */
+        dr_str_addf(&text, " %s", dr_json_get_string(step, "sql"));
     } else {
-        dr_str_add(&text, ", rows not known:");
+        describe_job(job, &text);
     }
-    if (run_uses_late_value(p->request->details,
-                            json_object_get(json_object_get(step, "keys"), "uses"))) {
-        dr_plan_add_scope(p, title, "%s %s", text.data, dr_json_get_string(step, "sql"));
-        return;
-    }
-    for (size_t i = 0; i < json_array_size(set); i++) {
-        dr_str_addf(&text, "%s %s", i == 0 ? " set" : ",",
-                    json_string_value(json_array_get(set, i)));
-    }
-    const char *query = dr_json_get_text(json_object_get(job, "kept"), "query");
-    dr_plan_add_scope(p, title, "%s %s %s", text.data, query != NULL ? "computed once by" : "where",
-                      query != NULL ? query : dr_json_get_string(job, "where"));
+    dr_plan_add_scope(p, title, "%s", text.data);
 }
 
+/* Adds the child that runs a DELETE or UPDATE, its line of the scope, and its table to the plan's
+ * facts. */
 static void add_change(struct dr_plan *p, const json_t *step, const char *title, uint32_t stage)
 {
     DR_AUTO(json) json_t *job = run_child_job(p->request, step);
     const json_t *made = json_object_get(step, "job");
     const char *table = dr_plan_text(p, "%s.%s", dr_json_get_text(made, "database"),
                                      dr_json_get_text(made, "table"));
-    const struct dr_child child = {"main", title, stage, .job = job,
-                                   .estimated = dr_json_get_count(step, "rows")};
+    const struct dr_child child = {
+        .node = "main",
+        .title = title,
+        .stage = stage,
+        .job = job,
+        .estimated = dr_json_get_count(step, "rows"),
+    };
     (void)json_object_set_new(json_object_get(p->facts, "changes"), table, json_true());
     (void)dr_plan_add_child(p, &child);
     describe_change(p, step, title, table);
 }
 
+/* Adds a child that only chooses the rows of one table of a statement (parts.c). */
 static void add_step_ahead(struct dr_plan *p, const json_t *step, const char *title, uint32_t stage)
 {
     DR_AUTO(json) json_t *job = run_child_job(p->request, step);
-    (void)dr_plan_add_child(p, &(struct dr_child){"main", title, stage, .job = job});
+    const struct dr_child child = {.node = "main", .title = title, .stage = stage, .job = job};
+    (void)dr_plan_add_child(p, &child);
 }
 
+/* Adds a step for runner.c, such as a check or the assignment of a variable. */
 static void add_own_step(struct dr_plan *p, json_t *step, const char *title, uint32_t stage)
 {
     const struct dr_plan_step own = {.kind = DR_STEP_COPY,
@@ -115,15 +158,32 @@ static void add_own_step(struct dr_plan *p, json_t *step, const char *title, uin
     }
 }
 
-/* A statement with several targets has a step for each. */
+/* Whether the step before belongs to the same statement. One with several targets has a step for
+ * each. */
 static bool continues_change(const json_t *steps, size_t i)
 {
+    if (i == 0) {
+        return false;
+    }
+    const json_t *step = json_array_get(steps, i);
     const json_t *before = json_array_get(steps, i - 1);
-    return before != NULL && json_object_get(before, RUN_STEP_KEY) == NULL &&
-           json_equal(json_object_get(before, "line"),
-                      json_object_get(json_array_get(steps, i), "line"));
+    const bool follows_change = json_object_get(before, RUN_STEP_KEY) == NULL;
+    return follows_change &&
+           json_equal(json_object_get(before, "line"), json_object_get(step, "line"));
 }
 
+static enum dr_code check_max_items(struct dr_plan *p, uint64_t rows, struct dr_err *err)
+{
+    const uint64_t max_items = p->request->tuning.max_items;
+    if (max_items > 0 && rows > max_items) {
+        return dr_fail(err, DR_REFUSED, "%s rows are selected, but \"max_items\" allows %s",
+                       dr_plan_count_text(p, rows), dr_plan_count_text(p, max_items));
+    }
+    return DR_OK;
+}
+
+/* Gives each step its own stage, so that they run in the order of the file. An own step that has
+ * "counted_steps" learns there how far back the latest change begins. */
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct run *run = p->request->details;
@@ -141,20 +201,20 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
             add_step_ahead(p, step, title, i);
             p->holds_rows = true;
         } else {
-            changed_from = continues_change(run->steps, i) ? changed_from : i;
+            if (!continues_change(run->steps, i)) {
+                changed_from = i;
+            }
             add_change(p, step, title, i);
         }
         rows += dr_json_get_count(step, "rows");
     }
     p->holds_rows |= p->request->kind->reveals_rows(p->request);
     p->is_described_by_scope = true;
-    return p->request->tuning.max_items == 0 || rows <= p->request->tuning.max_items
-               ? DR_OK
-               : dr_fail(err, DR_REFUSED, "%s rows are selected, but \"max_items\" allows %s",
-                         dr_plan_count_text(p, rows),
-                         dr_plan_count_text(p, p->request->tuning.max_items));
+    return check_max_items(p, rows, err);
 }
 
+/* Only checks the types of most keys. Their values stay in r->json, from which each change's job is
+ * copied. */
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     (void)dr_jr_string(jr, "store", true, &(const char *){NULL});
@@ -179,7 +239,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 static bool reveals_rows(const struct dr_request *r)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
-    const struct dr_sql_reading reading = {run_dialect_of(r->store_url), .version = UINT32_MAX};
+    const struct dr_sql_reading reading = {.dialect = run_dialect_of(r->store_url),
+                                           .version = UINT32_MAX};
     return dr_sql_run_may_keep_row(&reading, dr_json_get_string(r->json, "sql"), arena);
 }
 
@@ -207,15 +268,12 @@ static const struct dr_option options[] = {
 static const struct dr_form form = {
     .command = "sql run",
     .summary = "run DELETE and UPDATE statements in batches, with an undo",
-    .help =
-        "Turns each DELETE and UPDATE into a sql.purge or sql.update job, shows it and runs it. "
-        "Reads "
-        "the argument, --file (-f) or standard input: up to 10,000 of them and 2 MiB, in UTF-8 or "
-        "UTF-16. A file "
-        "is one operation with one now() and one rollback, but not one transaction. It may have "
-        "settings, variables, ANALYZE, and SELECTs, whose first 20 rows are shown. Lines that "
-        "cannot be kept are "
-        "refused before anything runs. A statement without WHERE needs --allow-all.",
+    .help = "Turns each DELETE and UPDATE into a sql.purge or sql.update job, shows it and runs "
+            "it. Reads the argument, --file (-f) or standard input: up to 10,000 of them and 2 "
+            "MiB, in UTF-8 or UTF-16. A file is one operation with one now() and one rollback, "
+            "but not one transaction. It may have settings, variables, ANALYZE, and SELECTs, "
+            "whose first 20 rows are shown. Lines that cannot be kept are refused before anything "
+            "runs. A statement without WHERE needs --allow-all.",
     .options = options,
     .name_key = "sql",
     .name_word = "[STATEMENT]",

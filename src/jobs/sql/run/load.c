@@ -19,7 +19,9 @@ static enum dr_code check_utf8(const char *name, const char *text, struct dr_err
         return DR_OK;
     }
     for (size_t i = 0; i < valid; i++) {
-        line += text[i] == '\n';
+        if (text[i] == '\n') {
+            line++;
+        }
     }
     return dr_fail(err, DR_INPUT,
                    "%s, line %d: the byte 0x%02X is not UTF-8, and its letter depends on the "
@@ -27,27 +29,42 @@ static enum dr_code check_utf8(const char *name, const char *text, struct dr_err
                    name, line, (unsigned char)text[valid]);
 }
 
-/* Blanks and line ends stay as they are, because they may be part of a text. Only a file whose
- * lines all end in a bare CR gets newlines, or its first comment would swallow it. */
+/* A file whose lines all end in a bare CR gets newlines, or its first comment would swallow it. */
+static void replace_bare_returns(char *text)
+{
+    if (strchr(text, '\n') != NULL) {
+        return;
+    }
+    for (char *at = text; *at != '\0'; at++) {
+        if (*at == '\r') {
+            *at = '\n';
+        }
+    }
+}
+
+/* "-" is standard input. Other blanks and line ends stay as they are, because they may be part of a
+ * text. The caller frees *out, also after a failure. */
 static enum dr_code read_file(const char *path, char **out, struct dr_err *err)
 {
     DR_AUTO(free) char *data = NULL;
     size_t bytes = 0;
     const char *name = dr_text_source(path);
-    const enum dr_code rc =
-        strcmp(path, "-") != 0
-            ? dr_file_load(path, DR_SQL_RUN_BYTES_MAX, &data, &bytes, err)
-            : dr_file_read_whole(STDIN_FILENO, name, DR_SQL_RUN_BYTES_MAX, &data, &bytes, err);
-    DR_TRY(rc == DR_OK ? DR_OK : DR_INPUT);
+    enum dr_code rc = DR_OK;
+    if (strcmp(path, "-") == 0) {
+        rc = dr_file_read_whole(STDIN_FILENO, name, DR_SQL_RUN_BYTES_MAX, &data, &bytes, err);
+    } else {
+        rc = dr_file_load(path, DR_SQL_RUN_BYTES_MAX, &data, &bytes, err);
+    }
+    if (rc != DR_OK) {
+        return DR_INPUT;
+    }
     DR_TRY(dr_text_convert(name, data, bytes, out, err));
     char *text = *out;
     const size_t length = strlen(text);
     if (length > 0 && text[length - 1] == CTRL_Z) {
         text[length - 1] = '\0';
     }
-    for (char *at = strchr(text, '\n') == NULL ? text : NULL; at != NULL && *at != '\0'; at++) {
-        *at = *at == '\r' ? '\n' : *at;
-    }
+    replace_bare_returns(text);
     return check_utf8(name, text, err);
 }
 
@@ -55,13 +72,17 @@ enum dr_code run_load(struct dr_draft *d, struct dr_err *err)
 {
     const json_t *words = json_object_get(d->job, "sql");
     const char *path = dr_json_get_text(d->given, "file");
-    const char *word = json_string_value(json_is_array(words) ? json_array_get(words, 0) : words);
-    DR_AUTO(free) char *text = NULL;
+    const char *word = json_string_value(words);
+    if (json_is_array(words)) {
+        word = json_string_value(json_array_get(words, 0));
+    }
     const size_t sources = json_array_size(words) + (path != NULL);
-    if (sources > 1 || (word == NULL && path == NULL && isatty(STDIN_FILENO))) {
+    const bool has_no_source = word == NULL && path == NULL && isatty(STDIN_FILENO);
+    if (sources > 1 || has_no_source) {
         return dr_fail(err, DR_USAGE,
                        "give the SQL as one argument in quotes, with --file, or on standard input");
     }
+    DR_AUTO(free) char *text = NULL;
     if (word == NULL || (json_is_array(words) && strcmp(word, "-") == 0)) {
         DR_TRY(read_file(path != NULL ? path : "-", &text, err));
         word = text;

@@ -8,64 +8,95 @@
 
 #include "jobs/sql/run/job_private.h"
 
-/* The COLUMN of the child in a term "parent.key = child.column", or NULL. */
+/* Whether the term is "column = column" and nothing else. */
+static bool compares_two_columns(const struct dr_syntax *s, const struct dr_node *term)
+{
+    const struct dr_node *left = term->first;
+    const struct dr_node *right = term->last;
+    if (term->kind != DR_NODE_TERM || left == NULL || left->next != right) {
+        return false;
+    }
+    if (left->kind != DR_NODE_COLUMN || right->kind != DR_NODE_COLUMN) {
+        return false;
+    }
+    const bool has_one_sign =
+        left->from == term->from && right->from == left->upto + 1 && right->upto == term->upto;
+    return has_one_sign && dr_syntax_is(s, left->upto, "=");
+}
+
+/* The COLUMN of the child in a term "parent.key = child.column", either way round; or NULL. */
 static const struct dr_node *match_link(const struct making *m, const struct dr_node *term,
                                         size_t child, size_t parent)
 {
     const struct dr_syntax *s = &m->statement.syntax;
-    const struct dr_sql_table *t = m->table[parent];
-    const struct dr_node *a = term->first, *b = term->last;
-    if (term->kind != DR_NODE_TERM || a == NULL || a->next != b || a->kind != DR_NODE_COLUMN ||
-        b->kind != DR_NODE_COLUMN || a->from != term->from || b->upto != term->upto ||
-        b->from != a->upto + 1 || !dr_syntax_is(s, a->upto, "=")) {
+    if (!compares_two_columns(s, term)) {
         return NULL;
     }
-    const struct dr_node *own = dr_node_table_of(s, a) == m->statement.part[child].target ? a : b;
-    const struct dr_node *key = own == a ? b : a;
-    const bool is_link = dr_node_table_of(s, own) == m->statement.part[child].target &&
+    const struct dr_node *child_table = m->statement.part[child].target;
+    const bool is_child_first = dr_node_table_of(s, term->first) == child_table;
+    const struct dr_node *reference = is_child_first ? term->first : term->last;
+    const struct dr_node *key = is_child_first ? term->last : term->first;
+    const struct dr_sql_table *t = m->table[parent];
+    const bool is_link = dr_node_table_of(s, reference) == child_table &&
                          dr_node_table_of(s, key) == m->statement.part[parent].target &&
                          dr_syntax_is_named(s, key->name, t->column[t->key.at[0]].name);
-    return is_link ? own : NULL;
+    return is_link ? reference : NULL;
+}
+
+/* The terms that hold for each row that the part deletes. */
+static struct dr_nodes list_certain_terms(const struct dr_syntax *s,
+                                          const struct dr_sql_run_part *part)
+{
+    struct dr_nodes terms = {0};
+    const struct dr_node *where = dr_node_child(part->change, DR_NODE_WHERE);
+    if (where != NULL) {
+        dr_nodes_add_terms(s, &terms, where->first);
+    }
+    DR_NODE_CHILDREN (table, dr_node_child(part->change, DR_NODE_TABLES)) {
+        const struct dr_node *on = dr_node_child(table, DR_NODE_ON);
+        const bool holds =
+            table->join == DR_JOIN_INNER || (table->join == DR_JOIN_LEFT && table == part->target);
+        if (on != NULL && holds) {
+            dr_nodes_add_terms(s, &terms, on->first);
+        }
+    }
+    return terms;
 }
 
 /* The column by which each row that one DELETE part chooses names a row that the other deletes. */
 static const struct dr_node *find_link(const struct making *m, size_t child, size_t parent)
 {
-    const struct dr_syntax *s = &m->statement.syntax;
     const struct dr_sql_run_part *part = &m->statement.part[child];
-    const struct dr_node *where = dr_node_child(part->change, DR_NODE_WHERE);
-    struct dr_nodes terms = {0};
-    if (part->change->kind != DR_NODE_DELETE || part->change != m->statement.part[parent].change ||
-        m->table[parent]->key.count != 1 ||
-        strcmp(m->table[child]->quoted, m->table[parent]->quoted) == 0) {
+    const bool is_same_delete =
+        part->change->kind == DR_NODE_DELETE && part->change == m->statement.part[parent].change;
+    const bool is_same_table = strcmp(m->table[child]->quoted, m->table[parent]->quoted) == 0;
+    if (!is_same_delete || is_same_table || m->table[parent]->key.count != 1) {
         return NULL;
     }
-    dr_nodes_add_terms(s, &terms, where == NULL ? NULL : where->first);
-    DR_NODE_CHILDREN (table, dr_node_child(part->change, DR_NODE_TABLES)) {
-        const struct dr_node *on = dr_node_child(table, DR_NODE_ON);
-        const bool holds =
-            table->join == DR_JOIN_INNER || (table->join == DR_JOIN_LEFT && table == part->target);
-        dr_nodes_add_terms(s, &terms, on != NULL && holds ? on->first : NULL);
+    const struct dr_nodes terms = list_certain_terms(&m->statement.syntax, part);
+    for (size_t i = 0; i < terms.count; i++) {
+        const struct dr_node *column = match_link(m, terms.at[i], child, parent);
+        if (column != NULL) {
+            return column;
+        }
     }
-    const struct dr_node *column = NULL;
-    for (size_t i = 0; column == NULL && i < terms.count; i++) {
-        column = match_link(m, terms.at[i], child, parent);
-    }
-    return column;
+    return NULL;
 }
 
 bool run_is_child(const struct dr_sql_foreign_key *k, const struct dr_sql_table *t)
 {
-    return strcmp(k->root_table != NULL ? k->root_table : k->child_table, t->listed_name) == 0;
+    const char *child = k->root_table != NULL ? k->root_table : k->child_table;
+    return strcmp(child, t->listed_name) == 0;
 }
 
 static bool has_children_in(const struct dr_sql_table *t, const struct dr_sql_table *other)
 {
-    bool has = false;
     for (uint32_t i = 0; i < t->child_count; i++) {
-        has |= !t->child[i].is_self && run_is_child(&t->child[i], other);
+        if (!t->child[i].is_self && run_is_child(&t->child[i], other)) {
+            return true;
+        }
     }
-    return has;
+    return false;
 }
 
 enum { PREFERS = 1, MUST = 1000 };
@@ -80,9 +111,21 @@ static size_t need_to_follow(const struct making *m, size_t part, size_t other)
         has_children_in(m->table[part], m->table[other])) {
         return MUST;
     }
-    return find_link(m, part, other) != NULL && !has_children_in(m->table[other], m->table[part])
-               ? PREFERS
-               : 0;
+    const bool is_child_without_foreign_key =
+        find_link(m, part, other) != NULL && !has_children_in(m->table[other], m->table[part]);
+    return is_child_without_foreign_key ? PREFERS : 0;
+}
+
+/* The sum of that over all parts that have not run yet. */
+static size_t need_to_wait(const struct making *m, size_t part, const bool *has_run)
+{
+    size_t need = 0;
+    for (size_t other = 0; other < m->statement.part_count; other++) {
+        if (other != part && !has_run[other]) {
+            need += need_to_follow(m, part, other);
+        }
+    }
+    return need;
 }
 
 /* The part that runs as number `rank`. In a circle of foreign keys the statement's order decides.
@@ -93,15 +136,15 @@ static size_t find_part(const struct making *m, size_t rank)
     DR_AUTO(free) bool *has_run = dr_calloc(count, sizeof *has_run);
     size_t next = 0;
     for (size_t turn = 0; turn <= rank; turn++) {
-        size_t fewest = SIZE_MAX;
+        size_t least = SIZE_MAX;
         for (size_t part = 0; part < count; part++) {
-            size_t waits = 0;
-            for (size_t other = 0; other < count; other++) {
-                waits += has_run[other] || other == part ? 0 : need_to_follow(m, part, other);
+            if (has_run[part]) {
+                continue;
             }
-            if (!has_run[part] && waits < fewest) {
+            const size_t need = need_to_wait(m, part, has_run);
+            if (need < least) {
                 next = part;
-                fewest = waits;
+                least = need;
             }
         }
         has_run[next] = true;
@@ -118,7 +161,8 @@ enum dr_code run_choose_part(struct making *m, json_t *part, struct dr_err *err)
         DR_TRY(dr_json_set(part, "number", json_integer((json_int_t)number), err));
     }
     m->number = dr_json_get_count(part, "number");
-    if ((part != NULL) != (count > 1) || m->number >= count) {
+    const bool expects_several = part != NULL;
+    if (expects_several != (count > 1) || m->number >= count) {
         return dr_fail(err, DR_INPUT,
                        "cannot tell which tables it changes; write each column with its table");
     }
@@ -129,8 +173,11 @@ enum dr_code run_choose_part(struct making *m, json_t *part, struct dr_err *err)
 void run_await_parents(struct making *m)
 {
     const struct dr_sql_run_statement *s = &m->statement;
-    for (size_t rank = 0, parent = 0;
-         rank < s->part_count && (parent = find_part(m, rank)) != m->number; rank++) {
+    for (size_t rank = 0; rank < s->part_count; rank++) {
+        const size_t parent = find_part(m, rank);
+        if (parent == m->number) {
+            break; /* the other parts run after this one */
+        }
         const struct dr_node *column = find_link(m, m->number, parent);
         const struct dr_sql_table *t = m->table[parent];
         if (column != NULL) {

@@ -102,7 +102,8 @@ enum dr_code run_evaluate_variables(struct run_session *s, const char *sql, cons
 
 /* ---- changes.c ---- */
 
-/* Checks the change run->current. Sets run->plain_job, or else previews it. */
+/* Checks the change run->current, and gives the planning connection its zone and search path. Sets
+ * run->plain_job, or else previews it and adds it to run->changed and run->set. */
 enum dr_code run_plan_change(struct run *run, struct dr_err *err);
 /* The job of a change's child, as its step stores it. Release it with json_decref. */
 json_t *run_child_job(const struct dr_request *r, const json_t *step);
@@ -118,9 +119,11 @@ const char *run_untouched_rows(struct run *run, const json_t *job);
 
 /* ---- job.c ---- */
 
-/* As dr_sql_run_reader.accepts. `run` is a struct run. */
+/* As dr_sql_run_reader.accepts. `run` is a struct run. Any error but the server's rejection
+ * stays in run->x, and the answer is then true. */
 bool run_accepts(void *run, const char *from, const char *expression);
-/* Turns `job`, which has one statement, into the job that it means. */
+/* Turns `job`, which has one statement, into the job that it means, and sets the "job" of
+ * run->current. It may have done both when a check fails. Adds to the request's warnings. */
 enum dr_code run_make_job(struct run *run, json_t *job, struct dr_err *err);
 
 /* ---- runner.c ---- */
