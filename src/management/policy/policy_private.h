@@ -103,7 +103,8 @@ DR_MUST enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy 
 struct policy_count dr_policy_count_with(const struct policy_verdict *v,
                                          const struct dr_prepared *p, const char *key,
                                          json_t *value);
-/* Compares v->count with the runs before. */
+/* Compares v->count with the runs before. Sets v->pause_at if there are any, and v->cause and
+ * v->reason if the plan is too large. May ask the store. */
 DR_MUST enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *policy,
                                           int64_t lineage, const struct dr_prepared *p,
                                           struct policy_verdict *v, struct dr_err *err);
@@ -179,11 +180,14 @@ struct policy_attempt {
 };
 struct policy_attempt *dr_policy_attempt_create(const struct dr_policy *p, const char *holder);
 void dr_policy_attempt_destroy(struct policy_attempt *t);
+/* Takes or adds the policy's run in the queue, and fills the attempt's last fields. Stops the
+ * operation that the try before may have left. */
 DR_MUST enum dr_code dr_policy_attempt_claim(struct dr_queue *q, struct policy_attempt *t,
                                              struct dr_err *err);
 /* Plans, and records the outcome. Blocks for the survey. Fails only if the record does. */
 DR_MUST enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
                                            const struct policy_attempt *t, struct dr_err *err);
+/* Records that the planner is alive, if the run still belongs to this try. */
 DR_MUST enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_attempt *t,
                                              struct dr_err *err);
 DR_MUST enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_attempt *t,

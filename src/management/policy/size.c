@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decides from a policy's earlier runs whether a plan is too large. Planning thread. */
+/* Decides from a policy's earlier runs whether a plan is too large. Planning thread.
+ *
+ * A plan may have approve_factor times the most that a recent run had, for each due time since the
+ * last success. A larger one waits for a person. Its items are still there the next night, when
+ * that allowance has grown, so after a wait the limit is much tighter until somebody approves. */
 #include <math.h>
 #include <stdio.h>
 
@@ -15,40 +19,69 @@ struct history {
     struct dr_policy_run_list runs;   /* newest first */
     const struct dr_policy_run *last; /* the newest success or end of a run_time, or NULL */
     struct dr_cron cron;              /* its schedule, so that a new one raises no limit */
-    double usual, usual_items;        /* the most that a run has planned or deleted; deleted */
+    double usual;                     /* the most that a run has planned or deleted */
+    double usual_items;               /* the same, but a complete run counts by what it deleted */
 };
 
-static void take_success(struct history *h, const struct dr_policy_run *run)
+static void raise_usual(struct history *h, const struct dr_policy_run *run)
 {
     const int64_t size = run->planned > run->items ? run->planned : run->items;
+    const int64_t items = run->status == DR_RUN_DONE ? run->items : size;
     h->usual = fmax(h->usual, (double)size);
-    h->usual_items = fmax(h->usual_items, (double)(run->status == DR_RUN_DONE ? run->items : size));
+    h->usual_items = fmax(h->usual_items, (double)items);
 }
 
-/* The first run clears the backlog of years, so it counts only as long as it is the only one. */
+/* Sets h->cron to the schedule of the last success, or else to today's. */
+static void choose_schedule(struct history *h)
+{
+    DR_AUTO(json) json_t *keys = NULL;
+    if (h->last != NULL) {
+        keys = dr_policy_parse_stored(h->last->text);
+    }
+    const char *schedule = dr_json_get_text(keys, "schedule");
+    bool is_parsed = false;
+    if (schedule != NULL) {
+        is_parsed = dr_cron_parse(schedule, &h->cron, NULL) == DR_OK;
+    }
+    if (!is_parsed) {
+        h->cron = h->policy->cron;
+    }
+}
+
+/* Fills `h` from the queue, back to RUNS_COMPARED successes. The first run clears the backlog of
+ * years, so a success counts only if there is an older one, or if it is the newest. */
 static enum dr_code read_history(struct dr_queue *q, int64_t lineage, struct dr_arena *a,
                                  struct history *h, struct dr_err *err)
 {
     struct dr_policy_run_filter filter = {.lineage = lineage, .limit = RUNS_COMPARED + 2};
-    size_t successes = 0, newest = 0, oldest = 0;
+    size_t successes = 0;
+    size_t newest = 0; /* these are positions, because another page may move the list */
+    size_t oldest = 0;
     for (size_t i = 0; successes <= RUNS_COMPARED; i++) {
-        DR_TRY(i < h->runs.count ? DR_OK : dr_queue_policy_runs(q, &filter, a, &h->runs, err));
+        if (i == h->runs.count) {
+            DR_TRY(dr_queue_policy_runs(q, &filter, a, &h->runs, err)); /* appends a page */
+        }
         if (i == h->runs.count) {
             break;
         }
-        filter.before = h->runs.at[i].id;
-        if (h->runs.at[i].is_success || strcmp(h->runs.at[i].cause, DR_RUN_OUT_OF_TIME) == 0) {
-            newest = successes++ == 0 ? i : newest;
-            take_success(h, &h->runs.at[successes == 1 ? i : oldest]);
-            oldest = i;
+        const struct dr_policy_run *run = &h->runs.at[i];
+        filter.before = run->id;
+        if (!run->is_success && strcmp(run->cause, DR_RUN_OUT_OF_TIME) != 0) {
+            continue;
         }
+        if (successes == 0) {
+            newest = i;
+            raise_usual(h, run);
+        } else {
+            raise_usual(h, &h->runs.at[oldest]);
+        }
+        oldest = i;
+        successes++;
     }
-    h->last = successes > 0 ? &h->runs.at[newest] : NULL;
-    DR_AUTO(json) json_t *keys = h->last != NULL ? dr_policy_parse_stored(h->last->text) : NULL;
-    const char *schedule = dr_json_get_text(keys, "schedule");
-    if (schedule == NULL || dr_cron_parse(schedule, &h->cron, NULL) != DR_OK) {
-        h->cron = h->policy->cron;
+    if (successes > 0) {
+        h->last = &h->runs.at[newest];
     }
+    choose_schedule(h);
     return DR_OK;
 }
 
@@ -60,25 +93,36 @@ static double recall_load(struct dr_queue *q, int64_t lineage, struct dr_arena *
     struct dr_policy_run_list runs = {0};
     struct dr_err ignored = {0};
     double items = 0;
-    if (dr_queue_policy_runs(q, &filter, a, &runs, &ignored) != DR_OK) {
+    const enum dr_code rc = dr_queue_policy_runs(q, &filter, a, &runs, &ignored);
+    if (rc != DR_OK) {
         return 0;
     }
     for (size_t i = 0; i < runs.count; i++) {
-        if (runs.at[i].is_success && items > 0) {
-            return items;
+        if (!runs.at[i].is_success) {
+            continue;
         }
-        items = runs.at[i].is_success ? (double)runs.at[i].items : items;
+        if (items > 0) {
+            return items; /* this success is older, so those were not the backlog */
+        }
+        items = (double)runs.at[i].items;
     }
-    return 0; /* it was the backlog */
+    return 0;
 }
 
 /* The due times since the last success, and at least 1. */
 static double count_periods(const struct history *h, dr_wall_ms upto)
 {
     const struct dr_zone *zone = h->policy->zone;
-    dr_wall_ms at = h->last != NULL ? dr_cron_next(&h->cron, zone, h->last->started_at) : upto;
+    dr_wall_ms at = upto;
+    if (h->last != NULL) {
+        at = dr_cron_next(&h->cron, zone, h->last->started_at);
+    }
     int periods = 1;
-    while (periods < PERIODS_MAX && (at = dr_cron_next(&h->cron, zone, at)) <= upto) {
+    while (periods < PERIODS_MAX) {
+        at = dr_cron_next(&h->cron, zone, at);
+        if (at > upto) {
+            break;
+        }
         periods++;
     }
     return periods;
@@ -87,9 +131,12 @@ static double count_periods(const struct history *h, dr_wall_ms upto)
 /* Whether the plan has an item that the last success should have found. */
 static bool is_backdated(const struct history *h, const struct dr_age *age)
 {
-    return h->last != NULL && age != NULL && age->oldest_overdue != 0 &&
-           age->oldest_overdue < h->last->cutoff - LATE_MS &&
-           age->oldest_overdue != h->last->oldest_overdue;
+    if (h->last == NULL || age == NULL || age->oldest_overdue == 0) {
+        return false;
+    }
+    const bool was_due_then = age->oldest_overdue < h->last->cutoff - LATE_MS;
+    const bool was_seen_then = age->oldest_overdue == h->last->oldest_overdue;
+    return was_due_then && !was_seen_then;
 }
 
 /* Of the runs that were too large, and that nobody has approved. INFINITY if there are none. */
@@ -101,48 +148,65 @@ struct objections {
 /* A wait that only repeats an earlier one tells nothing new, unless it was rejected. */
 static struct objections find_objections(const struct history *h)
 {
-    struct objections o = {INFINITY, INFINITY};
-    double first = INFINITY;
-    for (const struct dr_policy_run *run = h->runs.at; run < h->runs.at + h->runs.count; run++) {
+    struct objections o = {.excess = INFINITY, .earlier = INFINITY};
+    double oldest_excess = INFINITY;
+    for (size_t i = 0; i < h->runs.count; i++) {
+        const struct dr_policy_run *run = &h->runs.at[i];
         if (run->approved_by[0] != '\0' && run->op_id != 0) {
-            break;
+            break; /* that approval has settled all older ones */
         }
         if (strcmp(run->cause, POLICY_LARGER) != 0) {
             continue;
         }
-        if (h->last != NULL && run > h->last) {
+        const bool is_before_last_success = h->last != NULL && run > h->last;
+        if (is_before_last_success) {
             o.earlier = fmin(o.earlier, (double)run->planned);
-        } else {
-            first = (double)run->planned - h->usual * count_periods(h, run->started_at);
-            o.excess = run->status == DR_RUN_REJECTED ? fmin(o.excess, first) : o.excess;
+            continue;
         }
+        const double excess = (double)run->planned - h->usual * count_periods(h, run->started_at);
+        if (run->status == DR_RUN_REJECTED) {
+            o.excess = fmin(o.excess, excess);
+        }
+        oldest_excess = excess;
     }
-    o.excess = fmin(o.excess, first);
+    o.excess = fmin(o.excess, oldest_excess);
     return o;
 }
 
+/* A copy of the job's "older_than" that selects items of any age. */
+static json_t *any_age_of(const json_t *job)
+{
+    const json_t *given = json_object_get(job, "older_than");
+    if (!json_is_object(given)) {
+        return json_integer(0);
+    }
+    json_t *any_age = json_deep_copy(given);
+    (void)json_object_del(any_age, "tenant");
+    (void)json_object_del(any_age, "ages");
+    dr_json_put(&any_age, "age", json_string("0"));
+    return any_age;
+}
+
 /* What a young table's runs cannot tell, its younger items can: they become due at the rate at
- * which they came. Returns how many that makes since the last success, or 0. */
+ * which they came. Returns how many that makes since the last success, or 0. Asks the store. */
 static double predict_load(const struct history *h, const struct dr_prepared *p,
                            const struct policy_verdict *v)
 {
+    if (h->usual > (double)h->policy->approve_above) {
+        return 0; /* its runs can tell */
+    }
     const struct dr_age *age = p->request->age;
-    if (h->usual > (double)h->policy->approve_above || age == NULL || age->oldest_overdue == 0 ||
-        h->last->cutoff == 0 || age->now <= age->cutoff || is_backdated(h, age)) {
+    if (age == NULL || age->oldest_overdue == 0 || h->last->cutoff == 0) {
         return 0;
     }
-    json_t *any_age = json_deep_copy(json_object_get(p->job, "older_than"));
-    if (json_is_object(any_age)) {
-        (void)json_object_del(any_age, "tenant");
-        (void)json_object_del(any_age, "ages");
-        dr_json_put(&any_age, "age", json_string("0"));
-    } else {
-        json_decref(any_age);
-        any_age = json_integer(0);
+    if (age->now <= age->cutoff || is_backdated(h, age)) {
+        return 0;
     }
-    const int64_t younger = dr_policy_count_with(v, p, "older_than", any_age).due - v->count.due;
-    return fmax(0, (double)younger) * fmax(0, (double)(age->cutoff - h->last->cutoff)) /
-           (double)(age->now - age->cutoff);
+    const struct policy_count all = dr_policy_count_with(v, p, "older_than", any_age_of(p->job));
+    const double younger = fmax(0, (double)(all.due - v->count.due));
+    const double since_last_success = fmax(0, (double)(age->cutoff - h->last->cutoff));
+    const double kept_for = (double)(age->now - age->cutoff);
+    return younger * since_last_success / kept_for;
 }
 
 /* After a wait, only the usual items of each missed time pass, and never so many that the unusual
@@ -151,49 +215,76 @@ static double find_limit(const struct history *h, const struct objections *o, do
                          double periods)
 {
     const double above = (double)h->policy->approve_above;
-    const double single = usual * h->policy->approve_factor;
     if (isfinite(o->excess)) {
-        return fmin(fmax(usual * periods * 1.5, fmin(above, o->excess / 10)), o->excess - 1);
+        const double usual_since = usual * periods * 1.5;
+        const double small_anyway = fmin(above, o->excess / 10);
+        return fmin(fmax(usual_since, small_anyway), o->excess - 1);
     }
-    return fmax(fmax(above, single), fmin(single * periods, o->earlier / 2));
+    const double for_one_period = usual * h->policy->approve_factor;
+    const double for_all_periods = fmin(for_one_period * periods, o->earlier / 2);
+    return fmax(fmax(above, for_one_period), for_all_periods);
+}
+
+/* How many items a person has allowed the current run, or -INFINITY. */
+static double find_approved_items(const struct history *h)
+{
+    const struct dr_policy_run *run = &h->runs.at[0];
+    const bool is_approved =
+        run->ended_at == 0 && run->approved_by[0] != '\0' && strcmp(run->job, h->policy->job) == 0;
+    return is_approved ? (double)run->allowed : -INFINITY;
+}
+
+/* Sets v->cause and v->reason. */
+static void await_approval_of_size(struct policy_verdict *v, const struct history *h,
+                                   bool is_contested)
+{
+    char planned_digits[COUNT_BYTES];
+    const char *planned = "uncounted";
+    if (v->count.due >= 0) {
+        planned = dr_human_count((uint64_t)v->count.due, planned_digits, sizeof planned_digits);
+    }
+    char usual_digits[COUNT_BYTES];
+    const char *usual = dr_human_count((uint64_t)h->usual, usual_digits, sizeof usual_digits);
+    v->cause = POLICY_LARGER;
+    (void)snprintf(v->reason, sizeof v->reason,
+                   "the plan has %s items, and the runs before had at most %s%s", planned, usual,
+                   is_contested ? "; it may have items of a run that was not approved" : "");
 }
 
 enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *policy,
                                   int64_t lineage, const struct dr_prepared *p,
                                   struct policy_verdict *v, struct dr_err *err)
 {
-    char planned[COUNT_BYTES], usual[COUNT_BYTES];
     struct history h = {.policy = policy};
-    const enum dr_code rc = read_history(q, lineage, v->arena, &h, err);
+    DR_TRY(read_history(q, lineage, v->arena, &h, err));
     const struct objections o = find_objections(&h);
     const bool is_contested = isfinite(o.excess);
-    DR_TRY(rc);
     if (h.last == NULL && !is_contested) {
-        return DR_OK;
+        return DR_OK; /* there is nothing to compare it with */
     }
-    const struct dr_policy_run *run = h.runs.at;
-    const bool is_approved =
-        run->ended_at == 0 && run->approved_by[0] != '\0' && strcmp(run->job, policy->job) == 0;
     const double due = (double)v->count.due;
     const double periods = count_periods(&h, dr_queue_now(q));
-    const bool is_in_doubt =
-        is_contested && (!v->count.is_exact || is_backdated(&h, p->request->age));
-    const double limit = is_in_doubt ? -INFINITY : find_limit(&h, &o, h.usual, periods);
-    double allowed = is_approved ? (double)run->allowed : -INFINITY;
-    if (due > fmax(limit, allowed) && !is_contested && !isfinite(o.earlier)) {
-        const double recalled = h.usual == 0 ? recall_load(q, lineage, v->arena) : 0;
-        allowed = fmax(predict_load(&h, p, v), recalled) * policy->approve_factor;
+    double limit = find_limit(&h, &o, h.usual, periods);
+    if (is_contested && (!v->count.is_exact || is_backdated(&h, p->request->age))) {
+        limit = -INFINITY; /* its size cannot show that the contested items have gone */
     }
+
+    double allowed = find_approved_items(&h);
+    const bool has_objections = is_contested || isfinite(o.earlier);
+    if (due > fmax(limit, allowed) && !has_objections) {
+        /* The recent runs may have been too small to judge by. */
+        double recalled = 0;
+        if (h.usual == 0) {
+            recalled = recall_load(q, lineage, v->arena);
+        }
+        const double predicted = predict_load(&h, p, v);
+        allowed = fmax(predicted, recalled) * policy->approve_factor;
+    }
+
     const double most = fmax(find_limit(&h, &o, h.usual_items, periods), allowed);
     v->pause_at = (int64_t)fmin(fmax(most, 1), (double)(INT64_MAX / 2));
     if (due > fmax(limit, allowed)) {
-        v->cause = POLICY_LARGER;
-        (void)snprintf(v->reason, sizeof v->reason,
-                       "the plan has %s items, and the runs before had at most %s%s",
-                       due < 0 ? "uncounted"
-                               : dr_human_count((uint64_t)due, planned, sizeof planned),
-                       dr_human_count((uint64_t)h.usual, usual, sizeof usual),
-                       is_contested ? "; it may have items of a run that was not approved" : "");
+        await_approval_of_size(v, &h, is_contested);
     }
     return DR_OK;
 }
