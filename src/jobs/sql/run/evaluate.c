@@ -35,7 +35,10 @@ static json_t *text_of(const struct dr_value *v, size_t bytes_max, struct dr_are
     } else {
         dr_str_addn(&text, v->data, dr_unicode_valid_bytes(v->data, bytes));
     }
-    dr_str_add(&text, text.len < v->len || bytes < v->len ? "..." : "");
+    const bool is_cut = bytes < v->len || text.len < v->len;
+    if (is_cut) {
+        dr_str_add(&text, "...");
+    }
     return json_string(dr_str_text(&text));
 }
 
@@ -62,32 +65,47 @@ static void ask_postgres(struct dr_sql_script *x, const struct dr_syntax *s, jso
 static void add_columns(struct dr_sql_script *x, const struct dr_syntax *s,
                         const struct dr_node *table, json_t *list)
 {
-    const long schema = dr_syntax_qualifier(s, table->name);
-    const char *name =
-        dr_syntax_text(s, schema != DR_NO_TOKEN ? schema : table->name, table->name + 1);
-    const struct dr_sql_rows rows =
-        x->dialect == DR_SQL_MARIADB
-            ? dr_sql_query(x, "SHOW COLUMNS FROM %s", name)
-            : dr_sql_query(x, "SELECT name FROM pragma_table_info(%s)",
-                           dr_sql_literal(x, dr_syntax_name(s, table->name)));
+    struct dr_sql_rows rows;
+    if (x->dialect == DR_SQL_MARIADB) {
+        const long schema = dr_syntax_qualifier(s, table->name);
+        const long first = schema != DR_NO_TOKEN ? schema : table->name;
+        rows = dr_sql_query(x, "SHOW COLUMNS FROM %s", dr_syntax_text(s, first, table->name + 1));
+    } else {
+        const char *name = dr_sql_literal(x, dr_syntax_name(s, table->name));
+        rows = dr_sql_query(x, "SELECT name FROM pragma_table_info(%s)", name);
+    }
     add_first_cells(&rows, list);
 }
 
+/* Of an ITEM that is not a star: its alias, or the name of its column, or else its text. */
+static const char *heading_of(const struct dr_syntax *s, const struct dr_node *item)
+{
+    if (item->alias != DR_NO_TOKEN) {
+        return dr_syntax_name(s, item->alias);
+    }
+    const struct dr_node *column = dr_node_sole(s, item->first, DR_NODE_COLUMN);
+    if (column != NULL && column->name != DR_NO_TOKEN) {
+        return dr_syntax_name(s, column->name);
+    }
+    return dr_syntax_text(s, item->from, item->upto);
+}
+
+/* Appends the headings of an ITEM. For a star, it asks the server. */
 static void add_item(struct dr_sql_script *x, const struct dr_syntax *s, const struct dr_node *item,
                      json_t *list)
 {
-    const struct dr_node *column = dr_node_sole(s, item->first, DR_NODE_COLUMN);
-    const long name = item->alias != DR_NO_TOKEN || column == NULL ? item->alias : column->name;
     if (!dr_syntax_is(s, item->upto - 1, "*")) {
-        const char *heading = name != DR_NO_TOKEN ? dr_syntax_name(s, name)
-                                                  : dr_syntax_text(s, item->from, item->upto);
-        (void)json_array_append_new(list, json_string(heading));
+        (void)json_array_append_new(list, json_string(heading_of(s, item)));
         return;
     }
-    const struct dr_node *only = column == NULL ? NULL : dr_node_table_of(s, column);
+    const struct dr_node *star = dr_node_sole(s, item->first, DR_NODE_COLUMN);
+    const struct dr_node *only = NULL; /* the t of t.* */
+    if (star != NULL) {
+        only = dr_node_table_of(s, star);
+    }
     DR_NODE_CHILDREN (table, dr_node_child(item->parent->parent, DR_NODE_FROM)) {
-        if (table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == NULL &&
-            (only == NULL || only == table)) {
+        const bool is_real_table = table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == NULL;
+        if (is_real_table && (only == NULL || only == table)) {
             add_columns(x, s, table, list);
         }
     }
@@ -134,11 +152,28 @@ static enum dr_code keep_row(void *arg, const struct dr_value *v, uint32_t count
 
 bool run_is_read_only_possible(const struct dr_syntax *s)
 {
-    return s->dialect != DR_SQL_MARIADB || !dr_syntax_is(s, 0, "explain describe desc") ||
-           dr_syntax_find(s, 0, s->count, "delete update") == s->count;
+    if (s->dialect != DR_SQL_MARIADB || !dr_syntax_is(s, 0, "explain describe desc")) {
+        return true;
+    }
+    const bool explains_change = dr_syntax_find(s, 0, s->count, "delete update") < s->count;
+    return !explains_change;
 }
 
-/* Returns the headings. */
+/* Returns the query that gives at most one row more than is kept. On MariaDB that is a setting,
+ * which stays in the session. */
+static const char *limit_rows(struct dr_sql_script *x, const char *query)
+{
+    if (x->is_pg) {
+        return dr_sql_format(x, "SELECT * FROM (%s) drover_check LIMIT %d", query, ROWS_MAX + 1);
+    }
+    if (x->dialect == DR_SQL_MARIADB) {
+        (void)dr_sql_exec(x, "SET sql_select_limit = %d", ROWS_MAX + 1);
+    }
+    return query;
+}
+
+/* Runs the statement in a transaction of its own, and adds its first rows to `r`. Returns a new
+ * list of the headings. Errors stay in the session. */
 static json_t *read_rows(struct run_session *session, const char *sql, int64_t limit_ms,
                          struct reading *r)
 {
@@ -150,12 +185,9 @@ static json_t *read_rows(struct run_session *session, const char *sql, int64_t l
     if (!dr_sql_ok(x)) {
         return json_array();
     }
-    const bool is_query = s.root->kind == DR_NODE_QUERY;
-    sql = is_query ? run_session_fix_clock(session, sql) : sql;
-    if (is_query && x->is_pg) {
-        sql = dr_sql_format(x, "SELECT * FROM (%s) drover_check LIMIT %d", sql, ROWS_MAX + 1);
-    } else if (is_query && x->dialect == DR_SQL_MARIADB) {
-        (void)dr_sql_exec(x, "SET sql_select_limit = %d", ROWS_MAX + 1);
+    if (s.root->kind == DR_NODE_QUERY) {
+        sql = run_session_fix_clock(session, sql);
+        sql = limit_rows(x, sql);
     }
     if (run_is_read_only_possible(&s)) {
         run_session_begin(session, limit_ms);
@@ -164,7 +196,9 @@ static json_t *read_rows(struct run_session *session, const char *sql, int64_t l
     }
     json_t *headings = list_headings(x, &s);
     (void)dr_sql_each(x, keep_row, r, "%s", sql);
-    (void)(r->is_cut && dr_sql_ignore_error(x, DR_STOPPED));
+    if (r->is_cut) {
+        (void)dr_sql_ignore_error(x, DR_STOPPED);
+    }
     (void)run_session_end(session);
     return headings;
 }
@@ -172,9 +206,12 @@ static json_t *read_rows(struct run_session *session, const char *sql, int64_t l
 enum dr_code run_evaluate_check(struct run_session *s, const char *sql, const json_t *values,
                                 int64_t limit_ms, json_t **out)
 {
-    struct reading r = {json_array(), s->x.arena, .cell_bytes_max = CELL_BYTES_MAX};
+    struct reading r = {
+        .rows = json_array(), .arena = s->x.arena, .cell_bytes_max = CELL_BYTES_MAX};
     run_session_set_variables(s, values);
-    sql = s->x.is_pg ? dr_sql_run_fill(s->x.dialect, sql, values, s->x.arena) : sql;
+    if (s->x.is_pg) {
+        sql = dr_sql_run_fill(s->x.dialect, sql, values, s->x.arena);
+    }
     json_t *headings = read_rows(s, sql, limit_ms, &r);
     if (json_array_size(headings) != json_array_size(json_array_get(r.rows, 0))) {
         (void)json_array_clear(headings);
@@ -185,7 +222,8 @@ enum dr_code run_evaluate_check(struct run_session *s, const char *sql, const js
 
 /* ---- psql's \gset ---- */
 
-/* The driver gives a boolean as a number. */
+/* The driver gives a boolean as a number. So for 0 and 1, this asks the server for the type of the
+ * query's column. */
 static bool is_boolean(struct run_session *s, const char *sql, const char *name,
                        const json_t *value)
 {
@@ -194,20 +232,20 @@ static bool is_boolean(struct run_session *s, const char *sql, const char *name,
     }
     const char *query = dr_sql_format(&s->x,
                                       "SELECT pg_typeof(c.%s) = 'boolean'::regtype FROM (SELECT 1) "
-                                      "o LEFT JOIN (SELECT * FROM (%s\n) q "
-                                      "LIMIT 0) c ON true",
+                                      "o LEFT JOIN (SELECT * FROM (%s\n) q LIMIT 0) c ON true",
                                       dr_sql_name(&s->x, name), sql);
     DR_AUTO(json) json_t *rows = json_array();
-    struct reading r = {rows, s->x.arena, .cell_bytes_max = CELL_BYTES_MAX};
+    struct reading r = {.rows = rows, .arena = s->x.arena, .cell_bytes_max = CELL_BYTES_MAX};
     json_decref(read_rows(s, query, 0, &r));
-    return dr_is_same_text(json_string_value(json_array_get(json_array_get(rows, 0), 0)), "1");
+    const json_t *answer = json_array_get(json_array_get(rows, 0), 0);
+    return dr_is_same_text(json_string_value(answer), "1");
 }
 
 static enum dr_code evaluate_gset(struct run_session *s, const char *sql, const char *prefix,
                                   json_t *out)
 {
     DR_AUTO(json) json_t *rows = json_array();
-    struct reading r = {rows, s->x.arena, .cell_bytes_max = VALUE_BYTES_MAX};
+    struct reading r = {.rows = rows, .arena = s->x.arena, .cell_bytes_max = VALUE_BYTES_MAX};
     DR_AUTO(json) json_t *names = read_rows(s, sql, 0, &r);
     json_t *row = json_array_get(rows, 0);
     if (json_array_size(rows) != 1) {
@@ -217,10 +255,14 @@ static enum dr_code evaluate_gset(struct run_session *s, const char *sql, const 
         (void)dr_sql_fail(&s->x, DR_INPUT, "\\gset can follow only a SELECT");
     }
     for (size_t i = 0; i < json_array_size(names); i++) {
-        json_t *value = dr_sql_ok(&s->x) ? json_array_get(row, i) : json_null();
+        json_t *value = json_null();
+        if (dr_sql_ok(&s->x)) {
+            value = json_array_get(row, i);
+        }
         const char *name = json_string_value(json_array_get(names, i));
         if (is_boolean(s, sql, name, value)) {
-            (void)json_string_set(value, *json_string_value(value) == '1' ? "t" : "f");
+            const bool is_true = *json_string_value(value) == '1';
+            (void)json_string_set(value, is_true ? "t" : "f");
         }
         if (json_string_length(value) > VALUE_BYTES_MAX) {
             (void)dr_sql_fail(&s->x, DR_REFUSED, "the value of %s is too long", name);
@@ -240,25 +282,43 @@ static void add_text_literal(const struct run_session *s, const struct dr_value 
     const bool is_binary = strstr(collation, "_bin") != NULL;
     const bool has_escapes = !dr_sql_has_mode(&s->reading, "NO_BACKSLASH_ESCAPES");
     const char *text = dr_sql_text(s->x.arena, v);
-    dr_str_add(out, is_binary ? "(" : "");
-    if (strlen(text) < v->len || dr_unicode_valid_bytes(v->data, v->len) < v->len) {
+    const bool has_nul = strlen(text) < v->len;
+    if (is_binary) {
+        dr_str_addc(out, '(');
+    }
+    if (has_nul || dr_unicode_valid_bytes(v->data, v->len) < v->len) {
         dr_str_add(out, "_utf8mb4 X'");
         add_hex(v, v->len, out);
         dr_str_addc(out, '\'');
     } else {
         dr_sql_quote_text(out, has_escapes ? DR_SQL_MARIADB : DR_SQL_POSTGRES, text);
     }
-    dr_str_add(out, is_binary ? " COLLATE utf8mb4_bin)" : "");
+    if (is_binary) {
+        dr_str_add(out, " COLLATE utf8mb4_bin)");
+    }
 }
 
-static const char *widen(struct dr_sql_script *x, const char *decimal)
+/* The literal of a number that the server prints as `digits`. A decimal arrives as a text. */
+static const char *number_literal(struct dr_sql_script *x, const struct dr_value *v,
+                                  const char *digits)
 {
-    const int scale_max = x->info->is_mysql ? 30 : 38;
-    return dr_sql_format(x, DR_SQL_RUN_WIDE "%s, CAST(NULL AS DECIMAL(65, %d)))", decimal,
-                         scale_max);
+    const char *literal = digits;
+    if (v->type == DR_V_REAL && strchr(digits, 'e') == NULL) {
+        literal = dr_sql_format(x, "%se0", literal); /* or it would be read as a decimal */
+    }
+    if (*digits == '-') {
+        literal = dr_sql_format(x, "(%s)", literal);
+    }
+    if (v->type == DR_V_TEXT) {
+        const int scale_max = x->info->is_mysql ? 30 : 38;
+        literal = dr_sql_format(x, DR_SQL_RUN_WIDE "%s, CAST(NULL AS DECIMAL(65, %d)))", literal,
+                                scale_max);
+    }
+    return literal;
 }
 
-/* A variable is NULL, an integer, a decimal, a double, a text or bytes. */
+/* Reads a variable of the session, and returns its value as SQL. It is NULL, an integer, a decimal,
+ * a double, a text or bytes. Fails the session if it is too long. */
 static json_t *read_literal(struct run_session *s, const char *name)
 {
     enum { VALUE, DIGITS, COLLATION };
@@ -281,10 +341,7 @@ static json_t *read_literal(struct run_session *s, const char *name)
     } else if (v->type == DR_V_TEXT && strcmp(collation, "binary") != 0) {
         add_text_literal(s, v, collation, &literal);
     } else {
-        const bool needs_exponent = v->type == DR_V_REAL && strchr(digits, 'e') == NULL;
-        digits = dr_sql_format(x, *digits == '-' ? "(%s%s)" : "%s%s", digits,
-                               needs_exponent ? "e0" : "");
-        dr_str_add(&literal, v->type == DR_V_TEXT ? widen(x, digits) : digits);
+        dr_str_add(&literal, number_literal(x, v, digits));
     }
     return json_string(dr_str_text(&literal));
 }
@@ -314,8 +371,8 @@ enum dr_code run_evaluate_variables(struct run_session *s, const char *sql, cons
                                     const json_t *values, json_t *out)
 {
     if (s->x.is_pg) {
-        return evaluate_gset(s, dr_sql_run_fill(s->x.dialect, sql, values, s->x.arena), prefix,
-                             out);
+        const char *filled = dr_sql_run_fill(s->x.dialect, sql, values, s->x.arena);
+        return evaluate_gset(s, filled, prefix, out);
     }
     run_session_set_variables(s, values);
     return evaluate_mysql(s, sql, out);

@@ -22,7 +22,8 @@ static void note_passed_over(struct run_file *f, int line, const char *reason)
         (void)json_object_set_new(f->passed_over, reason, json_array());
     }
     json_t *lines = json_object_get(f->passed_over, reason);
-    if (json_integer_value(json_array_get(lines, json_array_size(lines) - 1)) != line) {
+    const json_t *last = json_array_get(lines, json_array_size(lines) - 1); /* or NULL */
+    if (json_integer_value(last) != line) {
         (void)json_array_append_new(lines, json_integer(line));
     }
 }
@@ -55,7 +56,11 @@ enum dr_code run_file_session(struct run_file *f, struct dr_err *err)
 
 static void set_or_remove(json_t *settings, const char *key, json_t *value)
 {
-    (void)(value != NULL ? json_object_set(settings, key, value) : json_object_del(settings, key));
+    if (value != NULL) {
+        (void)json_object_set(settings, key, value);
+    } else {
+        (void)json_object_del(settings, key);
+    }
 }
 
 void run_change_setting(struct run_file *f, const char *key, json_t *value, bool is_local)
@@ -80,12 +85,17 @@ static bool is_assigned(const struct dr_sql_run_mentions *list, const char *name
     return false;
 }
 
-/* An unset variable is NULL to MySQL, but more likely a mistake, or was set in another file. */
+/* Marks in f->variables those that MySQL's change assigns, as their values are lost. Refuses one
+ * that is unset: to MySQL it is NULL, but more likely it is a mistake, or was set in another file.
+ */
 static enum dr_code follow_variables(struct run_file *f, const json_t *uses, struct dr_err *err)
 {
+    if (f->dialect != DR_SQL_MARIADB) {
+        return DR_OK;
+    }
     const struct dr_sql_run_mentions list =
         dr_sql_run_find_variables(f->dialect, f->entry->text, f->arena);
-    for (size_t i = 0; f->dialect == DR_SQL_MARIADB && i < list.count; i++) {
+    for (size_t i = 0; i < list.count; i++) {
         const char *name = list.at[i].name;
         if (list.at[i].is_assigned) {
             (void)json_object_set_new(f->variables, name, json_null());
@@ -112,7 +122,8 @@ static json_t *keys_of(const struct run_file *f, json_t *uses)
                      json_object_size(uses) > 0 ? uses : NULL);
 }
 
-/* Batches have sessions of their own, so a trigger would not see what the file has set. */
+/* Refuses a change whose trigger uses a variable of the file. Batches have sessions of their own,
+ * so the trigger would not see it. The first such check reads f->triggers from the server. */
 static enum dr_code check_triggers(struct run_file *f, struct dr_err *err)
 {
     struct dr_sql_script *x = &f->run->x;
@@ -127,10 +138,12 @@ static enum dr_code check_triggers(struct run_file *f, struct dr_err *err)
     }
     for (size_t i = 0; i < f->triggers.count; i++) {
         const char *table = dr_sql_cell(&f->triggers, i, 0);
-        const struct dr_sql_run_mentions list = dr_sql_run_find_variables(
-            f->dialect,
-            dr_sql_has_name(f->entry->text, table) ? dr_sql_cell(&f->triggers, i, 1) : "",
-            f->arena);
+        if (!dr_sql_has_name(f->entry->text, table)) {
+            continue;
+        }
+        const char *code = dr_sql_cell(&f->triggers, i, 1);
+        const struct dr_sql_run_mentions list =
+            dr_sql_run_find_variables(f->dialect, code, f->arena);
         for (size_t k = 0; k < list.count; k++) {
             if (json_object_get(f->variables, list.at[k].name) != NULL) {
                 return dr_fail(err, DR_INPUT,
@@ -142,36 +155,49 @@ static enum dr_code check_triggers(struct run_file *f, struct dr_err *err)
     return x->rc;
 }
 
+/* Refuses the functions whose result depends on the client's session, which a batch does not have.
+ */
+static enum dr_code check_functions(const struct run_file *f, struct dr_err *err)
+{
+    static const char concatenations[] = "group_concat json_arrayagg json_objectagg";
+    const bool has_own_length = json_object_get(f->settings, "group_concat_max_len") != NULL;
+    if (has_own_length && dr_sql_scan_find(f->dialect, f->entry->text, concatenations) != NULL) {
+        return run_refuse_setting("group_concat_max_len", err);
+    }
+    if (f->dialect == DR_SQL_POSTGRES) {
+        return DR_OK;
+    }
+    DR_NODE_ALL (n, f->syntax.root) {
+        const bool is_bare_call = n->kind == DR_NODE_CALL && n->from == n->name && n->first == NULL;
+        if (is_bare_call &&
+            dr_syntax_is(&f->syntax, n->name, RUN_ROW_COUNTS " found_rows total_changes")) {
+            return dr_fail(err, DR_INPUT, "%s() has no value in a batch; write the number",
+                           dr_syntax_name(&f->syntax, n->name));
+        }
+    }
+    return DR_OK;
+}
+
+/* Appends the step of a DELETE or UPDATE. It counts in f->changes even if it is refused. */
 static enum dr_code read_change(struct run_file *f, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *uses = NULL;
-    const char *sql = NULL;
     f->changes++;
     f->is_after_update = f->syntax.root->kind == DR_NODE_UPDATE;
     DR_TRY(run_note_change(f, err));
     if (f->entry->end != NULL && dr_starts_with(f->entry->end, "\\gset")) {
         return dr_fail(err, DR_INPUT, "\\gset can follow only a SELECT");
     }
-    if (json_object_get(f->settings, "group_concat_max_len") != NULL &&
-        dr_sql_scan_find(f->dialect, f->entry->text, "group_concat json_arrayagg json_objectagg") !=
-            NULL) {
-        return run_refuse_setting("group_concat_max_len", err);
-    }
-    DR_NODE_ALL (n, f->dialect != DR_SQL_POSTGRES ? f->syntax.root : NULL) {
-        if (n->kind == DR_NODE_CALL && n->from == n->name && n->first == NULL &&
-            dr_syntax_is(&f->syntax, n->name, RUN_ROW_COUNTS " found_rows total_changes")) {
-            return dr_fail(err, DR_INPUT, "%s() has no value in a batch; write the number",
-                           dr_syntax_name(&f->syntax, n->name));
-        }
-    }
+    DR_TRY(check_functions(f, err));
     DR_TRY(check_triggers(f, err));
+
+    DR_AUTO(json) json_t *uses = NULL;
     DR_TRY(run_find_uses(f, f->entry->text, &uses, err));
     DR_TRY(follow_variables(f, uses, err));
+    const char *sql = NULL;
     DR_TRY(run_qualify(f, &sql, err));
-    return dr_json_add(f->run->steps,
-                       json_pack("{s:i, s:s, s:o, s:o}", "line", f->entry->line, "sql", sql, "keys",
-                                 keys_of(f, uses), "settings", json_copy(f->settings)),
-                       err);
+    json_t *step = json_pack("{s:i, s:s, s:o, s:o}", "line", f->entry->line, "sql", sql, "keys",
+                             keys_of(f, uses), "settings", json_copy(f->settings));
+    return dr_json_add(f->run->steps, step, err);
 }
 
 /* ---- any statement ---- */
@@ -185,39 +211,47 @@ static enum dr_code refuse_statement(struct run_file *f, struct dr_err *err)
     if (dr_syntax_is(s, 0, "truncate")) {
         return dr_fail(err, DR_INPUT, "TRUNCATE cannot be run in batches; write DELETE FROM");
     }
-    const bool has_object = dr_syntax_is(s, 0, "create alter drop");
+    const bool has_object = s->count > 1 && dr_syntax_is(s, 0, "create alter drop");
+    const long named_words = has_object ? 2 : 1;
     return dr_fail(err, DR_INPUT,
                    "%.40s cannot be run, because drover undoes only DELETE and UPDATE; run it by "
                    "hand, and remove it here",
-                   dr_syntax_text(s, 0, s->count > 1 && has_object ? 2 : 1));
+                   dr_syntax_text(s, 0, named_words));
 }
 
 static enum dr_code read_with(struct run_file *f, struct dr_err *err)
 {
-    const struct dr_syntax *s = &f->syntax;
-    bool writes = s->root->kind == DR_NODE_UNKNOWN;
-    DR_NODE_CHILDREN (cte, dr_node_child(s->root, DR_NODE_WITH)) {
-        writes |= cte->first->kind == DR_NODE_UNKNOWN;
-    }
-    if (dr_node_find(s->root, DR_NODE_DELETE) || dr_node_find(s->root, DR_NODE_UPDATE)) {
+    const struct dr_node *root = f->syntax.root;
+    if (dr_node_find(root, DR_NODE_DELETE) != NULL || dr_node_find(root, DR_NODE_UPDATE) != NULL) {
         return read_change(f, err);
     }
-    return writes ? dr_fail(err, DR_INPUT, "after WITH, only SELECT, DELETE and UPDATE can be run")
-                  : run_read_query(f, err);
+    bool may_write = root->kind == DR_NODE_UNKNOWN;
+    DR_NODE_CHILDREN (cte, dr_node_child(root, DR_NODE_WITH)) {
+        may_write |= cte->first->kind == DR_NODE_UNKNOWN;
+    }
+    if (may_write) {
+        return dr_fail(err, DR_INPUT, "after WITH, only SELECT, DELETE and UPDATE can be run");
+    }
+    return run_read_query(f, err);
 }
 
 static enum dr_code read_use(struct run_file *f, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
-    const char *name = s->count == 2 ? dr_syntax_name(s, 1) : dr_syntax_text(s, 1, s->count);
-    return run_use_database(f, name, err);
+    if (s->count == 2) {
+        return run_use_database(f, dr_syntax_name(s, 1), err);
+    }
+    return run_use_database(f, dr_syntax_text(s, 1, s->count), err); /* such as my-shop */
 }
 
 static enum dr_code read_do(struct run_file *f, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
     const bool is_pause = dr_syntax_is(s, 1, "sleep") && s->count > 2 && s->end[2] + 1 == s->count;
-    return is_pause ? run_pass_over(f, "drover paces itself") : refuse_statement(f, err);
+    if (is_pause) {
+        return run_pass_over(f, "drover paces itself");
+    }
+    return refuse_statement(f, err);
 }
 
 enum { PG = 1 << DR_SQL_POSTGRES, MY = 1 << DR_SQL_MARIADB, LITE = 1 << DR_SQL_SQLITE };
@@ -246,7 +280,7 @@ static const struct {
     {MY, "analyze optimize", run_read_maintenance},
 };
 
-/* The statement as the server gets it. */
+/* The statement as the server gets it: with the values of psql's variables. */
 static enum dr_code fill_in(struct run_file *f, const char **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *uses = NULL;
@@ -288,7 +322,10 @@ static enum dr_code check_look_alikes(const struct dr_syntax *s, struct dr_err *
     };
     for (const struct dr_sql_token *t = s->token; t < s->token + s->count; t++) {
         const bool is_bare = dr_sql_is_name_byte(*t->at) && t->at[t->len - 1] != '\'';
-        for (size_t i = 0; is_bare && i < sizeof look_alikes / sizeof look_alikes[0]; i++) {
+        if (!is_bare) {
+            continue;
+        }
+        for (size_t i = 0; i < sizeof look_alikes / sizeof look_alikes[0]; i++) {
             if (memmem(t->at, t->len, look_alikes[i][0], strlen(look_alikes[i][0])) != NULL) {
                 return dr_fail(err, DR_INPUT, "it has %s outside a text; type a plain one instead",
                                look_alikes[i][1]);
@@ -298,19 +335,26 @@ static enum dr_code check_look_alikes(const struct dr_syntax *s, struct dr_err *
     return DR_OK;
 }
 
+/* Sets f->syntax, and hands the entry to the reader for its first word. */
 static enum dr_code read_statement(struct run_file *f, struct dr_err *err)
 {
     const char *sql = NULL;
     struct dr_err why = {0};
     DR_TRY(fill_in(f, &sql, err));
-    const enum dr_code rc = dr_syntax_read_statement(f->dialect, sql, f->arena, &f->syntax, &why);
+    /* The tokens are there even if this fails, and may give a better message. */
+    const enum dr_code parsed =
+        dr_syntax_read_statement(f->dialect, sql, f->arena, &f->syntax, &why);
     DR_TRY(check_look_alikes(&f->syntax, err));
     for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
-        if ((statements[i].dialects & 1U << f->dialect) != 0 &&
-            dr_syntax_is(&f->syntax, 0, statements[i].first_words)) {
-            DR_TRY(check_end(f, sql, err));
-            return rc == DR_OK ? statements[i].read(f, err) : dr_fail(err, rc, "%s", why.msg);
+        const bool is_for_dialect = (statements[i].dialects & (1U << f->dialect)) != 0;
+        if (!is_for_dialect || !dr_syntax_is(&f->syntax, 0, statements[i].first_words)) {
+            continue;
         }
+        DR_TRY(check_end(f, sql, err));
+        if (parsed != DR_OK) {
+            return dr_fail(err, parsed, "%s", why.msg);
+        }
+        return statements[i].read(f, err);
     }
     return refuse_statement(f, err);
 }
@@ -323,48 +367,66 @@ static bool is_about_line(const struct dr_err *err)
     return dr_causes_can_defer(err) || dr_code_retry(err->code) == DR_RETRY_NEVER;
 }
 
-/* Moves the error of a line into the request's causes. */
+/* Moves the error `rc` of a line into the request's causes, with the further ones of its preview,
+ * and clears it in run->x too. An error that is not about the line ends the reading, and the causes
+ * so far then take its place. */
 static enum dr_code defer_refusal(struct run *run, int line, enum dr_code rc, struct dr_err *err)
 {
-    struct dr_causes *causes = run->request->causes;
-    const struct dr_refusal_cause *first = dr_causes_first(run->previewed);
     if (rc == DR_OK) {
         return DR_OK;
     }
+    struct dr_causes *causes = run->request->causes;
+    const struct dr_refusal_cause *previewed = dr_causes_first(run->previewed);
     const char *place = dr_sql_format(&run->x, "line %d", line);
     if (!run->request->is_rehearsed) { /* a child's step names its line */
         dr_wrap(err, "%s", place);
     }
     if (!is_about_line(err)) {
-        return dr_causes_first(causes) == NULL ? rc : dr_causes_raise(causes, err);
+        if (dr_causes_first(causes) == NULL) {
+            return rc;
+        }
+        return dr_causes_raise(causes, err);
     }
     dr_causes_add(causes, err, NULL);
-    dr_causes_add_from(causes, first == NULL ? NULL : first->next, place);
+    if (previewed != NULL) { /* the first of them is the one in `err` */
+        dr_causes_add_from(causes, previewed->next, place);
+    }
     dr_err_clear(err);
     run->x.rc = DR_OK;
     return DR_OK;
 }
 
-/* An \echo is not worth an operation with parts. */
+static bool is_echo(const json_t *step)
+{
+    return dr_json_has_text(step, RUN_STEP_KEY, "echo");
+}
+
+/* An \echo is not worth an operation with parts, so beside a single step it is passed over. */
 static void drop_echoes_if_plain(struct run_file *f)
 {
     json_t *steps = f->run->steps;
     size_t others = 0;
     DR_JSON_EACH (step, steps) {
-        others += !dr_json_has_text(step, RUN_STEP_KEY, "echo");
-    }
-    for (size_t i = 0; others == 1 && i < json_array_size(steps);) {
-        const json_t *step = json_array_get(steps, i);
-        if (!dr_json_has_text(step, RUN_STEP_KEY, "echo")) {
-            i++;
-            continue;
+        if (!is_echo(step)) {
+            others++;
         }
-        note_passed_over(f, (int)dr_json_get_integer(step, "line"), RUN_ONLY_DISPLAY);
-        (void)json_array_remove(steps, i);
+    }
+    if (others != 1) {
+        return;
+    }
+    size_t i = 0;
+    while (i < json_array_size(steps)) {
+        const json_t *step = json_array_get(steps, i);
+        if (is_echo(step)) {
+            note_passed_over(f, (int)dr_json_get_integer(step, "line"), RUN_ONLY_DISPLAY);
+            (void)json_array_remove(steps, i);
+        } else {
+            i++;
+        }
     }
 }
 
-static void tell_passed_over(const struct run_file *f)
+static void warn_of_passed_over(const struct run_file *f)
 {
     DR_JSON_MEMBERS (reason, lines, f->passed_over) {
         DR_AUTO(str) struct dr_str text = {0};
@@ -379,10 +441,18 @@ static void tell_passed_over(const struct run_file *f)
     }
 }
 
+static enum dr_code read_entry(struct run_file *f, struct dr_err *err)
+{
+    if (f->entry->is_command) {
+        return run_read_command(f, err);
+    }
+    return read_statement(f, err);
+}
+
+/* The first pass. Fills run->steps, and leaves the refusals of lines in the request's causes. */
 static enum dr_code read_entries(struct run_file *f, struct dr_err *err)
 {
     struct run *run = f->run;
-    int line = 0;
     f->entries = dr_sql_run_split(&run->reader.reading, dr_json_get_text(run->request->json, "sql"),
                                   f->arena);
 
@@ -391,23 +461,24 @@ static enum dr_code read_entries(struct run_file *f, struct dr_err *err)
     }
     for (; f->position < f->entries.count && !f->is_ended; f->position++) {
         f->entry = &f->entries.at[f->position];
-        const enum dr_code rc =
-            f->entry->is_command ? run_read_command(f, err) : read_statement(f, err);
+        const enum dr_code rc = read_entry(f, err);
         if (rc != DR_OK) {
             run_session_close(&f->session);
         }
         DR_TRY(defer_refusal(run, f->entry->line, rc, err));
     }
+    int line = 0;
     const enum dr_code rc = run_check_committed(f, &line, err);
     DR_TRY(defer_refusal(run, line, rc, err));
     const bool is_empty = f->changes == 0 && dr_causes_first(run->request->causes) == NULL;
-    if (is_empty || f->changes > DR_SQL_RUN_STATEMENTS_MAX ||
-        json_array_size(run->steps) > STEPS_MAX) {
+    const bool is_too_long =
+        f->changes > DR_SQL_RUN_STATEMENTS_MAX || json_array_size(run->steps) > STEPS_MAX;
+    if (is_empty || is_too_long) {
         return dr_fail(err, DR_INPUT, "expected 1 to %d DELETE or UPDATE statements",
                        DR_SQL_RUN_STATEMENTS_MAX);
     }
     drop_echoes_if_plain(f);
-    tell_passed_over(f);
+    warn_of_passed_over(f);
     return DR_OK;
 }
 
@@ -425,9 +496,9 @@ static enum dr_code list_steps(struct run *run, struct dr_err *err)
 {
     json_t *zone = json_object_get(run->request->json, "where_timezone");
     DR_AUTO(run_file)
-    struct run_file f = {run,
-                         run->x.arena,
-                         run->x.dialect,
+    struct run_file f = {.run = run,
+                         .arena = run->x.arena,
+                         .dialect = run->x.dialect,
                          .settings = json_pack("{s:O*}", "zone", zone),
                          .lasting_settings = json_pack("{s:O*}", "zone", zone),
                          .variables = json_object(),
@@ -457,21 +528,35 @@ static enum dr_code store_moment(const struct run *run, struct dr_err *err)
         json_pack("{s:I, s:o}", "at_us", (json_int_t)run->clock_us, "values", values), err);
 }
 
+/* The second pass. It also leaves refusals in the request's causes. */
+static enum dr_code plan_changes(struct run *run, struct dr_err *err)
+{
+    DR_JSON_EACH (step, run->steps) {
+        run->current = step;
+        run->previewed = NULL;
+        if (json_object_get(step, RUN_STEP_KEY) != NULL || run_is_ahead(step)) {
+            continue;
+        }
+        const int line = (int)dr_json_get_integer(step, "line");
+        const enum dr_code rc = run_plan_change(run, err);
+        DR_TRY(defer_refusal(run, line, rc, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code run_read_file(struct run *run, struct dr_err *err)
 {
     DR_TRY(run->x.rc);
     DR_TRY(list_steps(run, err));
     run_expand_parts(run);
     run->is_plain = json_array_size(run->steps) == 1;
-    DR_TRY(run->is_plain ? DR_OK : run_fix_clock(run, err));
-    for (size_t i = 0; i < json_array_size(run->steps); i++) {
-        run->current = json_array_get(run->steps, i);
-        run->previewed = NULL;
-        const int line = (int)dr_json_get_integer(run->current, "line");
-        if (json_object_get(run->current, RUN_STEP_KEY) == NULL && !run_is_ahead(run->current)) {
-            DR_TRY(defer_refusal(run, line, run_plan_change(run, err), err));
-        }
+    if (!run->is_plain) {
+        DR_TRY(run_fix_clock(run, err));
     }
+    DR_TRY(plan_changes(run, err));
     DR_TRY(dr_causes_raise(run->request->causes, err));
-    return run->is_plain ? DR_OK : store_moment(run, err);
+    if (run->is_plain) {
+        return DR_OK;
+    }
+    return store_moment(run, err);
 }

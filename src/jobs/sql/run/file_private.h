@@ -50,7 +50,8 @@ enum dr_code run_add_own_step(struct run_file *f, const char *type, const char *
                               struct dr_err *err);
 /* Opens f->session with the current settings, unless it is open. Its errors go to `err`. */
 enum dr_code run_file_session(struct run_file *f, struct dr_err *err);
-/* Replaces `key` of the settings, or removes it for a NULL value. Takes the reference. */
+/* Replaces `key` of the settings, or removes it for a NULL value. Takes the reference. Closes
+ * f->session, which has the old settings. */
 void run_change_setting(struct run_file *f, const char *key, json_t *value, bool is_local);
 
 /* ---- transaction.c ---- */

@@ -53,7 +53,24 @@ static enum dr_code refuse_writing(const char *what, struct dr_err *err)
                    what);
 }
 
-/* Sets *has_routine_out if the query calls a stored function that may write. */
+/* The functions among `names`, a list of literals, that may write. A row has the name, and whether
+ * a read-only transaction would fail to stop it. Those come first. */
+static struct dr_sql_rows find_routines(struct dr_sql_script *x, const char *names)
+{
+    if (x->is_pg) {
+        return dr_sql_query(x,
+                            "SELECT proname, pronamespace = 'pg_catalog'::regnamespace OR proname "
+                            "LIKE 'dblink%%' FROM pg_proc WHERE provolatile = 'v' AND proname IN "
+                            "(%s) AND proname !~ '" HARMLESS "' ORDER BY 2 DESC",
+                            names);
+    }
+    return dr_sql_query(
+        x, "SELECT ROUTINE_NAME, 0 FROM information_schema.ROUTINES WHERE ROUTINE_NAME IN (%s)",
+        names);
+}
+
+/* Refuses a query that could write even in a read-only transaction. Sets *has_routine_out if it
+ * calls a stored function that may write. */
 static enum dr_code judge_calls(struct run_file *f, bool *has_routine_out, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
@@ -73,18 +90,13 @@ static enum dr_code judge_calls(struct run_file *f, bool *has_routine_out, struc
     if (names.len == 0) {
         return DR_OK;
     }
-    const struct dr_sql_rows found = dr_sql_query(
-        x,
-        x->is_pg ? "SELECT proname, pronamespace = 'pg_catalog'::regnamespace OR proname LIKE "
-                   "'dblink%%' FROM pg_proc WHERE provolatile = 'v' AND proname IN (%s) AND "
-                   "proname !~ '" HARMLESS "' ORDER BY 2 DESC"
-                 : "SELECT ROUTINE_NAME, 0 FROM information_schema.ROUTINES WHERE ROUTINE_NAME "
-                   "IN (%s)",
-        names.data + 1);
+    const struct dr_sql_rows found = find_routines(x, names.data + strlen(","));
     *has_routine_out = found.count > 0;
-    return found.count > 0 && found.at[0][1].number != 0
-               ? refuse_writing(dr_sql_cell(&found, 0, 0), err)
-               : x->rc;
+    const bool is_unstoppable = found.count > 0 && found.at[0][1].number != 0;
+    if (is_unstoppable) {
+        return refuse_writing(dr_sql_cell(&found, 0, 0), err);
+    }
+    return x->rc;
 }
 
 /* Has the server check the query without running it. */
@@ -109,12 +121,14 @@ static enum dr_code validate(struct run_file *f, const char *sql)
     return x->rc;
 }
 
+/* "WHAT: the start of the SQL", on one line. */
 static const char *describe(struct run_file *f, const char *what, const char *sql)
 {
     DR_AUTO(str) struct dr_str text = {0};
     for (const char *at = sql; *at != '\0'; at++) {
         const bool is_blank = (unsigned char)*at <= ' ';
-        if (text.len >= ABOUT_BYTES && ((unsigned char)*at & 0xC0) != 0x80) {
+        const bool starts_character = ((unsigned char)*at & 0xC0) != 0x80;
+        if (text.len >= ABOUT_BYTES && starts_character) {
             dr_str_add(&text, "...");
             break;
         }
@@ -145,7 +159,8 @@ static bool may_differ_later(const struct run_file *f, const json_t *uses, bool 
     return run_uses_late_value(f->run, uses) || (f->changes > 0 && reads_tables);
 }
 
-/* Defines the variables. Those that are late get the step that will compute them. */
+/* Defines the variables in `found`. If they are late, `step` is the one that will compute them: it
+ * gets their keys, and so does run->late_keys. */
 static enum dr_code define(struct run_file *f, const json_t *found, json_t *step,
                            struct dr_err *err)
 {
@@ -159,9 +174,26 @@ static enum dr_code define(struct run_file *f, const json_t *found, json_t *step
             (void)json_object_del(f->variables, name);
         }
     }
-    return step == NULL ? DR_OK : dr_json_set(step, "keys", json_incref(keys), err);
+    if (step == NULL) {
+        return DR_OK;
+    }
+    return dr_json_set(step, "keys", json_incref(keys), err);
 }
 
+static enum dr_code add_assigning_step(struct run_file *f, const char *sql, const char *prefix,
+                                       json_t **out, struct dr_err *err)
+{
+    if (f->dialect == DR_SQL_MARIADB && f->is_after_update && calls(&f->syntax, RUN_ROW_COUNTS)) {
+        return dr_fail(err, DR_INPUT,
+                       "after an UPDATE, drover counts the rows that match, and ROW_COUNT() "
+                       "those that change; count them with a SELECT before the UPDATE");
+    }
+    DR_TRY(add_step(f, "assign", "set variables", sql, out, err));
+    return dr_json_set(*out, "prefix", json_string(prefix), err);
+}
+
+/* Runs the query now, and defines its variables. Also adds a step if their values may differ later.
+ */
 static enum dr_code read_variables(struct run_file *f, const char *sql, const char *prefix,
                                    struct dr_err *err)
 {
@@ -176,24 +208,21 @@ static enum dr_code read_variables(struct run_file *f, const char *sql, const ch
     }
     const bool is_late = may_differ_later(f, uses, has_routine);
     DR_AUTO(json) json_t *values = run_values_of(uses, f->run->values);
-    DR_TRY(is_late ? validate(f, sql) : DR_OK);
+    if (is_late) {
+        DR_TRY(validate(f, sql));
+    }
     const enum dr_code rc = run_evaluate_variables(&f->session, sql, prefix, values, found);
     if (rc == DR_READONLY) {
         return refuse_writing("a function of this query", err);
     }
     /* Today's rows need not suit a query that runs after other changes. */
-    if (rc != DR_OK && is_late && rc != DR_DENIED && dr_code_retry(rc) == DR_RETRY_NEVER) {
+    const bool may_be_due_to_rows =
+        rc != DR_OK && rc != DR_DENIED && dr_code_retry(rc) == DR_RETRY_NEVER;
+    if (is_late && may_be_due_to_rows) {
         (void)dr_sql_ignore_error(&f->session.x, rc);
     }
     if (is_late && dr_sql_ok(&f->session.x)) {
-        if (f->dialect == DR_SQL_MARIADB && f->is_after_update &&
-            calls(&f->syntax, RUN_ROW_COUNTS)) {
-            return dr_fail(err, DR_INPUT,
-                           "after an UPDATE, drover counts the rows that match, and ROW_COUNT() "
-                           "those that change; count them with a SELECT before the UPDATE");
-        }
-        DR_TRY(add_step(f, "assign", "set variables", sql, &step, err));
-        DR_TRY(dr_json_set(step, "prefix", json_string(prefix), err));
+        DR_TRY(add_assigning_step(f, sql, prefix, &step, err));
     }
     const enum dr_code outcome = f->session.x.rc;
     DR_TRY(define(f, found, step, err)); /* also after a failure, which would otherwise repeat */
@@ -207,7 +236,8 @@ enum dr_code run_read_assignment(struct run_file *f, const char *sql, struct dr_
 
 /* ---- checks ---- */
 
-/* Runs it briefly, to see whether it writes. Other errors may be due to today's rows. */
+/* Runs it briefly, to see whether it writes, and closes the session. Other errors may be due to
+ * today's rows. */
 static enum dr_code try_check(struct run_file *f, const char *sql, const json_t *uses,
                               bool is_validated, struct dr_err *err)
 {
@@ -237,8 +267,12 @@ static enum dr_code read_check(struct run_file *f, const char *sql, struct dr_er
     }
     const bool is_preparable =
         f->dialect != DR_SQL_MARIADB || !dr_syntax_is(&f->syntax, 0, "show explain describe desc");
-    DR_TRY(is_preparable ? validate(f, sql) : DR_OK);
-    DR_TRY(has_routine || !is_preparable ? try_check(f, sql, uses, is_preparable, err) : DR_OK);
+    if (is_preparable) {
+        DR_TRY(validate(f, sql));
+    }
+    if (has_routine || !is_preparable) {
+        DR_TRY(try_check(f, sql, uses, is_preparable, err));
+    }
     DR_TRY(add_step(f, "check", "check", sql, &step, err));
     /* In a transaction of PostgreSQL, an error also keeps the later statements from running. */
     const bool is_guard =
@@ -246,15 +280,17 @@ static enum dr_code read_check(struct run_file *f, const char *sql, struct dr_er
     return dr_json_set(step, "is_guard", json_boolean(is_guard), err);
 }
 
-/* The query as written, but for a FOR UPDATE at its end. */
+/* The query as written, but for a FOR UPDATE at its end. Warns if it leaves one out. */
 static const char *without_lock(struct run_file *f)
 {
     struct dr_syntax written;
-    const struct dr_node *lock = NULL;
-    if (dr_syntax_read_statement(f->dialect, f->entry->text, f->arena, &written, NULL) != DR_OK) {
+    const enum dr_code rc =
+        dr_syntax_read_statement(f->dialect, f->entry->text, f->arena, &written, NULL);
+    if (rc != DR_OK) {
         return f->entry->text;
     }
-    if ((lock = dr_node_child(written.root, DR_NODE_LOCK)) == NULL ||
+    const struct dr_node *lock = dr_node_child(written.root, DR_NODE_LOCK);
+    if (lock == NULL ||
         dr_syntax_find(&written, lock->from, written.count, "into") < written.count) {
         return dr_syntax_text(&written, 0, written.count);
     }
@@ -277,6 +313,21 @@ static bool assigns(struct run_file *f, const char *sql)
     return false;
 }
 
+/* Whether the query takes or releases a named lock, without FROM or INTO. */
+static bool only_locks(const struct dr_syntax *s)
+{
+    static const char functions[] =
+        "get_lock release_lock release_all_locks pg_advisory_lock pg_advisory_xact_lock "
+        "pg_try_advisory_lock pg_try_advisory_xact_lock pg_advisory_unlock pg_advisory_unlock_all";
+    return calls(s, functions) && !has_token(s, "from into", NULL);
+}
+
+static bool analyzes_change(const struct dr_syntax *s)
+{
+    return dr_syntax_is(s, 0, "explain describe desc") && has_token(s, "analyze analyse", NULL) &&
+           has_token(s, "delete update insert merge replace create execute", NULL);
+}
+
 enum dr_code run_read_query(struct run_file *f, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
@@ -284,14 +335,10 @@ enum dr_code run_read_query(struct run_file *f, struct dr_err *err)
     if (run_is_set_config(s)) {
         return run_read_postgres_set(f, err);
     }
-    if (calls(s, "get_lock release_lock release_all_locks pg_advisory_lock pg_advisory_xact_lock "
-                 "pg_try_advisory_lock pg_try_advisory_xact_lock pg_advisory_unlock "
-                 "pg_advisory_unlock_all") &&
-        !has_token(s, "from into", NULL) && *end == '\0') {
+    if (only_locks(s) && *end == '\0') {
         return run_pass_over(f, "drover locks only the rows of a batch");
     }
-    if (dr_syntax_is(s, 0, "explain describe desc") && has_token(s, "analyze analyse", NULL) &&
-        has_token(s, "delete update insert merge replace create execute", NULL)) {
+    if (analyzes_change(s)) {
         return dr_fail(err, DR_INPUT, "EXPLAIN ANALYZE would run the statement; leave out ANALYZE");
     }
     const char *sql = without_lock(f);
@@ -302,6 +349,8 @@ enum dr_code run_read_query(struct run_file *f, struct dr_err *err)
     if (!assigns(f, sql)) {
         return read_check(f, sql, err);
     }
-    DR_TRY(has_token(s, "into", NULL) ? DR_OK : read_check(f, sql, err));
+    if (!has_token(s, "into", NULL)) {
+        DR_TRY(read_check(f, sql, err)); /* SELECT @a := 1 also shows its rows */
+    }
     return read_variables(f, sql, "", err);
 }

@@ -52,7 +52,8 @@ enum dr_code run_load(struct dr_draft *d, struct dr_err *err); /* as dr_form.fin
 
 /* ---- file.c ---- */
 
-/* Fills run->steps, or fails with the first of the request's causes. */
+/* Fills run->steps, or fails with the first of the request's causes. Sets run->plain_job for a
+ * single change, and otherwise the request's "moment". Blocks for the server. */
 enum dr_code run_read_file(struct run *run, struct dr_err *err);
 
 /* Sets run->clock_us, unless it is set. */

@@ -36,7 +36,17 @@ static bool has_modes(const char *others, const char *modes, struct dr_arena *a)
     return true;
 }
 
-/* Sets *before_out and *after_out to the setting's values around its assignment. */
+static bool means_the_same(const char *name, const char *before, const char *after,
+                           struct dr_arena *a)
+{
+    if (dr_sql_is_word(name, "sql_mode")) {
+        return has_modes(before, after, a) && has_modes(after, before, a);
+    }
+    return strcmp(before, after) == 0;
+}
+
+/* Sets *before_out and *after_out to the setting's values around its assignment. Closes the session
+ * in which it has tried that. */
 static enum dr_code try_setting(struct run_file *f, const char *name, const char *value,
                                 const char **before_out, const char **after_out, struct dr_err *err)
 {
@@ -62,8 +72,11 @@ static enum dr_code read_limit(struct run_file *f, const char *name, const char 
 {
     const double unit_ms = dr_sql_is_word(name, "max_statement_time") ? 1000 : 1;
     const double ms = strtod(value, NULL) * unit_ms;
-    run_change_setting(f, "limit_ms",
-                       ms >= 1 && ms < INT32_MAX ? json_integer((json_int_t)ms) : NULL, false);
+    json_t *limit = NULL;
+    if (ms >= 1 && ms < INT32_MAX) {
+        limit = json_integer((json_int_t)ms);
+    }
+    run_change_setting(f, "limit_ms", limit, false);
     return run_pass_over(f, RUN_OWN_LIMIT);
 }
 
@@ -89,13 +102,18 @@ static enum dr_code read_value(struct run_file *f, const char *name, const char 
     }
     if (dr_sql_is_word(name, "autocommit")) {
         if (f->transaction.is_implied && !is_off) { /* that commits */
-            f->transaction.begun_at = f->transaction.changed_at = 0;
+            f->transaction.begun_at = 0;
+            f->transaction.changed_at = 0;
         }
         f->transaction.is_implied = is_off;
         return run_pass_over(f, "each batch is a transaction of its own");
     }
     if (dr_sql_is_word(name, "foreign_key_checks")) {
-        run_change_setting(f, "ignores_keys", is_off ? json_integer(f->entry->line) : NULL, false);
+        json_t *line = NULL;
+        if (is_off) {
+            line = json_integer(f->entry->line);
+        }
+        run_change_setting(f, "ignores_keys", line, false);
         return run_pass_over(f, "drover always respects foreign keys");
     }
     if (dr_sql_is_word(name,
@@ -103,10 +121,16 @@ static enum dr_code read_value(struct run_file *f, const char *name, const char 
         const char *charset = dr_arena_printf(f->arena, "%.*s", (int)strcspn(after, "_"), after);
         return run_read_encoding(f, charset, err);
     }
-    const bool is_same = dr_sql_is_word(name, "sql_mode") ? has_modes(before, after, f->arena) &&
-                                                                has_modes(after, before, f->arena)
-                                                          : strcmp(before, after) == 0;
-    return is_same ? run_pass_over(f, RUN_OWN_SETTING) : run_refuse_setting(name, err);
+    if (!means_the_same(name, before, after, f->arena)) {
+        return run_refuse_setting(name, err);
+    }
+    return run_pass_over(f, RUN_OWN_SETTING);
+}
+
+/* The position after token `i` if that is one of the words, and otherwise `i`. */
+static long skip_optional(const struct dr_syntax *s, long i, const char *words)
+{
+    return dr_syntax_is(s, i, words) ? i + 1 : i;
 }
 
 /* Reads "[SESSION] name = value", "@@session.name = value" or "NAMES utf8mb4". */
@@ -114,16 +138,18 @@ static enum dr_code read_item(struct run_file *f, long i, long upto, struct dr_e
 {
     const struct dr_syntax *s = &f->syntax;
     if (dr_syntax_is(s, i, "names charset character")) {
-        return run_read_encoding(f, dr_syntax_name(s, i + 1 + dr_syntax_is(s, i + 1, "set")), err);
+        return run_read_encoding(f, dr_syntax_name(s, skip_optional(s, i + 1, "set")), err);
     }
-    i += dr_syntax_is(s, i, "@") ? 2 : 0;
+    if (dr_syntax_is(s, i, "@")) {
+        i += 2; /* @@ */
+    }
     if (dr_sql_is_word(dr_syntax_name(s, i), "session local")) {
-        i += 1 + dr_syntax_is(s, i + 1, ".");
+        i = skip_optional(s, i + 1, ".");
     }
-    const long sign = i + 1 + dr_syntax_is(s, i + 1, ":");
+    const long sign = skip_optional(s, i + 1, ":");
     const char *name = dr_syntax_text(s, i, i + 1);
-    if (!dr_syntax_is(s, sign, "=") || sign + 1 >= upto || !dr_sql_is_name_byte(*name) ||
-        dr_sql_is_word(name, "password")) {
+    const bool has_value = dr_syntax_is(s, sign, "=") && sign + 1 < upto;
+    if (!has_value || !dr_sql_is_name_byte(*name) || dr_sql_is_word(name, "password")) {
         return dr_fail(err, DR_INPUT,
                        "SET %.40s cannot be run, because it does not set a value of the session; "
                        "remove it",
@@ -142,7 +168,7 @@ enum dr_code run_read_mysql_set(struct run_file *f, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
     DR_AUTO(str) struct dr_str variables = {0};
-    if (dr_syntax_is(s, 1 + dr_syntax_is(s, 1, "session local"), "transaction")) {
+    if (dr_syntax_is(s, skip_optional(s, 1, "session local"), "transaction")) {
         return run_read_set_transaction(f, err);
     }
     if (dr_syntax_find(s, 1, s->count, "delete update select") < s->count &&
@@ -156,10 +182,14 @@ enum dr_code run_read_mysql_set(struct run_file *f, struct dr_err *err)
                         dr_syntax_text(s, i, end));
         }
     }
-    DR_TRY(variables.len == 0 ? DR_OK : run_read_assignment(f, variables.data, err));
+    if (variables.len > 0) {
+        DR_TRY(run_read_assignment(f, variables.data, err));
+    }
     for (long i = 1, end; i < s->count; i = end + 1) {
         end = dr_syntax_find(s, i, s->count, ",");
-        DR_TRY(is_variable(s, i) ? DR_OK : read_item(f, i, end, err));
+        if (!is_variable(s, i)) {
+            DR_TRY(read_item(f, i, end, err));
+        }
     }
     return DR_OK;
 }
@@ -169,8 +199,12 @@ enum dr_code run_read_mysql_set(struct run_file *f, struct dr_err *err)
 enum dr_code run_use_database(struct run_file *f, const char *name, struct dr_err *err)
 {
     const bool is_own = strcmp(name, dr_or_empty(f->run->x.info->database)) == 0;
-    run_change_setting(f, "database", is_own ? NULL : json_string(name), false);
-    return is_own ? DR_OK : run_file_session(f, err); /* which fails if there is none */
+    if (is_own) {
+        run_change_setting(f, "database", NULL, false);
+        return DR_OK;
+    }
+    run_change_setting(f, "database", json_string(name), false);
+    return run_file_session(f, err); /* which fails if there is no such database */
 }
 
 /* A target of DELETE is an alias, unless the join has a table of that name without one. */
@@ -218,7 +252,8 @@ enum dr_code run_qualify(struct run_file *f, const char **out, struct dr_err *er
 {
     const struct dr_syntax *s = &f->syntax;
     const char *database = dr_json_get_text(f->settings, "database");
-    const char *rest = *out = f->entry->text;
+    const char *rest = f->entry->text;
+    *out = rest;
     DR_AUTO(str) struct dr_str text = {0};
     if (database == NULL) {
         return DR_OK;

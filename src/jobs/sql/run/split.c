@@ -14,6 +14,7 @@
 #include "sql/text/sqlscan.h"
 
 #define BLANKS " \t\r\n\f\v"
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
 
 enum { HEAD_TOKENS_MAX = 12 };
 
@@ -36,10 +37,14 @@ static const char *trimmed(const struct splitter *s, const char *from, const cha
     return dr_arena_printf(s->arena, "%.*s", (int)(upto - from), from);
 }
 
+/* Adds the entry that begins at `from`, unless it is empty, and counts the lines up to there. */
 static void add_entry(struct splitter *s, const char *from, struct dr_sql_run_entry entry)
 {
     for (; s->counted < from; s->counted++) {
-        s->line += *s->counted == '\n' || (*s->counted == '\r' && s->counted[1] != '\n');
+        const bool is_bare_return = *s->counted == '\r' && s->counted[1] != '\n';
+        if (*s->counted == '\n' || is_bare_return) {
+            s->line++;
+        }
     }
     entry.line = s->line;
     if (entry.text[0] != '\0') {
@@ -58,8 +63,11 @@ static bool is_executable(const struct splitter *s, const char *at)
 static bool is_skipped(const struct splitter *s, const char *comment)
 {
     const bool is_for_mariadb = comment[2] == 'M';
-    const char *digits = comment + 3 + is_for_mariadb;
-    const unsigned long version = dr_is_digit(*digits) ? strtoul(digits, NULL, 10) : 0;
+    const char *digits = comment + strlen(is_for_mariadb ? "/*M!" : "/*!");
+    unsigned long version = 0;
+    if (dr_is_digit(*digits)) {
+        version = strtoul(digits, NULL, 10);
+    }
     if (s->reading->is_mysql) {
         return is_for_mariadb || version > s->reading->version;
     }
@@ -75,15 +83,26 @@ static size_t comment_bytes(const struct splitter *s, const char *at)
         return dr_sql_scan_line(s->dialect, at);
     }
     const char *end = dr_sql_scan_block(s->dialect, at);
-    return end == NULL || (is_executable(s, at) && !is_skipped(s, at)) ? 0 : (size_t)(end - at);
+    if (end == NULL) {
+        return 0;
+    }
+    const bool is_code = is_executable(s, at) && !is_skipped(s, at);
+    return is_code ? 0 : (size_t)(end - at);
 }
 
+/* Moves s->at past blanks, comments and byte order marks. */
 static void skip_gap(struct splitter *s)
 {
-    for (size_t bytes = 1; bytes > 0; s->at += bytes) {
+    size_t bytes = 0;
+    do {
         s->at += strspn(s->at, BLANKS);
-        bytes = dr_starts_with(s->at, "\xEF\xBB\xBF") ? 3 : comment_bytes(s, s->at);
-    }
+        if (dr_starts_with(s->at, BYTE_ORDER_MARK)) {
+            bytes = strlen(BYTE_ORDER_MARK);
+        } else {
+            bytes = comment_bytes(s, s->at);
+        }
+        s->at += bytes;
+    } while (bytes > 0);
 }
 
 /* ---- commands ---- */
@@ -92,13 +111,19 @@ static void skip_gap(struct splitter *s)
 static const char *end_of_command(const struct splitter *s, const char *at)
 {
     const char *end = at + strcspn(at, "\r\n");
+    if (s->dialect != DR_SQL_POSTGRES) {
+        return end;
+    }
     bool is_quoted = false;
-    for (at++; s->dialect == DR_SQL_POSTGRES && at < end; at++) {
+    for (at++; at < end; at++) {
         if (*at == '\\' && !is_quoted) {
             return at;
         }
-        is_quoted ^= *at == '\'';
-        at += *at == '\\';
+        if (*at == '\'') {
+            is_quoted = !is_quoted;
+        } else if (*at == '\\') {
+            at++; /* it escapes the next byte */
+        }
     }
     return end;
 }
@@ -123,6 +148,7 @@ static bool is_command(const struct splitter *s)
            (dr_sql_token_is(word, "use") && !has_delimiter);
 }
 
+/* Adds the command at s->at, and moves past it. MySQL's DELIMITER only changes s->delimiter. */
 static void read_command(struct splitter *s)
 {
     const char *from = s->at;
@@ -130,11 +156,16 @@ static void read_command(struct splitter *s)
     const struct dr_sql_token word = {from, strcspn(from, BLANKS)};
     const char *semicolon = memchr(from, ';', (size_t)(end - from));
     const bool is_mysql = s->dialect == DR_SQL_MARIADB;
-    s->at = end + (dr_starts_with(end, "\\\\") ? 2 : 0);
+    s->at = end;
+    if (dr_starts_with(end, "\\\\")) { /* psql's separator, after which SQL may follow */
+        s->at += 2;
+    }
     if (is_mysql && dr_sql_token_is(word, "delimiter")) {
         const char *given = from + word.len + strspn(from + word.len, " \t");
         const size_t bytes = strcspn(given, BLANKS);
-        s->delimiter = bytes > 0 ? trimmed(s, given, given + bytes) : s->delimiter;
+        if (bytes > 0) {
+            s->delimiter = trimmed(s, given, given + bytes);
+        }
         return;
     }
     if (is_mysql && semicolon != NULL) {
@@ -142,7 +173,8 @@ static void read_command(struct splitter *s)
         s->at = semicolon + 1;
     }
     const bool is_sql = is_mysql && dr_sql_token_is(word, "use");
-    add_entry(s, from, (struct dr_sql_run_entry){0, trimmed(s, from, end), !is_sql, NULL});
+    const struct dr_sql_run_entry entry = {.text = trimmed(s, from, end), .is_command = !is_sql};
+    add_entry(s, from, entry);
 }
 
 /* ---- statements ---- */
@@ -158,8 +190,10 @@ static bool may_have_body(const struct splitter *s)
         return s->dialect == DR_SQL_MARIADB &&
                dr_sql_token_is(dr_sql_scan_after(s->dialect, t), "not");
     }
-    const bool is_create = dr_sql_token_is(t, "create");
-    for (int i = 0; is_create && i < HEAD_TOKENS_MAX && t.len > 0; i++) {
+    if (!dr_sql_token_is(t, "create")) {
+        return false;
+    }
+    for (int i = 0; i < HEAD_TOKENS_MAX && t.len > 0; i++) {
         t = dr_sql_scan_after(s->dialect, t);
         if (dr_sql_token_is(t, "trigger function procedure event table index view ( ;")) {
             return dr_sql_token_is(t, "trigger function procedure event");
@@ -184,16 +218,23 @@ static int depth_change(const struct splitter *s, struct dr_sql_token before, st
 static size_t piece_bytes(const struct splitter *s, const char *at)
 {
     const size_t bytes = dr_sql_scan_bytes(s->dialect, at);
-    const char *inner = s->dialect == DR_SQL_MARIADB && dr_sql_is_name_byte(*at)
-                            ? memmem(at + 1, bytes - 1, s->delimiter, strlen(s->delimiter))
-                            : NULL;
+    if (s->dialect != DR_SQL_MARIADB || !dr_sql_is_name_byte(*at)) {
+        return bytes;
+    }
+    const char *inner = memmem(at + 1, bytes - 1, s->delimiter, strlen(s->delimiter));
     return inner != NULL ? (size_t)(inner - at) : bytes;
 }
 
+/* Whether a command of the client ends the statement here, as \g does. */
 static bool is_sending_command(const struct splitter *s, const char *at)
 {
-    return *at == '\\' && (s->dialect == DR_SQL_POSTGRES ||
-                           (s->dialect == DR_SQL_MARIADB && (at[1] == 'g' || at[1] == 'G')));
+    if (*at != '\\') {
+        return false;
+    }
+    if (s->dialect == DR_SQL_MARIADB) {
+        return at[1] == 'g' || at[1] == 'G';
+    }
+    return s->dialect == DR_SQL_POSTGRES;
 }
 
 static const char *end_of_statement(const struct splitter *s)
@@ -202,8 +243,10 @@ static const char *end_of_statement(const struct splitter *s)
     struct dr_sql_token before = {s->at, 0};
     const char *at = s->at;
     int depth = 0;
-    while (*at != '\0' && !is_sending_command(s, at) &&
-           (depth > 0 || !dr_starts_with(at, s->delimiter))) {
+    while (*at != '\0' && !is_sending_command(s, at)) {
+        if (depth <= 0 && dr_starts_with(at, s->delimiter)) {
+            break;
+        }
         const struct dr_sql_token t = {at, piece_bytes(s, at)};
         if (has_body && !isspace((unsigned char)*at)) {
             depth += depth_change(s, before, t);
@@ -217,7 +260,10 @@ static const char *end_of_statement(const struct splitter *s)
 /* A dump wraps whole statements in executable comments. */
 static const char *unwrap(const struct splitter *s, const char *text)
 {
-    const char *close = is_executable(s, text) ? strstr(text, "*/") : NULL;
+    if (!is_executable(s, text)) {
+        return text;
+    }
+    const char *close = strstr(text, "*/");
     if (close == NULL || close[2] != '\0') {
         return text;
     }
@@ -233,20 +279,31 @@ static void skip_copied_rows(struct splitter *s, const char *text)
     if (s->dialect == DR_SQL_POSTGRES && dr_sql_token_is(first, "copy") &&
         dr_sql_scan_find(s->dialect, text, "stdin") != NULL) {
         const char *end = strstr(s->at, "\n\\.");
-        s->at = end != NULL ? end + strlen("\n\\.") : s->at + strlen(s->at);
+        if (end != NULL) {
+            s->at = end + strlen("\n\\.");
+        } else {
+            s->at += strlen(s->at);
+        }
     }
 }
 
+/* Adds the statement at s->at, and moves past it and what ends it. */
 static void read_statement(struct splitter *s)
 {
     const char *from = s->at;
     const char *end = end_of_statement(s);
     struct dr_sql_run_entry entry = {.text = unwrap(s, trimmed(s, from, end))};
     if (is_sending_command(s, end)) {
-        s->at = s->dialect == DR_SQL_POSTGRES ? end_of_command(s, end) : end + 2;
+        if (s->dialect == DR_SQL_POSTGRES) {
+            s->at = end_of_command(s, end);
+        } else {
+            s->at = end + strlen("\\g");
+        }
         entry.end = trimmed(s, end, s->at);
+    } else if (*end == '\0') {
+        s->at = end;
     } else {
-        s->at = *end == '\0' ? end : end + strlen(s->delimiter);
+        s->at = end + strlen(s->delimiter);
     }
     add_entry(s, from, entry);
     skip_copied_rows(s, entry.text);
@@ -255,8 +312,15 @@ static void read_statement(struct splitter *s)
 struct dr_sql_run_entries dr_sql_run_split(const struct dr_sql_reading *reading, const char *text,
                                            struct dr_arena *a)
 {
-    struct splitter s = {reading,   reading->dialect, a, .at = text, .counted = text,
-                         .line = 1, .delimiter = ";"};
+    struct splitter s = {
+        .reading = reading,
+        .dialect = reading->dialect,
+        .arena = a,
+        .at = text,
+        .counted = text,
+        .line = 1,
+        .delimiter = ";",
+    };
     for (skip_gap(&s); *s.at != '\0'; skip_gap(&s)) {
         if (is_command(&s)) {
             read_command(&s);

@@ -28,23 +28,34 @@ static enum dr_code load_computed(const struct run_turn *turn, json_t **out, str
     DR_AUTO(free) char *text = NULL;
     const char *name = dr_arena_printf(turn->arena, DOCUMENT, (long long)turn->lease->op_id);
     DR_TRY(dr_queue_load_document(turn->env->queue, name, &document, err));
+    if (document == NULL) {
+        *out = json_object();
+        return DR_OK;
+    }
     const char *sealed = dr_json_get_text(document, "sealed");
     if (sealed == NULL) {
-        *out = document == NULL ? json_object() : dr_json_share(document, "values");
+        *out = dr_json_share(document, "values");
         return DR_OK;
     }
     DR_TRY(dr_cipher_open_text(&turn->lease->key, "variables", sealed, &text, err));
     return dr_json_parse_upto(name, text, strlen(text), strlen(text), out, err);
 }
 
+/* The values may come from rows, so they are encrypted if the operation has a key. */
+static json_t *make_document(const struct dr_cipher_key *key, json_t *values)
+{
+    if (!key->is_set) {
+        return json_pack("{s:O}", "values", values);
+    }
+    DR_AUTO(free) char *plain = dr_json_text(values);
+    DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, "variables", plain);
+    return json_pack("{s:s}", "sealed", sealed);
+}
+
+/* Replaces the document in the queue, if the step still has its lease. */
 static enum dr_code save_computed(const struct run_turn *turn, json_t *values, struct dr_err *err)
 {
-    const struct dr_cipher_key *key = &turn->lease->key;
-    DR_AUTO(free) char *plain = dr_json_text(values);
-    DR_AUTO(free) char *sealed = key->is_set ? dr_cipher_seal_text(key, "variables", plain) : NULL;
-    DR_AUTO(json)
-    json_t *document =
-        key->is_set ? json_pack("{s:s}", "sealed", sealed) : json_pack("{s:O}", "values", values);
+    DR_AUTO(json) json_t *document = make_document(&turn->lease->key, values);
     DR_AUTO(free) char *text = dr_json_text(document);
     const char *name = dr_arena_printf(turn->arena, DOCUMENT, (long long)turn->lease->op_id);
     DR_TRY(turn->env->still_mine(turn->env->arg, err));
@@ -78,11 +89,15 @@ static enum dr_code count_rows(const struct run_turn *turn, int64_t steps, uint6
     DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
     for (int64_t id = turn->lease->step_id - steps; id < turn->lease->step_id; id++) {
         DR_TRY(dr_queue_next_child(turn->env->queue, turn->lease->op_id, id, 0, child, err));
-        *out += child->id != 0 ? child->items_done : 0;
+        if (child->id != 0) {
+            *out += child->items_done;
+        }
     }
     return DR_OK;
 }
 
+/* Gives the step's SQL, with the number of changed rows in place of row_count(), and {NAME: TEXT}
+ * for its variables. DR_CONFLICT if one of those has no value. */
 static enum dr_code prepare(const struct run_turn *turn, const char **sql_out, json_t **values_out,
                             struct dr_err *err)
 {
@@ -141,23 +156,27 @@ static int64_t limit_of(const struct run_turn *turn)
     return ms > 0 && ms < CHECK_MS_MAX ? ms : CHECK_MS_MAX;
 }
 
-/* The server's message may quote a row, so only the glimpse has it. */
+/* Records that a check has failed. DR_CONFLICT if that stops the file; otherwise the operation gets
+ * a warning. The server's message may quote a row, so only the glimpse has it. */
 static enum dr_code report_failure(const struct run_turn *turn, const struct dr_err *why,
                                    bool is_slow, struct dr_err *err)
 {
-    char took[32];
-    const bool is_final = !is_slow && dr_code_retry(why->code) == DR_RETRY_NEVER;
     dr_glimpses_add(turn->lease->op_id, json_pack("{s:i, s:s}", "line", line_of(turn), "error",
                                                   is_slow ? "it timed out" : why->msg));
-    if (why->code == DR_READONLY || (is_final && dr_json_get_flag(turn->command, "is_guard"))) {
-        return dr_fail(
-            err, DR_CONFLICT, "the check of line %d %s; run it by hand to see why", line_of(turn),
-            why->code == DR_READONLY ? "tried to write" : "failed, and the file stops at an error");
+    const bool has_tried_to_write = why->code == DR_READONLY;
+    const bool is_final = !is_slow && dr_code_retry(why->code) == DR_RETRY_NEVER;
+    if (has_tried_to_write || (is_final && dr_json_get_flag(turn->command, "is_guard"))) {
+        const char *reason =
+            has_tried_to_write ? "tried to write" : "failed, and the file stops at an error";
+        return dr_fail(err, DR_CONFLICT, "the check of line %d %s; run it by hand to see why",
+                       line_of(turn), reason);
     }
-    const char *what =
-        is_slow ? dr_arena_printf(turn->arena, "was stopped after %s",
-                                  dr_human_ms((uint64_t)limit_of(turn), took, sizeof took))
-                : "failed";
+    const char *what = "failed";
+    if (is_slow) {
+        char took[32];
+        what = dr_arena_printf(turn->arena, "was stopped after %s",
+                               dr_human_ms((uint64_t)limit_of(turn), took, sizeof took));
+    }
     const char *note = dr_arena_printf(turn->arena, "the check of line %d %s, and the file went on",
                                        line_of(turn), what);
     return dr_queue_note(turn->env->queue, turn->lease->op_id, DR_NOTE_WARNING, note, err);
@@ -170,31 +189,47 @@ enum dr_code run_check(const struct run_turn *turn, struct dr_err *err)
     struct dr_err why = {0};
     const char *sql = NULL;
     const enum dr_code prepared = prepare(turn, &sql, &values, &why);
+    if (prepared == DR_CONFLICT) {
+        return report_failure(turn, &why, false, err);
+    }
     if (prepared != DR_OK) {
-        return prepared == DR_CONFLICT ? report_failure(turn, &why, false, err)
-                                       : dr_fail(err, prepared, "%s", why.msg);
+        return dr_fail(err, prepared, "%s", why.msg);
     }
     DR_TRY(run_turn_session(turn, &session, err));
     session.x.err = &why;
     const dr_mono_ms began = dr_mono_now();
-    if (run_evaluate_check(&session, sql, values, limit_of(turn), &result) != DR_OK) {
-        return report_failure(turn, &why, dr_mono_now() - began >= limit_of(turn), err);
+    const enum dr_code rc = run_evaluate_check(&session, sql, values, limit_of(turn), &result);
+    if (rc != DR_OK) {
+        const bool is_slow = dr_mono_now() - began >= limit_of(turn);
+        return report_failure(turn, &why, is_slow, err);
     }
     DR_TRY(dr_json_set(result, "line", json_integer(line_of(turn)), err));
     dr_glimpses_add(turn->lease->op_id, json_incref(result));
     return DR_OK;
 }
 
+/* The text without its quotes, if one pair encloses all of it. */
+static const char *unquote(const char *text, struct dr_arena *a)
+{
+    if (*text != '\'' && *text != '"') {
+        return text;
+    }
+    const char *close = strchr(text + 1, *text);
+    if (close == NULL || close[1] != '\0') {
+        return text;
+    }
+    return dr_arena_printf(a, "%.*s", (int)(close - text) - 1, text + 1);
+}
+
 enum dr_code run_echo(const struct run_turn *turn, struct dr_err *err)
 {
     DR_AUTO(json) json_t *values = NULL;
     const char *text = dr_json_get_string(turn->command, "sql");
-    if (prepare(turn, &text, &values, NULL) == DR_OK) {
+    const enum dr_code rc = prepare(turn, &text, &values, NULL);
+    if (rc == DR_OK) {
         text = dr_sql_run_fill(turn->dialect, text, values, turn->arena);
     }
-    const bool is_quoted = (*text == '\'' || *text == '"') && strchr(text + 1, *text) != NULL &&
-                           strchr(text + 1, *text)[1] == '\0';
-    text = is_quoted ? dr_arena_printf(turn->arena, "%.*s", (int)strlen(text) - 2, text + 1) : text;
+    text = unquote(text, turn->arena);
     dr_glimpses_add(turn->lease->op_id,
                     json_pack("{s:i, s:s}", "line", line_of(turn), "text", text));
     return DR_OK;

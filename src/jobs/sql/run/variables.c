@@ -13,6 +13,7 @@
 
 /* ---- in a statement ---- */
 
+/* Whether the token follows the one before it without a gap. */
 static bool is_joined(const struct dr_syntax *s, long i)
 {
     const struct dr_sql_token before = dr_syntax_token(s, i - 1);
@@ -29,7 +30,8 @@ static bool is_quoted(const struct dr_syntax *s, long i)
     return dr_syntax_token(s, i).len > 2 && strchr("'\"`", *s->token[i].at) != NULL;
 }
 
-/* Returns the position after the variable at `i`, or `i` if there is none. */
+/* Returns the position after the variable at `i`, and sets its name and quote in *out. Returns `i`
+ * if there is none. */
 static long read_psql(const struct dr_syntax *s, long i, struct dr_sql_run_mention *out)
 {
     const bool is_cast = is_joined(s, i) && dr_syntax_is(s, i - 1, ":");
@@ -58,38 +60,72 @@ static long read_mysql(const struct dr_syntax *s, long i, struct dr_sql_run_ment
         end++;
     }
     const bool has_quotes = end == i + 1 && is_joined(s, end) && is_quoted(s, end);
-    const char *name = dr_arena_lower(s->arena, has_quotes ? dr_syntax_name(s, end)
-                                                           : dr_syntax_text(s, i + 1, end));
-    out->name = name;
-    return *name == '\0' ? i : end + has_quotes;
+    const char *name = NULL;
+    if (has_quotes) {
+        name = dr_syntax_name(s, end);
+        end++;
+    } else {
+        name = dr_syntax_text(s, i + 1, end);
+    }
+    out->name = dr_arena_lower(s->arena, name);
+    return *name == '\0' ? i : end;
+}
+
+static long read_variable(const struct dr_syntax *s, long i, struct dr_sql_run_mention *out)
+{
+    if (s->dialect == DR_SQL_MARIADB) {
+        return read_mysql(s, i, out);
+    }
+    return read_psql(s, i, out);
+}
+
+/* Whether MySQL's variable at those tokens gets a value from SET or :=. `depth` counts the open
+ * parentheses. */
+static bool is_set_or_assigned(const struct dr_syntax *s, long from, long upto, long depth)
+{
+    const bool is_item_of_set =
+        dr_syntax_is(s, 0, "set") && depth == 0 && dr_syntax_is(s, from - 1, "set ,");
+    const bool has_sign = dr_syntax_is(s, upto, ":") && dr_syntax_is(s, upto + 1, "=");
+    return is_item_of_set || has_sign;
 }
 
 struct dr_sql_run_mentions dr_sql_run_find_variables(enum dr_dialect dialect, const char *sql,
                                                      struct dr_arena *a)
 {
     struct dr_sql_run_mentions list = {0};
-    struct dr_syntax s;
-    if (dialect == DR_SQL_SQLITE || strchr(sql, dialect == DR_SQL_MARIADB ? '@' : ':') == NULL) {
+    const char sign = dialect == DR_SQL_MARIADB ? '@' : ':';
+    if (dialect == DR_SQL_SQLITE || strchr(sql, sign) == NULL) {
         return list;
     }
     /* The tokens are there even if a variable holds a parenthesis that is missing here. */
-    (void)(dr_syntax_read_statement(dialect, sql, a, &s, NULL) == DR_OK);
-    long depth = 0, into = DR_NO_TOKEN;
+    struct dr_syntax s;
+    const enum dr_code ignored = dr_syntax_read_statement(dialect, sql, a, &s, NULL);
+    (void)ignored;
+
+    long depth = 0;
+    long into_target = DR_NO_TOKEN; /* where the next variable of an INTO would stand */
     for (long i = 0; i < s.count; i++) {
+        if (dr_syntax_is(&s, i, "(")) {
+            depth++;
+        } else if (dr_syntax_is(&s, i, ")")) {
+            depth--;
+        } else if (dr_syntax_is(&s, i, "into")) {
+            into_target = i + 1;
+        }
         struct dr_sql_run_mention m = {.from = s.token[i].at};
-        const long end = dialect == DR_SQL_MARIADB ? read_mysql(&s, i, &m) : read_psql(&s, i, &m);
-        depth += (long)dr_syntax_is(&s, i, "(") - (long)dr_syntax_is(&s, i, ")");
-        into = dr_syntax_is(&s, i, "into") ? i + 1 : into;
+        const long end = read_variable(&s, i, &m);
         if (end == i) {
             continue;
         }
-        const bool is_item =
-            dr_syntax_is(&s, 0, "set") && depth == 0 && dr_syntax_is(&s, i - 1, "set ,");
-        const bool has_sign = dr_syntax_is(&s, end, ":") && dr_syntax_is(&s, end + 1, "=");
-        m.is_assigned = dialect == DR_SQL_MARIADB && (is_item || has_sign || i == into);
+        const bool follows_into = i == into_target;
+        if (follows_into && dr_syntax_is(&s, end, ",")) {
+            into_target = end + 1;
+        }
+        if (dialect == DR_SQL_MARIADB) {
+            m.is_assigned = follows_into || is_set_or_assigned(&s, i, end, depth);
+        }
         m.is_operand = dr_syntax_is(&s, i - 1, "+ - * /") || dr_syntax_is(&s, end, "+ - * /");
         m.upto = s.token[end - 1].at + s.token[end - 1].len;
-        into = i == into && dr_syntax_is(&s, end, ",") ? end + 1 : into;
         DR_ARRAY_GROW_IN(a, list.at, list.count, list.room);
         list.at[list.count++] = m;
         i = end - 1;
@@ -97,6 +133,7 @@ struct dr_sql_run_mentions dr_sql_run_find_variables(enum dr_dialect dialect, co
     return list;
 }
 
+/* The literal without any DR_SQL_RUN_WIDE around it. */
 static const char *narrow(const char *literal, struct dr_arena *a)
 {
     if (!dr_starts_with(literal, DR_SQL_RUN_WIDE)) {
@@ -104,6 +141,19 @@ static const char *narrow(const char *literal, struct dr_arena *a)
     }
     literal += strlen(DR_SQL_RUN_WIDE);
     return dr_arena_printf(a, "%.*s", (int)strcspn(literal, ","), literal);
+}
+
+/* Whether a value could merge with the end of `sql`, into one word or the start of a comment. */
+static bool needs_gap(enum dr_dialect dialect, const struct dr_str *sql)
+{
+    if (sql->len == 0) {
+        return false;
+    }
+    const char last = sql->data[sql->len - 1];
+    if (dialect == DR_SQL_MARIADB) {
+        return dr_sql_is_name_byte(last);
+    }
+    return last == '-';
 }
 
 static void add_value(const struct dr_sql_run_mention *m, enum dr_dialect dialect,
@@ -119,12 +169,20 @@ static void add_value(const struct dr_sql_run_mention *m, enum dr_dialect dialec
     } else if (m->quote == '\'') {
         dr_sql_quote_text(out, dialect, value);
     } else {
-        /* Two tokens must not become one word, or the start of a comment. */
-        const char before = out->len > 0 ? out->data[out->len - 1] : ' ';
-        const bool needs_gap =
-            dialect == DR_SQL_MARIADB ? dr_sql_is_name_byte(before) : before == '-';
-        dr_str_addf(out, "%s%s", needs_gap ? " " : "", value);
+        if (needs_gap(dialect, out)) {
+            dr_str_addc(out, ' ');
+        }
+        dr_str_add(out, value);
     }
+}
+
+/* `start` and then `rest`. It is `rest` itself if `start` is empty. */
+static const char *join_rest(const struct dr_str *start, const char *rest, struct dr_arena *a)
+{
+    if (start->len == 0) {
+        return rest;
+    }
+    return dr_arena_printf(a, "%s%s", start->data, rest);
 }
 
 const char *dr_sql_run_fill(enum dr_dialect dialect, const char *sql, const json_t *values,
@@ -135,15 +193,18 @@ const char *dr_sql_run_fill(enum dr_dialect dialect, const char *sql, const json
     for (size_t i = 0; i < list.count; i++) {
         const struct dr_sql_run_mention *m = &list.at[i];
         const json_t *value = json_object_get(values, m->name);
-        if (value != NULL) {
-            dr_str_addn(&out, sql, (size_t)(m->from - sql));
-            const char *text = json_string_value(value);
-            const bool may_be_wide = dialect == DR_SQL_MARIADB && text != NULL && !m->is_operand;
-            add_value(m, dialect, may_be_wide ? narrow(text, a) : text, &out);
-            sql = m->upto;
+        if (value == NULL) {
+            continue;
         }
+        const char *text = json_string_value(value);
+        if (dialect == DR_SQL_MARIADB && text != NULL && !m->is_operand) {
+            text = narrow(text, a);
+        }
+        dr_str_addn(&out, sql, (size_t)(m->from - sql));
+        add_value(m, dialect, text, &out);
+        sql = m->upto;
     }
-    return out.len == 0 ? sql : dr_arena_printf(a, "%s%s", out.data, sql);
+    return join_rest(&out, sql, a);
 }
 
 const char *dr_sql_run_fill_calls(enum dr_dialect dialect, const char *sql, const char *functions,
@@ -151,7 +212,8 @@ const char *dr_sql_run_fill_calls(enum dr_dialect dialect, const char *sql, cons
 {
     DR_AUTO(str) struct dr_str out = {0};
     struct dr_syntax s;
-    if (dr_syntax_read_statement(dialect, sql, a, &s, NULL) != DR_OK) {
+    const enum dr_code rc = dr_syntax_read_statement(dialect, sql, a, &s, NULL);
+    if (rc != DR_OK) {
         return sql;
     }
     for (long i = 0; i < s.count; i++) {
@@ -161,26 +223,36 @@ const char *dr_sql_run_fill_calls(enum dr_dialect dialect, const char *sql, cons
             sql = s.token[i + 2].at + 1;
         }
     }
-    return out.len == 0 ? sql : dr_arena_printf(a, "%s%s", out.data, sql);
+    return join_rest(&out, sql, a);
 }
 
 /* ---- in a file ---- */
+
+static bool may_assign_from_table(enum dr_dialect dialect, const struct dr_sql_run_entry *entry,
+                                  struct dr_arena *a)
+{
+    const char *sql = entry->text;
+    const struct dr_sql_token first = {sql, dr_sql_scan_bytes(dialect, sql)};
+    if (dr_sql_token_is(first, "delete update")) {
+        return false; /* drover does not keep what those assign */
+    }
+    const struct dr_sql_run_mentions list = dr_sql_run_find_variables(dialect, sql, a);
+    bool assigns = entry->end != NULL && dr_starts_with(entry->end, "\\gset");
+    for (size_t i = 0; i < list.count; i++) {
+        assigns |= list.at[i].is_assigned;
+    }
+    const bool names_table = dr_sql_scan_find(dialect, sql, "from table") != NULL;
+    /* A variable of psql may hold any SQL. */
+    const bool may_hide_table = dialect == DR_SQL_POSTGRES && list.count > 0;
+    return assigns && (names_table || may_hide_table);
+}
 
 bool dr_sql_run_may_keep_row(const struct dr_sql_reading *reading, const char *file,
                              struct dr_arena *a)
 {
     const struct dr_sql_run_entries entries = dr_sql_run_split(reading, file, a);
     for (size_t i = 0; i < entries.count; i++) {
-        const char *sql = entries.at[i].text;
-        const struct dr_sql_run_mentions list = dr_sql_run_find_variables(reading->dialect, sql, a);
-        const struct dr_sql_token first = {sql, dr_sql_scan_bytes(reading->dialect, sql)};
-        bool assigns = entries.at[i].end != NULL && dr_starts_with(entries.at[i].end, "\\gset");
-        bool has_table = dr_sql_scan_find(reading->dialect, sql, "from table") != NULL;
-        for (size_t k = 0; k < list.count; k++) {
-            assigns |= list.at[k].is_assigned;
-            has_table |= reading->dialect == DR_SQL_POSTGRES; /* psql's may hold any SQL */
-        }
-        if (assigns && has_table && !dr_sql_token_is(first, "delete update")) {
+        if (may_assign_from_table(reading->dialect, &entries.at[i], a)) {
             return true;
         }
     }
