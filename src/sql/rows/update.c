@@ -495,11 +495,12 @@ static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto
     if (w->row_count > 1) {
         return dr_fail(err, DR_BUSY, "the server rejects a row of the batch");
     }
+    const char *key = dr_sql_row_key(&w->shape, w->rows, w->x.arena);
+    const char *details = dr_arena_printf(w->x.arena, "%s: %.400s", dr_or_empty(key), err->msg);
     return dr_fail(err, DR_REFUSED,
-                   "%s: the row %s cannot be updated, and is unchanged: %.400s; correct the row or "
-                   "the expression",
-                   w->u->range->collection,
-                   dr_redact(dr_sql_row_key(&w->shape, w->rows, w->x.arena)), dr_redact(err->msg));
+                   "%s: a row cannot be updated, and is unchanged: %s; correct the row or the "
+                   "expression",
+                   w->u->range->collection, dr_redact(details));
 }
 
 static uint64_t rows_per_statement(const struct updating *w)

@@ -388,6 +388,17 @@ def errors_quote_no_keys(folder):
         assert "withheld" in seen and "zoe@" not in seen, seen
 
 
+def a_rejected_update_shows_its_row_only_with_rows(folder):
+    with contextlib.closing(sqlite3.connect(folder.path / "app.db")) as db:
+        db.executescript("""CREATE TABLE people (mail text PRIMARY KEY, age int CONSTRAINT is_alive CHECK (age < 150));
+                            INSERT INTO people VALUES ('a', 1), ('zoe@example.org', 99)""")
+    job = purge("shop", table="people", where="mail > 'a'") | {"kind": "sql.update", "set": ["age = age * 2"]}
+    with daemon(folder) as caller:
+        text = caller.ask("operate+rows", "/plans", {"job": job})[1]
+        assert "zoe@" in text and "is_alive" in text and "withheld" not in text, text
+        assert "zoe@" not in caller.ask("operate", "/plans", {"job": job})[1]
+
+
 def a_statement_brings_no_second_one(folder):
     """The daemon checks only the first word."""
     folder.json("table", "create", "t", "--columns", "id INTEGER PRIMARY KEY", "--shards", "1", "--rf", "1",
