@@ -77,7 +77,7 @@ struct dr_cli {
     struct dr_served *served; /* this is a daemon that runs a client's command; else NULL */
 };
 
-/* command_table.c: parses argv[1..] into *args, which is c->args, and finds the command. */
+/* read_command.c: parses argv[1..] into *args, which is c->args, and finds the command. */
 DR_MUST enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *argv,
                                          const struct dr_option *global, struct dr_args *args,
                                          struct dr_err *err);
@@ -352,6 +352,10 @@ DR_CLI_ACTION(dr_cli_pause);
 DR_CLI_ACTION(dr_cli_resume);
 DR_CLI_ACTION(dr_cli_stop_op);
 DR_CLI_ACTION(dr_cli_stop_now);
+/* Runs a rollback that was asked for, or follows its owner and takes over if the owner dies. In a
+ * daemon it only sets c->served->follow_id, and the client follows. */
+DR_MUST enum dr_code dr_cli_undo_to_the_end(struct dr_cli *c, const struct dr_op *op,
+                                            struct dr_err *err);
 /* A whole rollback that is confirmed already. */
 DR_MUST enum dr_code dr_cli_undo(struct dr_cli *c, const struct dr_op *op, struct dr_err *err);
 DR_CLI_ACTION(dr_cli_rollback);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs the pool or follows another process, and shows progress and the result. The pool calls its
  * tick on this thread, so nothing here is shared. */
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -18,7 +17,6 @@
 #include "engine/operation/parts.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/history.h"
-#include "engine/queue/legal_holds.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
 #include "engine/queue/reclaimed.h"
@@ -212,13 +210,6 @@ static void finish_line(struct watcher *w)
     close_line(w);
 }
 
-/* From here on, Ctrl-C finishes the current batch, and a closed pipe does not kill the work. */
-void dr_cli_become_graceful(struct dr_cli *c)
-{
-    (void)signal(SIGPIPE, SIG_IGN);
-    atomic_store(&c->stop->is_graceful, true);
-}
-
 /* Whoever rolls one operation back may need the archive of the next one too. */
 static bool may_expire_archives(struct dr_cli *c, int64_t op_id)
 {
@@ -382,12 +373,6 @@ enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, int64_t op_id,
                                    const struct dr_pool_choice *choice, struct dr_err *err)
 {
     return work(c, op_id, false, choice, err);
-}
-
-bool dr_cli_is_stop_asked(void *arg)
-{
-    const struct dr_cli *c = arg;
-    return atomic_load(&c->stop->is_asked);
 }
 
 enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_pause,

@@ -16,7 +16,7 @@ void dr_cli_redirect(FILE *out, FILE *messages);
 
 /* colour.c: writes lines for people, in colour if `to` is this process's terminal. */
 void dr_cli_write(const char *text, FILE *to);
-/* context.c: the same for one line on standard output, which may suggest a command. */
+/* print.c: the same for one line on standard output, which may suggest a command. */
 void dr_cli_put_line(const char *fmt, ...) DR_PRINTF(1, 2);
 void dr_cli_choose_colour(bool is_json);
 
