@@ -7,10 +7,13 @@
 #include <unistd.h>
 
 #include "base/redact.h"
-#include "cli/policy_cmd.h"
-#include "cli/remote_private.h"
-#include "cli/served.h"
+#include "cli/commands/commands.h"
+#include "cli/dispatch/dispatch.h"
+#include "cli/output/output.h"
+#include "cli/setup_private.h"
+#include "cli/work/work.h"
 #include "engine/queue/reserve.h"
+#include "management/policy/runner.h"
 
 static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *argv,
                                 struct dr_args *args, int *exit_out, struct dr_err *err)

@@ -13,8 +13,10 @@
 #include "base/redact.h"
 #include "base/text.h"
 #include "base/yaml.h"
-#include "cli/cli_private.h"
-#include "cli/key_cmd.h"
+#include "cli/commands/get_back/get_back.h"
+#include "cli/output/output.h"
+#include "cli/setup_private.h"
+#include "cli/state/state.h"
 #include "engine/privacy/subject/map.h"
 #include "tables/map.h"
 

@@ -16,7 +16,7 @@ struct dr_plan_part;
 struct dr_store_purge {
     struct dr_kind kind;          /* without name, say, form, policy.engines and plan */
     struct dr_form form;          /* without command */
-    const char *examples;         /* for the help, as in cli/examples.h; may be NULL */
+    const char *examples;         /* for the help, as in cli/help/examples.h; may be NULL */
     const char *expected_url;     /* for the message about another store's URL; may be NULL */
     bool guards_whole_collection; /* kind.guard refuses a job that selects everything */
     bool skips_empty_chunks;

@@ -11,11 +11,12 @@
 #include <cmocka.h>
 
 #include "base/str.h"
-#include "cli/commands.h"
-#include "cli/examples.h"
-#include "cli/exits.h"
-#include "cli/help.h"
-#include "cli/options.h"
+#include "cli/commands/commands.h"
+#include "cli/help/examples.h"
+#include "cli/help/help.h"
+#include "cli/invocation/exits.h"
+#include "cli/options/command_table.h"
+#include "cli/options/options.h"
 #include "support/asserts.h"
 #include "support/names.h"
 

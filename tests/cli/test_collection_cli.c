@@ -10,7 +10,7 @@
 
 #include "api/fake_cluster.h"
 #include "cli/cli.h"
-#include "cli/exits.h"
+#include "cli/invocation/exits.h"
 
 enum { OUTPUT_BYTES = 16 * 1024, ARGS_MAX = 24 };
 

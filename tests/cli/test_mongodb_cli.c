@@ -15,7 +15,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "cli/cli_private.h"
+#include "cli/cli.h"
 #include "jobs/mongodb/drop/config.h"
 #include "support/asserts.h"
 #include "support/names.h"

@@ -15,7 +15,8 @@
 #include "base/text.h"
 #include "base/units.h"
 #include "base/zone.h"
-#include "cli/reword.h"
+#include "cli/commands/commands.h"
+#include "cli/options/reword.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -7,7 +7,7 @@ import shlex
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATHS = {**{name: ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY")},
-         "manual": ROOT / "src/cli/examples.txt",
+         "manual": ROOT / "src/cli/help/examples.txt",
          **{path.stem.replace("README", "index"): path for path in sorted(ROOT.glob("docs/**/*.md"))}}
 OPENAPI = ROOT / "docs/openapi.json"
 FENCE = re.compile(r"^```([^\n]*)\n(.*?)^```$", re.M | re.S)

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "cli/examples.h"
+#include "cli/help/examples.h"
 #include "engine/legal/legal_private.h"
 #include "engine/schema/schema.h"
 #include "engine/store_purge.h"

@@ -21,8 +21,9 @@ WRITERS = {
     "sqlite-archive": "archive/manifest.c archive/repository/folder.c:2 archive/remote/append.c "
                       "archive/remote/repository.c archive/repository/bucket.c archive/transfer/copy.c",
     "sqlite-mark": "archive/remote/generation.c:2",
-    "sqlite-backup": "cli/erasure_cmd.c",
-    "sqlite-keys": "archive/keys/data_key.c archive/keys/file.c cli/key_cmd.c engine/expiry/keys.c",
+    "sqlite-backup": "cli/commands/delete/erasure_cmd.c",
+    "sqlite-keys": "archive/keys/data_key.c archive/keys/file.c cli/commands/get_back/key_cmd.c "
+                   "engine/expiry/keys.c",
     "sqlite-notes": "engine/legal/counts.c engine/archive_view/census.c management/alerts_send.c:2 "
                     "management/health_rotation.c",
     "sqlite-operation-erase": "engine/archive_registry/certificate.c:3 jobs/subject_erase/runner.c:2",
@@ -37,8 +38,9 @@ OTHER_WRITERS = {
     "locks, probes and empty files": "engine/queue/db/neighbours.c:2 engine/queue/db/reserve.c archive/remote/root.c "
                                      "sql/dest/dest.c",
     "the time of the last cleanup, which no release reads": "management/schedule.c",
-    "logs, reports and files that users keep": "adapters/redis/prepare.c base/fault.c cli/context.c cli/subject_cmd.c "
-                                               "cli/draft_cmd.c:2 cli/policy_report_cmd.c management/report.c "
+    "logs, reports and files that users keep": "adapters/redis/prepare.c base/fault.c cli/state/open.c "
+                                               "cli/commands/delete/subject_cmd.c cli/commands/draft/draft_cmd.c:2 "
+                                               "cli/commands/policy/policy_report_cmd.c management/report.c "
                                                "management/draft/review.c",
     "the last release does not look for these files": "management/reloads.c jobs/sql/run/steps.c",
     "a cold tier, which the last release does not know": "archive/tier/folder.c:2 archive/tier/place.c",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The examples of the manual pages, in the order of src/cli/examples.txt."""
+"""The examples of the manual pages, in the order of src/cli/help/examples.txt."""
 import os
 
 import samples

@@ -163,7 +163,7 @@ def a_wrong_guess_gets_advice_and_runs_nothing(s):
 def all_advice_names_what_exists(s):
     listed = s.run("help all").stdout
     manual = s.run("manual").stdout.replace("\\-", "-")
-    for line in (SUPPORT.parents[1] / "src/cli/advice.txt").read_text().splitlines():
+    for line in (SUPPORT.parents[1] / "src/cli/options/advice.txt").read_text().splitlines():
         if line and not line.startswith("#"):
             _, condition, advice = line.split(" | ")
             for option in re.findall(r"--[a-z-]+", f"{condition} {advice}"):

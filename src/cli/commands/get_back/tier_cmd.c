@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command tier. Main thread, or that of a daemon's request. */
+#include <inttypes.h>
+
+#include "archive/tier/layout.h"
+#include "base/file.h"
+#include "base/words.h"
+#include "cli/commands/get_back/get_back.h"
+#include "cli/output/output.h"
+#include "cli/state/state.h"
+#include "engine/request/tier.h"
+#include "engine/tier/report.h"
+
+enum { NUMBER_BYTES = 32, PROBLEMS_SHOWN_MAX = 50 };
+
+const struct dr_option dr_cli_tier_options[] = {
+    {"table", "NAME", "only this table", .type = DR_OPT_TEXT},
+    {"files", NULL, "list each file", .type = DR_OPT_FLAG},
+    {"verify", NULL, "also read each file, and compare its checksums", .type = DR_OPT_FLAG},
+    {"repair", NULL, "first write missing and changed files again", .type = DR_OPT_FLAG},
+    {"sql", "duckdb|athena|trino", "only print the statements that make the tables known there",
+     .type = DR_OPT_TEXT},
+    {0},
+};
+
+/* ---- printing ---- */
+
+static void add_sizes(const json_t *entry, struct dr_str *cell)
+{
+    char text[NUMBER_BYTES];
+    dr_str_add(&cell[0], dr_human_count(dr_json_get_count(entry, "rows"), text, sizeof text));
+    dr_str_add(&cell[1], dr_human_bytes(dr_json_get_count(entry, "bytes"), text, sizeof text));
+}
+
+static bool fill_table(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *table = json_array_get(list, row);
+    const char *time = dr_json_get_text(table, "time");
+    dr_cli_add_visible(json_object_get(table, "table"), &cell[0]);
+    add_sizes(table, &cell[1]);
+    dr_str_addf(&cell[3], "%" PRIu64, dr_json_get_count(table, "file_count"));
+    dr_str_add(&cell[4], dr_json_get_text_or(table, "first", "-"));
+    dr_str_add(&cell[5], dr_json_get_text_or(table, "last", "-"));
+    dr_str_add(&cell[6], dr_json_get_text_or(table, "keep", "forever"));
+    dr_str_add(&cell[7], dr_json_get_string(table, "by"));
+    if (!dr_json_has_text(table, "by", "none")) {
+        dr_str_addf(&cell[7], " of %s", time != NULL ? time : "the parent");
+    }
+    return true;
+}
+
+static bool fill_file(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *file = json_array_get(list, row);
+    dr_cli_add_visible(json_object_get(file, "file"), &cell[0]);
+    add_sizes(file, &cell[1]);
+    DR_JSON_EACH (id, json_object_get(file, "operations")) {
+        dr_str_addf(&cell[3], "%s%lld", cell[3].len > 0 ? " " : "", json_integer_value(id));
+    }
+    return true;
+}
+
+static void print_verdict(const json_t *problems, bool has_read)
+{
+    const size_t count = json_array_size(problems);
+    dr_cli_put_line("%s", "");
+    for (size_t i = 0; i < count && i < PROBLEMS_SHOWN_MAX; i++) {
+        dr_cli_put_line("problem: %s", dr_json_get_string(json_array_get(problems, i), "message"));
+    }
+    if (count > PROBLEMS_SHOWN_MAX) {
+        dr_cli_put_line("and %zu more; --json lists all", count - PROBLEMS_SHOWN_MAX);
+    } else if (count == 0) {
+        dr_cli_put_line("the files match drover's record by %s",
+                        has_read ? "their checksums" : "name and size; --verify reads them");
+    }
+}
+
+static void print_place(const json_t *tier, const struct dr_tier_question *question)
+{
+    static const struct dr_column of_tables[] = {
+        {"TABLE", false, 0}, {"ROWS", true, 0}, {"SIZE", true, 0},  {"FILES", true, 0},
+        {"FROM", false, 0},  {"TO", false, 0},  {"KEEP", false, 0}, {"BY", false, 0}};
+    static const struct dr_column of_files[] = {
+        {"FILE", false, 0}, {"ROWS", true, 0}, {"SIZE", true, 0}, {"OPERATIONS", false, 0}};
+    json_t *tables = json_object_get(tier, "tables");
+    DR_AUTO(json) json_t *files = json_array();
+    dr_cli_put_line("%s", dr_json_get_string(tier, "place"));
+    dr_cli_put_columns(of_tables, sizeof of_tables / sizeof of_tables[0], tables, fill_table);
+    DR_JSON_EACH (table, tables) {
+        (void)json_array_extend(files, json_object_get(table, "files"));
+    }
+    if (json_array_size(files) > 0) {
+        dr_cli_put_line("%s", "");
+        dr_cli_put_columns(of_files, sizeof of_files / sizeof of_files[0], files, fill_file);
+    }
+    print_verdict(json_object_get(tier, "problems"), question->reads_files);
+}
+
+static void print_sql(const json_t *tiers)
+{
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_JSON_EACH (tier, tiers) {
+        DR_JSON_EACH (table, json_object_get(tier, "tables")) {
+            dr_str_add(&text, dr_json_get_string(table, "sql"));
+        }
+    }
+    dr_cli_put_text(&text);
+}
+
+static void print_tiers(const json_t *tiers, const struct dr_tier_question *question)
+{
+    if (question->dialect != NULL) {
+        print_sql(tiers);
+        return;
+    }
+    if (json_array_size(tiers) == 0) {
+        dr_cli_put_line("no cold tiers; drover sql purge --tier-to writes one");
+    }
+    for (size_t i = 0; i < json_array_size(tiers); i++) {
+        if (i > 0) {
+            dr_cli_put_line("%s", "");
+        }
+        print_place(json_array_get(tiers, i), question);
+    }
+}
+
+/* ---- the command ---- */
+
+static enum dr_code read_question(const struct dr_cli *c, char place[DR_TIER_PLACE_BYTES],
+                                  struct dr_tier_question *out, struct dr_err *err)
+{
+    *out = (struct dr_tier_question){.table = dr_args_text(c->args, "table", NULL),
+                                     .lists_files = dr_args_has(c->args, "files"),
+                                     .reads_files = dr_args_has(c->args, "verify"),
+                                     .dialect = dr_args_text(c->args, "sql", NULL)};
+    out->skips_check = out->dialect != NULL;
+    if (out->dialect != NULL && !dr_is_listed(out->dialect, DR_TIER_DIALECTS)) {
+        return dr_fail(err, DR_USAGE, "--sql: expected duckdb, athena or trino");
+    }
+    if (c->word_count == 0) {
+        return DR_OK;
+    }
+    const char *word = c->word[0];
+    DR_AUTO(free)
+    char *whole = dr_request_is_relative_tier(word) ? dr_path_absolute(word) : dr_strdup(word);
+    out->place = place;
+    return dr_tier_parse_place(whole, place, err);
+}
+
+static enum dr_code repair(const struct dr_cli *c, const struct dr_tier_question *question,
+                           uint64_t *lost_rows, struct dr_err *err)
+{
+    const struct dr_tier_question which = {question->place, question->table, .skips_check = true};
+    DR_AUTO(json) json_t *tiers = NULL;
+    DR_TRY(dr_tier_report(c->queue, &which, &tiers, err));
+    DR_JSON_EACH (tier, tiers) {
+        DR_TRY(dr_tier_repair(c->queue, dr_json_get_string(tier, "place"), c->who, lost_rows, err));
+    }
+    if (*lost_rows > 0) {
+        dr_cli_warn("%" PRIu64 " rows were in missing files, and their archives have expired",
+                    *lost_rows);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_cli_tier(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    char place[DR_TIER_PLACE_BYTES];
+    struct dr_tier_question question;
+    DR_AUTO(json) json_t *tiers = NULL;
+    uint64_t lost_rows = 0;
+    DR_TRY(read_question(c, place, &question, err));
+    DR_TRY(dr_cli_queue_if_any(c, err));
+    DR_TRY(dr_args_has(c->args, "repair") ? repair(c, &question, &lost_rows, err) : DR_OK);
+    DR_TRY(dr_tier_report(c->queue, &question, &tiers, err));
+    DR_JSON_EACH (tier, tiers) {
+        *exit_out = dr_json_get_length(tier, "problems") > 0 ? DR_EXIT_DAMAGED : *exit_out;
+    }
+    if (c->is_json) {
+        return dr_cli_put_json(
+            json_pack("{s:O, s:I}", "tiers", tiers, "lost_rows", (json_int_t)lost_rows), err);
+    }
+    print_tiers(tiers, &question);
+    return DR_OK;
+}

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The read-only commands status, steps, audit and explain. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "cli/commands/steer/steer.h"
+#include "cli/output/output.h"
+#include "cli/state/history.h"
+#include "cli/state/state.h"
+#include "engine/operation/explain.h"
+#include "engine/operation/show.h"
+#include "engine/operation/steer.h"
+#include "engine/plan/columns.h"
+#include "engine/queue/neighbours.h"
+
+enum { STEPS_DEFAULT = 100, WHEN_BYTES = 40, LIST_BYTES = 256, HOLDER_BYTES = 256 };
+
+enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_op op;
+    struct dr_str out = {0};
+    struct dr_op_filter filter;
+    char holder[HOLDER_BYTES];
+    DR_TRY(dr_cli_read_filter_or_op(c, &filter, err));
+    if (c->word_count == 0) {
+        DR_TRY(dr_cli_queue(c, true, err));
+        return dr_cli_print_ops(c, err);
+    }
+    DR_TRY(dr_cli_op(c, &op, err));
+    if (c->is_json) {
+        return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
+    }
+    dr_show_op(c->queue, &op, &out);
+    dr_cli_put_text(&out);
+    /* After a crash, the last owner's steps still appear to be running. */
+    if (!dr_op_status_is_resting(op.status) &&
+        !dr_queue_is_attended(c->queue, op.id, holder, sizeof holder)) {
+        dr_cli_say_unowned(c, op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", op.id);
+    }
+    return DR_OK;
+}
+
+static enum dr_code parse_status(const struct dr_cli *c, enum dr_step_status *out,
+                                 struct dr_err *err)
+{
+    char known[LIST_BYTES] = "";
+    size_t used = 0;
+    const char *text = dr_args_text(c->args, "status", NULL);
+    *out = DR_S_COUNT;
+    if (text == NULL) {
+        return DR_OK;
+    }
+    for (int s = 0; s < DR_S_COUNT; s++) {
+        const char *name = dr_show_step_status((enum dr_step_status)s);
+        if (strcmp(name, text) == 0 ||
+            strcmp(dr_step_status_name((enum dr_step_status)s), text) == 0) {
+            *out = (enum dr_step_status)s;
+            return DR_OK;
+        }
+        if (used < sizeof known) {
+            int wrote =
+                snprintf(known + used, sizeof known - used, "%s%s", s == 0 ? "" : ", ", name);
+            used += wrote > 0 ? (size_t)wrote : 0;
+        }
+    }
+    return dr_fail(err, DR_USAGE, "--status must be one of %s, not \"%.40s\"", known, text);
+}
+
+struct step_list {
+    json_t *list; /* NULL: printed at once */
+    uint64_t count, count_max;
+    bool is_cut;
+};
+
+static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, struct dr_err *err)
+{
+    struct step_list *l = arg;
+    if (l->count_max != 0 && l->count == l->count_max) {
+        l->is_cut = true;
+        *more = false;
+        return DR_OK;
+    }
+    l->count++;
+    if (l->list != NULL) {
+        return dr_json_add(l->list, dr_show_step_json(s), err);
+    }
+    dr_cli_put_line("%7lld  %-11s %-8s %5u  %-18s %12llu %12llu  %s%s%s%s%s", (long long)s->id,
+                    dr_show_step_status(s->status), dr_step_kind_name(s->kind), s->stage, s->node,
+                    (unsigned long long)s->estimated, (unsigned long long)s->done, s->title,
+                    s->last_error[0] != '\0' ? "; " : "", s->last_error,
+                    s->waits_because[0] != '\0' ? "; " : "", s->waits_because);
+    return DR_OK;
+}
+
+enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_op op;
+    enum dr_step_status status;
+    struct step_list l = {.count_max = dr_args_u64(c->args, "limit", STEPS_DEFAULT)};
+    DR_TRY(parse_status(c, &status, err));
+    DR_TRY(dr_cli_op(c, &op, err));
+    if (c->is_json) {
+        l.list = json_array();
+    } else {
+        (void)printf("%7s  %-11s %-8s %5s  %-18s %12s %12s  %s\n", "STEP", "STATUS", "KIND",
+                     "STAGE", "NODE", "ESTIMATED", "DONE", "WHAT");
+    }
+    enum dr_code rc = dr_each_step(c->queue, op.id, status, list_step, &l, err);
+    if (rc != DR_OK) {
+        json_decref(l.list);
+        return rc;
+    }
+    if (!c->is_json && dr_show_is_interrupted(c->queue, &op)) {
+        dr_cli_say(c, "operation %lld is interrupted; go on with: drover %s %lld", (long long)op.id,
+                   op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", (long long)op.id);
+    }
+    if (l.is_cut) {
+        dr_cli_say(c, "more than %llu steps; --limit 0 lists all", (unsigned long long)l.count_max);
+    }
+    return l.list != NULL ? dr_cli_put_json(l.list, err) : DR_OK;
+}
+
+struct audit_list {
+    struct dr_id_set *candidates; /* for a filter by store, table or policy */
+    struct dr_cli *c;
+    struct dr_op_filter filter;
+    json_t *list;    /* NULL: printed at once */
+    int64_t op_id;   /* of the last line */
+    struct dr_op op; /* its id is 0 if that line has none, or it has been cleaned up */
+    bool is_in_place;
+    uint64_t count;
+};
+
+static json_t *audit_json(const struct dr_audit *a, const struct dr_op *op)
+{
+    char when[WHEN_BYTES];
+    char url[DR_ARCHIVE_URL_BYTES];
+    const bool is_known = op->id != 0;
+    return json_pack(
+        "{s:I, s:I, s:s, s:o, s:o, s:s?, s:o, s:o, s:o}", "id", (json_int_t)a->id, "operation",
+        (json_int_t)a->op_id, "at", dr_wall_text(a->at, when, sizeof when), "by",
+        dr_show_text_json(a->by), "what", dr_show_text_json(a->what), "kind",
+        is_known ? op->kind : NULL, "target", dr_show_text_json(is_known ? op->target : NULL),
+        "store", dr_show_text_json(is_known ? dr_url_redact(op->store_url, url, sizeof url) : NULL),
+        "items", is_known ? json_integer((json_int_t)op->items_done) : json_null());
+}
+
+static void print_audit(const struct dr_audit *a, const struct dr_op *op)
+{
+    char when[WHEN_BYTES];
+    char items[DR_SHOW_ITEMS_BYTES];
+    char counts[DR_SHOW_COUNTS_BYTES];
+    DR_AUTO(str) struct dr_str line = {0};
+    dr_str_addf(&line, "%s  op %-5lld %-24s %s", dr_show_when(a->at, when, sizeof when),
+                (long long)a->op_id, a->by, a->what);
+    if (op->id != 0) {
+        dr_str_add(&line, "  [");
+        dr_print_cell(&line, op->target, 0, false);
+        if (dr_show_has_count(op)) {
+            dr_str_addf(&line, ": %s %s%s", dr_show_items(op, op->items_done, items),
+                        dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
+        }
+        dr_str_addc(&line, ']');
+    }
+    (void)puts(dr_str_text(&line));
+}
+
+/* The period is that of the line, and the rest is that of its operation. */
+static struct dr_op_filter place_of(const struct dr_op_filter *f)
+{
+    return (struct dr_op_filter){.store = f->store, .table = f->table, .policy = f->policy};
+}
+
+static enum dr_code list_audit(struct audit_list *l, const struct dr_audit *a, struct dr_err *err)
+{
+    const struct dr_op_filter place = place_of(&l->filter);
+    if (dr_history_is_filtered(&place) && !dr_id_set_has(l->candidates, a->op_id)) {
+        return DR_OK;
+    }
+    if (a->op_id != l->op_id) {
+        l->op_id = a->op_id;
+        l->is_in_place = !dr_history_is_filtered(&place);
+        if (dr_queue_op(l->c->queue, a->op_id, &l->op, NULL) != DR_OK) {
+            l->op.id = 0;
+        } else {
+            DR_TRY(dr_history_matches(l->c->queue, &place, &l->op, &l->is_in_place, err));
+        }
+    }
+    l->count += l->is_in_place;
+    if (l->is_in_place && l->list == NULL) {
+        print_audit(a, &l->op);
+    }
+    return l->is_in_place && l->list != NULL ? dr_json_add(l->list, audit_json(a, &l->op), err)
+                                             : DR_OK;
+}
+
+enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
+    DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
+    DR_AUTO(id_set) struct dr_id_set candidates = {0};
+    struct audit_list l = {.c = c, .list = list, .op_id = -1, .candidates = &candidates};
+    int64_t after = 0;
+    int64_t last = INT64_MAX;
+    DR_TRY(dr_cli_read_filter(c, &l.filter, err));
+    DR_TRY(c->word_count > 0 ? dr_cli_op(c, &l.op, err) : dr_cli_queue(c, true, err));
+    const int64_t op_id = l.op.id;
+    const struct dr_op_filter place = place_of(&l.filter);
+    if (dr_history_is_filtered(&place)) {
+        dr_cli_catch_up_history(c);
+        DR_TRY(dr_history_candidates(c->queue, &place, &candidates, err));
+    }
+    if (op_id == 0 && (l.filter.from != 0 || l.filter.upto != 0)) {
+        DR_TRY(dr_queue_audit_range(c->queue, l.filter.from, l.filter.upto, &after, &last, err));
+    }
+    for (uint32_t count = DR_PAGE; count == DR_PAGE && after < last;) {
+        DR_TRY(dr_queue_audits(c->queue, op_id, after, page, DR_PAGE, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
+            after = page[i].id;
+            if (dr_history_has_time(&l.filter, page[i].at)) {
+                DR_TRY(list_audit(&l, &page[i], err));
+            }
+        }
+    }
+    if (l.count == 0 && dr_history_is_filtered(&l.filter)) {
+        dr_cli_say_no_match(c, &l.filter);
+    }
+    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
+}
+
+enum dr_code dr_cli_explain(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_op op;
+    DR_AUTO(str) struct dr_str out = {0};
+    json_t *j = NULL;
+    DR_TRY(dr_cli_op(c, &op, err));
+    if (c->is_json) {
+        DR_TRY(dr_explain_op_json(c->queue, &op, &j, err));
+        return dr_cli_put_json(j, err);
+    }
+    DR_TRY(dr_explain_op(c->queue, &op, &out, err));
+    dr_cli_put_text(&out);
+    return DR_OK;
+}

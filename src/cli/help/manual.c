@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes manual pages from the command table and examples.txt. Pure. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/version.h"
+#include "base/words.h"
+#include "cli/help/examples.h"
+#include "cli/help/help.h"
+#include "cli/invocation/exits.h"
+
+static const struct {
+    int number;
+    const char *text;
+} exit_codes[] = {
+#define X(name, number, text) {number, text},
+    DR_EXIT_MAP(X)
+#undef X
+};
+
+static const struct {
+    const char *name;
+    const char *text;
+} files[] = {
+    {"DIR/queue.db", "SQLite database of operations, steps and the audit log"},
+    {"DIR/owner.lock", "locked by the process that owns the folder, and contains its name"},
+    {"DIR/commands.lock", "shows which of the commands that share the folder are alive"},
+    {"DIR/turn.lock", "locked by a check, cleanup or dry run, for which other commands wait"},
+    {"DIR/archive/op-N/", "what operation N deleted, a checksummed segment per step"},
+    {"DIR/cluster/", "the catalog of drover serve: Raft log, snapshots, collections"},
+    {"DIR/drover.json", "configuration, unless --config names another file; or drover.yaml"},
+};
+
+static const struct {
+    const char *name;
+    const char *text;
+} environment[] = {
+    {"DROVER_DATA", "the data folder when --data is not given"},
+    {"DROVER_CONFIG", "the configuration file when --config is not given"},
+    {"DROVER_POLICIES", "the policy file when --policies is not given"},
+    {"DROVER_STATE", "the database of shared state when --state is not given"},
+    {"DROVER_KEY_FILE", "the secret keys of encrypted archives when --key-file is not given"},
+    {"DROVER_MASK_KEY_FILE", "a file with the secret of the mask hash, instead of drover's own"},
+    {"DROVER_ARCHIVE", "the bucket for archives when --archive is not given"},
+    {"DROVER_SERVER", "the daemon that runs commands, unless --server, --data or --state is given"},
+    {"DROVER_TOKEN", "the token for a daemon when --token-file is not given"},
+    {"DROVER_CA_FILE", "the certificate authorities to trust for an https:// daemon"},
+    {"DROVER_RAFT_SECRET", "the peers' secret when --raft-secret-file is not given"},
+    {"DROVER_SECRET", "the token server's master secret when --secret-file is not given"},
+    {"DROVER_COMPARE_SECONDS",
+     "the pause between comparisons of a collection's replicas (default 5)"},
+    {"DROVER_PORTABLE", "set by the launcher of the portable build"},
+    {"NO_COLOR", "turns colour off"},
+    {"TZ", "the machine's time zone"},
+    {"TZDIR", "the folder of the time zone files"},
+};
+
+static const struct {
+    const char *name;
+    const char *text;
+} config_keys[] = {
+    {"archive", "a bucket for archives, as s3://BUCKET/PREFIX"},
+    {"protect", "further names that no job may delete, as patterns with * and ?"},
+    {"tiers", "the folders and buckets where a daemon may write cold tiers"},
+    {"threads", "number of concurrent steps"},
+    {"state", "the PostgreSQL database of shared state, as a URL or the name of a store"},
+    {"log_level", "error, warn, info or debug"},
+    {"log_file", "append the log here instead of writing it to standard error"},
+    {"defaults", "default tuning for jobs, such as {\"rate\": 5000}"},
+    {"notify", "a webhook or command to call when an operation ends or needs attention"},
+    {"alerts", "the thresholds and hooks of alerts"},
+    {"maintenance", "when drover serve checks health and cleans up"},
+};
+
+/* Escapes backslashes and a leading dot or quote for roff. Dashes are escaped too, so that they can
+ * be copied into a shell. */
+static void add_roff(const char *text, struct dr_str *out)
+{
+    if (text[0] == '.' || text[0] == '\'') {
+        dr_str_add(out, "\\&");
+    }
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at == '\\') {
+            dr_str_add(out, "\\e");
+        } else if (*at == '-') {
+            dr_str_add(out, "\\-");
+        } else {
+            dr_str_addc(out, *at);
+        }
+    }
+}
+
+static void add_roff_item(const char *name, const char *value, const char *text, struct dr_str *out)
+{
+    dr_str_add(out, ".TP\n\\fB");
+    add_roff(name, out);
+    dr_str_add(out, "\\fR");
+    if (value != NULL) {
+        dr_str_add(out, " \\fI");
+        add_roff(value, out);
+        dr_str_add(out, "\\fR");
+    }
+    dr_str_addc(out, '\n');
+    add_roff(text, out);
+    dr_str_addc(out, '\n');
+}
+
+static void add_roff_options(const struct dr_option *options, struct dr_str *out)
+{
+    for (const struct dr_option *o = options; o->name != NULL; o++) {
+        char name[64];
+        (void)snprintf(name, sizeof name, "--%s", dr_option_shown(o));
+        if (dr_option_is_listed(o)) {
+            add_roff_item(name, o->value, o->help, out);
+        }
+    }
+}
+
+static bool is_in_group(const char *command, const char *group)
+{
+    return group == NULL || (dr_starts_with(command, group) && command[strlen(group)] == ' ');
+}
+
+static void add_roff_examples(const char *group, struct dr_str *out)
+{
+    struct dr_example example = {0};
+    dr_str_add(out, ".SH EXAMPLES\n");
+    bool has_basic = false; /* otherwise the group has its examples from its store */
+    while (dr_example_next(&example) && !(example.is_more && has_basic)) {
+        if (group == NULL || dr_example_is_of(&example, group)) {
+            has_basic |= !example.is_more;
+            dr_str_add(out, ".TP\n");
+            add_roff(example.sentence, out);
+            dr_str_add(out, "\n\\fBdrover ");
+            add_roff(example.command, out);
+            dr_str_add(out, "\\fR\n");
+        }
+    }
+}
+
+/* Returns how many commands the group has; NULL stands for all groups. */
+static uint32_t add_roff_commands(const char *group, struct dr_str *out)
+{
+    uint32_t count;
+    const struct dr_command *c = dr_command_table(&count);
+    dr_str_add(out, ".SH COMMANDS\n");
+    uint32_t added = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!is_in_group(c[i].name, group)) {
+            continue;
+        }
+        added++;
+        dr_str_add(out, ".SS \"");
+        add_roff(c[i].name, out);
+        if (c[i].args[0] != '\0') {
+            dr_str_addc(out, ' ');
+            add_roff(c[i].args, out);
+        }
+        dr_str_add(out, "\"\n");
+        add_roff(c[i].summary, out);
+        dr_str_add(out, ".\n");
+        add_roff(c[i].help, out);
+        dr_str_addc(out, '\n');
+        add_roff_options(c[i].options, out);
+    }
+    return added;
+}
+
+static void add_roff_route_sections(struct dr_str *out)
+{
+    const struct dr_kind *kind;
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        char text[256];
+        const struct dr_form_route *r = dr_kind_route(kind);
+        if (r != NULL) {
+            (void)snprintf(text, sizeof text,
+                           "for drover serve: the job that %s %s starts from, {\"store\": URL}",
+                           r->method, r->path);
+            add_roff_item(r->config_key, NULL, text, out);
+        }
+    }
+}
+
+void dr_help_manual(struct dr_str *out)
+{
+    dr_str_addf(out,
+                ".TH DROVER 1 \"\" \"drover %s\" \"User Commands\"\n.SH NAME\ndrover \\- delete "
+                "and move sharded data safely\n.SH SYNOPSIS\n.B drover\n\\fICOMMAND\\fR "
+                "[\\fIARGUMENTS\\fR] [\\fIOPTIONS\\fR]\n",
+                DROVER_VERSION);
+    add_roff_examples(NULL, out);
+    dr_str_add(out, ".SH DESCRIPTION\n");
+    add_roff("drover plans a job, stores it as an operation, and works through it in small "
+             "batches. What is deleted is archived first. An operation can be "
+             "paused, resumed, stopped, explained and rolled back at any moment, also after a "
+             "crash. Operations and archives are kept in the data folder. JOB is a JSON or YAML "
+             "file or - for standard input, OP the number "
+             "of an operation. Data goes to standard output and messages to standard error.\n",
+             out);
+    (void)add_roff_commands(NULL, out);
+    dr_str_add(out, ".SH OPTIONS OF ALL COMMANDS\n");
+    add_roff(DR_HELP_SHORTCUTS "\n", out);
+    add_roff_options(dr_global_options(), out);
+    dr_str_add(out, ".SH EXIT STATUS\n");
+    for (size_t i = 0; i < sizeof exit_codes / sizeof exit_codes[0]; i++) {
+        dr_str_addf(out, ".TP\n\\fB%d\\fR\n%s\n", exit_codes[i].number, exit_codes[i].text);
+    }
+    dr_str_add(out, ".SH CONFIGURATION\nA JSON object; unknown keys are refused.\n");
+    for (size_t i = 0; i < sizeof config_keys / sizeof config_keys[0]; i++) {
+        add_roff_item(config_keys[i].name, NULL, config_keys[i].text, out);
+    }
+    add_roff_route_sections(out);
+    dr_str_add(out, ".SH FILES\n");
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        add_roff_item(files[i].name, NULL, files[i].text, out);
+    }
+    dr_str_add(out, ".SH ENVIRONMENT\n");
+    for (size_t i = 0; i < sizeof environment / sizeof environment[0]; i++) {
+        add_roff_item(environment[i].name, NULL, environment[i].text, out);
+    }
+}
+
+bool dr_help_group_manual(const char *group, struct dr_str *out)
+{
+    dr_str_addf(out, ".TH drover-%s 1 \"\" \"drover %s\" \"User Commands\"\n", group,
+                DROVER_VERSION);
+    dr_str_addf(out, ".SH NAME\ndrover-%s \\- the %s commands of drover\n", group, group);
+    add_roff_examples(group, out);
+    uint32_t count = add_roff_commands(group, out);
+    dr_str_add(out, ".SH SEE ALSO\n\\fBdrover\\fR(1) lists the common options and exit codes.\n");
+    return count > 0;
+}

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Replaces the keys of a job in a message with options. No state. */
+#include "cli/options/reword.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/str.h"
+#include "base/words.h"
+
+enum { KEY_BYTES = 48 };
+
+static const char key_letters[] = "abcdefghijklmnopqrstuvwxyz_";
+
+/* The option that is named like the key, else the last one that sets the key: the shared options
+ * stand at the end of a table. */
+static const struct dr_option *option_of(const struct dr_command *command, const char *at,
+                                         size_t length)
+{
+    static const char tuning[] = "tuning.";
+    char key[KEY_BYTES];
+    const struct dr_option *setter = NULL;
+    (void)snprintf(key, sizeof key, "%.*s", (int)length, at);
+    for (const struct dr_option *o = command->options; o->name != NULL; o++) {
+        const bool is_tuning = o->key != NULL && dr_starts_with(o->key, tuning);
+        if (o->key != NULL && !o->is_hidden &&
+            strcmp(o->key + (is_tuning ? strlen(tuning) : 0), key) == 0) {
+            setter = o;
+        }
+    }
+    for (char *c = strchr(key, '_'); c != NULL; c = strchr(c, '_')) {
+        *c = '-';
+    }
+    const struct dr_option *named = dr_option_find(command->options, key);
+    return named != NULL ? named : setter;
+}
+
+const struct dr_option *dr_cli_option_of_key(const struct dr_command *command, const char *key)
+{
+    return option_of(command, key, strlen(key));
+}
+
+/* Of "key", or of "key.part" if an option sets that part. */
+static size_t key_length(const struct dr_command *command, const char *at)
+{
+    const size_t outer = strspn(at, key_letters);
+    const size_t both = at[outer] == '.' ? outer + 1 + strspn(at + outer + 1, key_letters) : outer;
+    return option_of(command, at, both) != NULL ? both : outer;
+}
+
+static bool skip(const char **at, const char *prefix)
+{
+    const bool is_there = dr_starts_with(*at, prefix);
+    *at += is_there ? strlen(prefix) : 0;
+    return is_there;
+}
+
+/* Rewrites the place at the start of a message. Returns the rest of the text. */
+static const char *reword_location(const struct dr_command *command, const char *text,
+                                   struct dr_str *out)
+{
+    const char *at = text;
+    if (!skip(&at, "job.") && !skip(&at, "job: tuning.") && !skip(&at, "tune.")) {
+        return text;
+    }
+    const size_t length = key_length(command, at);
+    const struct dr_option *o = option_of(command, at, length);
+    if (o == NULL) {
+        return text;
+    }
+    dr_str_addf(out, "--%s", dr_option_shown(o));
+    return at + length;
+}
+
+static bool follows_advice(const char *text, const char *at)
+{
+    static const char *const words[] = {" with ", " without ", " set ",       " Set ",  " use ",
+                                        " give ", " add ",     " leave out ", " needs "};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        const size_t length = strlen(words[i]);
+        if ((size_t)(at - text) >= length && strncmp(at - length, words[i], length) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Writes a JSON string, or a list of strings, as an option's value. Returns the rest. */
+static const char *reword_value(const char *at, struct dr_str *out)
+{
+    const char *end = *at == '"' ? strchr(at + 1, '"') : *at == '[' ? strchr(at, ']') : NULL;
+    dr_str_addc(out, ' ');
+    if (end == NULL || (*at == '"' && memchr(at, ' ', (size_t)(end - at)) != NULL)) {
+        return at;
+    }
+    for (at++; at < end; at++) {
+        if (*at != '"' && !(*at == ' ' && at[-1] == ',')) {
+            dr_str_addc(out, *at);
+        }
+    }
+    return end + 1;
+}
+
+/* Rewrites the key that opens at `quote`. Returns the rest, or NULL when there is no such key. */
+static const char *reword_key(const struct dr_command *command, const char *text, const char *quote,
+                              struct dr_str *out)
+{
+    const size_t length = key_length(command, quote + 1);
+    const char *at = quote + 1 + length;
+    const struct dr_option *o = skip(&at, "\"") ? option_of(command, quote + 1, length) : NULL;
+    if (o == NULL || (quote > text && quote[-1] != ' ' && quote[-1] != '(')) {
+        return NULL;
+    }
+    const bool is_set = o->type == DR_OPT_FLAG && skip(&at, ": true");
+    const bool has_value =
+        o->type != DR_OPT_FLAG && dr_starts_with(at, ": ") && strspn(at + 2, "\"[0123456789") > 0;
+    if (!is_set && !has_value && memchr(quote + 1, '_', length) == NULL &&
+        !follows_advice(text, quote)) {
+        return NULL;
+    }
+    dr_str_addf(out, "--%s", dr_option_shown(o));
+    return has_value ? reword_value(at + 2, out) : at;
+}
+
+char *dr_cli_reword(const struct dr_command *command, const char *text, char *buf, size_t buf_bytes)
+{
+    DR_AUTO(str) struct dr_str out = {0};
+    if (command == NULL || strstr(command->args, "JOB") != NULL) {
+        dr_copy_text(buf, buf_bytes, text);
+        return buf;
+    }
+    for (const char *at = reword_location(command, text, &out); *at != '\0';) {
+        const char *rest = *at == '"' ? reword_key(command, text, at, &out) : NULL;
+        if (rest != NULL) {
+            at = rest;
+        } else {
+            dr_str_addc(&out, *at++);
+        }
+    }
+    dr_copy_text(buf, buf_bytes, dr_str_text(&out));
+    return buf;
+}
