@@ -2,6 +2,7 @@
 /* Lists a collection's indexes and finds the one on its shard key. */
 #include <string.h>
 
+#include "adapters/mongodb/survey/select_private.h"
 #include "adapters/mongodb/survey/survey_private.h"
 
 enum dr_code mongodb_read_indexes(struct mongodb_store *s, bson_t *out, struct dr_err *err)
@@ -151,4 +152,17 @@ void mongodb_append_key_hint(const struct mongodb_store *s, bson_t *to)
     } else {
         BCON_APPEND(to, "hint", "{", "_id", BCON_INT32(1), "}");
     }
+}
+
+enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out, struct dr_err *err)
+{
+    DR_AUTO(bson) bson_t *listed = NULL;
+    bson_t collation;
+    *out = NULL;
+    if (s->coll.kind != MONGODB_SHARDED && s->coll.is_there) {
+        DR_TRY(mongodb_read_definition(s, &listed, NULL, err));
+        *out = mongodb_document(listed, "options.collation", &collation) ? bson_copy(&collation)
+                                                                         : NULL;
+    }
+    return DR_OK;
 }

@@ -6,10 +6,12 @@
 #include <assert.h>
 #include <string.h>
 
+#include "adapters/mongodb/change/erase_private.h"
 #include "adapters/mongodb/documents/number_private.h"
 #include "adapters/mongodb/survey/survey_private.h"
 #include "base/array.h"
 #include "base/hash.h"
+#include "base/json_build.h"
 #include "base/words.h"
 
 enum { CHUNK_PAGE = 1000 };
@@ -26,18 +28,6 @@ static uint64_t mix_field(uint64_t h, const bson_t *doc, const char *field)
     const uint8_t *raw = mongodb_value_bytes(&it, &bytes);
     h = dr_fnv1a(h, &type, 1);
     return dr_fnv1a(h, raw, bytes);
-}
-
-void mongodb_coll_fini(struct mongodb_coll *c)
-{
-    for (uint32_t i = 0; i < c->key_count; i++) {
-        dr_free(c->key[i]);
-    }
-    bson_destroy(c->pattern);
-    if (c->uuid.value_type != 0) {
-        bson_value_destroy(&c->uuid);
-    }
-    *c = (struct mongodb_coll){0};
 }
 
 static enum dr_code take_name(struct mongodb_coll *c, const char *ns, struct dr_err *err)
@@ -387,4 +377,67 @@ enum dr_code mongodb_check_key(const struct mongodb_coll *c, const struct dr_ran
                              "mongodb: %s no longer has the shard key the plan was made for "
                              "(refined, resharded or dropped); plan the job again",
                              c->ns);
+}
+
+enum dr_code mongodb_node_use(struct mongodb_store *s, const char *node, struct dr_err *err)
+{
+    /* The login may have gained or lost the right to read the metadata since the plan was made. */
+    if (mongodb_shard_find(s, node) != NULL || s->is_config_hidden ||
+        (s->is_router && strcmp(node, MONGODB_WHOLE_CLUSTER) == 0)) {
+        return DR_OK;
+    }
+    DR_TRY(mongodb_learn_shards(s, err));
+    if (mongodb_shard_find(s, node) == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "this cluster has no shard \"%.100s\"", node);
+    }
+    return DR_OK;
+}
+
+enum dr_code mongodb_check_kind(const struct mongodb_store *s, const struct mongodb_coll *c,
+                                struct dr_err *err)
+{
+    switch (c->kind) {
+    case MONGODB_PLAIN:
+    case MONGODB_SHARDED:
+        return DR_OK;
+    case MONGODB_VIEW:
+        return dr_fail(err, DR_REFUSED, "%s is a view and holds no documents of its own", c->ns);
+    case MONGODB_SYSTEM:
+        return dr_fail(err, DR_REFUSED, "%s belongs to the server and is left alone", c->ns);
+    case MONGODB_TIMESERIES:
+        return mongodb_dialect(s)->deletes_from_time_series
+                   ? DR_OK
+                   : dr_fail(err, DR_UNSUPPORTED,
+                             "%s is a time series, and server %s cannot delete single documents "
+                             "of one; drop it as a whole",
+                             c->ns, s->version);
+    case MONGODB_CAPPED:
+        return mongodb_dialect(s)->deletes_from_capped
+                   ? DR_OK
+                   : dr_fail(err, DR_UNSUPPORTED,
+                             "%s is capped, and server %s cannot delete from one; drop it as a "
+                             "whole",
+                             c->ns, s->version);
+    }
+    return dr_fail(err, DR_INTERNAL, "%s is of an unknown kind", c->ns);
+}
+
+enum dr_code mongodb_describe_batch(const struct mongodb_coll *c, struct dr_batch *batch,
+                                    struct dr_err *err)
+{
+    char uuid[MONGODB_UUID_TEXT_BYTES];
+    json_t *key = json_pack("[s]", "_id");
+    for (uint32_t i = 0; i < c->key_count; i++) {
+        if (strcmp(c->key[i], "_id") != 0) {
+            dr_json_push(&key, json_string(c->key[i]));
+        }
+    }
+    DR_AUTO(json)
+    json_t *schema =
+        json_pack("{s:s, s:s, s:[{s:s, s:s, s:o, s:[], s:s*}]}", "engine", "mongodb", "encoding",
+                  "bson", "tables", "schema", c->database, "table", c->name, "key", key, "columns",
+                  "uuid", mongodb_uuid_text(&c->uuid, uuid));
+    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
+    batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
+    return batch->schema == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -186,6 +186,7 @@ int32_t mongodb_reply_code(const bson_t *reply);
 
 /* ---- conn.c ---- */
 DR_MUST enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err);
+/* s->live must be closed before. Accepts NULL. */
 void mongodb_close(void *impl);
 /* Run a database command and give the reply, which the caller destroys with bson_destroy in any
  * case. database "config" (or the configured one) goes to the metadata connection. A reply with
@@ -339,6 +340,58 @@ DR_MUST enum dr_code mongodb_describe_batch(const struct mongodb_coll *c, struct
 /* Like mongodb_coll_use, for the collection that takes the place of `ns` after --rename-table. */
 DR_MUST enum dr_code mongodb_coll_use_renamed(struct mongodb_store *s, const char *ns,
                                               const json_t *fit, struct dr_err *err);
+
+/* The document that has `skip` newer ones, with only `by` and _id. */
+DR_MUST enum dr_code mongodb_newest_find_nth(struct mongodb_store *s, const bson_t *query,
+                                             const char *by, uint64_t skip, bson_t **out,
+                                             struct dr_err *err);
+
+enum { MONGODB_FILES_MAX = 40000 }; /* their ids must fit into a stored job twice */
+/* Appends up to MONGODB_FILES_MAX + 1 ids of files to the array `ids`. `ns` has files or chunks. */
+DR_MUST enum dr_code mongodb_gridfs_read_ids(struct mongodb_store *s, const char *ns,
+                                             const bson_t *query, bson_t *ids, struct dr_err *err);
+bool mongodb_gridfs_find_file_id(const struct dr_item *item, bool is_chunk, bson_iter_t *out);
+/* {field: {$in: [the ids of the items' files]}} */
+bson_t *mongodb_gridfs_list_files(const char *field, const struct dr_item *item, uint64_t count,
+                                  bool is_chunk);
+
+/* What listCollections says of one name. */
+struct mongodb_legal_entry {
+    bool is_missing; /* false also if the login may not ask */
+    bool is_view;
+    bool has_collation;
+    bool is_capped;
+    bool has_expiry; /* a time series or a clustered collection */
+    char uuid[MONGODB_UUID_TEXT_BYTES];
+};
+struct mongodb_legal_entry mongodb_legal_entry_of(const bson_t *listed);
+DR_MUST enum dr_code mongodb_legal_look_up(struct mongodb_store *s, const char *database,
+                                           const char *name, struct mongodb_legal_entry *out,
+                                           struct dr_err *err);
+/* Adds the number of documents that the command's pipeline gives as "n". Takes the command. */
+DR_MUST enum dr_code mongodb_legal_add_result(struct mongodb_store *s, const char *database,
+                                              bson_t *command, uint64_t *sum, struct dr_err *err);
+/* Adds the number of matches. `collation` may be NULL. */
+DR_MUST enum dr_code mongodb_legal_count(struct mongodb_store *s, const char *database,
+                                         const char *name, const bson_t *query,
+                                         const char *collation, uint64_t *sum, struct dr_err *err);
+/* Sharded collections and time series are walked without their collation. Fails with `code` if that
+ * changes what the query matches in s->coll. */
+DR_MUST enum dr_code mongodb_legal_check_collation(struct mongodb_store *s,
+                                                   const struct mongodb_legal_entry *e,
+                                                   const bson_t *query, enum dr_code code,
+                                                   struct dr_err *err);
+DR_MUST enum dr_code mongodb_legal_query_of(const struct dr_legal_hold *hold, bson_t **out,
+                                            struct dr_err *err);
+
+/* `database` NULL: on the cluster. */
+bool mongodb_login_may(const bson_t *login, const char *action, const char *database,
+                       const char *collection);
+bool mongodb_login_may_here(const struct mongodb_store *s, const bson_t *login, const char *action);
+/* A server without access control accepts logins and lists their privileges, but allows all. */
+bool mongodb_login_is_enforced(struct mongodb_store *s, const bson_t *login);
+/* The reply of connectionStatus, which the caller destroys; NULL without a login. */
+DR_MUST enum dr_code mongodb_read_login(struct mongodb_store *s, bson_t **out, struct dr_err *err);
 
 /* ---- the operations ---- */
 DR_MUST enum dr_code mongodb_survey(void *impl, const char *database,

@@ -25,6 +25,16 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     return mongodb_open(url, impl_out, err);
 }
 
+/* The walk's cursor must go before the connection that it uses. */
+static void close_store(void *impl)
+{
+    if (impl == NULL) {
+        return;
+    }
+    mongodb_live_close(impl);
+    mongodb_close(impl);
+}
+
 static enum dr_code confirm(void *impl, struct dr_err *err)
 {
     return mongodb_confirm_writes(impl, err);
@@ -40,7 +50,7 @@ static const struct dr_store_ops ops = {
     .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
            DR_CAN_BROADCAST | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT | DR_CAN_ROUTE,
     .open = open_store,
-    .close = mongodb_close,
+    .close = close_store,
     .survey = mongodb_survey,
     .survey_spec = mongodb_survey_spec,
     .epoch = mongodb_epoch,

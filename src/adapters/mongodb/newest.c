@@ -9,8 +9,6 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "base/json_scan.h"
-#include "data/consent.h"
-#include "data/warning.h"
 
 enum { PARENTS_KEPT = 4096, BLOCK_BYTES = 4096 };
 
@@ -25,75 +23,10 @@ struct mongodb_newest {
     } parent[PARENTS_KEPT];
 };
 
-/* ---- planning ---- */
+/* ---- ranking ---- */
 
-static enum dr_code warn_of_order(struct mongodb_scope *c, const struct mongodb_sample *by,
-                                  struct dr_err *err)
-{
-    const char *field = c->age->newest.by;
-    const uint32_t texts = by->count[MONGODB_IS_TEXT], dates = by->count[MONGODB_IS_DATE];
-    DR_AUTO(bson) bson_t *collation = NULL;
-    DR_TRY(texts > 0 ? mongodb_read_collation(c->s, &collation, err) : DR_OK);
-    const char *why = (texts > 0 && texts < by->total) || (dates > 0 && dates < by->total)
-                          ? "has several types, and only the one that sorts last is ranked"
-                      : collation != NULL
-                          ? "is text, and a document stays if either its bytes or the "
-                            "collation put it among the newest"
-                          : NULL;
-    return why == NULL ? DR_OK
-                       : mongodb_scope_warn(c,
-                                            dr_warning_json(DR_WARN_AMBIGUOUS_INPUT,
-                                                            json_sprintf("%s of %s %s", field,
-                                                                         c->s->coll.ns, why)),
-                                            err);
-}
-
-static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
-{
-    const struct dr_newest *rule = &c->age->newest;
-    const struct mongodb_coll *coll = &c->s->coll;
-    char unused[MONGODB_NS_BYTES];
-    bool is_indexed = dr_json_get_flag(c->job, "allow_scan");
-    if (coll->kind == MONGODB_TIMESERIES ||
-        mongodb_gridfs_sibling(coll->name, ".files", "", unused)) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: \"keep_newest\" does not apply to time series or GridFS", coll->ns);
-    }
-    for (uint32_t i = 0; i <= rule->per_count; i++) {
-        const char *field = i < rule->per_count ? rule->per[i] : rule->by;
-        struct mongodb_sample sample;
-        DR_TRY(mongodb_sample_field(c->s, field, c->now_s, &sample, err));
-        if (sample.total == 0 && !sample.is_empty && !sample.is_partial) {
-            DR_TRY(mongodb_scope_lacks(c, field, err));
-        }
-        DR_TRY(i == rule->per_count ? warn_of_order(c, &sample, err) : DR_OK);
-        is_indexed = is_indexed || sample.is_empty;
-        if (!is_indexed && (i < rule->per_count || i == 0)) {
-            DR_TRY(mongodb_is_indexed(c->s, field, &is_indexed, err));
-        }
-    }
-    return is_indexed
-               ? DR_OK
-               : DR_REFUSE_WITHOUT(
-                     DR_CONSENT_REPEATED_SCAN, err,
-                     "%s: no index begins with %s, so the collection would be read again for "
-                     "every parent; create an index, or set \"allow_scan\": true",
-                     coll->ns, rule->per_count > 0 ? rule->per[0] : rule->by);
-}
-
-/* Takes `condition`. The field may have other conditions already. */
-static enum dr_code require_plain(struct mongodb_scope *c, const char *field, json_t *condition,
-                                  struct dr_err *err)
-{
-    DR_AUTO(json) json_t *query = json_object();
-    struct mongodb_scope part = {.query = query};
-    DR_TRY(mongodb_scope_compare(&part, field, condition, err));
-    return mongodb_scope_require(c, json_incref(query), err);
-}
-
-/* The document that has `skip` newer ones, with only `by` and _id. */
-static enum dr_code find_nth(struct mongodb_store *s, const bson_t *query, const char *by,
-                             uint64_t skip, bson_t **out, struct dr_err *err)
+enum dr_code mongodb_newest_find_nth(struct mongodb_store *s, const bson_t *query, const char *by,
+                                     uint64_t skip, bson_t **out, struct dr_err *err)
 {
     DR_AUTO(bson) bson_t *order = BCON_NEW(by, BCON_INT32(-1));
     if (strcmp(by, "_id") != 0) {
@@ -104,36 +37,6 @@ static enum dr_code find_nth(struct mongodb_store *s, const bson_t *query, const
         BCON_NEW("sort", BCON_DOCUMENT(order), "skip", BCON_INT64((int64_t)skip), "projection", "{",
                  by, BCON_INT32(1), "}", "collation", "{", "locale", "simple", "}");
     return mongodb_find_one(s, s->coll.database, s->coll.name, query, opts, out, err);
-}
-
-/* {"$lte": the greatest value}. It also leaves out values of other types, which have no order. */
-static json_t *upper_end(const bson_t *top, const char *by)
-{
-    bson_iter_t it;
-    if (top == NULL || !mongodb_find_path(top, by, &it)) {
-        return json_pack("{s:[]}", "$in");
-    }
-    DR_AUTO(bson) bson_t *end = BCON_NEW("$lte", BCON_ITER(&it));
-    char *text = bson_as_canonical_extended_json(end, NULL);
-    json_t *j = text == NULL ? NULL : json_loads(text, JSON_ALLOW_NUL, NULL);
-    bson_free(text);
-    return j;
-}
-
-enum dr_code mongodb_scope_newest(struct mongodb_scope *c, struct dr_err *err)
-{
-    const struct dr_newest *rule = &c->age->newest;
-    DR_AUTO(bson) bson_t *query = NULL;
-    DR_AUTO(bson) bson_t *top = NULL;
-    DR_TRY(guard(c, err));
-    for (uint32_t i = 0; i <= rule->per_count; i++) {
-        DR_TRY(require_plain(c, i < rule->per_count ? rule->per[i] : rule->by,
-                             json_pack("{s:n}", "$ne"), err));
-    }
-    DR_TRY(mongodb_filter_from_json(c->query, &query, err));
-    DR_TRY(find_nth(c->s, query, rule->by, 0, &top, err));
-    DR_TRY(mongodb_scope_require(c, json_pack("{s:o}", rule->by, upper_end(top, rule->by)), err));
-    return dr_json_set(c->facts, "among", json_deep_copy(c->query), err);
 }
 
 static json_t *ranking_stage(const struct dr_newest *rule)
@@ -240,7 +143,7 @@ static enum dr_code find_parent(struct mongodb_store *s, struct mongodb_newest *
     *p = (struct parent){.query = query};
     DR_AUTO(bson)
     bson_t *both = BCON_NEW("$and", "[", BCON_DOCUMENT(query), BCON_DOCUMENT(n->among), "]");
-    return find_nth(s, both, n->rule->by, n->rule->count - 1, &p->last, err);
+    return mongodb_newest_find_nth(s, both, n->rule->by, n->rule->count - 1, &p->last, err);
 }
 
 /* 0 if one of them lacks the field. */

@@ -21,9 +21,9 @@ OF_OTHER_PROGRAMS = {"--cluster", "--profile", "--uri", "--version", "--no-kill-
 # Names in refusals that no table follows. Give a new refusal a row there, and not a line here.
 NOT_FOLLOWED = {
     "it names the cause, not the remedy": {
-        "adapters/mongodb/newest.c": "keep_newest",
         "adapters/mongodb/restore/restore_target.c": "--rename-table",
         "adapters/mongodb/survey/select_age.c": "older_than.ages",
+        "adapters/mongodb/survey/select_newest.c": "keep_newest",
         "jobs/redis/stats/plan.c": "keys",
         "sql/select/kept.c": "keep_newest keys",
         "sql/select/newest.c": "keep_newest",

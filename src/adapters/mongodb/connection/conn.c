@@ -525,7 +525,6 @@ void mongodb_close(void *impl)
     if (s == NULL) {
         return;
     }
-    mongodb_live_close(s);
     mongodb_coll_fini(&s->coll);
     bson_destroy(s->key_hint);
     bson_destroy(s->key_padding);

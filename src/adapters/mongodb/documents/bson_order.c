@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "adapters/mongodb/change/erase_private.h"
 #include "adapters/mongodb/documents/number_private.h"
 #include "adapters/mongodb/mongodb_private.h"
 
@@ -357,4 +358,22 @@ bool mongodb_has_plain_order(const bson_iter_t *value)
     return BSON_ITER_HOLDS_NUMBER(value) || BSON_ITER_HOLDS_UTF8(value) ||
            BSON_ITER_HOLDS_OID(value) || BSON_ITER_HOLDS_DATE_TIME(value) ||
            BSON_ITER_HOLDS_BINARY(value);
+}
+
+int mongodb_key_compare(const bson_t *a, const bson_t *b)
+{
+    bson_iter_t left, right;
+    (void)bson_iter_init(&left, a);
+    (void)bson_iter_init(&right, b);
+    for (;;) {
+        bool has_left = bson_iter_next(&left);
+        bool has_right = bson_iter_next(&right);
+        if (!has_left || !has_right) {
+            return (int)has_left - (int)has_right;
+        }
+        int order = mongodb_compare(&left, &right);
+        if (order != 0) {
+            return order;
+        }
+    }
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/walk/walk_private.h"
 
 static bool find(const bson_t *doc, const char *path, bson_iter_t *out)
 {
@@ -100,4 +101,23 @@ const char *mongodb_uuid_text(const bson_value_t *value, char to[MONGODB_UUID_TE
         (void)snprintf(to + 2 * i, 3, "%02x", value->value.v_binary.data[i]);
     }
     return to;
+}
+
+void mongodb_clear_doc(bson_t **doc)
+{
+    bson_destroy(*doc);
+    *doc = NULL;
+}
+
+bson_t *mongodb_copy_part(const bson_t *doc, const char *name)
+{
+    bson_iter_t it;
+    bson_t part;
+    const uint8_t *data = NULL;
+    uint32_t length = 0;
+    if (!bson_iter_init_find(&it, doc, name) || !BSON_ITER_HOLDS_DOCUMENT(&it)) {
+        return NULL;
+    }
+    bson_iter_document(&it, &length, &data);
+    return bson_init_static(&part, data, length) ? bson_copy(&part) : NULL;
 }

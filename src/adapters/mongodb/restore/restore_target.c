@@ -1,31 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes a batch's collection for the archive, and finds it again for a restore. Runs on the
- * handle's thread. */
+/* Finds a batch's collection again for a restore. Runs on the handle's thread. */
 #include <stdio.h>
 #include <string.h>
 
 #include "adapters/mongodb/series/series_private.h"
-#include "base/json_build.h"
-
-enum dr_code mongodb_describe_batch(const struct mongodb_coll *c, struct dr_batch *batch,
-                                    struct dr_err *err)
-{
-    char uuid[MONGODB_UUID_TEXT_BYTES];
-    json_t *key = json_pack("[s]", "_id");
-    for (uint32_t i = 0; i < c->key_count; i++) {
-        if (strcmp(c->key[i], "_id") != 0) {
-            dr_json_push(&key, json_string(c->key[i]));
-        }
-    }
-    DR_AUTO(json)
-    json_t *schema =
-        json_pack("{s:s, s:s, s:[{s:s, s:s, s:o, s:[], s:s*}]}", "engine", "mongodb", "encoding",
-                  "bson", "tables", "schema", c->database, "table", c->name, "key", key, "columns",
-                  "uuid", mongodb_uuid_text(&c->uuid, uuid));
-    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    return batch->schema == NULL ? dr_fail_text(err) : DR_OK;
-}
 
 static bool has_uuid(const bson_t *listed, const char *wanted)
 {

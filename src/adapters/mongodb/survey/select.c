@@ -23,11 +23,6 @@ struct selector {
     char misfit[MONGODB_NS_BYTES]; /* one in which it cannot */
 };
 
-bool mongodb_is_purge(const json_t *job)
-{
-    return json_object_get(job, "selections") != NULL;
-}
-
 /* ---- building one collection's query ---- */
 
 /* Takes `value`. */
@@ -52,19 +47,6 @@ enum dr_code mongodb_scope_note(struct mongodb_scope *c, json_t *text, struct dr
 enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *warning, struct dr_err *err)
 {
     return append_to(c->facts, "warnings", warning, err);
-}
-
-enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out, struct dr_err *err)
-{
-    DR_AUTO(bson) bson_t *listed = NULL;
-    bson_t collation;
-    *out = NULL;
-    if (s->coll.kind != MONGODB_SHARDED && s->coll.is_there) {
-        DR_TRY(mongodb_read_definition(s, &listed, NULL, err));
-        *out = mongodb_document(listed, "options.collation", &collation) ? bson_copy(&collation)
-                                                                         : NULL;
-    }
-    return DR_OK;
 }
 
 static bool is_routine(const json_t *job)
@@ -400,28 +382,4 @@ bool mongodb_selection_describe(const json_t *selection, json_t *extra)
     return json_object_set_new(extra, "selection",
                                json_pack("{s:O, s:O}", "facts", json_object_get(selection, "facts"),
                                          "now_ms", json_object_get(selection, "now_ms"))) == 0;
-}
-
-enum dr_code mongodb_selected_query(struct mongodb_store *s, const json_t *job, const char *ns,
-                                    bson_t **out, struct dr_err *err)
-{
-    char files[MONGODB_NS_BYTES];
-    const json_t *all = json_object_get(job, "selections");
-    size_t prefix = ns == NULL ? 0 : strcspn(ns, ".");
-    const json_t *query =
-        prefix == 0 || ns[prefix] == '\0' ? NULL : json_object_get(all, ns + prefix + 1);
-    if (json_object_size(query) == 0) {
-        return dr_fail(err, DR_CORRUPT, "the stored job selects nothing in this collection");
-    }
-    enum dr_code rc = mongodb_filter_from_json(query, out, err);
-    /* While planning, the files are still there. */
-    if (rc == DR_OK && !s->is_planning && mongodb_gridfs_sibling(ns, ".chunks", ".files", files) &&
-        json_object_get(all, files + prefix + 1) != NULL) {
-        rc = mongodb_gridfs_spare(s, files, *out, err);
-    }
-    if (rc != DR_OK) {
-        bson_destroy(*out);
-        *out = NULL;
-    }
-    return rc;
 }

@@ -133,24 +133,6 @@ uint64_t mongodb_id_hash(const bson_t *doc)
     return it.d1 < it.next_off ? dr_fnv1a(hash, it.raw + it.d1, it.next_off - it.d1) : hash;
 }
 
-int mongodb_key_compare(const bson_t *a, const bson_t *b)
-{
-    bson_iter_t left, right;
-    (void)bson_iter_init(&left, a);
-    (void)bson_iter_init(&right, b);
-    for (;;) {
-        bool has_left = bson_iter_next(&left);
-        bool has_right = bson_iter_next(&right);
-        if (!has_left || !has_right) {
-            return (int)has_left - (int)has_right;
-        }
-        int order = mongodb_compare(&left, &right);
-        if (order != 0) {
-            return order;
-        }
-    }
-}
-
 void mongodb_position_jump(struct mongodb_position *p, const bson_t *key)
 {
     bson_t *copy = bson_copy(key);

@@ -7,12 +7,6 @@
 
 enum { PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33 };
 
-void mongodb_clear_doc(bson_t **doc)
-{
-    bson_destroy(*doc);
-    *doc = NULL;
-}
-
 /* ---- which index ---- */
 
 bool mongodb_walk_is_sieved(const struct mongodb_walk *w)
@@ -103,19 +97,6 @@ struct leg_search {
     const bson_t *from; /* NULL: open */
     bson_t *min, *max;
 };
-
-bson_t *mongodb_copy_part(const bson_t *doc, const char *name)
-{
-    bson_iter_t it;
-    bson_t part;
-    const uint8_t *data = NULL;
-    uint32_t length = 0;
-    if (!bson_iter_init_find(&it, doc, name) || !BSON_ITER_HOLDS_DOCUMENT(&it)) {
-        return NULL;
-    }
-    bson_iter_document(&it, &length, &data);
-    return bson_init_static(&part, data, length) ? bson_copy(&part) : NULL;
-}
 
 /* Returns DR_STOPPED at the wanted chunk, to end the search. */
 static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
@@ -306,16 +287,6 @@ static void append_projection(const struct mongodb_walk *w, bson_t *opts)
         }
     }
     (void)bson_append_document_end(opts, &fields);
-}
-
-void mongodb_append_collation(const struct mongodb_coll *c, bson_t *to)
-{
-    bson_t collation;
-    if (c->kind == MONGODB_SHARDED) {
-        (void)bson_append_document_begin(to, "collation", -1, &collation);
-        (void)bson_append_utf8(&collation, "locale", -1, "simple", -1);
-        (void)bson_append_document_end(to, &collation);
-    }
 }
 
 /* min and max must name every field of the index, which may have more than the shard key. */
