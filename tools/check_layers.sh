@@ -13,8 +13,9 @@ function top_of(name) { sub(/\/.*/, "", name); return name }
 function store_of(name,    step) { return split(name, step, "/") > 1 && step[1] == "adapters" ? step[2] : "" }
 
 function has_rank(name,    pattern) {
-    if (store_of(name) != "") {
+    if (store_of(name) != "" && !(name in rank)) {
         pattern = name ~ /\/description$/ ? "adapters/*/description" : "adapters/*"
+        if (store_of(name) in has_order && pattern == "adapters/*" && name != "adapters/" store_of(name)) return 0
         rank[name] = rank[pattern]
         floor[name] = floor[pattern]
     }
@@ -29,6 +30,7 @@ function read_ranks(    line, names, n, ranks, floors) {
         for (n = split(line, names); n > 0; n--) {
             rank[names[n]] = ranks
             floor[names[n]] = floors
+            if (names[n] ~ /^adapters\/[a-z_]+\//) has_order[store_of(names[n])] = 1
         }
     }
 }
@@ -43,9 +45,10 @@ function may_use_adapter(header) {
         (path ~ /^jobs\/qdrant\// && header ~ /^adapters\/qdrant\//)
 }
 
-function check_own(header,    other) {
+function check_own(header,    other, is_same_store) {
     other = folder_of(header)
-    if (other == folder || (store_of(other) != "" && store_of(other) == store_of(folder))) return
+    is_same_store = store_of(other) != "" && store_of(other) == store_of(folder)
+    if (other == folder || (is_same_store && !(store_of(folder) in has_order))) return
     if (other == "") {
         complain("\"" header "\" has no folder; write it from src/")
     } else if (!has_rank(other)) {
@@ -55,7 +58,9 @@ function check_own(header,    other) {
     } else if (rank[other] >= rank[folder]) {
         complain(folder " must not include \"" header "\", whose rank is not lower (tools/layers.txt)")
     } else if (top_of(other) == "adapters") {
-        if (!may_use_adapter(header)) complain("adapters are reached through store/store.h, not \"" header "\"")
+        if (!is_same_store && !may_use_adapter(header)) {
+            complain("adapters are reached through store/store.h, not \"" header "\"")
+        }
     } else if (floor[other] == floor[folder] && top_of(other) != top_of(folder)) {
         complain(top_of(folder) " must not include \"" header "\", which is on the same floor")
     }

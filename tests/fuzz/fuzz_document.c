@@ -2,7 +2,7 @@
 /* The first line is a document in Extended JSON. The rest are pairs of a position in its BSON and a
  * new byte. What is shown of an archived document is JSON, and the undamaged one is always shown.
  */
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/documents/documents.h"
 #include "base/json_check.h"
 #include "base/unicode.h"
 #include "data/document.h"

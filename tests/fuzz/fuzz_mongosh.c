@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as a filter of mongosh. Reading the result again, as an object or as text, changes
  * nothing. It becomes valid BSON and a neutral filter, or is refused with a reason. */
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/documents/documents.h"
 #include "data/filter.h"
 #include "data/mongosh.h"
 #include "fuzz/harness.h"

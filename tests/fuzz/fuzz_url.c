@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as a store's URL, and as the password in one. Nothing is connected. Each parser accepts
  * it or says why not. A password comes back as it was written, and is never shown. */
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/connection/connection.h"
 #include "adapters/redis/redis_store.h"
 #include "archive/remote/remote.h"
 #include "base/host.h"

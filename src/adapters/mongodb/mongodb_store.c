@@ -1,11 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The adapter's tables of functions, and the library's start. README.md says which file does what.
+/* The adapter's tables of functions, and the library's start. README.md says which folder does
+ * what.
  */
 #include <netdb.h>
 
 #include <pthread.h>
 
-#include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/admin/admin.h"
+#include "adapters/mongodb/change/change.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/health/health.h"
+#include "adapters/mongodb/mongodb_store.h"
+#include "adapters/mongodb/restore/restore.h"
+#include "adapters/mongodb/survey/survey.h"
+#include "adapters/mongodb/walk/walk.h"
 
 static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 

@@ -4,7 +4,11 @@
 
 #include <pthread.h>
 
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/connection/connection.h"
+#include "adapters/mongodb/documents/documents.h"
+#include "adapters/mongodb/health/health.h"
+#include "adapters/mongodb/mongodb_store.h"
 #include "adapters/mongodb/server_help.h"
 
 /* ---- chunks ---- */

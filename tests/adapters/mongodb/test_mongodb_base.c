@@ -5,7 +5,10 @@
 
 #include <inttypes.h>
 
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/connection/connection.h"
+#include "adapters/mongodb/documents/documents.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/mongodb_store.h"
 #include "base/json.h"
 #include "base/redact.h"
 #include "obs/log.h"

@@ -10,9 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "adapters/mongodb/change/mask_private.h"
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/walk/reader_private.h"
+#include "adapters/mongodb/change/change.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/documents/number.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/items/items.h"
+#include "adapters/mongodb/walk/reader.h"
+#include "adapters/mongodb/walk/walk.h"
 
 enum {
     POINTS_MAX = 4096, /* combinations of shard key values that a router has to look up at once */

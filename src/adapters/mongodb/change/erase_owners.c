@@ -2,8 +2,9 @@
 /* Finds the shard of each document in a batch, so that a delete can list those of one shard. */
 #include <stdlib.h>
 
-#include "adapters/mongodb/survey/survey_private.h"
-#include "adapters/mongodb/walk/walk_private.h"
+#include "adapters/mongodb/change/change.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/walk/walk.h"
 
 struct placed {
     bson_t *key; /* as the shard key's index has it */

@@ -5,7 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/change/mask_private.h"
+#include "adapters/mongodb/change/change.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/items/items.h"
 #include "base/redact.h"
 
 enum { SLICE_BYTES = 2 * 1024 * 1024, ROUNDS_MAX = 5, BLOCK_BYTES = 4096, DUPLICATE = 11000 };

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds out what an interrupted erase has done to a batch. Runs on the handle's thread. */
-#include "adapters/mongodb/change/mask_private.h"
-#include "adapters/mongodb/series/series_private.h"
+#include "adapters/mongodb/change/change.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/items/items.h"
+#include "adapters/mongodb/series/series.h"
 
 enum dr_code mongodb_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                            struct dr_tally *tally, struct dr_err *err)

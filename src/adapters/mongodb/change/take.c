@@ -5,9 +5,11 @@
  * The index tells where the span ends. Both ends are keys of one type inside the range, so a
  * comparison of values selects exactly that part of the index. A document that is inserted into
  * the span at that moment is deleted with it, which is why the budget must allow a few more. */
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/survey/survey_private.h"
-#include "adapters/mongodb/walk/walk_private.h"
+#include "adapters/mongodb/change/change.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/documents/number.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/walk/walk.h"
 #include "base/words.h"
 
 enum { TAIL_KEYS = 100 }; /* how far back a span may end, to avoid ending among equal keys */

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/connection/connection.h"
 #include "base/named.h"
 #include "base/password.h"
 #include "base/text.h"

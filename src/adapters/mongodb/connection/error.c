@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/connection/connection.h"
 #include "base/password.h"
 #include "base/redact.h"
 

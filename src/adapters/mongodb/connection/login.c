@@ -4,7 +4,7 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/connection/connection.h"
 #include "base/hash.h"
 
 enum { REMEMBERED_MS = 60 * 60 * 1000 };

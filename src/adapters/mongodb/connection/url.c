@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/connection/connection.h"
 #include "base/url.h"
 #include "base/words.h"
 

@@ -10,8 +10,8 @@
 #include <math.h>
 #include <string.h>
 
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/documents/documents.h"
+#include "adapters/mongodb/documents/number.h"
 #include "base/bytes.h"
 
 enum { OID_BYTES = 12, LONG_BYTES = 8, DECIMAL_BYTES = 16, BINARY_HEAD = 5 };

@@ -6,7 +6,7 @@
  * together here, and everything else is left to libbson. */
 #include <string.h>
 
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/documents/documents.h"
 
 /* In a user's filter, an object with only $regex and $options is a value, as $in needs it. */
 static bool is_operator(const json_t *j, const char *name, bool is_filter)

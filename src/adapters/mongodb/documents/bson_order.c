@@ -8,9 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "adapters/mongodb/change/erase_private.h"
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/documents/documents.h"
+#include "adapters/mongodb/documents/number.h"
 
 enum { NUMBER_BYTES = 64 };
 

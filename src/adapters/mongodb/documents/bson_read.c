@@ -5,8 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey/survey_private.h"
-#include "adapters/mongodb/walk/walk_private.h"
+#include "adapters/mongodb/documents/documents.h"
 
 static bool find(const bson_t *doc, const char *path, bson_iter_t *out)
 {

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What follows from a collection's description without asking the server. Pure. */
-#include "adapters/mongodb/change/erase_private.h"
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/documents/documents.h"
 
 void mongodb_coll_fini(struct mongodb_coll *c)
 {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/documents/document_private.h"
+#include "adapters/mongodb/documents/number.h"
 #include "data/filter.h"
 
 /* MongoDB's own names are accepted where they mean the same. */

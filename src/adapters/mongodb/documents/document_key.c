@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/documents/document_private.h"
-#include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/documents/number.h"
 #include "base/bytes.h"
 #include "base/hex.h"
 #include "base/instant.h"

@@ -2,20 +2,20 @@
 /* What the files behind data/document.h share. */
 #pragma once
 
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/documents/documents.h"
+#include "adapters/mongodb/documents/number.h"
 
 enum { MONGODB_DOCUMENT_DEPTH_MAX = 250 }; /* servers stop at 200 */
 
-/* ---- document_json.c ---- */
-bool mongodb_document_add_json(const void *document, size_t bytes, struct dr_str *out);
-bool mongodb_document_add_id_json(const void *document, size_t bytes, struct dr_str *out);
-
-/* ---- mask_values.c ---- */
+/* --- mask_values.c ---------------------------------------------------------------------------- */
 void mongodb_document_add_cleared(const void *document, size_t bytes, const json_t *paths,
                                   struct dr_str *out);
 
-/* ---- document_key.c ---- */
+/* --- document_json.c -------------------------------------------------------------------------- */
+bool mongodb_document_add_json(const void *document, size_t bytes, struct dr_str *out);
+bool mongodb_document_add_id_json(const void *document, size_t bytes, struct dr_str *out);
+
+/* --- document_key.c --------------------------------------------------------------------------- */
 /* Meanings have empty names, except for the two of a fraction: the decimal 19.99 is not the double
  * 19.99, and each is for values of its own kind. */
 #define MONGODB_FOR_DECIMALS "decimal"

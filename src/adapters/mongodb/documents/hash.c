@@ -11,8 +11,8 @@
 #include <openssl/evp.h>
 #include <string.h>
 
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/mongodb/documents/documents.h"
+#include "adapters/mongodb/documents/number.h"
 #include "base/bytes.h"
 
 enum { DEPTH_MAX = 200 };

@@ -3,8 +3,7 @@
  * the handle's thread. */
 #include <string.h>
 
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/filter/filter.h"
 
 bool mongodb_is_purge(const json_t *job)
 {

@@ -6,8 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "adapters/mongodb/change/mask_private.h"
-#include "adapters/mongodb/series/series_private.h"
+#include "adapters/mongodb/items/items.h"
 #include "base/words.h"
 
 enum { ITEM_OVERHEAD_BYTES = 64 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creates a dropped collection again, from the commands that survey_text.c has built. Runs on the
- * handle's thread.
+/* Creates a dropped collection again, from the commands that admin/create_text.c has built. Runs on
+ * the handle's thread.
  *
  * The application may have created the collection meanwhile, and the commands may be repeated days
  * later. So they only add what is missing, and never drop or replace anything. The result is read
@@ -12,7 +12,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/admin/admin.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/restore/restore.h"
+#include "adapters/mongodb/restore/restore_private.h"
 #include "base/words.h"
 
 enum { REASON_BYTES = 1024 };

@@ -4,8 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/change/mask_private.h"
-#include "adapters/mongodb/series/series_private.h"
+#include "adapters/mongodb/change/change.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/items/items.h"
+#include "adapters/mongodb/restore/restore.h"
+#include "adapters/mongodb/restore/restore_private.h"
+#include "adapters/mongodb/series/series.h"
 
 enum { UNAUTHORIZED = 13, UNKNOWN_FIELD = 40415 };
 enum { SLICE_BYTES = 2 * 1024 * 1024 }; /* the command and the reply each hold copies */

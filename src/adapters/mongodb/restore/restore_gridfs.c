@@ -3,8 +3,9 @@
  * thread. */
 #include <string.h>
 
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/items/items.h"
 #include "adapters/mongodb/restore/restore_private.h"
-#include "adapters/mongodb/survey/select_private.h"
 
 static enum dr_code is_complete(struct mongodb_store *s, const char *files_ns,
                                 const bson_iter_t *id, bool *is_out, struct dr_err *err)

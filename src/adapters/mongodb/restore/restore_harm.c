@@ -4,6 +4,7 @@
  * thread. */
 #include <stdio.h>
 
+#include "adapters/mongodb/items/items.h"
 #include "adapters/mongodb/restore/restore_private.h"
 
 /* ---- TTL indexes ---- */

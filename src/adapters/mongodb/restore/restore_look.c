@@ -6,8 +6,10 @@
  * document is there unchanged. What it does not find is still looked up. */
 #include <string.h>
 
-#include "adapters/mongodb/documents/number_private.h"
+#include "adapters/mongodb/documents/number.h"
+#include "adapters/mongodb/items/items.h"
 #include "adapters/mongodb/restore/restore_private.h"
+#include "adapters/mongodb/walk/walk.h"
 #include "base/set.h"
 
 enum {

@@ -4,6 +4,8 @@
  * with the collection, not with other archived documents. Runs on the handle's thread. */
 #include <string.h>
 
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/items/items.h"
 #include "adapters/mongodb/restore/restore_private.h"
 
 enum { CLAUSES_MAX = 200, BAD_VALUE = 2, SHARD_KEY_NOT_FOUND = 61 };

@@ -3,7 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/series/series_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/items/items.h"
+#include "adapters/mongodb/restore/restore_private.h"
+#include "adapters/mongodb/series/series.h"
 
 static bool has_uuid(const bson_t *listed, const char *wanted)
 {

@@ -5,7 +5,9 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "adapters/mongodb/series/series_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/items/items.h"
+#include "adapters/mongodb/series/series.h"
 
 enum { SLICE_BYTES = 4 * 1024 * 1024 };
 

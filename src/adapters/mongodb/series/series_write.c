@@ -4,7 +4,10 @@
  * which the delete names. Runs on the handle's thread. */
 #include <string.h>
 
-#include "adapters/mongodb/series/series_private.h"
+#include "adapters/mongodb/admin/admin.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/items/items.h"
+#include "adapters/mongodb/series/series.h"
 
 enum { COPIES_MAX = 10000 }; /* of one measurement that a single item may bring back */
 

@@ -6,7 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/survey/survey.h"
 #include "base/json_build.h"
 
 enum { FIELDS_MAX = 2000, DEPTH_MAX = 6, PATH_BYTES = 512, LINK_MS_MAX = 5000 };

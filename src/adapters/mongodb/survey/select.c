@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/change/mask_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
 #include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 #include "base/words.h"
 #include "data/warning.h"
 

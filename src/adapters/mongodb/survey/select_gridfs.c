@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists the GridFS files that a purge selects, so that their chunks can be selected too. Reads
  * only, on the handle's thread. */
-#include "adapters/mongodb/restore/restore_private.h"
+#include "adapters/mongodb/filter/filter.h"
 #include "adapters/mongodb/survey/select_private.h"
 
 static json_t *ids_to_json(const bson_t *ids)

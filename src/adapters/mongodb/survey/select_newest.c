@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks "keep_newest" against a collection, and selects the documents that each batch will rank
- * (newest.c). Reads only, on the handle's thread. */
+ * (filter/newest.c). Reads only, on the handle's thread. */
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
 #include "adapters/mongodb/survey/select_private.h"
 #include "data/consent.h"
 #include "data/warning.h"

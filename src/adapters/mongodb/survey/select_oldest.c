@@ -6,8 +6,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "adapters/mongodb/change/erase_private.h"
+#include "adapters/mongodb/filter/filter.h"
 #include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 
 enum { OLDEST_MS_MAX = 10000, TENANT_BYTES = 64 };
 

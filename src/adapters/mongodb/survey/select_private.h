@@ -48,17 +48,14 @@ struct mongodb_scope {
     bool is_left_out;      /* it lacks the tenant's field */
     bool is_misfit;        /* the tenant's value cannot have the type of its field */
 };
+
+/* --- select.c --------------------------------------------------------------------------------- */
 /* Takes `text`. */
 DR_MUST enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *warning,
                                         struct dr_err *err);
-/* That of s->coll, or NULL. A sharded collection is always compared exactly, and so has none. */
-DR_MUST enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out,
-                                            struct dr_err *err);
 /* No document has the field. That is refused, except for a policy, which may have deleted them. */
 DR_MUST enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field,
                                          struct dr_err *err);
-
-/* ---- select.c ---- */
 /* Gives {"queries": {NAME: query}, "facts": {NAME: {...}}, "now_ms", "job"}. Reads only. */
 DR_MUST enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, struct dr_arena *a,
                                     json_t **out, struct dr_err *err);
@@ -68,11 +65,6 @@ DR_MUST enum dr_code mongodb_selection_use(const struct mongodb_store *s, const 
                                            bson_t **query_out, struct dr_err *err);
 /* Adds "selection" to the survey's `extra`. False if a text is not UTF-8. */
 bool mongodb_selection_describe(const json_t *selection, json_t *extra);
-/* Whether the job has "selections", which is empty before the survey. */
-bool mongodb_is_purge(const json_t *job);
-/* The query that a stored purge has for the collection `ns`. DR_CORRUPT if it has none. */
-DR_MUST enum dr_code mongodb_selected_query(struct mongodb_store *s, const json_t *job,
-                                            const char *ns, bson_t **out, struct dr_err *err);
 /* Adds {field: condition}, and excludes arrays along the field's path. Takes `condition`. */
 DR_MUST enum dr_code mongodb_scope_compare(struct mongodb_scope *c, const char *field,
                                            json_t *condition, struct dr_err *err);
@@ -82,7 +74,7 @@ DR_MUST enum dr_code mongodb_scope_require(struct mongodb_scope *c, json_t *quer
 /* Adds a sentence for the last lines of the run. Takes `text`. */
 DR_MUST enum dr_code mongodb_scope_note(struct mongodb_scope *c, json_t *text, struct dr_err *err);
 
-/* ---- select_sample.c ---- */
+/* --- select_sample.c -------------------------------------------------------------------------- */
 DR_MUST enum dr_code mongodb_sample_field(struct mongodb_store *s, const char *field, int64_t now_s,
                                           struct mongodb_sample *out, struct dr_err *err);
 /* Completes a partial sample by reading the whole collection, in windows. */
@@ -94,11 +86,15 @@ DR_MUST enum dr_code mongodb_is_indexed(struct mongodb_store *s, const char *fie
 const char *mongodb_digits_of(const bson_iter_t *v, char buf[DR_AGE_TEXT_BYTES]);
 /* "dates: 900, strings: 3" */
 void mongodb_sample_print(const struct mongodb_sample *sample, char *to, size_t to_bytes);
+/* Adds the fields of the first documents of s->coll. */
+DR_MUST enum dr_code mongodb_sample_names(struct mongodb_store *s, struct dr_candidates *names,
+                                          struct dr_err *err);
 
-/* ---- select_age.c, select_tenant.c ---- */
+/* --- select_age.c ----------------------------------------------------------------------------- */
 DR_MUST enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err);
-DR_MUST enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err);
 
+/* --- select_tenant.c -------------------------------------------------------------------------- */
+DR_MUST enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err);
 /* Warns if a tenant's value in the sampled field also selects other spellings. */
 DR_MUST enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c,
                                                const struct mongodb_sample *sample,
@@ -107,54 +103,24 @@ DR_MUST enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c,
 json_t *mongodb_tenant_values(const char *text, const struct mongodb_sample *sample,
                               uint32_t *fitting_out);
 
-/* ---- select_oldest.c ---- */
+/* --- select_oldest.c -------------------------------------------------------------------------- */
 /* Adds "oldest_ms" and "overdue_s" to s->coll's facts. With "keep_newest", corrects the counts. */
 DR_MUST enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *selection,
                                                struct dr_arena *a, const bson_t *query,
                                                bool may_scan, struct mongodb_use *use,
                                                struct dr_collection *c, struct dr_err *err);
 
-/* ---- newest.c ---- */
-struct mongodb_newest;
+/* --- select_newest.c -------------------------------------------------------------------------- */
 /* Narrows the scope to the documents that are ranked, and notes that query as "among". */
 DR_MUST enum dr_code mongodb_scope_newest(struct mongodb_scope *c, struct dr_err *err);
-/* Aggregates {n, oldest} of the query's matches that are not kept. Always destroy the reply. */
-DR_MUST enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *age,
-                                          const json_t *among, const bson_t *query, bson_t *reply,
-                                          struct dr_err *err);
-/* For one batch of s->coll. *out is NULL without "keep_newest"; destroy it after a failure too. */
-DR_MUST enum dr_code mongodb_newest_open(struct mongodb_store *s, const struct dr_range *r,
-                                         struct mongodb_newest **out, struct dr_err *err);
-/* `n` may be NULL, and then keeps nothing. */
-DR_MUST enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest *n,
-                                          const bson_t *doc, bool *is_kept_out, struct dr_err *err);
-void mongodb_newest_destroy(struct mongodb_newest *n);
 
-/* ---- survey_expr.c ---- */
-/* Adds to `warnings` how many matches lack a field that the query's $expr reads. */
-DR_MUST enum dr_code mongodb_warn_of_missing(struct mongodb_store *s,
-                                             const struct mongodb_count_request *request,
-                                             struct dr_warnings *warnings, struct dr_err *err);
-
-/* ---- gridfs.c ---- */
-/* If `name` ends with `suffix`, writes it with `other` in that place. */
-bool mongodb_gridfs_sibling(const char *name, const char *suffix, const char *other,
-                            char to[MONGODB_NS_BYTES]);
+/* --- select_gridfs.c -------------------------------------------------------------------------- */
 /* Restricts the scope to the files that match now, and gives the query for their chunks, or NULL
  * if there are no such files. */
 DR_MUST enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out,
                                            struct dr_err *err);
-/* Turns a query for files into one for their chunks; into an empty one if they are too many. */
-DR_MUST enum dr_code mongodb_gridfs_chunks_of(struct mongodb_store *s, const char *files_ns,
-                                              bson_t *query, struct dr_err *err);
-/* See dr_store_attached. */
-DR_MUST enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
-                                             const struct dr_batch *batch, bool only_orphans,
-                                             struct dr_range *out, struct dr_err *err);
-/* Narrows the query for chunks to those whose file is gone from `files_ns`. */
-DR_MUST enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns,
-                                          bson_t *query, struct dr_err *err);
 
-/* Adds the fields of the first documents of s->coll. */
-DR_MUST enum dr_code mongodb_sample_names(struct mongodb_store *s, struct dr_candidates *names,
-                                          struct dr_err *err);
+/* --- survey_mask.c ---------------------------------------------------------------------------- */
+/* Checks the job's masks against s->coll, and leaves out the documents that are masked. */
+DR_MUST enum dr_code mongodb_mask_scope(struct mongodb_scope *c, struct dr_arena *a,
+                                        struct dr_err *err);

@@ -4,7 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "adapters/mongodb/admin/admin.h"
+#include "adapters/mongodb/cluster/cluster.h"
 #include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 #include "base/instant.h"
 
 enum {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "adapters/mongodb/cluster/cluster.h"
 #include "adapters/mongodb/survey/select_private.h"
 #include "base/json_build.h"
 #include "data/warning.h"

@@ -7,9 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "adapters/mongodb/series/series_private.h"
-#include "adapters/mongodb/survey/explain_private.h"
+#include "adapters/mongodb/admin/admin.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/health/health.h"
 #include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/survey/survey.h"
+#include "adapters/mongodb/survey/survey_private.h"
 #include "base/array.h"
 #include "data/warning.h"
 

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "adapters/mongodb/cluster/cluster.h"
 #include "adapters/mongodb/survey/survey_private.h"
 #include "base/array.h"
 #include "data/warning.h"

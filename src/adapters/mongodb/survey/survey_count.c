@@ -3,9 +3,9 @@
  * counted in windows if that ends soon, and estimated from a random sample otherwise. */
 #include <math.h>
 
-#include "adapters/mongodb/survey/explain_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
 #include "adapters/mongodb/survey/survey_private.h"
-#include "adapters/mongodb/walk/walk_private.h"
+#include "adapters/mongodb/walk/walk.h"
 
 enum {
     COUNT_MS = 1500,

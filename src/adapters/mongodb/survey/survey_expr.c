@@ -3,7 +3,7 @@
  * documents without "at". The plan says how many they are. Reads only. */
 #include <string.h>
 
-#include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/survey/survey_private.h"
 #include "data/warning.h"
 
 enum { FIELDS_MAX = 8, DEPTH_MAX = 64 };

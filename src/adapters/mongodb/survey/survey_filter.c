@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/documents/number_private.h"
-#include "adapters/mongodb/survey/explain_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/documents/number.h"
 #include "adapters/mongodb/survey/survey_private.h"
 
 enum {

@@ -4,7 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/survey/survey.h"
+#include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/walk/walk.h"
 #include "base/words.h"
 
 enum { WIRE_OF_SHARDED_LOOKUP = 14 };

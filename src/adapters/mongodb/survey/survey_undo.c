@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks that the login may do what the rollback of s->coll needs. Reads only, on the handle's
  * thread. */
-#include "adapters/mongodb/change/mask_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/survey/survey.h"
+#include "adapters/mongodb/survey/survey_private.h"
 #include "data/warning.h"
 
 enum { SEARCH_MS = 5000 };

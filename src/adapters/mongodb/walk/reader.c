@@ -3,7 +3,7 @@
  * long as that delete, and the worker leaves the reader alone meanwhile, so no lock is needed. */
 #include <pthread.h>
 
-#include "adapters/mongodb/walk/reader_private.h"
+#include "adapters/mongodb/walk/reader.h"
 
 enum { AHEAD_ITEMS_MAX = 10000, AHEAD_BYTES_MAX = 8 * 1024 * 1024 };
 

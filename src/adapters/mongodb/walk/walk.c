@@ -15,8 +15,11 @@
  * differ from the server's, and a position made from it could skip documents. */
 #include <string.h>
 
-#include "adapters/mongodb/series/series_private.h"
-#include "adapters/mongodb/survey/select_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/series/series.h"
+#include "adapters/mongodb/walk/reader.h"
+#include "adapters/mongodb/walk/walk.h"
 #include "adapters/mongodb/walk/walk_private.h"
 #include "base/redact.h"
 

@@ -7,7 +7,7 @@
  * items may come again then, none is skipped. */
 #include <string.h>
 
-#include "adapters/mongodb/change/erase_private.h"
+#include "adapters/mongodb/walk/walk.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 

@@ -2,7 +2,9 @@
 /* Where a walk reads: the index, the bounds of the next leg or window, and the find on it. */
 #include <string.h>
 
-#include "adapters/mongodb/survey/explain_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/walk/reader.h"
+#include "adapters/mongodb/walk/walk.h"
 #include "adapters/mongodb/walk/walk_private.h"
 
 enum { PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33 };

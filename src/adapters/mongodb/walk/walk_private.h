@@ -2,12 +2,8 @@
 /* Shared by walk.c, which returns documents, and walk_leg.c, which decides where to read. */
 #pragma once
 
-#include "adapters/mongodb/change/erase_private.h"
-#include "adapters/mongodb/walk/reader_private.h"
-
-enum {
-    MONGODB_WINDOW_ITEMS = 10000, /* keys that one filtered find looks at */
-};
+#include "adapters/mongodb/walk/reader.h"
+#include "adapters/mongodb/walk/walk.h"
 
 struct mongodb_walk {
     struct mongodb_store *s;
@@ -32,37 +28,21 @@ struct mongodb_walk {
     struct mongodb_position at;
 };
 
-/* ---- walk.c ---- */
-struct mongodb_tally {
-    uint64_t items_max;
-    dr_mono_ms until; /* no further window is begun after this; 0: no limit */
-    bson_t **first;   /* if not NULL, receives a copy of the first match */
-    uint64_t count;
-    bool is_complete;
-};
-/* Counts matches in s->coll along `index`, or along its key if that is NULL. */
-DR_MUST enum dr_code mongodb_walk_tally(struct mongodb_store *s, const bson_t *query,
-                                        const char *index, struct mongodb_tally *t,
-                                        struct dr_err *err);
-
-/* ---- walk_sieve.c: an index and a filter ---- */
-void mongodb_sieve_destroy(struct mongodb_sieve *v);
-/* Opens w->reader on the next window, or on all matches; is_end when nothing is left. */
-DR_MUST enum dr_code mongodb_sieve_open(struct mongodb_walk *w, struct dr_err *err);
-void mongodb_sieve_advance(struct mongodb_walk *w, uint64_t id_hash);
-void mongodb_sieve_end_window(struct mongodb_walk *w);
-
-/* ---- walk_leg.c ---- */
+/* --- walk_leg.c ------------------------------------------------------------------------------- */
 bool mongodb_walk_is_sieved(const struct mongodb_walk *w);
 /* Adds the read concern, the collation and, without values, a projection to `opts`. */
 mongoc_cursor_t *mongodb_walk_find(const struct mongodb_walk *w, const bson_t *query,
                                    bool with_values, bson_t *opts);
-void mongodb_clear_doc(bson_t **doc);
-/* A document within a document, copied; NULL: there is none of this name. */
-bson_t *mongodb_copy_part(const bson_t *doc, const char *name);
 /* The index to walk by, and whether its keys make positions. */
 DR_MUST enum dr_code mongodb_walk_choose(struct mongodb_walk *w, struct dr_err *err);
 /* Set the leg that begins at the position and open a cursor on it; is_end when nothing is left. */
 DR_MUST enum dr_code mongodb_walk_open(struct mongodb_walk *w, struct dr_err *err);
 /* The highest possible key, if the leg was meant to include it but cannot; otherwise NULL. */
 bson_t *mongodb_walk_missed_key(const struct mongodb_walk *w);
+
+/* --- walk_sieve.c ----------------------------------------------------------------------------- */
+void mongodb_sieve_destroy(struct mongodb_sieve *v);
+/* Opens w->reader on the next window, or on all matches; is_end when nothing is left. */
+DR_MUST enum dr_code mongodb_sieve_open(struct mongodb_walk *w, struct dr_err *err);
+void mongodb_sieve_advance(struct mongodb_walk *w, uint64_t id_hash);
+void mongodb_sieve_end_window(struct mongodb_walk *w);

@@ -7,8 +7,9 @@
  * keys need no care here. */
 #include <string.h>
 
-#include "adapters/mongodb/survey/explain_private.h"
-#include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/cluster/cluster.h"
+#include "adapters/mongodb/walk/reader.h"
+#include "adapters/mongodb/walk/walk.h"
 #include "adapters/mongodb/walk/walk_private.h"
 #include "base/words.h"
 
