@@ -12,10 +12,10 @@
 #include "base/build.h"
 #include "base/text.h"
 #include "cli/output/output.h"
-#include "engine/job/refusals.h"
 #include "management/command_call.h"
-#include "net/http/http.h"
 #ifdef DROVER_HTTP
+#include "engine/job/refusals.h"
+#include "net/http/http.h"
 #endif
 
 enum {

@@ -12,10 +12,10 @@
 #include "cli/output/output.h"
 #include "cli/state/state.h"
 #include "engine/draft.h"
+#ifdef DROVER_TOKENSERVER
 #include "engine/legal/legal_hold.h"
 #include "obs/statsd.h"
 #include "tokenserver/purge.h"
-#ifdef DROVER_TOKENSERVER
 #endif
 
 #ifndef DROVER_TOKENSERVER

@@ -14,11 +14,11 @@
 #include "cli/commands/service/service.h"
 #include "cli/remote/remote.h"
 #include "cli/state/state.h"
-#include "collections/cluster/cluster.h"
 #include "management/catalog.h"
 #include "sql/db/sqldb_url.h"
 #include "tables/identity.h"
 #ifdef DROVER_RAFT
+#include "collections/cluster/cluster.h"
 #endif
 
 enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MAX = 1 << 20 };
