@@ -25,7 +25,8 @@ TABLE = [
     Advice("jobs/mongodb/drop/plan.c", "allow_scan", f"{DROP} --filter '{{n: 1}}'"),
     Advice("jobs/mongodb/drop/plan.c", "temp_index", f"{PURGE} --filter '{{n: 1}}'"),
     Advice("jobs/mongodb/drop/plan.c", "allow_scan", f"{PURGE} --temp-index --filter '{{$or: [{{n: 1}}, {{m: 1}}]}}'"),
-    Advice("adapters/mongodb/survey/select_newest.c", "allow_scan", f"{PURGE} --keep-newest 1 --newest-by at --newest-per n"),
+    Advice("adapters/mongodb/survey/select_newest.c", "allow_scan",
+           f"{PURGE} --keep-newest 1 --newest-by at --newest-per n"),
     Advice("adapters/mongodb/survey/select_age.c", "filter", f"{PURGE} --older-than 30d --column n", "{_id: 1}",
            without="--older-than --column"),
 ]
