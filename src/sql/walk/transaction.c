@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A table may be altered at any moment, so its definition is only worth checking under a lock. On
- * PostgreSQL the change itself takes that lock, and the check follows. On MariaDB and MySQL the new
- * engine might not roll back, so the lock and the check come first. SQLite locks at BEGIN. */
+/* The guarded transaction of a batch or its rehearsal. Runs on the connection's thread.
+ *
+ * A table may be altered at any moment, so its definition is only worth checking under a lock that
+ * lasts until the commit. The order of the phases depends on when that lock is taken:
+ *
+ *   PostgreSQL      read, change, check   the change takes it; if the read does, as below
+ *   MariaDB, MySQL  read, check, change   a new engine might not roll the change back
+ *   SQLite          read, check, change   BEGIN takes it
+ *
+ * The cost is a check in every batch. MariaDB and MySQL also need a statement for the lock, unless
+ * the read takes it. */
 #include "sql/walk/transaction.h"
 
 #include "base/fault.h"
@@ -18,7 +26,10 @@ bool dr_sql_is_guarded(void)
 enum dr_code dr_sql_limit_lock_waits(struct dr_sqldb *db, unsigned ms, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
-    return x.is_pg && ms > 0 ? dr_sql_exec(&x, "SET LOCAL lock_timeout = '%ums'", ms) : DR_OK;
+    if (!x.is_pg || ms == 0) {
+        return DR_OK;
+    }
+    return dr_sql_exec(&x, "SET LOCAL lock_timeout = '%ums'", ms);
 }
 
 void dr_sql_lock_engine(struct dr_sql_script *x, const char *schema, const char *name,
@@ -26,50 +37,78 @@ void dr_sql_lock_engine(struct dr_sql_script *x, const char *schema, const char 
 {
     dr_sql_bind_text(x, schema);
     dr_sql_bind_text(x, name);
-    if (dr_sql_count(x,
+    const uint64_t unsafe_engines =
+        dr_sql_count(x,
                      "SELECT count(*), (SELECT 1 FROM %s LIMIT 0 FOR UPDATE) "
                      "FROM information_schema.TABLES t WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? "
                      "AND ENGINE <> 'InnoDB' AND NOT EXISTS (SELECT 1 FROM "
                      "information_schema.ENGINES WHERE ENGINE = t.ENGINE AND SAVEPOINTS = 'YES')",
-                     quoted) > 0) {
+                     quoted);
+    if (unsafe_engines > 0) {
         dr_sql_fail(x, DR_STALE, "the engine of %s has changed; it is read again", name);
     }
 }
 
 static enum dr_code pass_fault(const char *point, struct dr_err *err)
 {
-    return point != NULL ? dr_fault_pass(point, err) : DR_OK;
+    if (point == NULL) {
+        return DR_OK;
+    }
+    return dr_fault_pass(point, err);
 }
 
-static enum dr_code change_checked(const struct dr_sql_transaction *t, struct dr_err *err)
+static enum dr_code run_change(const struct dr_sql_transaction *t, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(t->db, NULL, err);
-    const bool needs_check = !t->is_rehearsal || (x.dialect == DR_SQL_MARIADB && t->table != NULL);
-    const bool checks_first = t->table != NULL && (!x.is_pg || t->read_takes_locks);
-    DR_TRY(pass_fault(t->begun, err));
-    DR_TRY(dr_sql_limit_lock_waits(t->db, t->lock_wait_ms, err));
-    DR_TRY(t->read != NULL ? t->read(t->arg, err) : DR_OK);
-    if (checks_first && x.dialect == DR_SQL_MARIADB && !t->read_takes_locks) {
-        DR_TRY(dr_sql_exec(&x, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", t->table));
-    }
-    DR_TRY(needs_check && checks_first ? t->check(t->arg, err) : DR_OK);
     changes_running++;
     const enum dr_code rc = t->change(t->arg, err);
     changes_running--;
-    return rc == DR_OK && needs_check && !checks_first ? t->check(t->arg, err) : rc;
+    return rc;
+}
+
+/* Runs read, check and change in the open transaction, in the order that the database needs. */
+static enum dr_code run_phases(const struct dr_sql_transaction *t, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(t->db, NULL, err);
+    const bool has_table = t->table != NULL;
+    const bool is_mariadb = x.dialect == DR_SQL_MARIADB; /* or MySQL */
+    /* A rehearsal is rolled back, so only an engine that cannot do that matters to it. */
+    const bool needs_check = !t->is_rehearsal || (is_mariadb && has_table);
+    const bool checks_first = has_table && (!x.is_pg || t->read_takes_locks);
+
+    DR_TRY(pass_fault(t->begun, err));
+    DR_TRY(dr_sql_limit_lock_waits(t->db, t->lock_wait_ms, err));
+    if (t->read != NULL) {
+        DR_TRY(t->read(t->arg, err));
+    }
+    if (checks_first && is_mariadb && !t->read_takes_locks) {
+        DR_TRY(dr_sql_exec(&x, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", t->table));
+    }
+    if (needs_check && checks_first) {
+        DR_TRY(t->check(t->arg, err));
+    }
+    DR_TRY(run_change(t, err));
+    if (needs_check && !checks_first) {
+        DR_TRY(t->check(t->arg, err));
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_sql_commit(struct dr_sqldb *db, const char *fault_point, struct dr_err *err)
 {
     DR_TRY(dr_sqldb_commit(db, err));
-    const bool is_lost = pass_fault(fault_point, err) != DR_OK;
-    return is_lost ? dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost") : DR_OK;
+    const enum dr_code injected = pass_fault(fault_point, err);
+    if (injected != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+    }
+    return DR_OK;
 }
 
+/* Clears t->is_undone before the first thing that a rollback may not undo. */
 static enum dr_code commit(struct dr_sql_transaction *t, struct dr_err *err)
 {
     if (t->before_commit != NULL) {
-        DR_TRY(dr_sqldb_watch(t->db, true, err)); /* otherwise dr_sqldb_commit counts held rows */
+        /* dr_sqldb_commit counts the held rows too, but only after the hook has had its effect. */
+        DR_TRY(dr_sqldb_watch(t->db, true, err));
         t->is_undone = false;
         DR_TRY(t->before_commit(t->arg, err));
     }
@@ -78,17 +117,31 @@ static enum dr_code commit(struct dr_sql_transaction *t, struct dr_err *err)
     return dr_sql_commit(t->db, t->committed, err);
 }
 
+/* On a server, a rehearsal runs with time limits, so that it gives way to other sessions. */
+static enum dr_code rehearse_on_server(const struct dr_sql_transaction *t, struct dr_err *err)
+{
+    enum dr_code rc = dr_sql_undo_check_begin(t->db, err);
+    if (rc == DR_OK && t->change != NULL) {
+        rc = run_phases(t, err);
+    }
+    dr_sql_undo_check_end(t->db); /* rolls back */
+    return rc;
+}
+
 enum dr_code dr_sql_transact(struct dr_sql_transaction *t, struct dr_err *err)
 {
     t->is_undone = true;
-    const bool is_limited = t->is_rehearsal && dr_sqldb_info(t->db)->dialect != DR_SQL_SQLITE;
-    enum dr_code rc = is_limited ? dr_sql_undo_check_begin(t->db, err) : dr_sqldb_begin(t->db, err);
-    if (rc == DR_OK && t->change != NULL) {
-        rc = change_checked(t, err);
+    if (t->is_rehearsal && dr_sqldb_info(t->db)->dialect != DR_SQL_SQLITE) {
+        return rehearse_on_server(t, err);
     }
-    if (is_limited) {
-        dr_sql_undo_check_end(t->db);
-    } else if (t->is_rehearsal || rc != DR_OK || (rc = commit(t, err)) != DR_OK) {
+    enum dr_code rc = dr_sqldb_begin(t->db, err);
+    if (rc == DR_OK && t->change != NULL) {
+        rc = run_phases(t, err);
+    }
+    if (rc == DR_OK && !t->is_rehearsal) {
+        rc = commit(t, err);
+    }
+    if (rc != DR_OK || t->is_rehearsal) {
         dr_sqldb_rollback(t->db);
     }
     return rc;

@@ -22,7 +22,8 @@ struct dr_sql_transaction {
     bool is_undone; /* result: it was rolled back, and reached neither before_commit nor COMMIT */
 };
 
-/* Commits, or rolls back at the first failure. DR_UNKNOWN: it may have committed. */
+/* Begins, runs the phases and commits. Rolls back at the first failure, and after a rehearsal. Sets
+ * t->is_undone. DR_UNKNOWN: it may have committed. */
 DR_MUST enum dr_code dr_sql_transact(struct dr_sql_transaction *t, struct dr_err *err);
 /* Its COMMIT, for restores and commands. The fault point loses the answer. */
 DR_MUST enum dr_code dr_sql_commit(struct dr_sqldb *db, const char *fault_point,
@@ -31,6 +32,7 @@ DR_MUST enum dr_code dr_sql_commit(struct dr_sqldb *db, const char *fault_point,
 bool dr_sql_is_guarded(void);
 /* On PostgreSQL, for the rest of the transaction. 0 keeps the session's limit. */
 DR_MUST enum dr_code dr_sql_limit_lock_waits(struct dr_sqldb *db, unsigned ms, struct dr_err *err);
-/* Locks the table's definition on MariaDB and MySQL. DR_STALE if its engine cannot roll back. */
+/* Locks the table's definition on MariaDB and MySQL. Fails the script with DR_STALE if the table's
+ * engine cannot roll back. */
 void dr_sql_lock_engine(struct dr_sql_script *x, const char *schema, const char *name,
                         const char *quoted);
