@@ -424,11 +424,16 @@ enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr
 const char *sql_store_lock_words(const struct sql_store_change *c);
 
 /* ---- erase.c, take.c, keyless.c ---- */
+/* As dr_store_take. take->count stays 0 if the caller must scan. A failure drops the table's cached
+ * description. */
 enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
                             struct dr_err *err);
-/* Runs `t` on c->table, with `c` as its argument. A phase may return sql_store_abandon_if. */
+/* Runs `t` on c->table, with `c` as its argument and the epoch as its check. Sets c->is_abandoned,
+ * the tally's is_undone and, unless it is a rehearsal, the store's last_table. An abandoned
+ * transaction returns DR_OK. DR_STALE if the table's definition has changed. */
 enum dr_code sql_store_transact(struct sql_store_change *c, struct dr_sql_transaction *t,
                                 struct dr_err *err);
+/* Sets c->is_abandoned to `condition`. A phase returns the result, which then rolls back. */
 enum dr_code sql_store_abandon_if(struct sql_store_change *c, bool condition);
 /* Whether a DELETE may hold the expression, and so run in its time zone. */
 bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
@@ -437,9 +442,12 @@ bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
 bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
 /* With a lock_wait_ms, a DELETE that fails with DR_BUSY rather than wait for a row. */
 void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q);
-/* Deletes or masks those of the picked items that are locked and unchanged. */
+/* Deletes or masks those of the picked items that are locked and unchanged, without a commit. Sets
+ * c->has_yielded if a DELETE fails only because it gave way. */
 enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                    struct dr_err *err);
+/* As dr_store_erase; it may commit more than once. A failure clears the tally except for is_undone,
+ * and drops the table's cached description. */
 enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err);
 /* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */

@@ -6,7 +6,10 @@
  * A query that locks nothing finds where the span ends, mostly in the index alone. If more rows
  * have one value than fit into a batch, the next column divides them.
  *
- * Where rows are locked, and after any other failure, the caller scans. */
+ * The cost is that the rows stay locked while the archive is synced, and that one row in use fails
+ * the whole take. Then, and after most other failures, the caller scans for a few batches.
+ *
+ * Runs on the connection's thread. */
 #include <inttypes.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
@@ -16,10 +19,10 @@
 #include "store/mask.h"
 
 enum {
-    ROWS_MIN = 33,
-    UNRETURNED_MIN = 1000,
-    SPANS_MAX = 16,
-    BACK_OFF_BATCHES = 8,
+    ROWS_MIN = 33,         /* a smaller batch is scanned */
+    UNRETURNED_MIN = 1000, /* a smaller span returns all its keys */
+    SPANS_MAX = 16,        /* that one take tries, if they are empty */
+    BACK_OFF_BATCHES = 8,  /* that are scanned after a take has failed */
     BLOCK_BYTES = 4096
 };
 
@@ -33,55 +36,99 @@ struct taking {
     uint32_t key_at[DR_KEY_PARTS_MAX];  /* among the returned columns */
     bool returns_key;                   /* in columns of its own, in front of the archived ones */
     struct sql_store_position position; /* where the span begins */
-    bool is_inside;                     /* the span has all values of the place, and divides them */
-    struct dr_value end;                /* the first value after the span */
+    bool is_inside;      /* the span has the position's values, and varies in the next column */
+    struct dr_value end; /* the first value after the span */
     bool has_end;
     bool is_announced; /* the batch's cursor is final, and another thread may read it */
 };
 
-/* With a subquery other than in a slice, InnoDB may lock many more rows on its way. Under row
- * security, DELETE would silently pass over the rows that this login may only read. */
-static bool is_plain(const struct sql_store_change *c)
+/* ---- whether a batch can be taken ---- */
+
+static bool can_lock_without_waiting(const struct sql_store *s)
+{
+    return s->info->is_mysql && s->info->version >= 80001; /* FOR UPDATE NOWAIT */
+}
+
+/* Whether the change could reach other rows than the batch's, by a trigger or a foreign key. */
+static bool has_side_effects(const struct sql_store_change *c)
+{
+    const struct sql_store_table *t = c->table;
+    if (c->range->mask != NULL) {
+        return dr_sql_table_fires(t->described, DR_SQL_ON_UPDATE);
+    }
+    return dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) || t->described->has_hidden_cascade ||
+           t->child_count > 0;
+}
+
+static bool is_takeable(const struct sql_store_change *c)
 {
     const struct sql_store *s = c->store;
     const struct sql_store_table *t = c->table;
-    const bool is_mask = c->range->mask != NULL;
-    return c->walk.index != NULL && !c->walk.is_listed && t->is_transactional &&
-           (sql_store_can_delete_first(s, t) || (s->info->is_mysql && s->info->version >= 80001)) &&
-           t->epoch == c->range->epoch &&
-           !dr_sql_table_fires(t->described, is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE) &&
-           (is_mask || (!t->described->has_hidden_cascade && t->child_count == 0 &&
-                        sql_store_may_delete_by_expression(c))) &&
-           !t->described->may_hide_rows &&
-           (s->is_pg || c->walk.spec.is_slice || !sql_store_has_subquery(&c->walk));
+    const bool follows_index = c->walk.index != NULL && !c->walk.is_listed;
+    if (!follows_index || !t->is_transactional || t->epoch != c->range->epoch) {
+        return false;
+    }
+    if (!sql_store_can_delete_first(s, t) && !can_lock_without_waiting(s)) {
+        return false;
+    }
+    if (has_side_effects(c)) {
+        return false;
+    }
+    if (c->range->mask == NULL && !sql_store_may_delete_by_expression(c)) {
+        return false;
+    }
+    /* Under row security, DELETE would silently skip the rows that this login may only read. */
+    if (t->described->may_hide_rows) {
+        return false;
+    }
+    /* With a subquery other than in a slice, InnoDB may lock many more rows on its way. */
+    return s->is_pg || c->walk.spec.is_slice || !sql_store_has_subquery(&c->walk);
 }
 
-/* A pass begins with a scan, because after the first one there is seldom anything left. The scan
- * also reports a damaged cursor. */
-static bool plan_take(struct taking *x)
+/* Sets x->returns_key and x->key_at. The key is read from the archived values where it can be. */
+static void locate_key(struct taking *x)
 {
-    const struct sql_store_change *c = &x->change;
-    const struct sql_store_table *t = c->table;
-    if (t->key_count == 0 && !sql_store_follow_time(c->store, &x->change.walk, c->range)) {
-        return false;
-    }
-    if (!is_plain(c) || (x->take->from->len == 0 && !c->walk.spec.is_slice) ||
-        sql_store_position_read(&c->walk, x->take->from, &x->position, NULL) != DR_OK) {
-        return false;
-    }
-    x->rows_max = x->take->budget->items_max < INT32_MAX ? x->take->budget->items_max : INT32_MAX;
-    x->is_inside = x->position.count == 0;
-    /* In InnoDB a DELETE also locks the rows that its subquery reads. */
-    x->locks_first = c->range->mask != NULL || !sql_store_can_delete_first(c->store, t) ||
-                     (!c->store->is_pg && sql_store_has_subquery(&c->walk));
-    x->returns_rows = true;
-    x->returns_key = !c->has_values && t->key_count > 0;
+    const struct sql_store_table *t = x->change.table;
+    x->returns_key = !x->change.has_values && t->key_count > 0;
     for (uint32_t k = 0; k < t->key_count; k++) {
-        x->returns_key |= !sql_store_is_archived_plainly(&t->column[t->key[k]]);
+        if (!sql_store_is_archived_plainly(&t->column[t->key[k]])) {
+            x->returns_key = true;
+        }
     }
     for (uint32_t k = 0; k < t->key_count; k++) {
         x->key_at[k] = x->returns_key ? k : t->column[t->key[k]].archived_at;
     }
+}
+
+/* Fills in `x` for the first span. False if the batch must be scanned instead. For a table without
+ * a key, it orders the walk by time. */
+static bool plan_take(struct taking *x)
+{
+    struct sql_store_change *c = &x->change;
+    if (c->table->key_count == 0) {
+        const bool follows_time = sql_store_follow_time(c->store, &c->walk, c->range);
+        if (!follows_time) {
+            return false;
+        }
+    }
+    /* A pass begins with a scan, because after the first one there is seldom anything left. */
+    const bool begins_pass = x->take->from->len == 0 && !c->walk.spec.is_slice;
+    if (!is_takeable(c) || begins_pass) {
+        return false;
+    }
+    const enum dr_code rc = sql_store_position_read(&c->walk, x->take->from, &x->position, NULL);
+    if (rc != DR_OK) {
+        return false; /* the scan reports a damaged cursor */
+    }
+    const uint64_t items_max = x->take->budget->items_max;
+    x->rows_max = items_max < INT32_MAX ? items_max : INT32_MAX;
+    x->is_inside = x->position.count == 0;
+    /* In InnoDB a DELETE also locks the rows that its subquery reads. */
+    const bool would_lock_more = !c->store->is_pg && sql_store_has_subquery(&c->walk);
+    x->locks_first = c->range->mask != NULL || !sql_store_can_delete_first(c->store, c->table) ||
+                     would_lock_more;
+    x->returns_rows = true;
+    locate_key(x);
     return x->rows_max >= ROWS_MIN;
 }
 
@@ -98,15 +145,19 @@ static const struct sql_store_column *span_column(const struct taking *x)
     return sql_store_ref(&x->change.walk, level_of(x));
 }
 
-/* Returns false, and adds nothing, if the span must be empty. */
+/* Adds the condition for where the span begins. Returns false, and adds nothing, if the span must
+ * be empty. */
 static bool add_start(const struct taking *x, struct dr_sql_script *q, bool *is_first)
 {
     const struct sql_store_walk *w = &x->change.walk;
-    for (uint32_t i = 0; x->is_inside && i < x->position.count; i++) {
+    if (!x->is_inside) {
+        return sql_store_add_behind(q, w, &x->position, 0, is_first);
+    }
+    for (uint32_t i = 0; i < x->position.count; i++) {
         sql_store_add_and(q, is_first);
         sql_store_add_equal(q, sql_store_ref(w, i), &x->position.at[i]);
     }
-    return x->is_inside || sql_store_add_behind(q, w, &x->position, 0, is_first);
+    return true;
 }
 
 static enum dr_code keep_end(void *arg, const struct dr_value *value, uint32_t count,
@@ -118,24 +169,28 @@ static enum dr_code keep_end(void *arg, const struct dr_value *value, uint32_t c
     return DR_OK;
 }
 
-/* It leaves out the bounds on the table's key, which the index may not hold. That can only make the
- * span shorter. */
+/* Sets x->end to the value that follows the next rows_max rows, and x->has_end if there is one. The
+ * query leaves out the bounds on the table's key, which the index may not hold. That can only make
+ * the span shorter. */
 static enum dr_code find_end(struct taking *x, struct dr_err *err)
 {
     struct sql_store_walk w = x->change.walk;
     bool is_first = true;
-    w.spec.last.parts = w.spec.last.parts > 0;
+    if (w.spec.last.parts > 1) {
+        w.spec.last.parts = 1;
+    }
     w.spec.last_row.parts = 0;
     x->has_end = false;
     if (w.spec.is_slice && x->rows_max >= DR_PURGE_SLICE_KEYS_MAX) {
-        return DR_OK;
+        return DR_OK; /* the whole slice fits */
     }
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(x->change.store, &w, err);
     q.must_not_sort = w.spec.must_not_sort;
     dr_str_add(&q.text, "SELECT ");
     sql_store_add_read(&q, span_column(x));
     sql_store_add_from(&q, &w);
-    if (!add_start(x, &q, &is_first)) {
+    const bool may_have_rows = add_start(x, &q, &is_first);
+    if (!may_have_rows) {
         return DR_OK;
     }
     sql_store_add_selection(&q, &w, &is_first);
@@ -143,7 +198,8 @@ static enum dr_code find_end(struct taking *x, struct dr_err *err)
                        span_column(x)->quoted, x->rows_max);
 }
 
-/* More rows than were counted have come into the span, or they are larger than expected. */
+/* Adds a returned row to the batch. DR_STOPPED if it does not fit: more rows than were counted have
+ * come into the span, or they are larger than expected. */
 static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
 {
@@ -162,8 +218,8 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t c
         dr_values_encode(value, count, &c->key_text);
     }
     if (c->has_values) {
-        dr_values_encode(value + (x->returns_key ? c->table->key_count : 0),
-                         c->table->archived_count, &c->text);
+        const struct dr_value *archived = x->returns_key ? value + c->table->key_count : value;
+        dr_values_encode(archived, c->table->archived_count, &c->text);
     }
     if (batch->count == x->rows_max ||
         batch->bytes + c->key_text.len + c->text.len > x->take->budget->bytes_max) {
@@ -182,6 +238,8 @@ static void add_returned(struct taking *x, struct dr_sql_script *q)
     }
 }
 
+/* Deletes the span's rows, or with locks_first only locks them, and adds them to the batch. Without
+ * returns_rows it counts them in x->unreturned instead. DR_STOPPED if there are too many. */
 static enum dr_code take_span(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
@@ -194,7 +252,8 @@ static enum dr_code take_span(struct taking *x, struct dr_err *err)
     } else {
         sql_store_add_delete(c, &q);
     }
-    if (!add_start(x, &q, &is_first)) {
+    const bool may_have_rows = add_start(x, &q, &is_first);
+    if (!may_have_rows) {
         return DR_OK;
     }
     if (x->has_end) {
@@ -219,17 +278,27 @@ static enum dr_code take_span(struct taking *x, struct dr_err *err)
     return dr_sql_send(&q, keep_row, x);
 }
 
-/* Moves the place past the span. After an empty span, its end may be a value with many rows. */
+/* PostgreSQL sorts NULL last, and no comparison with a value finds those rows. */
+static bool has_nulls_left(const struct taking *x)
+{
+    const struct sql_store_position *p = &x->position;
+    if (!x->change.store->is_pg || !span_column(x)->is_nullable || x->is_inside) {
+        return false;
+    }
+    return p->is_before || p->at[level_of(x)].type != DR_V_NULL;
+}
+
+/* Moves x->position past the span, and sets x->is_inside for the next one. After an empty span, its
+ * end may be a value with many rows, which the next column must divide. */
 static void leave_span(struct taking *x)
 {
     struct sql_store_position *p = &x->position;
     const uint32_t level = level_of(x);
-    const bool has_nulls_left = x->change.store->is_pg && span_column(x)->is_nullable &&
-                                !x->is_inside && (p->is_before || p->at[level].type != DR_V_NULL);
-    p->is_before = x->has_end || has_nulls_left;
-    p->count = level + p->is_before;
+    const bool column_has_more = x->has_end || has_nulls_left(x);
+    p->is_before = column_has_more;
+    p->count = column_has_more ? level + 1 : level;
     p->at[level] = x->has_end ? x->end : (struct dr_value){.type = DR_V_NULL};
-    x->is_inside = p->is_before && p->count < x->change.walk.ref_count;
+    x->is_inside = column_has_more && p->count < x->change.walk.ref_count;
 }
 
 /* Without an end, the DELETE of a walk that its expression does not bound would go through all the
@@ -242,14 +311,16 @@ static bool is_bounded(const struct taking *x)
 }
 
 /* Without an archive only the first rows of a long span return their keys: after a lost COMMIT they
- * tell what became of all. Leaves the rest of the span. */
+ * tell what became of all. This deletes those rows, narrows `x` to the rest of the span, and clears
+ * x->returns_rows if there were any. */
 static enum dr_code take_witnesses(struct taking *x, struct dr_err *err)
 {
     const struct sql_store_change *c = &x->change;
     const uint64_t rows_max = x->rows_max;
     const struct dr_value end = x->end;
-    if (c->has_values || x->locks_first || c->walk.spec.is_slice || !x->has_end ||
-        rows_max < UNRETURNED_MIN) {
+    const bool needs_all_rows = c->has_values || x->locks_first || c->walk.spec.is_slice;
+    const bool is_long = x->has_end && rows_max >= UNRETURNED_MIN;
+    if (needs_all_rows || !is_long) {
         return DR_OK;
     }
     x->rows_max = ROWS_MIN;
@@ -267,12 +338,15 @@ static enum dr_code take_witnesses(struct taking *x, struct dr_err *err)
 }
 
 /* Lets the take of the next span begin beside this one's DELETE. On a hypertable the server spends
- * much of a batch on planning. */
+ * much of a batch on planning. Writes the batch's cursor early, and sets x->is_announced. */
 static void announce_end(struct taking *x)
 {
     const bool is_wanted = x->take->after_reading != NULL && x->change.table->time != NULL;
-    if (!is_wanted || x->locks_first || !x->has_end || x->is_inside ||
-        dr_value_compare(&x->position.at[level_of(x)], &x->end) == 0) {
+    if (!is_wanted || x->locks_first || !x->has_end || x->is_inside) {
+        return;
+    }
+    const bool ends_at_start = dr_value_compare(&x->position.at[level_of(x)], &x->end) == 0;
+    if (ends_at_start) {
         return;
     }
     struct taking left = *x;
@@ -284,7 +358,8 @@ static void announce_end(struct taking *x)
     }
 }
 
-/* Ends with the first span that has rows. DR_BUSY if they lie far apart. */
+/* Takes spans until one has rows, and moves x->position past them. The batch may stay empty.
+ * DR_BUSY if the rows lie so far apart that finding them takes half the batch's time. */
 static enum dr_code take_next(struct taking *x, struct dr_err *err)
 {
     const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)(x->take->budget->ms_max / 2);
@@ -311,6 +386,7 @@ static enum dr_code take_next(struct taking *x, struct dr_err *err)
 
 /* ---- the transaction ---- */
 
+/* Deletes or masks the rows that take_span has locked. DR_CONFLICT if one of them stays. */
 static enum dr_code change_locked(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
@@ -325,11 +401,15 @@ static enum dr_code change_locked(struct taking *x, struct dr_err *err)
     }
     DR_TRY(sql_store_change_same(c, c->sorted, batch->count, err));
     for (uint64_t i = 0; i < batch->count; i++) {
-        DR_TRY(batch->item[i].has_stayed ? DR_CONFLICT : DR_OK);
+        if (batch->item[i].has_stayed) {
+            return DR_CONFLICT;
+        }
     }
     return DR_OK;
 }
 
+/* Fills the batch with its rows, schema and cursor, and deletes or masks those rows. Abandons the
+ * transaction if there are none. */
 static enum dr_code delete_batch(void *arg, struct dr_err *err)
 {
     struct taking *x = arg;
@@ -337,19 +417,28 @@ static enum dr_code delete_batch(void *arg, struct dr_err *err)
     struct dr_batch *batch = x->take->batch;
     DR_TRY(take_next(x, err));
     DR_TRY(sql_store_abandon_if(c, batch->count == 0));
-    DR_TRY(c->has_values ? sql_store_set_schema(c->store, c->table, batch, err) : DR_OK);
+    if (c->has_values) {
+        DR_TRY(sql_store_set_schema(c->store, c->table, batch, err));
+    }
     dr_mask_note_schema(c->range, batch);
     batch->may_read_on = !c->store->info->is_pooled; /* a pool may keep a connection waiting */
-    if (!x->is_announced && !sql_store_position_write(&c->walk, &x->position, &batch->after)) {
-        return DR_UNSUPPORTED;
+    if (!x->is_announced) {
+        const bool has_cursor = sql_store_position_write(&c->walk, &x->position, &batch->after);
+        if (!has_cursor) {
+            return DR_UNSUPPORTED;
+        }
     }
-    DR_TRY(x->locks_first ? change_locked(x, err) : DR_OK);
+    if (x->locks_first) {
+        DR_TRY(change_locked(x, err));
+    }
     DR_TRY(sql_store_abandon_if(c, batch->count == 0)); /* an update has skipped them all */
-    return batch->is_end
-               ? dr_sql_sight_check_spec(c->store->db, c->table->described, c->range->spec, err)
-               : DR_OK;
+    if (batch->is_end) {
+        DR_TRY(dr_sql_sight_check_spec(c->store->db, c->table->described, c->range->spec, err));
+    }
+    return DR_OK;
 }
 
+/* Sets the take's results, and has the caller archive the batch before the commit. */
 static enum dr_code hand_over(void *arg, struct dr_err *err)
 {
     struct taking *x = arg;
@@ -361,6 +450,8 @@ static enum dr_code hand_over(void *arg, struct dr_err *err)
     return x->take->before_commit(x->take->arg, err);
 }
 
+/* Runs the transaction. If it fails before the hand-over, the next batches are scanned, and only
+ * DR_UNREACHABLE and DR_NOMEM are reported. */
 static enum dr_code take_batch(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
@@ -378,6 +469,26 @@ static enum dr_code take_batch(struct taking *x, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code plan_and_take(struct taking *x, struct dr_err *err)
+{
+    struct sql_store_change *c = &x->change;
+    DR_TRY(sql_store_walk_plan(c->store, c->range, c->arena, &c->walk, err));
+    c->table = c->walk.table;
+    const bool is_planned = plan_take(x);
+    if (!is_planned) {
+        return DR_OK;
+    }
+    /* Looking for the end of the last span would read the rest of the table in vain. */
+    if (x->take->budget->is_last && !is_bounded(x)) {
+        return DR_OK;
+    }
+    if (c->has_values) {
+        DR_TRY(sql_store_select_restorable(c->store, &c->walk, err));
+    }
+    return take_batch(x, err);
+}
+
+/* Leaves take->count at 0 if the batch must be scanned. Counts s->takes_skipped down. */
 static enum dr_code take_unread(struct sql_store *s, const struct dr_range *r, struct dr_take *take,
                                 struct dr_err *err)
 {
@@ -392,20 +503,12 @@ static enum dr_code take_unread(struct sql_store *s, const struct dr_range *r, s
         return DR_OK;
     }
     c->arena = dr_arena_create(BLOCK_BYTES);
-    enum dr_code rc = sql_store_walk_plan(s, r, c->arena, &c->walk, err);
-    c->table = c->walk.table;
-    /* Looking for the end of the last span would read the rest of the table in vain. */
-    const bool is_planned =
-        rc == DR_OK && plan_take(&x) && (!take->budget->is_last || is_bounded(&x));
-    if (is_planned && c->has_values) {
-        rc = sql_store_select_restorable(s, &c->walk, err);
-    }
-    if (is_planned && rc == DR_OK) {
-        rc = take_batch(&x, err);
-    }
+    const enum dr_code rc = plan_and_take(&x, err);
     sql_store_change_fini(c);
     return rc;
 }
+
+/* ---- an update that cannot be taken unread ---- */
 
 static enum dr_code lock_scanned(void *change, struct dr_err *err)
 {
@@ -448,7 +551,8 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
     range.updated = dr_mask_is_update(r->mask) ? take->batch : NULL;
     enum dr_code rc = take_unread(impl, &range, take, err);
     /* A take that was begun early only tries the shortcut. */
-    if (rc == DR_OK && range.updated != NULL && take->count == 0 && take->after_reading == NULL) {
+    const bool may_scan = range.updated != NULL && take->after_reading == NULL;
+    if (rc == DR_OK && take->count == 0 && may_scan) {
         rc = take_scanned(impl, &range, take, err);
     }
     if (rc != DR_OK) {
