@@ -38,8 +38,13 @@ static inline struct dr_sql_purge *dr_sql_purge_of(const struct dr_request *r)
 enum dr_dialect dr_sql_purge_dialect(const struct dr_request *r);
 /* Sets r->database from the key "database", or else to the default of the store's URL. */
 enum dr_code dr_sql_purge_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+/* Fills r->details, and sets r->database, the collection and r->json. May change r->store_url, for
+ * replicas or the front of a sharded table. */
 enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+/* DR_REFUSED for a TRUNCATE or drop without "irreversible". Also guards a history table. */
 enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err);
+/* Stores the survey's key, last key, moment and history table in r->json, where the steps read
+ * them. May set r->why_alone. */
 enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
                                   struct dr_err *err);
 
@@ -89,6 +94,8 @@ enum dr_code dr_sql_purge_read_partitions(struct dr_jr *jr, struct dr_request *r
                                           struct dr_err *err);
 bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w);
 
+/* plan.c. Adds the steps, the scope and the warnings to the plan. Some refusals are added to the
+ * request's causes instead of being returned. Connects to nothing. */
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err);
 
 /* sharded.c */
