@@ -75,10 +75,12 @@ void selection_ask_if_touched(struct dr_sqldb *db, const struct selection_text *
 
 /* ---- again.c ---- */
 
-/* Sets v->has_new_rows where integer keys allow it. Call it before the keys are read. */
+/* Sets v->has_new_rows where integer keys allow it, or else to NULL. It reads the greatest keys
+ * from the database, so call it before the selected ones are read. */
 void selection_mark_new_rows(struct dr_sqldb *db, const json_t *links, const struct dr_sql_table *t,
                              struct dr_arena *a, struct selection_verdict *v);
-/* Makes a slice of each condition in `all_keys`, and completes v->asked_again and v->unchecked. */
+/* Adds a slice to `slices` for each condition in `all_keys`, and completes v->asked_again and
+ * v->unchecked. Call it outside a transaction: it tries the first slice out, which may fail. */
 enum dr_code selection_ask_again(struct dr_sqldb *db, const struct dr_sql_table *t,
                                  const char *zone, const struct dr_spool *all_keys,
                                  struct selection_verdict *v, struct dr_spool *slices,
@@ -124,7 +126,7 @@ enum selection_lookup {
     SELECTION_PROBES, /* one index finds each key */
 };
 
-/* Builds a condition for some keys. Set the fields up to is_sorted, and zero the rest. */
+/* Builds a condition for some keys. Set the fields up to if_touched, and zero the rest. */
 struct selection_slice {
     enum dr_dialect dialect;
     uint32_t parts;                     /* 0: only the hash names a row */
