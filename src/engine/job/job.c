@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Turns a job's JSON into a stored plan. */
+/* Turns a job's JSON into a plan, which store.c stores. Runs on the caller's thread. */
 #include "engine/job/job.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"
@@ -12,10 +11,9 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
-#include "engine/archive_registry/generation.h"
 #include "engine/encryption/encryption.h"
+#include "engine/job/job_private.h"
 #include "engine/job/promise.h"
-#include "engine/job/same_work.h"
 #include "engine/kind.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
@@ -25,11 +23,9 @@
 #include "engine/operation/show.h"
 #include "engine/operation/space.h"
 #include "engine/operation/steer.h"
-#include "engine/operation/stored.h"
 #include "engine/plan/builder.h"
 #include "engine/plan/warnings.h"
 #include "engine/plan/whole.h"
-#include "engine/queue/earlier.h"
 #include "engine/request/paths.h"
 #include "engine/request/protect.h"
 #include "engine/tier/tier.h"
@@ -39,7 +35,9 @@
 #include "sql/text/traits.h"
 #include "store/sharded.h"
 
-enum { URL_BYTES = 512, HASH_BYTES = 17, READINGS_MAX = 2, UNSURE_MS_MAX = 100 };
+enum { URL_BYTES = 512, READINGS_MAX = 2, UNSURE_MS_MAX = 100 };
+
+/* ---- parsing ---- */
 
 /* A copy of the job, with the configuration's tuning as defaults. The parser reports wrong types
  * later. */
@@ -47,7 +45,8 @@ static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
 {
     json_t *merged = json_copy(job);
     json_t *own = json_object_get(job, "tuning");
-    if (rules->defaults == NULL || !json_is_object(job) || (own != NULL && !json_is_object(own))) {
+    const bool has_right_types = json_is_object(job) && (own == NULL || json_is_object(own));
+    if (rules->defaults == NULL || !has_right_types) {
         return merged;
     }
     json_t *tuning = json_copy((json_t *)rules->defaults);
@@ -77,6 +76,13 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     return dr_request_guard(out->request, &rules->protect, err);
 }
 
+/* ---- planning ---- */
+
+static struct dr_queue *queue_of(const struct dr_context *context)
+{
+    return context != NULL ? context->queue : NULL;
+}
+
 static bool is_on_sql_server(const struct dr_request *r)
 {
     return dr_sql_traits_of(r->store_url) != NULL && !dr_url_rules(r->store_url)->is_file;
@@ -87,12 +93,15 @@ static bool is_on_sql_table(const struct dr_request *r)
     return r->kind->needs_spec && r->kind->runner == NULL && is_on_sql_server(r);
 }
 
+/* Opens p->session, and makes its store obey the legal holds. May let this thread lend its first
+ * SQL connection, which dr_job_plan ends. */
 static enum dr_code open_session(const struct dr_context *context, struct dr_prepared *p,
                                  struct dr_err *err)
 {
     const struct dr_request *r = p->request;
-    dr_sqldb_lend(r->kind->policy.table_key != NULL && r->kind->has_own_database &&
-                  is_on_sql_server(r)); /* until dr_job_plan returns */
+    const bool may_lend =
+        r->kind->policy.table_key != NULL && r->kind->has_own_database && is_on_sql_server(r);
+    dr_sqldb_lend(may_lend);
     DR_TRY(dr_session_open(context, r->kind->runner, r->store_url, &p->session, err));
     if (context != NULL) {
         DR_TRY(dr_legal_hold_compare(context->queue, err));
@@ -119,84 +128,36 @@ static void end_phase(const struct dr_prepared *p)
     }
 }
 
-/* Only SQL servers tell, and their one node is "main". A reading that is unsure expires soon. */
+/* Whether other clients are at work in the store, which may be NULL. Only SQL servers tell, and
+ * their one node is "main". A reading that is unsure expires soon; this then waits for another. */
 static bool has_clients(void *store)
 {
-    struct dr_health h = {.is_ok = store != NULL};
-    for (int i = 0; h.is_ok && !h.has_clients && i < READINGS_MAX && h.valid_ms < UNSURE_MS_MAX;
-         i++) {
-        (void)dr_wait_ms(h.valid_ms, NULL, NULL);
-        h.is_ok = dr_store_health(store, "main", &h, &(struct dr_err){0}) == DR_OK && h.is_ok;
+    if (store == NULL) {
+        return false;
     }
-    return h.is_ok && h.has_clients;
+    struct dr_health h = {.is_ok = true};
+    for (int i = 0; i < READINGS_MAX && h.valid_ms < UNSURE_MS_MAX; i++) {
+        struct dr_err ignored = {0};
+        (void)dr_wait_ms(h.valid_ms, NULL, NULL);
+        const enum dr_code rc = dr_store_health(store, "main", &h, &ignored);
+        if (rc != DR_OK || !h.is_ok) {
+            return false;
+        }
+        if (h.has_clients) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A survey can take long, so these checks read the catalog again. */
 static enum dr_code check_promise(struct dr_prepared *p, struct dr_err *err)
 {
     DR_TRY(dr_promise_check(p->plan, p->session.store, err));
-    return p->request->is_preview ? DR_OK : dr_space_measure(p->plan, p->session.store, err);
-}
-
-/* Tells two jobs of one sender apart. It is not a cryptographic hash, so in shared state it leaves
- * out the passwords. */
-static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, char *buf,
-                               size_t buf_bytes, struct dr_err *err)
-{
-    DR_AUTO(json) json_t *copy = json_copy((json_t *)asked);
-    (void)json_object_del(copy, "clock_us"); /* a file's statement is the same job in each run */
-    const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
-    uint64_t hash = 0;
-    if (!is_ready || !dr_json_hash(copy, &hash)) {
-        return dr_fail_text(err);
+    if (p->request->is_preview) {
+        return DR_OK;
     }
-    (void)snprintf(buf, buf_bytes, "%016llx", (unsigned long long)hash);
-    return DR_OK;
-}
-
-/* A job is the same with and without its consent to take everything. */
-static enum dr_code list_earlier(struct dr_queue *q, const struct dr_prepared *p, json_t *ids,
-                                 struct dr_err *err)
-{
-    char plain[2][HASH_BYTES], keyed[2][DR_ENCRYPTION_HASH_BYTES];
-    const char *hash[DR_EARLIER_HASHES];
-    DR_AUTO(json) json_t *job = json_copy(p->stored_as != NULL ? p->stored_as : p->job);
-    for (size_t i = 0; i < 2; i++) {
-        DR_TRY(hash_asked(q, job, plain[i], sizeof plain[i], err));
-        DR_TRY(dr_encryption_hash(q, plain[i], keyed[i], err));
-        hash[2 * i] = plain[i];
-        hash[2 * i + 1] = keyed[i][0] != '\0' ? keyed[i] : plain[i];
-        if (dr_json_get_flag(job, "whole_collection")) {
-            (void)json_object_del(job, "whole_collection");
-        } else {
-            dr_json_put(&job, "whole_collection", json_true());
-        }
-    }
-    return dr_queue_find_earlier(q, p->request->kind->name, hash, DR_EARLIER_RUNS_MAX, ids, err);
-}
-
-/* Sets the request's earlier_items and earlier_run. */
-static enum dr_code find_earlier(struct dr_queue *q, struct dr_prepared *p, struct dr_err *err)
-{
-    struct dr_request *r = p->request;
-    DR_AUTO(json) json_t *ids = json_array();
-    DR_TRY(list_earlier(q, p, ids, err));
-    for (size_t i = 0; i < json_array_size(ids); i++) {
-        struct dr_op op;
-        DR_TRY(dr_queue_op(q, json_integer_value(json_array_get(ids, i)), &op, err));
-        /* A run that a person has stopped may have been a mistake. */
-        const bool stands = op.status == DR_O_DONE || op.pause_cause == DR_CAUSE_RUN_TIME;
-        if (!stands || !dr_url_is_same_location(op.store_url, r->store_url)) {
-            continue;
-        }
-        if (i == 0) {
-            r->earlier_items = op.items_done;
-        }
-        struct dr_earlier_run run = {.items = op.items_done, .is_done = op.status == DR_O_DONE};
-        DR_TRY(dr_job_read_summary(q, op.id, &run.summary, err));
-        r->earlier_run[r->earlier_run_count++] = run;
-    }
-    return DR_OK;
+    return dr_space_measure(p->plan, p->session.store, err);
 }
 
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
@@ -206,10 +167,14 @@ static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
         return dr_request_survey(p->request, s->store, &p->survey, err);
     }
     DR_AUTO(free) char *spec = dr_request_json_text(p->request);
-    return spec == NULL ? dr_fail_text(err) : s->runner->survey(s->impl, spec, &p->survey, err);
+    if (spec == NULL) {
+        return dr_fail_text(err);
+    }
+    return s->runner->survey(s->impl, spec, &p->survey, err);
 }
 
-/* Also sets p->identity. */
+/* Sets p->survey and p->identity, and completes the request from the survey. Once the store has
+ * answered, *error_source_out no longer blames it. */
 static enum dr_code survey_and_resolve(struct dr_prepared *p,
                                        enum dr_error_source *error_source_out, struct dr_err *err)
 {
@@ -290,30 +255,45 @@ static void warn_of_files(struct dr_request *r)
     }
 }
 
-/* A preview is part of its parent's plan, which checks its own names. */
-static enum dr_code check_live(const struct dr_context *context, const struct dr_prepared *p,
-                               bool is_gone, struct dr_err *err)
+/* Whether the store has failed to find the job's collection. */
+enum presence { MAY_EXIST, IS_GONE };
+
+/* DR_REFUSED if another operation has retired one of the job's collections. A preview is part of
+ * its parent's plan, which checks its own names. */
+static enum dr_code check_not_retired(const struct dr_context *context, const struct dr_prepared *p,
+                                      enum presence presence, struct dr_err *err)
 {
     const struct dr_request *r = p->request;
-    for (uint32_t i = 0; context != NULL && !r->is_preview && i < r->collections.count; i++) {
+    if (context == NULL || r->is_preview) {
+        return DR_OK;
+    }
+    for (uint32_t i = 0; i < r->collections.count; i++) {
         const char *name = r->collections.name[i];
-        const char *dot = r->source_op != 0 ? strchr(name, '.') : NULL; /* into SCHEMA.TABLE */
-        struct dr_retired asked = {context->queue, r->store_url, dot != NULL ? dot + 1 : name,
-                                   p->parent_id, .is_gone = is_gone};
+        const char *dot = strchr(name, '.');
+        if (r->source_op != 0 && dot != NULL) { /* a restore into SCHEMA.TABLE */
+            name = dot + 1;
+        }
+        struct dr_retired asked = {context->queue, r->store_url, name, p->parent_id,
+                                   .is_gone = presence == IS_GONE};
         DR_TRY(dr_retired_check(&asked, err));
     }
     return DR_OK;
 }
 
-/* A kind's `locate` may leave a job of another kind in r->json, which then takes its place. */
+/* A kind's `locate` may leave a job of another kind in r->json. That job then replaces p->request,
+ * and the old request is destroyed. */
 static enum dr_code locate(const struct dr_job_rules *rules, const struct dr_context *context,
                            struct dr_prepared *p, struct dr_err *err)
 {
-    struct dr_request *given = p->request, *made = NULL;
-    DR_TRY(given->kind->locate == NULL ? DR_OK : given->kind->locate(given, context, err));
-    if (given->kind->locate == NULL || dr_json_has_text(given->json, "kind", given->kind->name)) {
+    struct dr_request *given = p->request;
+    if (given->kind->locate == NULL) {
         return DR_OK;
     }
+    DR_TRY(given->kind->locate(given, context, err));
+    if (dr_json_has_text(given->json, "kind", given->kind->name)) {
+        return DR_OK;
+    }
+    struct dr_request *made = NULL;
     DR_TRY(dr_request_parse(given->json, "job", &made, err));
     made->planned_at = given->planned_at;
     made->is_dry_run = given->is_dry_run;
@@ -324,40 +304,68 @@ static enum dr_code locate(const struct dr_job_rules *rules, const struct dr_con
     return dr_request_guard(made, &rules->protect, err);
 }
 
-static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
-                                    const struct dr_context *context, struct dr_prepared *p,
-                                    enum dr_error_source *error_source_out, struct dr_err *err)
+/* Finds the job's store and opens p->session. May replace p->request. For a job that is meant to
+ * run, it first extends each person's legal hold to that person's newest items in the store. */
+static enum dr_code connect_to_store(const struct dr_job_rules *rules,
+                                     const struct dr_context *context, struct dr_prepared *p,
+                                     struct dr_err *err)
 {
-    *error_source_out = DR_AT_STORE;
-    const struct dr_request *r = p->request;
-    if (context != NULL && context->queue != NULL && p->parent_id == 0 && !r->is_preview &&
-        !r->is_dry_run && r->store_url != NULL) {
-        DR_TRY(dr_legal_hold_extend(context->queue, r->store_url, r->warnings, err));
+    struct dr_queue *q = queue_of(context);
+    const struct dr_request *given = p->request;
+    const bool is_meant_to_run = p->parent_id == 0 && !given->is_preview && !given->is_dry_run;
+    if (q != NULL && is_meant_to_run && given->store_url != NULL) {
+        DR_TRY(dr_legal_hold_extend(q, given->store_url, given->warnings, err));
     }
     DR_TRY(locate(rules, context, p, err));
-    if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue)) {
+    if (q != NULL && dr_queue_is_shared(q)) {
         warn_of_files(p->request);
     }
-    DR_TRY(open_session(context, p, err));
-    DR_TRY(check_live(context, p, false, err));
+    return open_session(context, p, err);
+}
+
+/* Tells the request what the survey and the guards must know from outside the job: whether it is
+ * part of an erasure, its early slices, and its earlier runs. */
+static void add_context(const struct dr_context *context, struct dr_prepared *p, struct dr_err *err)
+{
+    struct dr_queue *q = queue_of(context);
     p->request->is_erasing = p->is_erasing;
     p->request->early_slices = context == NULL ? NULL : context->early_slices;
     const bool may_have_run = !p->request->is_preview || p->stored_as != NULL;
-    if (context != NULL && context->queue != NULL && p->session.store != NULL && may_have_run &&
-        find_earlier(context->queue, p, err) != DR_OK) {
+    if (q == NULL || p->session.store == NULL || !may_have_run) {
+        return;
+    }
+    const enum dr_code rc = job_find_earlier(q, p, err);
+    if (rc != DR_OK) {
         dr_err_clear(err); /* the guards then take the job for a new one */
     }
-    begin_phase(p);
-    enum dr_code rc = survey_and_resolve(p, error_source_out, err);
-    end_phase(p);
-    DR_TRY(rc);
-    DR_TRY(dr_request_guard(p->request, &rules->protect, err)); /* the survey may bring names */
-    DR_TRY(check_live(context, p, false, err));
-    DR_TRY(dr_protect_check_job(p->request, &rules->protect, err));
-    const char *query = p->request->tuning.throttle_query, *target = dr_request_target(p->request);
-    if (query[0] != '\0' && p->parent_id == 0 && !p->request->is_preview) { /* a child waits */
-        DR_TRY(dr_steer_ask(p->session.store, target, query, &(double){0}, err));
+}
+
+/* Runs the throttle query once, so that a faulty one fails the plan. A child would wait instead. */
+static enum dr_code try_throttle_query(const struct dr_prepared *p, struct dr_err *err)
+{
+    const struct dr_request *r = p->request;
+    if (r->tuning.throttle_query[0] == '\0' || p->parent_id != 0 || r->is_preview) {
+        return DR_OK;
     }
+    double ignored = 0;
+    return dr_steer_ask(p->session.store, dr_request_target(r), r->tuning.throttle_query, &ignored,
+                        err);
+}
+
+/* Lets the plan say whether the steps will yield to other clients. It may ask the store. */
+static void note_yielding(struct dr_prepared *p)
+{
+    const struct dr_request *r = p->request;
+    const bool may_ask =
+        !r->is_preview && (is_on_sql_server(r) || dr_is_same_text(r->store_url, DR_SHARDED_URL));
+    dr_plan_tell_yielding(p->plan, has_clients, may_ask ? p->session.store : NULL);
+}
+
+/* Sets p->plan and p->archive_url from the survey, and checks that the plan can be carried out. */
+static enum dr_code make_plan(const struct dr_job_rules *rules, const struct dr_context *context,
+                              struct dr_prepared *p, enum dr_error_source *error_source_out,
+                              struct dr_err *err)
+{
     uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
     DR_TRY(dr_plan_make(p->request, p->survey, can, &p->plan, err));
     DR_TRY(dr_legal_hold_plan(p->plan, p->session.store, err));
@@ -367,17 +375,36 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
             dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err));
         *error_source_out = DR_AT_NOTHING;
     }
-    DR_TRY(dr_encryption_plan(context == NULL ? NULL : context->queue, p->plan, err));
+    DR_TRY(dr_encryption_plan(queue_of(context), p->plan, err));
     begin_phase(p);
-    rc = check_promise(p, err);
+    const enum dr_code rc = check_promise(p, err);
     end_phase(p);
     DR_TRY(rc);
     DR_TRY(dr_tier_plan(context, rules, p->plan, &p->identity, err));
-    const bool may_ask =
-        !p->request->is_preview &&
-        (is_on_sql_server(p->request) || dr_is_same_text(p->request->store_url, DR_SHARDED_URL));
-    dr_plan_tell_yielding(p->plan, has_clients, may_ask ? p->session.store : NULL);
+    note_yielding(p);
     return check_commands(p, err);
+}
+
+static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
+                                    const struct dr_context *context, struct dr_prepared *p,
+                                    enum dr_error_source *error_source_out, struct dr_err *err)
+{
+    *error_source_out = DR_AT_STORE;
+    DR_TRY(connect_to_store(rules, context, p, err));
+    DR_TRY(check_not_retired(context, p, MAY_EXIST, err));
+    add_context(context, p, err);
+
+    begin_phase(p);
+    const enum dr_code rc = survey_and_resolve(p, error_source_out, err);
+    end_phase(p);
+    DR_TRY(rc);
+
+    /* The survey may have brought new names. */
+    DR_TRY(dr_request_guard(p->request, &rules->protect, err));
+    DR_TRY(check_not_retired(context, p, MAY_EXIST, err));
+    DR_TRY(dr_protect_check_job(p->request, &rules->protect, err));
+    DR_TRY(try_throttle_query(p, err));
+    return make_plan(rules, context, p, error_source_out, err);
 }
 
 enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
@@ -386,10 +413,12 @@ enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_conte
 {
     enum dr_code rc = survey_and_plan(rules, context, p, error_source_out, err);
     dr_sqldb_lend(false);
-    struct dr_err why = {0};
-    if (rc == DR_NOT_FOUND && p->session.store != NULL &&
-        check_live(context, p, true, &why) == DR_REFUSED) {
-        dr_wrap(err, "%s", why.msg);
+    if (rc == DR_NOT_FOUND && p->session.store != NULL) { /* drover may know where it went */
+        struct dr_err why = {0};
+        const enum dr_code retired = check_not_retired(context, p, IS_GONE, &why);
+        if (retired == DR_REFUSED) {
+            dr_wrap(err, "%s", why.msg);
+        }
     }
     if (rc != DR_OK) {
         dr_request_explain(p->request, rc, err);
@@ -436,6 +465,8 @@ void dr_prepared_pass_on(struct dr_prepared *p)
     dr_sqldb_spare_pass(false);
 }
 
+/* ---- a plan without steps ---- */
+
 bool dr_job_is_nothing_due(const struct dr_prepared *p)
 {
     return dr_plan_step_count(p->plan) == 0;
@@ -459,7 +490,8 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
 {
     json_t *summary = NULL;
     struct dr_err ignored = {0};
-    if (dr_plan_to_json(p->plan, false, &summary, &ignored) != DR_OK) {
+    const enum dr_code rc = dr_plan_to_json(p->plan, false, &summary, &ignored);
+    if (rc != DR_OK) {
         return NULL;
     }
     (void)json_object_del(summary, "steps"); /* a number in a plan, an object in an operation */
@@ -477,220 +509,4 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
         return NULL;
     }
     return result;
-}
-
-/* The stored texts of a put. */
-struct texts {
-    char *request, *summary, *tuning;
-    char *store_url; /* NULL: the request's */
-};
-
-static void dr_auto_texts(struct texts *t)
-{
-    dr_free(t->request);
-    dr_free(t->summary);
-    dr_free(t->tuning);
-    dr_free(t->store_url);
-}
-
-/* `asked` is the hash of what was asked for; it stays beside the plan's summary. */
-static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, struct texts *t,
-                               struct dr_err *err)
-{
-    char work[DR_WORK_HASH_BYTES];
-    DR_AUTO(json) json_t *summary = NULL;
-    DR_TRY(dr_work_hash(p, work, err));
-    DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
-    dr_json_put(&summary, DR_ASKED_KEY, json_string(asked));
-    if (json_object_size(p->plan->shares) > 0) {
-        dr_json_put(&summary, DR_PLAN_SHARES_KEY, json_incref(p->plan->shares));
-    }
-    if (json_array_size(p->plan->emptied) > 0) {
-        dr_json_put(&summary, DR_PLAN_EMPTIED_KEY, json_incref(p->plan->emptied));
-    }
-    dr_json_put(&summary, DR_WORK_KEY, json_string(work));
-    DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&p->request->tuning);
-    t->request = dr_request_json_text(p->request);
-    t->summary = dr_json_text(summary);
-    t->tuning = dr_json_text(tuning);
-    return t->request == NULL || t->summary == NULL || t->tuning == NULL ? dr_fail_text(err)
-                                                                         : DR_OK;
-}
-
-/* Shared state gets *** for each password, which stays in this process's memory. */
-static enum dr_code lend_passwords(const struct dr_request *r, struct texts *t, struct dr_err *err)
-{
-    struct dr_request hidden = *r;
-    DR_AUTO(json) json_t *job = json_copy(r->json);
-    hidden.json = job;
-    DR_TRY(dr_logins_hide(job, true, err));
-    dr_free(t->request);
-    t->request = dr_request_json_text(&hidden);
-    return t->request == NULL ? dr_fail_text(err) : dr_named_lend(r->store_url, &t->store_url, err);
-}
-
-/* The queue asks for steps only when it inserts the operation, not for a known key. */
-struct feed {
-    struct dr_plan_iter *steps;
-    bool is_asked;
-    const json_t *secret_job; /* its passwords must not be stored; or NULL */
-};
-
-static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_out,
-                              struct dr_err *err)
-{
-    struct feed *f = arg;
-    f->is_asked = true;
-    DR_TRY(dr_plan_next(f->steps, step, has_out, err));
-    if (*has_out && f->secret_job != NULL &&
-        (dr_logins_are_in(f->secret_job, step->query) ||
-         dr_logins_are_in(f->secret_job, step->rollback_query) ||
-         dr_logins_are_in(f->secret_job, step->cleanup))) {
-        return dr_fail(err, DR_REFUSED,
-                       "the steps of this job would bring a password into the shared state; name "
-                       "its stores under \"stores\" in the configuration");
-    }
-    return DR_OK;
-}
-
-/* Checks that operation `op_id` was stored with `key` for the same request. */
-static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *key,
-                               const char *asked, struct dr_err *err)
-{
-    char hashed[DR_ENCRYPTION_HASH_BYTES] = "";
-    DR_AUTO(json) json_t *summary = NULL;
-    DR_TRY(dr_job_read_summary(q, op_id, &summary, err));
-    DR_TRY(dr_encryption_hash(q, asked, hashed, err));
-    const char *before = dr_json_get_text(summary, DR_ASKED_KEY);
-    if (before == NULL || (strcmp(before, asked) != 0 && strcmp(before, hashed) != 0)) {
-        return dr_fail(
-            err, DR_EXISTS,
-            "the key \"%.100s\" was used for another job (operation %lld); a new job needs "
-            "a new key",
-            key, (long long)op_id);
-    }
-    return DR_OK;
-}
-
-enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *asked,
-                         int64_t *op_id_out, struct dr_err *err)
-{
-    char hash[HASH_BYTES];
-    char hashed_key[DR_ENCRYPTION_HASH_BYTES] = "";
-    DR_TRY(dr_queue_find_key(q, key, op_id_out, err));
-    if (*op_id_out == 0) {
-        DR_TRY(dr_encryption_hash(q, key, hashed_key, err));
-    }
-    if (hashed_key[0] != '\0') {
-        DR_TRY(dr_queue_find_key(q, hashed_key, op_id_out, err));
-    }
-    if (*op_id_out == 0) {
-        return DR_OK;
-    }
-    DR_TRY(hash_asked(q, asked, hash, sizeof hash, err));
-    return check_same(q, *op_id_out, key, hash, err);
-}
-
-struct candidate {
-    struct dr_queue *queue;
-    const struct dr_prepared *job;
-};
-
-/* The plan of a file of statements has "changes": {TABLE: true}. Its children need no check. */
-static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct dr_err *err)
-{
-    const struct candidate *a = arg;
-    const struct dr_request *r = a->job->request;
-    DR_AUTO(json) json_t *summary = NULL;
-    if (op->ended_at != 0 || op->status == DR_O_PLANNED || op->parent_id != 0 ||
-        !dr_url_is_same_location(op->store_url, r->store_url)) {
-        return DR_OK;
-    }
-    DR_TRY(dr_job_read_summary(a->queue, op->id, &summary, err));
-    json_t *own = json_object_get(a->job->plan->facts, "changes"),
-           *other = json_object_get(json_object_get(summary, "layout"), "changes");
-    bool overlaps = own != NULL ? dr_kinds_is_update(op->kind) && json_object_get(own, op->target)
-                                : json_object_get(other, dr_request_target(r)) ||
-                                      (strcmp(op->kind, r->kind->name) == 0 &&
-                                       strcmp(op->target, dr_request_target(r)) == 0);
-    for (void *at = json_object_iter(own); at != NULL; at = json_object_iter_next(own, at)) {
-        overlaps |= json_object_get(other, json_object_iter_key(at)) != NULL;
-    }
-    return !overlaps ? DR_OK
-                     : dr_fail(err, DR_REFUSED,
-                               "operation %lld on %s has not ended, and %s; finish it with drover "
-                               "run %lld, or roll it back",
-                               (long long)op->id, op->target, r->why_alone, (long long)op->id);
-}
-
-/* The number is new, and in the mark before anybody sees it. A child's worker marks its number. */
-static enum dr_code put_marked(struct dr_queue *q, const struct dr_plan *plan,
-                               const struct dr_put *put, void *feed, int64_t *op_id_out,
-                               struct dr_err *err)
-{
-    const bool is_child = put->parent_id != 0;
-    DR_TRY(is_child ? DR_OK : dr_registry_check_generation(q, put->archive_url, err));
-    DR_TRY(dr_encryption_put(q, plan, put, next_step, feed, op_id_out, err));
-    if (!is_child) {
-        dr_registry_write_generation(q);
-    }
-    return DR_OK;
-}
-
-enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
-                          const struct dr_job_put *put, int64_t *op_id_out, bool *is_repeated_out,
-                          enum dr_error_source *error_source_out, struct dr_err *err)
-{
-    const struct dr_request *r = p->request;
-    DR_AUTO(texts) struct texts t = {0};
-    struct feed feed = {0};
-    char asked[HASH_BYTES];
-    bool is_irreversible = dr_plan_is_irreversible(p->plan);
-    *error_source_out = DR_AT_NOTHING;
-    DR_TRY(hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err));
-    if (r->why_alone != NULL && put->parent_id == 0) {
-        DR_TRY(dr_each_unsettled_op(q, refuse_unfinished, &(struct candidate){q, p}, err));
-    }
-    DR_TRY(make_texts(p, asked, &t, err));
-    if (dr_queue_is_shared(q) && dr_logins_have_password(r->json)) {
-        feed.secret_job = r->json;
-        DR_TRY(lend_passwords(r, &t, err));
-    }
-    const struct dr_tier_put tier = {p->plan->tier_place, dr_or_empty(p->plan->tier_facts),
-                                     p->plan->tier_step};
-    const struct dr_put fields = {
-        .kind = r->kind->name,
-        .target = dr_request_target(r),
-        .store_url = t.store_url != NULL ? t.store_url : r->store_url,
-        .store = &p->identity,
-        .request_json = t.request,
-        .summary_json = t.summary,
-        .tuning_json = t.tuning,
-        .priority = r->tuning.priority,
-        .desired_state = put->desired_state,
-        .is_irreversible = is_irreversible,
-        .plan_hash = dr_plan_hash(p->plan),
-        .archive_days = is_irreversible ? 0 : r->archive_days,
-        .is_atomic = dr_plan_is_atomic(p->plan),
-        .give_up_s = dr_plan_give_up_s(p->plan),
-        .no_return_from = is_irreversible ? 0 : dr_plan_no_return(p->plan),
-        .source_op = r->source_op,
-        .tier = tier.step_number != 0 ? &tier : NULL,
-        .spares_policy = r->spares_policy,
-        .by = put->by,
-        .idempotency_key = put->key,
-        .slices = r->slices,
-        .archive_url = p->archive_url,
-        .parent_id = put->parent_id,
-        .parent_step = put->parent_step,
-    };
-    *error_source_out = DR_AT_DATA;
-    dr_plan_begin(p->plan, &feed.steps);
-    const enum dr_code rc = put_marked(q, p->plan, &fields, &feed, op_id_out, err);
-    dr_plan_end(feed.steps);
-    if (is_repeated_out != NULL) {
-        *is_repeated_out = !feed.is_asked;
-    }
-    DR_TRY(rc);
-    return feed.is_asked ? DR_OK : check_same(q, *op_id_out, put->key, asked, err);
 }

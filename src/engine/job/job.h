@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The way from a job's JSON to a stored plan, the same for the command line and the API: parse,
- * guard, survey, plan, put. Up to the put nothing is written anywhere. A struct dr_prepared belongs
- * to one thread; any thread may have one. */
+ * guard, survey, plan, put. Up to the put no operation is stored, but planning may extend or repair
+ * the legal holds. A struct dr_prepared belongs to one thread; any thread may have one. */
 #pragma once
 
 #include <stdbool.h>
@@ -29,9 +29,9 @@ struct dr_prepared {
     json_t *refusals;        /* of a policy whose plan has failed (refusals.h), or NULL */
 };
 
-/* Parses `job` with the configuration's defaults, then guards, surveys and plans. Only reads;
- * blocks for the survey. Always takes the reference to `job`. `name` appears in messages, and
- * *place_out says where a failure happened. Release with dr_prepared_fini, also on failure. */
+/* Parses `job` with the configuration's defaults, then guards, surveys and plans.
+ * Blocks for the survey. Always takes the reference to `job`. `name` appears in messages, and
+ * *error_source_out says where a failure happened. Call dr_prepared_fini, also on failure. */
 DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
                                     const struct dr_context *context, json_t *job, const char *name,
                                     struct dr_prepared *out, enum dr_error_source *error_source_out,
@@ -39,8 +39,9 @@ DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
 /* The first half alone: parse and guard, no store is touched. */
 DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
                                   struct dr_prepared *out, struct dr_err *err);
-/* The second half: opens the store (`context` may be NULL), surveys, guards again and plans. For an
- * atomic operation the store also checks every command and rollback command. */
+/* The second half: opens the store (`context` may be NULL), surveys, guards again and plans. May
+ * replace p->request. For an atomic operation the store also checks every command and rollback
+ * command. */
 DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
                                  struct dr_prepared *p, enum dr_error_source *error_source_out,
                                  struct dr_err *err);
