@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Chooses how a lease's step is done or undone. */
+/* Chooses how a lease's step is done or undone, and runs the checks around each of its batches.
+ * Runs on the step's thread. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -25,7 +26,8 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
 
 static const struct step_ops ops_nothing = {.name = "nothing", .batch = do_nothing};
 
-/* An import could not find out what the step's segment holds. */
+/* The undo of a step whose segment an import could not read. Lists its items as damaged, and counts
+ * them so in the checkpoint. */
 static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget *budget,
                                 struct dr_step_report *report, struct dr_err *err)
 {
@@ -44,9 +46,11 @@ static const struct step_ops ops_lost = {.name = "lost", .batch = report_loss};
 
 static bool is_batched_by_runner(const struct dr_lease *l)
 {
-    return l->kind == DR_STEP_COPY ||
-           ((l->kind == DR_STEP_ERASE || l->kind == DR_STEP_VERIFY) && l->store_url != NULL &&
-            dr_runner_find(l->store_url, l->query) != NULL);
+    if (l->kind == DR_STEP_COPY) {
+        return true;
+    }
+    const bool has_range = l->kind == DR_STEP_ERASE || l->kind == DR_STEP_VERIFY;
+    return has_range && l->store_url != NULL && dr_runner_find(l->store_url, l->query) != NULL;
 }
 
 /* A rollback command is {"do": "restore"}, {"do": "nothing"}, {"do": "lost"}, or text for the
@@ -103,7 +107,11 @@ static enum dr_code choose_ops(const struct dr_lease *l, const struct step_ops *
     if (l->is_undo) {
         return choose_undo(l, out, err);
     }
-    switch (is_batched_by_runner(l) ? DR_STEP_COPY : l->kind) {
+    if (is_batched_by_runner(l)) {
+        *out = &dr_step_ops_copy;
+        return DR_OK;
+    }
+    switch (l->kind) {
     case DR_STEP_ERASE:
         *out = &dr_step_ops_erase;
         return DR_OK;
@@ -128,7 +136,10 @@ static enum dr_code begin_run(struct dr_step_run *run, struct dr_err *err)
 {
     DR_TRY(choose_ops(run->lease, &run->ops, err));
     DR_TRY(dr_step_begin_legal(run, err));
-    return run->ops->begin != NULL ? run->ops->begin(run, err) : DR_OK;
+    if (run->ops->begin == NULL) {
+        return DR_OK;
+    }
+    return run->ops->begin(run, err);
 }
 
 static struct dr_step_run *create_run(const struct dr_step_env *env, struct dr_lease *lease)
@@ -168,8 +179,10 @@ enum dr_code dr_step_find_fate(const struct dr_step_env *env, struct dr_lease *l
     const struct dr_session *s = &env->session;
     *out = (struct dr_step_fate){0};
     if (s->runner != NULL) {
-        return s->runner->find_fate != NULL ? s->runner->find_fate(s->impl, env, lease, out, err)
-                                            : DR_OK;
+        if (s->runner->find_fate == NULL) {
+            return DR_OK;
+        }
+        return s->runner->find_fate(s->impl, env, lease, out, err);
     }
     struct dr_step_run *run = create_run(env, lease);
     const enum dr_code rc = dr_step_find_range_fate(run, may_count, out, err);
@@ -191,37 +204,63 @@ enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease
     return DR_OK;
 }
 
-/* Fails if items were left because they could not have been put back. */
+/* Fails if items were left because they could not have been put back. Moves the run through all of
+ * its slices. */
 static enum dr_code check_left(struct dr_step_run *run, struct dr_err *err)
 {
     run->slices.at = 0;
-    do {
+    bool was_last = false;
+    while (!was_last) {
         struct dr_undo_check left = {.is_erased = true};
         DR_TRY(dr_step_enter_slice(run, err));
         DR_TRY(dr_store_check_undo(run->env->session.store, &run->spec.range, &left, err));
-    } while (!dr_step_leave_slice(run));
+        was_last = dr_step_leave_slice(run);
+    }
     return DR_OK;
 }
 
-/* The collection may have been replaced since the plan, or since the last batch. */
-static enum dr_code check_live(struct dr_step_run *run, struct dr_err *err)
+/* The collection of an erase step. A runner's step has no spec, so its command is read, and the
+ * name is kept in run->erased. */
+static const char *find_collection(struct dr_step_run *run)
+{
+    if (run->erased != NULL) {
+        return run->erased;
+    }
+    if (run->spec.range.collection != NULL) {
+        return run->spec.range.collection;
+    }
+    DR_AUTO(json) json_t *query = json_loads(run->lease->query, 0, NULL);
+    const char *name = dr_json_get_string(json_object_get(query, "range"), "collection");
+    run->erased = dr_arena_strdup(run->arena, name);
+    return run->erased;
+}
+
+/* Fails if the collection has been replaced since the plan, or since the last batch. */
+static enum dr_code check_not_retired(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_lease *l = run->lease;
-    struct dr_retired r = {run->env->queue, l->store_url, .op_id = l->op_id, .is_implied = true};
-    const char *name = run->erased != NULL ? run->erased : run->spec.range.collection;
-    if (l->kind != DR_STEP_ERASE || l->store_url == NULL ||
-        (l->is_undo && l->checkpoint.done == 0)) {
+    const bool has_nothing_to_undo = l->is_undo && l->checkpoint.done == 0;
+    if (l->kind != DR_STEP_ERASE || l->store_url == NULL || has_nothing_to_undo) {
         return DR_OK;
     }
-    if (name == NULL) {
-        DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
-        name = dr_json_get_string(json_object_get(query, "range"), "collection");
-        name = run->erased = dr_arena_strdup(run->arena, name);
+    const char *collection = find_collection(run);
+    const char *dot = strchr(collection, '.');
+    struct dr_retired r = {run->env->queue, l->store_url,
+                           .name = dot != NULL ? dot + 1 : collection, .op_id = l->op_id,
+                           .is_implied = true};
+    if (l->is_undo && run->env->undo != NULL) {
+        return dr_retired_check_undo(&r, collection, run->env->undo->restore.fit, err);
     }
-    r.name = strchr(name, '.') != NULL ? strchr(name, '.') + 1 : name;
-    return l->is_undo && run->env->undo != NULL
-               ? dr_retired_check_undo(&r, name, run->env->undo->restore.fit, err)
-               : dr_retired_check(&r, err);
+    return dr_retired_check(&r, err);
+}
+
+/* What follows a step's last batch. The step is done only if this succeeds. */
+static enum dr_code complete(struct dr_step_run *run, struct dr_err *err)
+{
+    if (run->ops == &dr_step_ops_erase && run->spec.with_archive) {
+        return check_left(run, err);
+    }
+    return dr_step_end_tier_undo(run, err);
 }
 
 enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
@@ -229,17 +268,19 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
 {
     *report = (struct dr_step_report){0};
     DR_TRY(dr_step_check_legal(run, err));
-    DR_TRY(check_live(run, err));
-    DR_TRY(run->lease->kind == DR_STEP_ERASE && !run->lease->is_undo
-               ? dr_step_batch_within_ceiling(run, budget, report, err)
-               : run->ops->batch(run, budget, report, err));
-    enum dr_code rc = DR_OK;
-    if (report->is_done && run->ops == &dr_step_ops_erase && run->spec.with_archive) {
-        rc = check_left(run, err);
-    } else if (report->is_done) {
-        rc = dr_step_end_tier_undo(run, err);
+    DR_TRY(check_not_retired(run, err));
+    if (run->lease->kind == DR_STEP_ERASE && !run->lease->is_undo) {
+        DR_TRY(dr_step_batch_within_ceiling(run, budget, report, err));
+    } else {
+        DR_TRY(run->ops->batch(run, budget, report, err));
     }
-    report->is_done &= rc == DR_OK;
+    if (!report->is_done) {
+        return DR_OK;
+    }
+    const enum dr_code rc = complete(run, err);
+    if (rc != DR_OK) {
+        report->is_done = false;
+    }
     return rc;
 }
 
@@ -284,12 +325,14 @@ bool dr_step_is_key_store(const struct dr_step_run *run)
            DR_CAN_KEY_LIST;
 }
 
-/* `is_end`: done again after an undo, it begins at the start. */
+/* With slices, the saved cursor begins with the slice's number. At the end it is cleared, so that a
+ * step that is done again after an undo begins at the start. */
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end)
 {
     struct dr_checkpoint *m = &run->lease->checkpoint;
     const unsigned lead = run->slices.count > 0 ? SLICE_NUMBER_BYTES : 0;
-    if (is_end || (run->cursor.len == 0 && run->slices.at == 0)) {
+    const bool is_at_start = run->cursor.len == 0 && run->slices.at == 0;
+    if (is_end || is_at_start) {
         m->cursor_len = 0;
         return;
     }

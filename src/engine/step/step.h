@@ -24,9 +24,9 @@ struct dr_step_run;
  * has done (lease->needs_probe is cleared then). Borrows env and lease for the run's life. */
 DR_MUST enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease,
                                    struct dr_step_run **out, struct dr_err *err);
-/* Do one batch within the budget and move lease->mark. After an error the run must be ended.
- * budget->items_max 0 only looks: DR_BRAKED, with nothing touched, when there is an item to erase.
- */
+/* Does one batch within the budget, fills the report, and moves lease->checkpoint. Its count may
+ * rise after an error too, and the run must then be ended. With budget->items_max 0 it only looks:
+ * DR_BRAKED, with nothing touched, if there is an item to erase. */
 DR_MUST enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
                                    struct dr_step_report *report, struct dr_err *err);
 void dr_step_end(struct dr_step_run *run); /* accepts NULL */
