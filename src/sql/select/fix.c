@@ -22,7 +22,7 @@ enum scope { ALL_ROWS, FIRST_ROWS };
 static enum dr_code evaluate(struct fixing *x, enum scope scope, struct dr_err *err)
 {
     uint64_t ignored = 0;
-    const enum dr_code rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
+    DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
     if (scope == FIRST_ROWS) {
         dr_str_add(&x->sql, "SELECT count(drover_value) FROM (SELECT ");
         dr_sql_add_where(&x->sql, x->selection->where);
@@ -31,7 +31,6 @@ static enum dr_code evaluate(struct fixing *x, enum scope scope, struct dr_err *
     } else {
         selection_fix_write_count(x, x->selection->where);
     }
-    DR_TRY(rc);
     return selection_fix_send_count(x, &ignored, err);
 }
 
