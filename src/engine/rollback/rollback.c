@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks a request for a rollback, and stores it. */
+/* Checks a request for a rollback, and stores it. Runs on the caller's thread.
+ *
+ * dr_rollback_init joins the request with what earlier rounds have stored, and checks the result.
+ * That can be previewed. Only dr_rollback_ask stores it, and the workers then do the rollback. */
 #include "engine/rollback/rollback.h"
 
 #include <inttypes.h>
@@ -34,28 +37,39 @@ static bool has_member(const json_t *list, const json_t *wanted)
     return false;
 }
 
-/* Lists are joined. Otherwise the new value wins. Returns 0, or -1 if a text is not UTF-8. */
-static int add_option(json_t *fit, const char *key, json_t *value)
+/* Adds an option to `fit`. Lists are joined; otherwise the new value wins. */
+static enum dr_code add_option(json_t *fit, const char *key, json_t *value, struct dr_err *err)
 {
-    json_t *own = json_object_get(fit, key);
-    if (own == NULL || json_is_boolean(value)) {
-        return json_object_set(fit, key, value);
+    json_t *stored = json_object_get(fit, key);
+    if (stored == NULL || json_is_boolean(value)) {
+        return dr_json_set(fit, key, json_incref(value), err);
     }
-    if (json_is_object(own)) {
-        return json_object_update(own, value);
+    if (json_is_object(stored)) {
+        if (json_object_update(stored, value) != 0) {
+            return dr_fail_text(err);
+        }
+        return DR_OK;
     }
-    int bad = 0;
     DR_JSON_EACH (name, value) {
-        bad |= has_member(own, name) ? 0 : json_array_append(own, name);
+        if (!has_member(stored, name)) {
+            DR_TRY(dr_json_add(stored, json_incref(name), err));
+        }
     }
-    return bad;
+    return DR_OK;
 }
 
-static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_request *request,
-                              struct dr_err *err)
+static bool changes_options(const struct dr_rollback_request *request)
 {
-    r->has_new_fit = request->resets_fit || request->keeps_dest || request->dest_url != NULL ||
-                     request->undoes_later || json_object_size(request->fit) > 0;
+    return request->resets_fit || request->keeps_dest || request->dest_url != NULL ||
+           request->undoes_later || json_object_size(request->fit) > 0;
+}
+
+/* Adds the request's options to r->fit, which has those of earlier rounds, and sets r->has_new_fit.
+ * DR_INPUT if they are invalid or too large. */
+static enum dr_code merge_options(struct dr_rollback *r, const struct dr_rollback_request *request,
+                                  struct dr_err *err)
+{
+    r->has_new_fit = changes_options(request);
     if (!r->has_new_fit) {
         return DR_OK;
     }
@@ -63,27 +77,28 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
         json_decref(r->fit);
         r->fit = json_object();
     }
-    if (json_dumpb(request->fit, NULL, 0, 0) + json_dumpb(r->fit, NULL, 0, 0) > FIT_BYTES_MAX) {
+    const size_t bytes = json_dumpb(request->fit, NULL, 0, 0) + json_dumpb(r->fit, NULL, 0, 0);
+    if (bytes > FIT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "the options of a rollback may have at most %d KiB",
                        FIT_BYTES_MAX / 1024);
     }
     DR_TRY(dr_fit_check(request->fit, err));
-    int bad = r->fit == NULL;
     if (request->keeps_dest) {
-        bad |= json_object_set_new(r->fit, "keep_dest", json_true());
+        DR_TRY(dr_json_set(r->fit, "keep_dest", json_true(), err));
     } else if (request->dest_url != NULL) {
         (void)json_object_del(r->fit, "keep_dest");
     }
     if (request->undoes_later) {
-        bad |= json_object_set_new(r->fit, DR_LATER_OPTION, json_integer(dr_queue_now(r->queue)));
+        DR_TRY(dr_json_set(r->fit, DR_LATER_OPTION, json_integer(dr_queue_now(r->queue)), err));
     }
     DR_JSON_MEMBERS (key, value, request->fit) {
-        bad |= add_option(r->fit, key, value);
+        DR_TRY(add_option(r->fit, key, value, err));
     }
-    return bad != 0 ? dr_fail_text(err) : DR_OK;
+    return DR_OK;
 }
 
-/* A name or a password that is missing here would otherwise only show as a blocked rollback. */
+/* Checks the operation's stored URL, and may connect to it. A store name or a password that is
+ * missing on this machine would otherwise only show as a blocked rollback. */
 static enum dr_code check_own_url(const struct dr_rollback *r,
                                   const struct dr_store_identity *planned,
                                   enum dr_error_source *error_source_out, struct dr_err *err)
@@ -98,11 +113,16 @@ static enum dr_code check_own_url(const struct dr_rollback *r,
     }
     *error_source_out = DR_AT_STORE;
     DR_TRY(dr_address_check_name(r->op.store_url, planned, err));
-    return r->op.origin.op_id != 0 ? dr_address_check_login(&r->op, err) : DR_OK;
+    const bool is_imported = r->op.origin.op_id != 0;
+    if (is_imported) {
+        return dr_address_check_login(&r->op, err);
+    }
+    return DR_OK;
 }
 
-/* The parts of an erasure lie in several stores. A file passes its options on to its statements. */
-static bool has_unlike_parts(const struct dr_op *op)
+/* Whether it is an erasure. Its parts lie in several stores, so no URL or option suits them all.
+ * A file of statements has parts too, but passes its options on to them. */
+static bool is_erasure_with_parts(const struct dr_op *op)
 {
     return op->has_children && dr_uid_is_private(op->uid);
 }
@@ -115,15 +135,20 @@ static enum dr_code refuse_options(const struct dr_op *parent, struct dr_err *er
                    parent->id);
 }
 
-static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_request *request,
-                             const struct dr_store_identity *planned,
-                             enum dr_error_source *error_source_out, struct dr_err *err)
+/* Checks the URL that the rollback will use. A new one is connected to, and goes into
+ * r->op.store_url, with r->words and r->has_new_url. DR_REFUSED if it leads to another database. */
+static enum dr_code choose_store_url(struct dr_rollback *r,
+                                     const struct dr_rollback_request *request,
+                                     const struct dr_store_identity *planned,
+                                     enum dr_error_source *error_source_out, struct dr_err *err)
 {
-    if (request->url == NULL) {
-        return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
-                                         : check_own_url(r, planned, error_source_out, err);
+    if (request->url == NULL && request->is_same_database) {
+        return dr_fail(err, DR_INPUT, "same_database: needs a url");
     }
-    if (has_unlike_parts(&r->op)) {
+    if (request->url == NULL) {
+        return check_own_url(r, planned, error_source_out, err);
+    }
+    if (is_erasure_with_parts(&r->op)) {
         return refuse_options(&r->op, err);
     }
     if (dr_runner_find(r->op.store_url, NULL) != NULL) {
@@ -142,13 +167,16 @@ static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_req
     return DR_OK;
 }
 
-/* An operation that has moved nothing may never have reached its destination. */
+/* DR_REFUSED unless the history table of r->job is the one that the operation has filled. An
+ * operation that has moved nothing may never have reached its history table, so it passes. */
 static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
 {
-    struct dr_dest *dest = NULL;
     DR_AUTO(free) char *text = dr_json_text(r->job);
-    enum dr_code rc =
-        text == NULL ? dr_fail_text(err) : dr_dest_create(text, r->op.uid, &dest, err);
+    if (text == NULL) {
+        return dr_fail_text(err);
+    }
+    struct dr_dest *dest = NULL;
+    enum dr_code rc = dr_dest_create(text, r->op.uid, &dest, err);
     if (rc == DR_OK && r->op.items_done > 0) {
         rc = dr_dest_recognise(dest, err);
     }
@@ -156,24 +184,35 @@ static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_request *request,
-                              enum dr_error_source *error_source_out, struct dr_err *err)
+/* Leaves *job_out alone if the operation has no stored job. */
+static enum dr_code read_job(const struct dr_rollback *r, json_t **job_out, struct dr_err *err)
+{
+    DR_AUTO(free) char *text = NULL;
+    DR_TRY(dr_encryption_request(r->queue, r->op.id, &text, err));
+    if (text == NULL) {
+        return DR_OK;
+    }
+    return dr_json_parse_upto("stored job", text, strlen(text), strlen(text), job_out, err);
+}
+
+/* Checks the options for the history table. For a new URL, sets r->job to the stored job with that
+ * URL in it. */
+static enum dr_code choose_dest_url(struct dr_rollback *r,
+                                    const struct dr_rollback_request *request,
+                                    enum dr_error_source *error_source_out, struct dr_err *err)
 {
     const char *url = request->dest_url;
-    DR_AUTO(free) char *text = NULL;
-    DR_AUTO(json) json_t *job = NULL;
     if (url == NULL && !request->keeps_dest) {
         return DR_OK;
     }
-    if (url != NULL && (request->keeps_dest || dr_url_is_relative(url))) {
-        return dr_fail(err, DR_INPUT, "dest: %s",
-                       request->keeps_dest ? "cannot be used with keep_dest"
-                                           : "an SQLite file needs its full path");
+    if (url != NULL && request->keeps_dest) {
+        return dr_fail(err, DR_INPUT, "dest: cannot be used with keep_dest");
     }
-    DR_TRY(dr_encryption_request(r->queue, r->op.id, &text, err));
-    if (text != NULL) {
-        DR_TRY(dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err));
+    if (url != NULL && dr_url_is_relative(url)) {
+        return dr_fail(err, DR_INPUT, "dest: an SQLite file needs its full path");
     }
+    DR_AUTO(json) json_t *job = NULL;
+    DR_TRY(read_job(r, &job, err));
     if (json_object_get(job, "dest") == NULL) {
         return dr_fail(err, DR_INPUT, "%s: operation %" PRId64 " has no history table",
                        url != NULL ? "dest" : "keep_dest", r->op.id);
@@ -183,33 +222,43 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
     }
     r->job = json_incref(job);
     *error_source_out = DR_AT_STORE;
-    return json_object_set_new(job, "dest", json_string(url)) == 0 ? check_dest(r, err)
-                                                                   : dr_fail_text(err);
+    DR_TRY(dr_json_set(r->job, "dest", json_string(url), err));
+    return check_dest(r, err);
 }
 
-static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
+/* Lets the operation's kind refuse the rollback, if there is anything to undo. */
+static enum dr_code run_kind_guard(const struct dr_rollback *r, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(r->op.kind);
-    DR_AUTO(json) json_t *summary = NULL;
-    if (kind == NULL || kind->guard_rollback == NULL || r->op.status == DR_O_ROLLED_BACK ||
-        r->op.started_at == 0) {
+    const bool has_guard = kind != NULL && kind->guard_rollback != NULL;
+    const bool is_in_effect = r->op.started_at != 0 && r->op.status != DR_O_ROLLED_BACK;
+    if (!has_guard || !is_in_effect) {
         return DR_OK;
     }
+    DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_job_read_summary(r->queue, r->op.id, &summary, err));
     return kind->guard_rollback(json_object_get(summary, "layout"), r->op.uid, err);
 }
 
-/* Each batch checks this too. So a running operation may stop at once, and a store may be away. */
-static bool is_retired(const struct dr_rollback *r, struct dr_err *err)
+/* DR_REFUSED if the items would return to a retired table (operation/retired.h). Each batch checks
+ * this too, so other failures are ignored, and a running operation is not kept from stopping. */
+static enum dr_code refuse_retired_table(const struct dr_rollback *r, struct dr_err *err)
 {
-    struct dr_retired asked = {r->queue, r->op.store_url, .op_id = r->op.id};
+    if (!dr_op_status_is_resting(r->op.status) || r->op.items_done == 0) {
+        return DR_OK;
+    }
     struct dr_step_fact first;
     uint32_t count = 0;
-    return dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
-           dr_queue_facts(r->queue, r->op.id, r->to_step, &first, 1, &count, err) == DR_OK &&
-           count > 0 && dr_retired_check_undo(&asked, first.collection, r->fit, err) == DR_REFUSED;
+    enum dr_code rc = dr_queue_facts(r->queue, r->op.id, r->to_step, &first, 1, &count, err);
+    if (rc != DR_OK || count == 0) {
+        return DR_OK;
+    }
+    struct dr_retired retired = {r->queue, r->op.store_url, .op_id = r->op.id};
+    rc = dr_retired_check_undo(&retired, first.collection, r->fit, err);
+    return rc == DR_REFUSED ? DR_REFUSED : DR_OK;
 }
 
+/* Runs every check, and fills `r` with the options and URLs that the rollback will use. */
 static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollback_request *request,
                                   enum dr_error_source *error_source_out, struct dr_err *err)
 {
@@ -227,14 +276,33 @@ static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollbac
     DR_TRY(dr_queue_undo_facts(r->queue, op->id, &facts, err));
     r->fit = facts.fit;
     *error_source_out = DR_AT_NOTHING;
-    DR_TRY(merge_fit(r, request, err));
+    DR_TRY(merge_options(r, request, err));
     if (op->archive_until != 0 && !op->is_archive_expired) {
         DR_TRY(dr_encryption_check(r->queue, op, err));
     }
-    DR_TRY(ask_kind(r, err));
-    DR_TRY(take_dest(r, request, error_source_out, err));
-    DR_TRY(take_url(r, request, &facts.store, error_source_out, err));
-    return is_retired(r, err) ? DR_REFUSED : DR_OK;
+    DR_TRY(run_kind_guard(r, err));
+    DR_TRY(choose_dest_url(r, request, error_source_out, err));
+    DR_TRY(choose_store_url(r, request, &facts.store, error_source_out, err));
+    return refuse_retired_table(r, err);
+}
+
+/* Replaces the URLs of `request` by the form in which they are stored: with a name's record, and in
+ * a shared state without passwords. They then point into *urls_out; release it also on failure. */
+static enum dr_code use_stored_urls(struct dr_queue *q, struct dr_rollback_request *request,
+                                    json_t **urls_out, struct dr_err *err)
+{
+    json_t *urls = json_pack("{s:s*, s:s*}", "store", request->url, "dest", request->dest_url);
+    *urls_out = urls;
+    if (urls == NULL) {
+        return dr_fail_text(err);
+    }
+    DR_TRY(dr_logins_record_names(urls, err));
+    if (dr_queue_is_shared(q)) {
+        DR_TRY(dr_logins_hide(urls, true, err));
+    }
+    request->url = dr_json_get_text(urls, "store");
+    request->dest_url = dr_json_get_text(urls, "dest");
+    return DR_OK;
 }
 
 enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
@@ -243,7 +311,8 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               enum dr_error_source *error_source_out, struct dr_err *err)
 {
     struct dr_rollback_request stored = *request;
-    DR_AUTO(json) json_t *home = NULL;
+    DR_AUTO(json) json_t *moved_shard = NULL;
+    DR_AUTO(json) json_t *urls = NULL;
     *r = (struct dr_rollback){.queue = q,
                               .context = context,
                               .op = *op,
@@ -251,21 +320,14 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               .resets_fit = request->resets_fit,
                               .is_stop = request->is_stop};
     *error_source_out = DR_AT_STORE;
-    DR_TRY(dr_undo_follow_shard(q, op, request->url, request->fit, &home, err));
-    if (home != NULL) {
-        stored.url = dr_json_get_text(home, "url");
-        stored.fit = json_object_get(home, "options");
+    DR_TRY(dr_undo_follow_shard(q, op, request->url, request->fit, &moved_shard, err));
+    if (moved_shard != NULL) {
+        stored.url = dr_json_get_text(moved_shard, "url");
+        stored.fit = json_object_get(moved_shard, "options");
         stored.is_same_database |= !dr_url_is_same_location(stored.url, op->store_url);
     }
-    DR_AUTO(json)
-    json_t *urls = json_pack("{s:s*, s:s*}", "store", stored.url, "dest", request->dest_url);
     *error_source_out = DR_AT_NOTHING;
-    DR_TRY(urls == NULL ? dr_fail_text(err) : dr_logins_record_names(urls, err));
-    if (dr_queue_is_shared(q)) {
-        DR_TRY(dr_logins_hide(urls, true, err));
-    }
-    stored.url = dr_json_get_text(urls, "store");
-    stored.dest_url = dr_json_get_text(urls, "dest");
+    DR_TRY(use_stored_urls(q, &stored, &urls, err));
     return check_request(r, &stored, error_source_out, err);
 }
 
@@ -277,35 +339,62 @@ void dr_rollback_fini(struct dr_rollback *r)
     r->job = NULL;
 }
 
+static bool has_options_besides_undo_later(const json_t *fit)
+{
+    const size_t allowed = json_object_get(fit, DR_LATER_OPTION) != NULL ? 1 : 0;
+    return json_object_size(fit) > allowed;
+}
+
+/* Brings the state up to date with what only the archives know, which matters after the state has
+ * come back from a backup. Writes to the queue. DR_REFUSED if records of erasures are lost. */
+static enum dr_code catch_up_with_archives(const struct dr_rollback *r, struct dr_err *err)
+{
+    dr_registry_compare_generation(r->queue, true);
+    if (r->op.archive_until != 0) {
+        DR_TRY(dr_erasure_check_none_lost(r->queue, err));
+    }
+    DR_TRY(dr_registry_catch_up(r->queue, &r->op, err));
+    /* The next round forgets these conflicts, which may mean that a key had a new owner. */
+    if (r->op.items_conflict > 0) {
+        DR_TRY(dr_erasure_trace(r->queue, err));
+    }
+    return DR_OK;
+}
+
+static enum dr_code store_order(const struct dr_rollback *r, const char *by, const char *reason,
+                                struct dr_err *err)
+{
+    DR_AUTO(free) char *fit = NULL;
+    if (r->has_new_fit) {
+        fit = dr_json_text(r->fit);
+        if (fit == NULL) {
+            return dr_fail_text(err);
+        }
+    }
+    const struct dr_rollback_order order = {
+        .to_step = r->to_step,
+        .fit_json = fit,
+        .resets_fit = r->resets_fit,
+        .store_url = r->has_new_url ? r->op.store_url : NULL,
+        .identity = r->words,
+        .dest_url = dr_json_get_text(r->job, "dest"),
+        .by = by,
+        .reason = reason,
+    };
+    return dr_queue_rollback(r->queue, r->op.id, &order, err);
+}
+
 enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const char *reason,
                              struct dr_err *err)
 {
     if (r->is_stop && (r->op.status == DR_O_ROLLED_BACK || dr_op_is_incomplete(&r->op))) {
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is rolled back already", r->op.id);
     }
-    if (has_unlike_parts(&r->op) &&
-        json_object_size(r->fit) > (json_object_get(r->fit, DR_LATER_OPTION) != NULL)) {
+    if (is_erasure_with_parts(&r->op) && has_options_besides_undo_later(r->fit)) {
         return refuse_options(&r->op, err);
     }
-    dr_registry_compare_generation(r->queue, true);
-    DR_TRY(r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err));
-    DR_TRY(dr_registry_catch_up(r->queue, &r->op, err));
-    /* The next round forgets these conflicts, which may mean that a key had a new owner. */
-    DR_TRY(r->op.items_conflict > 0 ? dr_erasure_trace(r->queue, err) : DR_OK);
-    DR_AUTO(free) char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
-    if (r->has_new_fit && fit == NULL) {
-        return dr_fail_text(err);
-    }
-    const struct dr_rollback_order desired_state = {.to_step = r->to_step,
-                                                    .fit_json = fit,
-                                                    .resets_fit = r->resets_fit,
-                                                    .store_url =
-                                                        r->has_new_url ? r->op.store_url : NULL,
-                                                    .identity = r->words,
-                                                    .dest_url = dr_json_get_text(r->job, "dest"),
-                                                    .by = by,
-                                                    .reason = reason};
-    DR_TRY(dr_queue_rollback(r->queue, r->op.id, &desired_state, err));
+    DR_TRY(catch_up_with_archives(r, err));
+    DR_TRY(store_order(r, by, reason, err));
     dr_registry_write_generation(r->queue);
     return DR_OK;
 }

@@ -32,7 +32,9 @@ struct dr_rollback {
     const struct dr_choice *choice; /* for the preview of a restore; otherwise NULL */
 };
 
-/* Checks the request, and connects to a new URL. Changes nothing. Call dr_rollback_fini afterwards,
+/* Checks the request, which may connect to the store and the history table. Stores nothing, but
+ * with a shared state this process remembers the passwords of new URLs. DR_INPUT for a wrong
+ * option, and DR_REFUSED if it cannot be rolled back like this. Call dr_rollback_fini afterwards,
  * also on failure. */
 DR_MUST enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                                       const struct dr_context *context, const struct dr_op *op,
@@ -41,7 +43,9 @@ DR_MUST enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
 void dr_rollback_fini(struct dr_rollback *r);
 #define dr_auto_rollback dr_rollback_fini
 
-/* Stores options and URL, and asks for the rollback or for its next round. Durable. */
+/* Stores options and URLs, and asks for the rollback or for its next round. Durable. Before that it
+ * brings the state up to date with the archives, which stays so even if it then fails. DR_REFUSED
+ * as for dr_queue_rollback, for options on an erasure, and while records of erasures are lost. */
 DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by,
                                      const char *reason, struct dr_err *err);
 
