@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the list of a rollback's conflicts and shows it. No state. */
+/* Reads the list of a rollback's conflicts and shows it. No state; any thread.
+ *
+ * The list is a file in the data folder, or rows in the queue if several daemons share the state.
+ * The parts of an operation have lists of their own, which are read after their parent's. */
 #include "engine/undo/conflicts.h"
 
 #include <errno.h>
@@ -41,6 +44,8 @@ const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PAT
     return path_of(data_dir, op_id, file_name, path);
 }
 
+/* ---- one line ---- */
+
 char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line)
 {
     static const char *const readable[] = {"table", "fate", "cause", "items",
@@ -56,97 +61,125 @@ char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line
     DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, line_label, text);
     dr_json_put(&stored, "sealed", json_string(sealed));
     dr_free(text);
-    return stored == NULL ? NULL : dr_json_text_in_order(stored);
+    if (stored == NULL) {
+        return NULL;
+    }
+    return dr_json_text_in_order(stored);
 }
 
-/* NULL for a blank or torn line. One that cannot be opened has no key, and its reason says so. */
-static json_t *line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes)
+/* Parses a stored line and decrypts it. NULL for a blank or torn line. A line that cannot be
+ * decrypted gets null as its "key", and a "reason" that says so. */
+static json_t *parse_line(const struct dr_cipher_key *key, const char *text, size_t bytes)
 {
     json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
     const char *sealed = dr_json_get_text(line, "sealed");
-    char *plain = NULL;
-    if (line == NULL || (sealed == NULL && !key->is_set)) {
+    const bool is_plain = sealed == NULL && !key->is_set;
+    if (line == NULL || is_plain) {
         return line;
     }
-    if (dr_cipher_open_text(key, line_label, sealed, &plain, NULL) == DR_OK) {
+    DR_AUTO(free) char *plain = NULL;
+    const enum dr_code rc = dr_cipher_open_text(key, line_label, sealed, &plain, NULL);
+    if (rc == DR_OK) {
         json_decref(line);
-        line = json_loads(plain, JSON_ALLOW_NUL, NULL);
-        dr_free(plain);
-        return line;
+        return json_loads(plain, JSON_ALLOW_NUL, NULL);
     }
+    const char *reason =
+        key->is_set ? "(this encrypted line is damaged)" : "(encrypted, and the key is not here)";
     (void)json_object_del(line, "sealed");
     dr_json_put(&line, "key", json_null());
-    dr_json_put(&line, "reason",
-                json_string(key->is_set ? "(this encrypted line is damaged)"
-                                        : "(encrypted, and the key is not here)"));
+    dr_json_put(&line, "reason", json_string(reason));
     return line;
 }
 
-static void take_lines(const struct dr_cipher_key *key, json_t *list, const char *text,
-                       size_t count_max)
+/* ---- the first lines ---- */
+
+/* Appends the whole lines of `text` to `list`, until that has `count_max` members. */
+static void append_lines(const struct dr_cipher_key *key, json_t *list, const char *text,
+                         size_t count_max)
 {
-    for (const char *end; json_array_size(list) < count_max && (end = strchr(text, '\n')) != NULL;
-         text = end + 1) {
-        json_t *line = line_parse(key, text, (size_t)(end - text));
+    while (json_array_size(list) < count_max) {
+        const char *end = strchr(text, '\n');
+        if (end == NULL) {
+            return;
+        }
+        json_t *line = parse_line(key, text, (size_t)(end - text));
         (void)json_array_append_new(list, line); /* a blank or torn line is skipped */
+        text = end + 1;
     }
 }
 
 void dr_conflicts_take(json_t *list, const char *text, size_t count_max)
 {
-    take_lines(&(struct dr_cipher_key){0}, list, text, count_max);
+    append_lines(&(struct dr_cipher_key){0}, list, text, count_max);
 }
 
-/* A report is still worth having without the key. */
-static json_t *describe_head(struct dr_queue *q, int64_t op_id, const char *path, const char *head)
+/* Makes the result of dr_conflicts_read from `text`, the beginning of a list. `path` may be NULL.
+ * A missing key is not a failure, because the report is still worth having. */
+static enum dr_code describe_head(struct dr_queue *q, int64_t op_id, const char *path,
+                                  const char *text, json_t **out, struct dr_err *err)
 {
     struct dr_cipher_key key;
     const enum dr_code rc = dr_encryption_key(q, op_id, &key, NULL);
     const bool is_encrypted = key.is_set || rc == DR_REFUSED || rc == DR_CORRUPT;
-    json_t *lines = rc == DR_NOMEM ? NULL : json_array();
-    take_lines(&key, lines, head, DR_CONFLICTS_SHOWN_MAX);
+    json_t *lines = NULL;
+    if (rc != DR_NOMEM) {
+        lines = json_array();
+    }
+    append_lines(&key, lines, text, DR_CONFLICTS_SHOWN_MAX);
     dr_cipher_key_wipe(&key);
-    return json_pack("{s:o, s:b, s:o}", "path",
-                     path != NULL ? dr_show_text_json(path) : json_null(), "encrypted",
-                     is_encrypted, "first", lines);
-}
 
-static enum dr_code read_shared(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
-{
-    DR_AUTO(str) struct dr_str head = {0};
-    int64_t position = 0;
-    DR_TRY(dr_queue_conflicts(q, op_id, &position, &head, err));
-    if (head.len > 0) {
-        *out = describe_head(q, op_id, NULL, head.data);
-        if (*out == NULL) {
-            return dr_fail_text(err);
-        }
+    json_t *shown_path = json_null();
+    if (path != NULL) {
+        shown_path = dr_show_text_json(path);
+    }
+    *out =
+        json_pack("{s:o, s:b, s:o}", "path", shown_path, "encrypted", is_encrypted, "first", lines);
+    if (*out == NULL) {
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
 
-static enum dr_code read_own(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+static enum dr_code read_shared_head(struct dr_queue *q, int64_t op_id, json_t **out,
+                                     struct dr_err *err)
 {
-    char path[PATH_MAX];
-    int fd = -1;
-    size_t bytes = 0;
-    *out = NULL;
-    if (dr_queue_is_shared(q)) {
-        return read_shared(q, op_id, out, err);
-    }
-    if (access(dr_conflicts_path(dr_queue_data_dir(q), op_id, path), F_OK) != 0 &&
-        errno == ENOENT) {
+    DR_AUTO(str) struct dr_str text = {0};
+    int64_t position = 0;
+    DR_TRY(dr_queue_conflicts(q, op_id, &position, &text, err));
+    if (text.len == 0) {
         return DR_OK;
     }
+    return describe_head(q, op_id, NULL, text.data, out, err);
+}
+
+static enum dr_code read_file_head(struct dr_queue *q, int64_t op_id, json_t **out,
+                                   struct dr_err *err)
+{
+    char path[PATH_MAX];
+    (void)dr_conflicts_path(dr_queue_data_dir(q), op_id, path);
+    if (access(path, F_OK) != 0 && errno == ENOENT) {
+        return DR_OK;
+    }
+    int fd = -1;
+    size_t bytes = 0;
     DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
-    DR_AUTO(free) char *head = dr_calloc(HEAD_BYTES + 1, 1);
-    enum dr_code rc = dr_file_read_at(fd, path, 0, head, HEAD_BYTES, &bytes, err);
+    DR_AUTO(free) char *text = dr_calloc(HEAD_BYTES + 1, 1);
+    enum dr_code rc = dr_file_read_at(fd, path, 0, text, HEAD_BYTES, &bytes, err);
     if (rc == DR_OK && bytes > 0) {
-        *out = describe_head(q, op_id, path, head);
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
+        rc = describe_head(q, op_id, path, text, out, err);
     }
     (void)close(fd);
     return rc;
+}
+
+/* Like dr_conflicts_read, without the operation's parts. */
+static enum dr_code read_head(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+{
+    *out = NULL;
+    if (dr_queue_is_shared(q)) {
+        return read_shared_head(q, op_id, out, err);
+    }
+    return read_file_head(q, op_id, out, err);
 }
 
 struct list_head {
@@ -154,41 +187,47 @@ struct list_head {
     json_t *head;
 };
 
-static enum dr_code read_child(void *arg, const struct dr_op *child, struct dr_err *err)
+/* Adds the first lines of a part to all->head. Lines from several lists have no "path". */
+static enum dr_code add_child_head(void *arg, const struct dr_op *child, struct dr_err *err)
 {
-    struct list_head *f = arg;
-    json_t *own = NULL;
-    enum dr_code rc = read_own(f->queue, child->id, &own, err);
-    if (own == NULL || f->head == NULL) {
-        f->head = own != NULL ? own : f->head;
-        return rc;
+    struct list_head *all = arg;
+    DR_AUTO(json) json_t *head = NULL;
+    DR_TRY(read_head(all->queue, child->id, &head, err));
+    if (head == NULL) {
+        return DR_OK;
     }
-    json_t *lines = json_object_get(f->head, "first");
-    int bad = json_array_extend(lines, json_object_get(own, "first"));
-    while (json_array_remove(lines, DR_CONFLICTS_SHOWN_MAX) == 0) {
+    if (all->head == NULL) {
+        all->head = json_incref(head);
+        return DR_OK;
     }
-    bad |= json_object_set_new(f->head, "path", json_null());
-    json_decref(own);
-    return bad != 0 ? dr_fail_text(err) : DR_OK;
+    json_t *lines = json_object_get(all->head, "first");
+    DR_JSON_EACH (line, json_object_get(head, "first")) {
+        if (json_array_size(lines) < DR_CONFLICTS_SHOWN_MAX) {
+            DR_TRY(dr_json_add(lines, json_incref(line), err));
+        }
+    }
+    return dr_json_set(all->head, "path", json_null(), err);
 }
 
 enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
-    struct list_head f = {.queue = q};
-    enum dr_code rc = read_own(q, op_id, &f.head, err);
+    struct list_head all = {.queue = q};
+    *out = NULL;
+    DR_TRY(read_head(q, op_id, &all.head, err));
+    const enum dr_code rc = dr_each_child(q, op_id, add_child_head, &all, err);
     if (rc == DR_OK) {
-        rc = dr_each_child(q, op_id, read_child, &f, err);
+        *out = all.head;
+    } else {
+        json_decref(all.head);
     }
-    if (rc != DR_OK) {
-        json_decref(f.head);
-    }
-    *out = rc == DR_OK ? f.head : NULL;
     return rc;
 }
 
+/* ---- all lines ---- */
+
 static void visit_line(const struct dr_conflicts_visit *v, const char *text, size_t bytes)
 {
-    DR_AUTO(json) json_t *line = line_parse(v->key, text, bytes);
+    DR_AUTO(json) json_t *line = parse_line(v->key, text, bytes);
     if (line != NULL) {
         v->visit(v->arg, line);
     }
@@ -203,33 +242,48 @@ static enum dr_code walk_shared(struct dr_queue *q, int64_t op_id,
         dr_str_clear(&page);
         DR_TRY(dr_queue_conflicts(q, op_id, &position, &page, err));
         const char *at = dr_str_text(&page);
-        for (const char *end; (end = strchr(at, '\n')) != NULL; at = end + 1) {
+        for (const char *end = strchr(at, '\n'); end != NULL; end = strchr(at, '\n')) {
             visit_line(v, at, (size_t)(end - at));
+            at = end + 1;
         }
     } while (page.len > 0);
     return DR_OK;
 }
 
-enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, int64_t op_id,
-                               const struct dr_conflicts_visit *v, struct dr_err *err)
+static enum dr_code walk_file(const char *path, const struct dr_conflicts_visit *v,
+                              struct dr_err *err)
 {
-    char path[PATH_MAX];
+    FILE *file = fopen(path, "re");
+    if (file == NULL && errno == ENOENT) {
+        return DR_OK;
+    }
+    if (file == NULL) {
+        return dr_fail_errno(err, errno, "open", path);
+    }
     char *text = NULL;
     size_t room = 0;
-    if (shared != NULL) {
-        return walk_shared(shared, op_id, v, err);
-    }
-    FILE *file = fopen(dr_conflicts_path(data_dir, op_id, path), "re");
-    if (file == NULL) {
-        return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
-    }
-    for (ssize_t bytes; (bytes = getline(&text, &room, file)) > 0;) {
+    ssize_t bytes = getline(&text, &room, file);
+    while (bytes > 0) {
         visit_line(v, text, (size_t)bytes);
+        bytes = getline(&text, &room, file);
     }
-    enum dr_code rc = feof(file) ? DR_OK : dr_fail_errno(err, errno, "read", path);
+    enum dr_code rc = DR_OK;
+    if (!feof(file)) {
+        rc = dr_fail_errno(err, errno, "read", path);
+    }
     free(text);
     (void)fclose(file);
     return rc;
+}
+
+enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, int64_t op_id,
+                               const struct dr_conflicts_visit *v, struct dr_err *err)
+{
+    if (shared != NULL) {
+        return walk_shared(shared, op_id, v, err);
+    }
+    char path[PATH_MAX];
+    return walk_file(dr_conflicts_path(data_dir, op_id, path), v, err);
 }
 
 struct list_walk {
@@ -237,21 +291,23 @@ struct list_walk {
     struct dr_conflicts_visit visit;
 };
 
-static enum dr_code walk_own(const struct list_walk *f, int64_t op_id, struct dr_err *err)
+/* Visits the lines of one operation, decrypted. The key is only asked for if there is a list,
+ * because it may be gone otherwise. */
+static enum dr_code walk_op(const struct list_walk *walk, int64_t op_id, struct dr_err *err)
 {
-    struct dr_queue *q = f->queue;
-    struct dr_conflicts_visit v = f->visit;
-    struct dr_cipher_key key;
+    struct dr_queue *q = walk->queue;
     DR_AUTO(json) json_t *head = NULL;
-    enum dr_code rc = read_own(q, op_id, &head, err);
-    if (head == NULL) { /* without a list, the key may be gone */
-        return rc;
+    DR_TRY(read_head(q, op_id, &head, err));
+    if (head == NULL) {
+        return DR_OK;
     }
-    rc = dr_encryption_key(q, op_id, &key, err);
+    struct dr_cipher_key key;
+    enum dr_code rc = dr_encryption_key(q, op_id, &key, err);
     if (rc == DR_OK) {
-        v.key = &key;
-        rc = dr_conflicts_walk(dr_queue_is_shared(q) ? q : NULL, dr_queue_data_dir(q), op_id, &v,
-                               err);
+        struct dr_queue *shared = dr_queue_is_shared(q) ? q : NULL;
+        struct dr_conflicts_visit visit = walk->visit;
+        visit.key = &key;
+        rc = dr_conflicts_walk(shared, dr_queue_data_dir(q), op_id, &visit, err);
     }
     dr_cipher_key_wipe(&key);
     return rc;
@@ -259,16 +315,16 @@ static enum dr_code walk_own(const struct list_walk *f, int64_t op_id, struct dr
 
 static enum dr_code walk_child(void *arg, const struct dr_op *child, struct dr_err *err)
 {
-    return walk_own(arg, child->id, err);
+    return walk_op(arg, child->id, err);
 }
 
 enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
                                void (*visit)(void *arg, const json_t *line), void *arg,
                                struct dr_err *err)
 {
-    struct list_walk f = {.queue = q, .visit = {.visit = visit, .arg = arg}};
-    DR_TRY(walk_own(&f, op_id, err));
-    return dr_each_child(q, op_id, walk_child, &f, err);
+    struct list_walk walk = {.queue = q, .visit = {.visit = visit, .arg = arg}};
+    DR_TRY(walk_op(&walk, op_id, err));
+    return dr_each_child(q, op_id, walk_child, &walk, err);
 }
 
 void dr_conflicts_count_held(void *holds, const json_t *line)
@@ -285,10 +341,13 @@ enum dr_code dr_conflicts_read_held(struct dr_queue *q, const struct dr_op *op, 
                                     struct dr_err *err)
 {
     *out = json_object();
-    return op->items_conflict == 0
-               ? DR_OK
-               : dr_conflicts_each(q, op->id, dr_conflicts_count_held, *out, err);
+    if (op->items_conflict == 0) {
+        return DR_OK;
+    }
+    return dr_conflicts_each(q, op->id, dr_conflicts_count_held, *out, err);
 }
+
+/* ---- for a terminal ---- */
 
 void dr_conflicts_print_held(const json_t *holds, bool is_restore, struct dr_str *out)
 {

@@ -35,7 +35,8 @@ DR_MUST enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
                                        void (*visit)(void *arg, const json_t *line), void *arg,
                                        struct dr_err *err);
 /* {"path", "encrypted", "first": [at most DR_CONFLICTS_SHOWN_MAX]}, or NULL if there is no list.
- * Release it with json_decref. */
+ * Includes the lines of its children. "path" is null unless all are in one file. Release it with
+ * json_decref. */
 DR_MUST enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out,
                                        struct dr_err *err);
 /* Adds the items of a line to {NAME: items}, if a legal hold has kept them from being put back. */
