@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fits an archived shape to today's table, with the operator's options. An option that is not
- * needed has no effect. */
+/* Fits an archived shape to today's table, with the operator's options. Runs on the loader's
+ * thread.
+ *
+ * A table may have been migrated since its rows were archived. So each archived column is paired
+ * with one of today's, and every difference is reported. A difference is "settled" if an option or
+ * the server says what to do about it. Any other becomes the target's obstacle, and then no row of
+ * the table comes back: a rollback rather waits for an option than drops values on its own.
+ * An option that is not needed has no effect. */
 #include <string.h>
 
 #include <text/sql/rows/postgres_ancestors.sql.h>
@@ -15,7 +21,8 @@ struct fitting {
     struct dr_fit_location location;
 };
 
-static void differ(struct fitting *f, struct dr_difference d)
+/* Adds to the differences of the restore. A failure sticks to the run. */
+static void report_difference(struct fitting *f, struct dr_difference d)
 {
     struct sql_run *r = f->run;
     d.table = f->target->shown;
@@ -24,51 +31,72 @@ static void differ(struct fitting *f, struct dr_difference d)
     }
 }
 
-/* Whether the rows are to be as if they had gone through the table's migrations. */
-static bool is_returning(const struct fitting *f)
+/* Whether the rows really return to a live table, where they should look as if they had gone
+ * through its migrations. Only then is it worth asking the server about those (migration.c). */
+static bool follows_migrations(const struct fitting *f)
 {
     const struct dr_sql_load *load = f->run->load;
     return f->run->is_writing && !f->target->is_quiet && load->restore != NULL &&
            !load->is_history && !load->is_rehearsal;
 }
 
-static void obstruct(struct fitting *f, const char *reason)
+/* Adds a reason why no row of the table can come back. */
+static void add_obstacle(struct fitting *f, const char *reason)
 {
-    const char *before = f->target->obstacle;
-    f->target->obstacle =
-        before == NULL ? reason : dr_sql_format(&f->run->x, "%s. Also, %s", before, reason);
+    struct sql_target *t = f->target;
+    if (t->obstacle == NULL) {
+        t->obstacle = reason;
+    } else {
+        t->obstacle = dr_sql_format(&f->run->x, "%s. Also, %s", t->obstacle, reason);
+    }
 }
 
 /* ---- the table ---- */
 
-static struct sql_known *find_renamed(struct fitting *f, const char *name, bool must_lock)
+/* The table that --rename-table names, or NULL. `name` is tried in the archived schema first, and
+ * then as "schema.name". */
+static struct sql_known *find_renamed(struct sql_run *r, const char *archived_schema,
+                                      const char *name, bool must_lock)
 {
-    struct sql_known *k = sql_rows_know(f->run, f->shape->schema, name, must_lock);
+    struct sql_known *known = sql_rows_know(r, archived_schema, name, must_lock);
     const char *dot = strchr(name, '.');
-    if (k != NULL || dot == NULL) {
-        return k;
+    if (known != NULL || dot == NULL) {
+        return known;
     }
-    const char *schema = dr_sql_format(&f->run->x, "%.*s", (int)(dot - name), name);
-    bool is_possible = f->run->x.dialect != DR_SQL_SQLITE || strcmp(schema, "main") == 0;
-    return is_possible ? sql_rows_know(f->run, schema, dot + 1, must_lock) : NULL;
+    const char *schema = dr_sql_format(&r->x, "%.*s", (int)(dot - name), name);
+    if (r->x.dialect == DR_SQL_SQLITE && strcmp(schema, "main") != 0) {
+        return NULL;
+    }
+    return sql_rows_know(r, schema, dot + 1, must_lock);
 }
 
 const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *schema,
                                                const char *table)
 {
-    const char *dot = r->x.dialect == DR_SQL_SQLITE ? NULL : strchr(table, '.');
-    dot = dot != NULL && sql_rows_know(r, schema, table, false) == NULL ? dot : NULL;
-    schema = dot == NULL ? schema : dr_sql_format(&r->x, "%.*s", (int)(dot - table), table);
-    const struct dr_sql_shape shape = {.schema = schema, .table = dot == NULL ? table : dot + 1};
-    struct fitting f = {r, NULL, &shape, {r->load->restore->fit, shape.schema, shape.table, NULL}};
-    const char *name = dr_fit_table_name(&f.location);
-    const struct sql_known *k = name == NULL ? NULL : find_renamed(&f, name, false);
-    k = k != NULL ? k : sql_rows_know(r, shape.schema, shape.table, false);
-    return k == NULL ? NULL : k->table;
+    const char *dot = strchr(table, '.');
+    if (dot != NULL && r->x.dialect != DR_SQL_SQLITE) {
+        /* The dot ends a schema, unless a table has it in its name. */
+        const struct sql_known *dotted = sql_rows_know(r, schema, table, false);
+        if (dotted == NULL) {
+            schema = dr_sql_format(&r->x, "%.*s", (int)(dot - table), table);
+            table = dot + 1;
+        }
+    }
+    const struct dr_fit_location location = {r->load->restore->fit, schema, table, NULL};
+    const char *new_name = dr_fit_table_name(&location);
+    const struct sql_known *known = NULL;
+    if (new_name != NULL) {
+        known = find_renamed(r, schema, new_name, false);
+    }
+    if (known == NULL) {
+        known = sql_rows_know(r, schema, table, false);
+    }
+    return known != NULL ? known->table : NULL;
 }
 
-static enum dr_code take_ancestor(void *arg, const struct dr_value *v, uint32_t count,
-                                  struct dr_err *err)
+/* Puts a parent table in front of the chain at f->location.ancestor. */
+static enum dr_code add_ancestor(void *arg, const struct dr_value *v, uint32_t count,
+                                 struct dr_err *err)
 {
     struct fitting *f = arg;
     struct dr_fit_location *p = sql_rows_alloc(f->run, 1, sizeof *p);
@@ -80,37 +108,50 @@ static enum dr_code take_ancestor(void *arg, const struct dr_value *v, uint32_t 
     return f->run->x.rc;
 }
 
+/* On PostgreSQL, the options for the columns of a parent table also apply to its children. */
+static void read_ancestors(struct fitting *f)
+{
+    if (f->run->x.is_pg && json_object_size(f->location.fit) > 0) {
+        sql_rows_bind(f->run, postgres_ancestors_sql, SQL_TEXTS(f->target->table->quoted));
+        dr_sql_send(&f->run->x, add_ancestor, f);
+    }
+}
+
+/* Sets the target's `known`, `table`, `from` and `location`. A table that is missing, or is not the
+ * one that had the name when the rows were archived, is an obstacle. */
 static void find_table(struct fitting *f, bool must_lock)
 {
     struct sql_target *t = f->target;
-    const char *name = dr_fit_table_name(&f->location);
-    t->known = name == NULL ? NULL : find_renamed(f, name, must_lock);
+    const char *new_name = dr_fit_table_name(&f->location);
+    t->known = NULL;
+    if (new_name != NULL) {
+        t->known = find_renamed(f->run, f->shape->schema, new_name, must_lock);
+    }
     if (t->known != NULL) {
-        differ(f, (struct dr_difference){
-                      .kind = DR_TABLE_RENAMED, .from = t->shown, .to = name, .is_settled = true});
+        report_difference(
+            f, (struct dr_difference){
+                   .kind = DR_TABLE_RENAMED, .from = t->shown, .to = new_name, .is_settled = true});
     } else {
         t->known = sql_rows_know(f->run, f->shape->schema, f->shape->table, must_lock);
     }
     if (t->known == NULL) {
-        differ(f, (struct dr_difference){.kind = DR_TABLE_MISSING, .to = name});
-        obstruct(f, dr_sql_format(&f->run->x,
-                                  "table %s does not exist, or this login cannot see it; create "
-                                  "it, or name its successor with --rename-table %s=NEW",
-                                  t->shown, f->shape->table));
+        report_difference(f, (struct dr_difference){.kind = DR_TABLE_MISSING, .to = new_name});
+        add_obstacle(f,
+                     dr_sql_format(&f->run->x,
+                                   "table %s does not exist, or this login cannot see it; create "
+                                   "it, or name its successor with --rename-table %s=NEW",
+                                   t->shown, f->shape->table));
         return;
     }
     t->table = t->known->table;
     t->from = dr_sql_format(&f->run->x, "%s%s", dr_sql_table_only(t->table), t->table->quoted);
-    if (f->run->x.is_pg && json_object_size(f->location.fit) > 0) {
-        sql_rows_bind(f->run, postgres_ancestors_sql, SQL_TEXTS(t->table->quoted));
-        dr_sql_send(&f->run->x, take_ancestor, f);
-    }
+    read_ancestors(f);
     t->location = f->location;
-    const char *doubt = name == NULL && is_returning(f) && !f->shape->is_elsewhere
-                            ? sql_rows_trace_table(f->run, t)
-                            : NULL;
-    if (doubt != NULL) {
-        obstruct(f, doubt);
+    if (new_name == NULL && follows_migrations(f) && !f->shape->is_elsewhere) {
+        const char *doubt = sql_rows_trace_table(f->run, t);
+        if (doubt != NULL) {
+            add_obstacle(f, doubt);
+        }
     }
 }
 
@@ -126,39 +167,73 @@ int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c)
     return -1;
 }
 
-/* Today's column of that name, unless an archived one leads there already. */
-static const struct dr_sql_column *find_free(const struct fitting *f, const char *name)
+/* Today's column of that name, unless an archived one is paired with it already. */
+static const struct dr_sql_column *find_unpaired(const struct fitting *f, const char *name)
 {
-    const struct dr_sql_column *c =
-        name == NULL ? NULL : dr_sql_table_column(f->target->table, name);
-    return c == NULL || c->is_rowid || sql_rows_pair_of(f->target, c) >= 0 ? NULL : c;
+    const struct dr_sql_column *c = dr_sql_table_column(f->target->table, name);
+    if (c == NULL || c->is_rowid || sql_rows_pair_of(f->target, c) >= 0) {
+        return NULL;
+    }
+    return c;
 }
 
-/* Columns without an option keep their namesakes, unless they are to be dropped. Renamed ones
- * take what is free then. What is left goes to its namesake, unless that is another column. */
-static void pair_columns(struct fitting *f)
+/* Pairs the rowid, and each column that no option renames or drops with today's of the same name.
+ * Also sets `needs_option`, `successor` and `is_replaced` of every pair. */
+static void pair_unchanged_columns(struct fitting *f)
 {
-    enum { KEPT, RENAMED, LEFT, TURNS };
     struct sql_target *t = f->target;
     const struct dr_sql_column *last = &t->table->column[t->table->column_count - 1];
-    for (int turn = KEPT; turn < TURNS; turn++) {
-        for (uint32_t i = 0; i < t->pair_count; i++) {
-            struct sql_pair *p = &t->pair[i];
-            const char *name = p->from->name;
-            const char *renamed = dr_fit_column_name(&f->location, name);
-            if (turn == KEPT) {
-                p->needs_option = !sql_rows_trace_column(f->run, t, p);
-            }
-            if (p->from->is_rowid) {
-                p->to = last->is_rowid ? last : NULL;
-            } else if (p->to == NULL && (turn == RENAMED || !p->needs_option) &&
-                       (turn != KEPT || (renamed == NULL && !dr_fit_drops(&f->location, name)))) {
-                p->to = find_free(f, turn == RENAMED ? renamed : name);
-            }
+    for (uint32_t i = 0; i < t->pair_count; i++) {
+        struct sql_pair *p = &t->pair[i];
+        const char *name = p->from->name;
+        const bool has_option =
+            dr_fit_column_name(&f->location, name) != NULL || dr_fit_drops(&f->location, name);
+        p->needs_option = !sql_rows_trace_column(f->run, t, p);
+        if (p->from->is_rowid) {
+            p->to = last->is_rowid ? last : NULL;
+        } else if (!p->needs_option && !has_option) {
+            p->to = find_unpaired(f, name);
         }
     }
 }
 
+static bool lacks_partner(const struct sql_pair *p)
+{
+    return p->to == NULL && !p->from->is_rowid;
+}
+
+static void pair_renamed_columns(struct fitting *f)
+{
+    for (uint32_t i = 0; i < f->target->pair_count; i++) {
+        struct sql_pair *p = &f->target->pair[i];
+        const char *new_name = dr_fit_column_name(&f->location, p->from->name);
+        if (lacks_partner(p) && new_name != NULL) {
+            p->to = find_unpaired(f, new_name);
+        }
+    }
+}
+
+/* A column whose option was not needed goes to today's of the same name after all, unless that is
+ * another column now. */
+static void pair_remaining_columns(struct fitting *f)
+{
+    for (uint32_t i = 0; i < f->target->pair_count; i++) {
+        struct sql_pair *p = &f->target->pair[i];
+        if (lacks_partner(p) && !p->needs_option) {
+            p->to = find_unpaired(f, p->from->name);
+        }
+    }
+}
+
+/* Sets `to` in each pair. The order decides who gets a column that two could have. */
+static void pair_columns(struct fitting *f)
+{
+    pair_unchanged_columns(f);
+    pair_renamed_columns(f);
+    pair_remaining_columns(f);
+}
+
+/* Whether a change of type may add or remove zeros after a decimal point, as in 1.50. */
 static bool has_fraction(enum dr_logical_type type)
 {
     return type == DR_LOGICAL_INTEGER || type == DR_LOGICAL_DECIMAL || type == DR_LOGICAL_FLOAT ||
@@ -168,70 +243,93 @@ static bool has_fraction(enum dr_logical_type type)
 
 static const char *show_type(struct fitting *f, const struct dr_sql_column *c)
 {
-    return c->charset == NULL
-               ? c->type
-               : dr_sql_format(&f->run->x, "%s character set %s", c->type, c->charset);
+    if (c->charset == NULL) {
+        return c->type;
+    }
+    return dr_sql_format(&f->run->x, "%s character set %s", c->type, c->charset);
 }
 
+/* The expression that gives today's value in the form of the archived one. */
+static const char *read_expression(struct fitting *f, const struct sql_pair *p)
+{
+    if (p->from->type == NULL) {
+        return p->to->quoted;
+    }
+    struct dr_str read = {0};
+    dr_sql_table_add_read(f->target->table, p->to, p->from->charset, &read);
+    return dr_sql_keep(&f->run->x, &read);
+}
+
+/* Sets how the pair's values are written, read back and compared, and reports a new type. */
 static void compare_types(struct fitting *f, struct sql_pair *p)
 {
     const struct dr_sql_column *from = p->from;
     const struct dr_sql_column *to = p->to;
-    bool is_typed = from->type != NULL;
-    struct dr_str read = {0};
+    const bool is_typed = from->type != NULL; /* an archive of format 1 has no types */
     p->charset = from->charset;
-    p->is_foreign = is_typed && sql_rows_is_foreign(f->run->x.dialect, f->shape->engine);
-    p->is_retyped = is_typed && (p->is_foreign || strcmp(from->type, to->type) != 0 ||
-                                 !dr_is_same_text(from->charset, to->charset));
-    p->fill = to->is_nullable ? NULL : dr_fit_fill(&f->location, to->name);
-    p->is_loose = p->is_retyped || !is_typed || p->fill != NULL;
-    p->ignores_zeros =
-        p->is_loose && has_fraction(to->logical) && (!is_typed || has_fraction(from->logical));
-    /* A type may have changed under its name, and MySQL's JSON holds more than its text shows. */
-    bool may_change = p->is_loose || to->is_domain || to->logical == DR_LOGICAL_JSON ||
-                      to->logical == DR_LOGICAL_OTHER;
-    p->converts = p->is_written && may_change && dr_fit_converts(&f->location, from->name);
     if (is_typed) {
-        dr_sql_table_add_read(f->target->table, to, from->charset, &read);
+        p->is_foreign = sql_rows_is_foreign(f->run->x.dialect, f->shape->engine);
+        p->is_retyped = p->is_foreign || strcmp(from->type, to->type) != 0 ||
+                        !dr_is_same_text(from->charset, to->charset);
     }
-    p->read = is_typed ? dr_sql_keep(&f->run->x, &read) : to->quoted;
+    if (!to->is_nullable) {
+        p->fill = dr_fit_fill(&f->location, to->name);
+    }
+    p->is_loose = p->is_retyped || !is_typed || p->fill != NULL;
+    const bool may_have_had_fraction = !is_typed || has_fraction(from->logical);
+    p->ignores_zeros = p->is_loose && has_fraction(to->logical) && may_have_had_fraction;
+    /* A type may have changed under its name, and MySQL's JSON holds more than its text shows. */
+    const bool may_change = p->is_loose || to->is_domain || to->logical == DR_LOGICAL_JSON ||
+                            to->logical == DR_LOGICAL_OTHER;
+    p->converts = p->is_written && may_change && dr_fit_converts(&f->location, from->name);
+    p->read = read_expression(f, p);
     if (p->is_retyped) {
-        differ(f, (struct dr_difference){.kind = DR_COLUMN_RETYPED,
-                                         .column = from->name,
-                                         .from = show_type(f, from),
-                                         .to = show_type(f, to),
-                                         .is_settled = true});
+        report_difference(f, (struct dr_difference){.kind = DR_COLUMN_RETYPED,
+                                                    .column = from->name,
+                                                    .from = show_type(f, from),
+                                                    .to = show_type(f, to),
+                                                    .is_settled = true});
     }
 }
 
-static void drop_column(struct fitting *f, const struct sql_pair *p)
+/* Reports an archived column that has nowhere to go, and sets the target's `has_dropped`. It is an
+ * obstacle, unless it was generated or an option drops it. */
+static void fit_dropped(struct fitting *f, const struct sql_pair *p)
 {
     const struct dr_sql_column *from = p->from;
-    bool is_settled = from->is_generated || dr_fit_drops(&f->location, from->name);
-    differ(f, (struct dr_difference){.kind = DR_COLUMN_DROPPED,
-                                     .column = from->name,
-                                     .from = from->type,
-                                     .to = p->successor != NULL ? p->successor
-                                           : p->is_replaced     ? from->name
-                                                                : NULL,
-                                     .is_settled = is_settled});
-    f->target->has_dropped = f->target->has_dropped || !from->is_generated;
-    if (!is_settled && p->is_replaced) {
-        obstruct(f, dr_sql_format(&f->run->x,
-                                  "the name %s belongs to another column now; leave the archived "
-                                  "one out with --drop-column %s, or say where it goes with "
-                                  "--rename-column %s=%s",
-                                  from->name, from->name, from->name,
-                                  p->successor != NULL ? p->successor : from->name));
-    } else if (!is_settled) {
-        obstruct(f, dr_sql_format(&f->run->x,
-                                  "column %s no longer exists; leave it out with --drop-column "
-                                  "%s, or name its successor with --rename-column %s=%s",
-                                  from->name, from->name, from->name,
-                                  p->successor != NULL ? p->successor : "NEW"));
+    const bool is_settled = from->is_generated || dr_fit_drops(&f->location, from->name);
+    const char *suggested = p->successor;
+    if (suggested == NULL && p->is_replaced) {
+        suggested = from->name;
+    }
+    report_difference(f, (struct dr_difference){.kind = DR_COLUMN_DROPPED,
+                                                .column = from->name,
+                                                .from = from->type,
+                                                .to = suggested,
+                                                .is_settled = is_settled});
+    if (!from->is_generated) {
+        f->target->has_dropped = true;
+    }
+    if (is_settled) {
+        return;
+    }
+    if (p->is_replaced) {
+        add_obstacle(f,
+                     dr_sql_format(&f->run->x,
+                                   "the name %s belongs to another column now; leave the archived "
+                                   "one out with --drop-column %s, or say where it goes with "
+                                   "--rename-column %s=%s",
+                                   from->name, from->name, from->name, suggested));
+    } else {
+        add_obstacle(f, dr_sql_format(&f->run->x,
+                                      "column %s no longer exists; leave it out with --drop-column "
+                                      "%s, or name its successor with --rename-column %s=%s",
+                                      from->name, from->name, from->name,
+                                      suggested != NULL ? suggested : "NEW"));
     }
 }
 
+/* Decides whether an archived column is written and compared, and reports how it has changed. */
 static void fit_pair(struct fitting *f, struct sql_pair *p)
 {
     const struct dr_sql_column *from = p->from;
@@ -240,21 +338,22 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
         return;
     }
     if (p->to == NULL) {
-        drop_column(f, p);
+        fit_dropped(f, p);
         return;
     }
     if (p->to != dr_sql_table_column(f->target->table, from->name)) {
-        differ(f, (struct dr_difference){.kind = DR_COLUMN_RENAMED,
-                                         .column = from->name,
-                                         .from = from->name,
-                                         .to = p->to->name,
-                                         .is_settled = true});
+        report_difference(f, (struct dr_difference){.kind = DR_COLUMN_RENAMED,
+                                                    .column = from->name,
+                                                    .from = from->name,
+                                                    .to = p->to->name,
+                                                    .is_settled = true});
     }
     p->is_written = !p->to->is_generated;
-    p->is_compared =
-        p->is_written || (!from->is_generated && !dr_fit_drops(&f->location, from->name));
+    /* A column that has become generated must still yield the archived value. */
+    const bool must_keep_value = !from->is_generated && !dr_fit_drops(&f->location, from->name);
+    p->is_compared = p->is_written || must_keep_value;
     compare_types(f, p);
-    if (p->is_written && is_returning(f)) {
+    if (p->is_written && follows_migrations(f)) {
         sql_rows_study_pair(f->run, f->target, p);
     }
 }
@@ -264,14 +363,16 @@ bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c)
     return dr_fit_fill(&t->location, c->name) == NULL && !dr_fit_drops(&t->location, c->name);
 }
 
-/* Also marks the pairs that feed the column. */
-static bool has_filler(struct fitting *f, const struct dr_sql_column *c)
+/* Whether an INSERT trigger fills a new column. Sets `feeds` in the pairs from which it derives the
+ * value, unless an UPDATE trigger fills the column too, and so keeps it right after a repair. */
+static bool trace_filling_trigger(struct fitting *f, const struct dr_sql_column *c)
 {
     struct sql_target *t = f->target;
     const struct sql_triggers *triggers = sql_rows_read_triggers(f->run, t->known);
     const char *table = t->table->name;
     const bool follows_repairs = sql_rows_fills(&triggers->update, table, c->name);
-    for (struct sql_pair *p = t->pair; !follows_repairs && p < t->pair + t->pair_count; p++) {
+    for (uint32_t i = 0; !follows_repairs && i < t->pair_count; i++) {
+        struct sql_pair *p = &t->pair[i];
         if (p->is_written &&
             sql_rows_derives_from_overwritten(&triggers->insert, table, c->name, p->to->name)) {
             p->feeds = c->name;
@@ -280,40 +381,83 @@ static bool has_filler(struct fitting *f, const struct dr_sql_column *c)
     return sql_rows_fills(&triggers->insert, table, c->name);
 }
 
+/* Where the value of a new column comes from. If all are unset, from the column's default. */
+struct added_value {
+    const char *by_option;
+    bool is_by_trigger;
+    const char *by_migration; /* what the rows got that were there when the column was added */
+    bool is_null;             /* those rows got NULL */
+};
+
+/* May ask the server, and warn. */
+static struct added_value choose_added_value(struct fitting *f, const struct dr_sql_column *c)
+{
+    struct sql_target *t = f->target;
+    struct added_value value = {.by_option = dr_fit_fill(&f->location, c->name)};
+    if (sql_rows_is_open(t, c) && f->run->is_writing && !t->is_quiet) {
+        value.is_by_trigger = trace_filling_trigger(f, c);
+    }
+    if (value.by_option != NULL || value.is_by_trigger) {
+        return value;
+    }
+    if (follows_migrations(f) && !f->shape->is_elsewhere) {
+        value.by_migration = sql_rows_study_added(f->run, t, c, &value.is_null);
+    }
+    return value;
+}
+
+/* Reports a column that the archive lacks, and adds its value to t->fill unless the server supplies
+ * it. Sets `has_added`, `has_default` and `needs_triggers`. Without any value it is an obstacle. */
 static void fit_added(struct fitting *f, const struct dr_sql_column *c)
 {
     struct sql_target *t = f->target;
-    const char *fill = dr_fit_fill(&f->location, c->name);
-    const bool is_open = sql_rows_is_open(t, c);
-    const bool is_filled = is_open && f->run->is_writing && !t->is_quiet && has_filler(f, c);
-    const bool is_studied =
-        fill == NULL && !is_filled && is_returning(f) && !f->shape->is_elsewhere;
-    bool is_null = false;
-    const char *first = is_studied ? sql_rows_study_added(f->run, t, c, &is_null) : NULL;
-    fill = fill != NULL ? fill : first;
-    const bool is_settled = fill != NULL || is_filled || c->is_nullable || c->has_default;
-    t->has_added |= is_open;
-    t->has_default |= is_open && first == NULL && !is_null && sql_rows_has_computed_default(c);
-    t->needs_triggers |= is_filled;
-    differ(f, (struct dr_difference){.kind = DR_COLUMN_ADDED,
-                                     .column = c->name,
-                                     .from = is_null ? "NULL" : first,
-                                     .to = c->type,
-                                     .is_settled = is_settled});
+    const struct added_value value = choose_added_value(f, c);
+    const char *fill = value.by_option != NULL ? value.by_option : value.by_migration;
+    const bool is_settled = fill != NULL || value.is_by_trigger || c->is_nullable || c->has_default;
+    if (sql_rows_is_open(t, c)) {
+        const bool gets_default = value.by_migration == NULL && !value.is_null;
+        t->has_added = true;
+        t->has_default |= gets_default && sql_rows_has_computed_default(c);
+    }
+    t->needs_triggers |= value.is_by_trigger;
+    report_difference(f, (struct dr_difference){.kind = DR_COLUMN_ADDED,
+                                                .column = c->name,
+                                                .from = value.is_null ? "NULL" : value.by_migration,
+                                                .to = c->type,
+                                                .is_settled = is_settled});
     if (fill != NULL) {
         t->fill[t->fill_count++] =
             (struct sql_fill){c, {.type = DR_V_TEXT, .data = fill, .len = strlen(fill)}};
-    } else if (is_null) {
+    } else if (value.is_null) {
         t->fill[t->fill_count++] = (struct sql_fill){c, {.type = DR_V_NULL}};
     }
     if (!is_settled) {
-        obstruct(f, dr_sql_format(&f->run->x,
-                                  "the new column %s is NOT NULL and has no default; give it a "
-                                  "value with --fill-column %s=VALUE",
-                                  c->name, c->name));
+        add_obstacle(f, dr_sql_format(&f->run->x,
+                                      "the new column %s is NOT NULL and has no default; give it a "
+                                      "value with --fill-column %s=VALUE",
+                                      c->name, c->name));
     }
 }
 
+/* Fits each archived column, and then each of today's that has no partner. */
+static void fit_columns(struct fitting *f)
+{
+    struct sql_target *t = f->target;
+    if (t->table->column_count > 0) {
+        pair_columns(f);
+    }
+    for (uint32_t i = 0; i < t->pair_count; i++) {
+        fit_pair(f, &t->pair[i]);
+    }
+    for (uint32_t i = 0; i < t->table->column_count; i++) {
+        const struct dr_sql_column *c = &t->table->column[i];
+        if (!c->is_generated && !c->is_rowid && sql_rows_pair_of(t, c) < 0) {
+            fit_added(f, c);
+        }
+    }
+}
+
+/* Sets the target's `compared`, `written` and `names`. Having no such column is an obstacle. */
 static void list_columns(struct fitting *f)
 {
     struct sql_target *t = f->target;
@@ -332,18 +476,20 @@ static void list_columns(struct fitting *f)
     }
     t->names = dr_sql_keep(&f->run->x, &names);
     if (t->obstacle == NULL && (t->written.count == 0 || t->compared.count == 0)) {
-        obstruct(f, "the table has none of the archived columns; name their successors with "
-                    "--rename-column OLD=NEW");
+        add_obstacle(f, "the table has none of the archived columns; name their successors with "
+                        "--rename-column OLD=NEW");
     }
 }
 
 /* ---- the key ---- */
 
-static bool use_index(struct sql_target *t, const struct dr_sql_unique *u)
+/* Makes the index the target's key, if it identifies a row by archived columns. A unique index
+ * with a nullable column does not. May overwrite t->key.at even if it returns false. */
+static bool take_index_as_key(struct sql_target *t, const struct dr_sql_unique *u)
 {
     for (uint32_t k = 0; k < u->columns.count; k++) {
         const struct dr_sql_column *c = &t->table->column[u->columns.at[k]];
-        int pair = sql_rows_pair_of(t, c);
+        const int pair = sql_rows_pair_of(t, c);
         if (pair < 0 || k == t->pair_count || (c->is_nullable && !u->is_primary)) {
             return false;
         }
@@ -353,16 +499,19 @@ static bool use_index(struct sql_target *t, const struct dr_sql_unique *u)
     return true;
 }
 
-/* Today's key if the archive has its columns. Otherwise the archived key still identifies a row,
- * although nothing enforces it. */
+/* Sets t->key and t->is_key_enforced. Takes today's key if the archive has its columns. Otherwise
+ * the archived key still identifies a row, if all its columns are left. */
 static void choose_key(struct fitting *f)
 {
     struct sql_target *t = f->target;
     for (uint32_t i = 0; i < t->table->unique_count && !t->is_key_enforced; i++) {
-        t->is_key_enforced = use_index(t, &t->table->unique[i]);
+        t->is_key_enforced = take_index_as_key(t, &t->table->unique[i]);
     }
-    for (uint32_t k = 0; !t->is_key_enforced && k < f->shape->key.count; k++) {
-        uint32_t pair = f->shape->key.at[k];
+    if (t->is_key_enforced) {
+        return;
+    }
+    for (uint32_t k = 0; k < f->shape->key.count; k++) {
+        const uint32_t pair = f->shape->key.at[k];
         if (t->pair[pair].read == NULL || k == t->pair_count) {
             t->key.count = 0;
             return;
@@ -371,29 +520,31 @@ static void choose_key(struct fitting *f)
     }
 }
 
+/* Whether different archived rows may be equal now: they had no key, or a column of their key is
+ * dropped or converted. Format 1 names no key even if there was one, so it does not count. */
 static bool may_collide(const struct fitting *f)
 {
-    bool may =
-        f->shape->key.count == 0 && f->shape->column_count > 0 && f->shape->column[0].type != NULL;
-    for (uint32_t k = 0; k < f->shape->key.count; k++) {
-        const struct sql_pair *p = &f->target->pair[f->shape->key.at[k]];
-        may = may || p->to == NULL || p->converts;
+    const struct dr_sql_shape *shape = f->shape;
+    if (shape->key.count == 0) {
+        return shape->column_count > 0 && shape->column[0].type != NULL;
     }
-    return may;
+    for (uint32_t k = 0; k < shape->key.count; k++) {
+        const struct sql_pair *p = &f->target->pair[shape->key.at[k]];
+        if (p->to == NULL || p->converts) {
+            return true;
+        }
+    }
+    return false;
 }
 
-void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
+/* ---- the whole shape ---- */
+
+/* Allocates the target's arrays, with a zeroed pair for each archived column. */
+static void create_pairs(struct fitting *f)
 {
-    const struct dr_sql_shape *shape = t->part->shape;
-    const struct dr_restore *restore = r->load->restore;
-    struct fitting f = {
-        r, t, shape, {restore == NULL ? NULL : restore->fit, shape->schema, shape->table, NULL}};
-    uint32_t count = shape->column_count;
-    t->shown = dr_sql_format(&r->x, "%s.%s", shape->schema, shape->table);
-    find_table(&f, must_lock);
-    if (t->table == NULL) {
-        return;
-    }
+    struct sql_run *r = f->run;
+    struct sql_target *t = f->target;
+    const uint32_t count = f->shape->column_count;
     t->pair = sql_rows_alloc(r, count, sizeof *t->pair);
     t->fill = sql_rows_alloc(r, t->table->column_count, sizeof *t->fill);
     t->key.at = sql_rows_alloc(r, count, sizeof *t->key.at);
@@ -402,22 +553,30 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
     if (!sql_rows_ok(r)) {
         return;
     }
-    for (t->pair_count = 0; t->pair_count < count; t->pair_count++) {
-        t->pair[t->pair_count].from = &shape->column[t->pair_count];
-    }
-    if (t->table->column_count > 0) {
-        pair_columns(&f);
-    }
     for (uint32_t i = 0; i < count; i++) {
-        fit_pair(&f, &t->pair[i]);
+        t->pair[i].from = &f->shape->column[i];
     }
-    for (uint32_t i = 0; i < t->table->column_count; i++) {
-        const struct dr_sql_column *c = &t->table->column[i];
-        if (!c->is_generated && !c->is_rowid && sql_rows_pair_of(t, c) < 0) {
-            fit_added(&f, c);
-        }
+    t->pair_count = count;
+}
+
+void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
+{
+    const struct dr_sql_shape *shape = t->part->shape;
+    const struct dr_restore *restore = r->load->restore;
+    const json_t *options = restore != NULL ? restore->fit : NULL;
+    struct fitting f = {r, t, shape, {options, shape->schema, shape->table, NULL}};
+    t->shown = dr_sql_format(&r->x, "%s.%s", shape->schema, shape->table);
+    find_table(&f, must_lock);
+    if (t->table == NULL) {
+        return;
     }
-    t->known->is_sampled |= is_returning(&f) && restore != NULL && restore->differences != NULL;
+    create_pairs(&f);
+    if (!sql_rows_ok(r)) {
+        return;
+    }
+    fit_columns(&f);
+    const bool has_reported = restore != NULL && restore->differences != NULL;
+    t->known->is_sampled |= has_reported && follows_migrations(&f);
     list_columns(&f);
     choose_key(&f);
     t->may_collide = may_collide(&f);

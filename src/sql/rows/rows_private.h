@@ -412,7 +412,9 @@ void sql_rows_reject_if_held(struct sql_run *r, const struct dr_sql_held *held,
 
 /* ---- fit.c ---- */
 
-/* Finds the table of t->part, pairs the columns, and reports the differences. */
+/* Finds the table of t->part, and fills the target with its pairs, fills and key. Adds the
+ * differences to the restore, unless t->is_quiet. Sets t->obstacle if no row can come back, and
+ * leaves t->table NULL if the table is missing. `must_lock` is as in sql_rows_know. */
 void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock);
 /* Today's table for an archived name, which may have a schema of its own; or NULL. */
 const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *schema,
