@@ -1,12 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads and writes the places of an erasure's record. Pure. */
+/* Reads and writes the places of an erasure's record. Pure.
+ *
+ * Records outlive releases, so the members of the stored JSON must keep their names and meanings.
+ * Most are named like the fields of struct erasure_place. These are not:
+ *
+ *   "person"    is there only in a lookup (is_lookup), and its value is is_person
+ *   "owner"     true for names_owner, or else the text of owner_identity
+ *   "guests"    names_guests; stored in a lookup that has a "distance"
+ *   "sharing"   "erase" or "keep", for erases_shared and keeps_shared
+ *
+ * A list of fields is an object by path, whose value is the field's `bytes`, `text` or `flag`. */
 #include "engine/privacy/tombstones/place.h"
 
 #include "base/array.h"
 #include "base/json_build.h"
 #include "base/words.h"
 
-static const char *const actions[] = {NULL, "delete", "mask", "keep", "clear"};
+static const char *const action_names[] = {
+    [ERASURE_NO_ACTION] = NULL, [ERASURE_DELETE] = "delete", [ERASURE_MASK] = "mask",
+    [ERASURE_KEEP] = "keep",    [ERASURE_CLEAR] = "clear",
+};
+
+/* ---- lists ---- */
 
 struct erasure_fields *erasure_fields_create(struct dr_arena *a)
 {
@@ -36,13 +51,19 @@ const char *erasure_text(const struct erasure_fields *list, const char *path)
 struct erasure_field *erasure_put(struct dr_arena *a, struct erasure_fields *list, const char *path,
                                   const char *text)
 {
-    struct erasure_field **f = &list->first;
-    while (*f != NULL && strcmp((*f)->path, path) != 0) {
-        f = &(*f)->next;
+    struct erasure_field **link = &list->first;
+    while (*link != NULL && strcmp((*link)->path, path) != 0) {
+        link = &(*link)->next;
     }
-    *f = *f != NULL ? *f : dr_arena_memdup(a, &(struct erasure_field){.path = path}, sizeof **f);
-    (*f)->text = text != NULL ? dr_arena_strdup(a, text) : NULL;
-    return *f;
+    if (*link == NULL) {
+        *link = dr_arena_memdup(a, &(struct erasure_field){.path = path}, sizeof **link);
+    }
+    struct erasure_field *field = *link;
+    field->text = NULL;
+    if (text != NULL) {
+        field->text = dr_arena_strdup(a, text);
+    }
+    return field;
 }
 
 void erasure_names_add(struct dr_arena *a, struct erasure_names *names, const char *name)
@@ -58,75 +79,21 @@ struct erasure_place *erasure_places_add(struct dr_arena *a, struct erasure_plac
         list = &(*list)->next;
     }
     place.next = NULL;
-    return *list = dr_arena_memdup(a, &place, sizeof place);
-}
-
-static struct erasure_fields *parse_fields(struct dr_arena *a, json_t *object)
-{
-    struct erasure_fields *list = erasure_fields_create(a);
-    DR_JSON_MEMBERS (path, value, object) {
-        struct erasure_field *f = erasure_put(a, list, path, json_string_value(value));
-        f->bytes = (size_t)json_integer_value(value);
-        f->flag = json_is_true(value);
-    }
-    return object != NULL ? list : NULL;
-}
-
-static struct erasure_names parse_names(struct dr_arena *a, const json_t *list)
-{
-    struct erasure_names names = {0};
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        erasure_names_add(a, &names, json_string_value(json_array_get(list, i)));
-    }
-    return names;
-}
-
-struct erasure_place *erasure_places_parse(struct dr_arena *a, const json_t *list)
-{
-    struct erasure_place p = {0};
-    for (size_t i = json_array_size(list); i-- > 0; p.next = dr_arena_memdup(a, &p, sizeof p)) {
-        const json_t *j = json_array_get(list, i), *distance = json_object_get(j, "distance");
-        p.action = ERASURE_CLEAR;
-        while (p.action != ERASURE_NO_ACTION && !dr_json_has_text(j, "action", actions[p.action])) {
-            p.action--;
-        }
-        p.name = dr_json_get_text(j, "name");
-        p.store = dr_json_get_text(j, "store");
-        p.database_id = dr_json_get_text(j, "database_id");
-        p.table = dr_json_get_text(j, "table");
-        p.key = dr_json_get_text(j, "key");
-        p.created = dr_json_get_text(j, "created");
-        p.match = parse_fields(a, json_object_get(j, "match"));
-        p.gives = parse_fields(a, json_object_get(j, "gives"));
-        p.shares = parse_fields(a, json_object_get(j, "shares"));
-        p.leads = parse_fields(a, json_object_get(j, "leads"));
-        p.agrees = parse_fields(a, json_object_get(j, "agrees"));
-        p.clears = parse_fields(a, json_object_get(j, "clears"));
-        p.unique = parse_fields(a, json_object_get(j, "unique"));
-        p.together = parse_names(a, json_object_get(j, "together"));
-        p.columns = parse_names(a, json_object_get(j, "columns"));
-        p.aliases = parse_names(a, json_object_get(j, "aliases"));
-        p.is_person = dr_json_get_flag(j, "person");
-        p.is_key_final = dr_json_get_flag(j, "key_is_final");
-        p.names_owner = dr_json_get_flag(j, "owner");
-        p.names_guests = dr_json_get_flag(j, "guests");
-        p.needs_parent = dr_json_get_flag(j, "needs_parent");
-        p.is_lookup = json_object_get(j, "person") != NULL;
-        p.distance = distance != NULL ? json_integer_value(distance) : ERASURE_NO_DISTANCE;
-        p.owner_identity = dr_json_get_text(j, "owner");
-        p.erases_shared = dr_json_has_text(j, "sharing", "erase");
-        p.keeps_shared = dr_json_has_text(j, "sharing", "keep");
-    }
-    return p.next;
+    *list = dr_arena_memdup(a, &place, sizeof place);
+    return *list;
 }
 
 bool erasure_place_is_named(const struct erasure_place *place, const char *name)
 {
-    bool is_named = dr_is_same_text(place->table, name);
-    for (size_t i = 0; !is_named && i < place->aliases.count; i++) {
-        is_named = dr_is_same_text(place->aliases.name[i], name);
+    if (dr_is_same_text(place->table, name)) {
+        return true;
     }
-    return is_named;
+    for (size_t i = 0; i < place->aliases.count; i++) {
+        if (dr_is_same_text(place->aliases.name[i], name)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void erasure_place_add_alias(struct dr_arena *a, struct erasure_place *place, const char *name)
@@ -136,53 +103,190 @@ void erasure_place_add_alias(struct dr_arena *a, struct erasure_place *place, co
     }
 }
 
-static json_t *fields_json(const struct erasure_fields *list, bool *is_valid)
-{
-    json_t *object = list != NULL ? json_object() : NULL;
-    DR_EACH_FIELD (f, list) {
-        json_t *value = f->bytes > 0      ? json_integer((json_int_t)f->bytes)
-                        : f->text != NULL ? json_string(f->text)
-                                          : json_boolean(f->flag);
-        *is_valid &= json_object_set_new(object, f->path, value) == 0;
-    }
-    return object;
-}
+/* ---- reading ---- */
 
-static json_t *names_json(struct erasure_names names, bool *is_valid)
+/* NULL for a missing object, which differs from an empty one in `unique`. */
+static struct erasure_fields *parse_fields(struct dr_arena *a, json_t *object)
 {
-    json_t *list = names.count > 0 ? json_array() : NULL;
-    for (size_t i = 0; i < names.count; i++) {
-        *is_valid &= json_array_append_new(list, json_string(names.name[i])) == 0;
+    if (object == NULL) {
+        return NULL;
+    }
+    struct erasure_fields *list = erasure_fields_create(a);
+    DR_JSON_MEMBERS (path, value, object) {
+        struct erasure_field *f = erasure_put(a, list, path, json_string_value(value));
+        f->bytes = (size_t)json_integer_value(value);
+        f->flag = json_is_true(value);
     }
     return list;
 }
 
+static struct erasure_names parse_names(struct dr_arena *a, const json_t *list)
+{
+    struct erasure_names names = {0};
+    DR_JSON_EACH (name, list) {
+        erasure_names_add(a, &names, json_string_value(name));
+    }
+    return names;
+}
+
+static enum erasure_action parse_action(const json_t *stored)
+{
+    for (enum erasure_action action = ERASURE_DELETE; action <= ERASURE_CLEAR; action++) {
+        if (dr_json_has_text(stored, "action", action_names[action])) {
+            return action;
+        }
+    }
+    return ERASURE_NO_ACTION;
+}
+
+static struct erasure_place parse_place(struct dr_arena *a, const json_t *stored)
+{
+    struct erasure_place p = {.action = parse_action(stored), .distance = ERASURE_NO_DISTANCE};
+    p.name = dr_json_get_text(stored, "name");
+    p.store = dr_json_get_text(stored, "store");
+    p.database_id = dr_json_get_text(stored, "database_id");
+    p.table = dr_json_get_text(stored, "table");
+    p.key = dr_json_get_text(stored, "key");
+    p.created = dr_json_get_text(stored, "created");
+
+    p.match = parse_fields(a, json_object_get(stored, "match"));
+    p.gives = parse_fields(a, json_object_get(stored, "gives"));
+    p.shares = parse_fields(a, json_object_get(stored, "shares"));
+    p.leads = parse_fields(a, json_object_get(stored, "leads"));
+    p.agrees = parse_fields(a, json_object_get(stored, "agrees"));
+    p.clears = parse_fields(a, json_object_get(stored, "clears"));
+    p.unique = parse_fields(a, json_object_get(stored, "unique"));
+    p.together = parse_names(a, json_object_get(stored, "together"));
+    p.columns = parse_names(a, json_object_get(stored, "columns"));
+    p.aliases = parse_names(a, json_object_get(stored, "aliases"));
+
+    p.is_lookup = json_object_get(stored, "person") != NULL;
+    p.is_person = dr_json_get_flag(stored, "person");
+    p.is_key_final = dr_json_get_flag(stored, "key_is_final");
+    p.names_owner = dr_json_get_flag(stored, "owner");
+    p.owner_identity = dr_json_get_text(stored, "owner");
+    p.names_guests = dr_json_get_flag(stored, "guests");
+    p.needs_parent = dr_json_get_flag(stored, "needs_parent");
+    p.erases_shared = dr_json_has_text(stored, "sharing", "erase");
+    p.keeps_shared = dr_json_has_text(stored, "sharing", "keep");
+    if (json_object_get(stored, "distance") != NULL) {
+        p.distance = dr_json_get_integer(stored, "distance");
+    }
+    return p;
+}
+
+struct erasure_place *erasure_places_parse(struct dr_arena *a, const json_t *list)
+{
+    struct erasure_place *first = NULL;
+    struct erasure_place **end = &first;
+    DR_JSON_EACH (stored, list) {
+        struct erasure_place *added = erasure_places_add(a, end, parse_place(a, stored));
+        end = &added->next;
+    }
+    return first;
+}
+
+/* ---- writing ---- */
+
+static json_t *field_json(const struct erasure_field *f)
+{
+    if (f->bytes > 0) {
+        return json_integer((json_int_t)f->bytes);
+    }
+    if (f->text != NULL) {
+        return json_string(f->text);
+    }
+    return json_boolean(f->flag);
+}
+
+/* The put functions follow dr_json_put: *stored becomes NULL if a text is not UTF-8. */
+
+static void put_fields(json_t **stored, const char *key, const struct erasure_fields *list)
+{
+    if (list == NULL) {
+        return;
+    }
+    json_t *object = json_object();
+    DR_EACH_FIELD (f, list) {
+        dr_json_put(&object, f->path, field_json(f));
+    }
+    dr_json_put(stored, key, object);
+}
+
+static void put_names(json_t **stored, const char *key, struct erasure_names names)
+{
+    if (names.count == 0) {
+        return;
+    }
+    json_t *list = json_array();
+    for (size_t i = 0; i < names.count; i++) {
+        dr_json_push(&list, json_string(names.name[i]));
+    }
+    dr_json_put(stored, key, list);
+}
+
+static void put_owner(json_t **stored, const struct erasure_place *p)
+{
+    if (p->names_owner) {
+        dr_json_put(stored, "owner", json_true());
+    } else if (p->owner_identity != NULL) {
+        (void)json_object_set_new(*stored, "owner", json_string(p->owner_identity));
+    }
+}
+
+static void put_distance(json_t **stored, const struct erasure_place *p)
+{
+    if (p->distance == ERASURE_NO_DISTANCE) {
+        return;
+    }
+    dr_json_put(stored, "distance", json_integer(p->distance));
+    if (p->is_lookup) {
+        dr_json_put(stored, "guests", json_boolean(p->names_guests));
+    } else {
+        dr_json_put(stored, "needs_parent", json_boolean(p->needs_parent));
+    }
+}
+
+static const char *sharing_name(const struct erasure_place *p)
+{
+    if (p->erases_shared) {
+        return "erase";
+    }
+    return p->keeps_shared ? "keep" : NULL;
+}
+
+static json_t *place_json(const struct erasure_place *p)
+{
+    json_t *stored = json_pack("{s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*}", "name", p->name,
+                               "store", p->store, "database_id", p->database_id, "table", p->table,
+                               "key", p->key, "created", p->created, "action",
+                               action_names[p->action], "sharing", sharing_name(p));
+    put_fields(&stored, "match", p->match);
+    put_fields(&stored, "gives", p->gives);
+    put_fields(&stored, "shares", p->shares);
+    put_fields(&stored, "agrees", p->agrees);
+    put_fields(&stored, "clears", p->clears);
+    put_fields(&stored, "unique", p->unique);
+    put_names(&stored, "together", p->together);
+    put_names(&stored, "columns", p->columns);
+    if (p->is_lookup) {
+        dr_json_put(&stored, "person", json_boolean(p->is_person));
+    }
+    if (p->is_key_final) {
+        dr_json_put(&stored, "key_is_final", json_true());
+    }
+    put_owner(&stored, p);
+    put_names(&stored, "aliases", p->aliases);
+    put_fields(&stored, "leads", p->leads);
+    put_distance(&stored, p);
+    return stored;
+}
+
 json_t *erasure_places_json(struct erasure_place *list)
 {
-    DR_AUTO(json) json_t *all = json_array();
-    bool ok = true;
+    json_t *all = json_array();
     DR_EACH_PLACE (p, list) {
-        const char *sharing = p->erases_shared ? "erase" : p->keeps_shared ? "keep" : NULL;
-        json_t *j = json_pack(
-            "{s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, "
-            "s:o*, s:o*, s:o*, s:o*, s:o*}",
-            "name", p->name, "store", p->store, "database_id", p->database_id, "table", p->table,
-            "key", p->key, "created", p->created, "action", actions[p->action], "sharing", sharing,
-            "match", fields_json(p->match, &ok), "gives", fields_json(p->gives, &ok), "shares",
-            fields_json(p->shares, &ok), "agrees", fields_json(p->agrees, &ok), "clears",
-            fields_json(p->clears, &ok), "unique", fields_json(p->unique, &ok), "together",
-            names_json(p->together, &ok), "columns", names_json(p->columns, &ok), "person",
-            p->is_lookup ? json_boolean(p->is_person) : NULL, "key_is_final",
-            p->is_key_final ? json_true() : NULL, "owner",
-            p->names_owner ? json_true() : json_string(p->owner_identity));
-        (void)json_object_set_new(j, "aliases", names_json(p->aliases, &ok));
-        (void)json_object_set_new(j, "leads", fields_json(p->leads, &ok));
-        if (p->distance != ERASURE_NO_DISTANCE) {
-            dr_json_put(&j, "distance", json_integer(p->distance));
-            dr_json_put(&j, p->is_lookup ? "guests" : "needs_parent",
-                        json_boolean(p->is_lookup ? p->names_guests : p->needs_parent));
-        }
-        dr_json_push(&all, j);
+        dr_json_push(&all, place_json(p));
     }
-    return ok ? json_incref(all) : NULL;
+    return all;
 }

@@ -81,7 +81,7 @@ bool erasure_place_is_named(const struct erasure_place *place, const char *name)
 void erasure_place_add_alias(struct dr_arena *a, struct erasure_place *place, const char *name);
 
 struct erasure_fields *erasure_fields_create(struct dr_arena *a);
-/* Adds or changes a field. Copies `text`, which may be NULL. */
+/* Adds a field, or changes its text. Borrows `path`, and copies `text`, which may be NULL. */
 struct erasure_field *erasure_put(struct dr_arena *a, struct erasure_fields *list, const char *path,
                                   const char *text);
 /* These accept NULL, and return it if there is no such field. */
