@@ -1,257 +1,65 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decides whether an item of any store is at a place of an erased person. Pure. */
+/* Decides whether an item of any store is at a place of an erased person. Pure.
+ *
+ * The record has only keyed hashes of the person's values. So an item's text is laid against the
+ * template of a place, such as "user:{users.id}", and the part that stands for an identifier is
+ * hashed and looked up. A hash does not show how long its value is, which costs a hash for each
+ * length that the template allows.
+ *
+ * A value alone does not prove whose item it is, because keys are given out again and addresses are
+ * shared. So a fit also depends on when the item was archived, and on its other identities. */
 #include <string.h>
-#include <strings.h>
 
-#include "archive/rows/cell.h"
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
-#include "engine/privacy/subject/store.h"
-#include "engine/privacy/tombstones/tombstones.h"
-#include "store/description.h"
-
-enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
+#include "engine/privacy/tombstones/item_private.h"
 
 bool erasure_place_has_table(const struct erasure_place *place,
                              const struct dr_archived_table *table)
 {
     const char *name = place->table;
-    const char *schema = table->shape.schema != NULL ? table->shape.schema : "";
-    const size_t bytes = strlen(schema);
     if (name == NULL) {
         return table->kind == DR_ARCHIVED_KEY || table->kind == DR_ARCHIVED_OBJECT;
     }
-    return erasure_place_is_named(place, table->shape.table) ||
-           erasure_place_is_named(place, table->shown) ||
-           (strncmp(name, schema, bytes) == 0 && name[bytes] == '.' &&
-            strcmp(name + bytes + 1, table->shape.table) == 0);
-}
-
-enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err)
-{
-    const bool has_failed = item->has_failed;
-    json_decref(item->document);
-    json_decref(item->fitting);
-    dr_str_fini(&item->text);
-    return has_failed ? dr_fail_text(err) : DR_OK;
-}
-
-/* ---- values ---- */
-
-static bool take_binary(const json_t *binary, erasure_take take, void *arg)
-{
-    uint8_t bytes[BINARY_BYTES_MAX];
-    char text[2 * BINARY_BYTES_MAX + NUMBER_BYTES] = "\\x";
-    const char *encoded = dr_json_get_text(binary, "base64");
-    const char *subtype = dr_json_get_text(binary, "subType");
-    const size_t count = encoded == NULL ? 0 : dr_base64_decode(encoded, bytes, sizeof bytes);
-    const bool is_uuid = count == UUID_BYTES && subtype != NULL && strcmp(subtype, "04") == 0;
-    size_t length = is_uuid ? 0 : strlen(text);
-    for (size_t i = 0; i < count; i++) {
-        const bool has_hyphen = is_uuid && (i == 4 || i == 6 || i == 8 || i == 10);
-        length += (size_t)snprintf(text + length, sizeof text - length, "%s%02x",
-                                   has_hyphen ? "-" : "", bytes[i]);
+    if (erasure_place_is_named(place, table->shape.table) ||
+        erasure_place_is_named(place, table->shown)) {
+        return true;
     }
-    return count > 0 && take(arg, text, length);
-}
-
-/* Also of Extended JSON. 42.0 is 42. */
-bool erasure_json_value(const json_t *value, erasure_take take, void *arg)
-{
-    static const char *const wrappers[] = {"$oid", "$numberInt", "$numberLong", "$numberDouble",
-                                           "$numberDecimal"};
-    char number[NUMBER_BYTES];
-    if (json_is_string(value)) {
-        return take(arg, json_string_value(value), json_string_length(value));
-    }
-    if (json_is_integer(value)) {
-        (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
-    } else if (json_is_real(value)) {
-        (void)snprintf(number, sizeof number, "%.17g", json_real_value(value));
-    } else {
-        dr_copy_text(number, sizeof number, json_is_true(value) ? "true" : "false");
-    }
-    if (json_is_number(value) || json_is_boolean(value)) {
-        return take(arg, number, strlen(number));
-    }
-    for (size_t i = 0; i < sizeof wrappers / sizeof wrappers[0]; i++) {
-        const char *text = dr_json_get_text(value, wrappers[i]);
-        const char *point = text == NULL ? NULL : strchr(text, '.');
-        if (text != NULL) {
-            const bool is_whole = point != NULL && point[1 + strspn(point + 1, "0")] == '\0';
-            return take(arg, text, is_whole ? (size_t)(point - text) : strlen(text));
-        }
-    }
-    return take_binary(json_object_get(value, "$binary"), take, arg);
-}
-
-/* Copies the first name of a path without the [] that it may have, and returns the rest. */
-static const char *split_path(const char *path, char name[NAME_BYTES])
-{
-    const size_t bytes = strcspn(path, ".");
-    const size_t own = bytes > 2 && memcmp(path + bytes - 2, "[]", 2) == 0 ? bytes - 2 : bytes;
-    dr_copy_text(name, own < NAME_BYTES ? own + 1 : NAME_BYTES, path);
-    return path + bytes + (path[bytes] == '.');
-}
-
-/* Any element of an array counts. The parser limits the depth. */
-// NOLINTNEXTLINE(misc-no-recursion)
-static bool take_path(const json_t *value, const char *path, erasure_take take, void *arg)
-{
-    char name[NAME_BYTES];
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        if (take_path(json_array_get(value, i), path, take, arg)) {
-            return true;
-        }
-    }
-    if (value == NULL || json_is_array(value) || path[0] == '\0') {
-        return value != NULL && erasure_json_value(value, take, arg);
-    }
-    if (json_object_get(value, path) != NULL) { /* a name may have dots */
-        return take_path(json_object_get(value, path), "", take, arg);
-    }
-    const char *rest = split_path(path, name);
-    return take_path(json_object_get(value, name), rest, take, arg);
-}
-
-/* SQLite and MariaDB ignore the case of a name. NULL if the row has no such value. */
-const struct dr_value *erasure_item_column(const struct erasure_item *item, const char *name,
-                                           uint32_t *column_out)
-{
-    const struct dr_archived_row *row = item->row;
-    const struct dr_sql_shape *shape = &row->table->shape;
-    const struct dr_value *found = NULL;
-    const struct dr_fit_location fit = {item->fit, shape->schema, shape->table, NULL};
-    const bool is_nameless = shape->column_count > 0 && shape->column[0].type == NULL &&
-                             strcmp(shape->column[0].name, "column_1") == 0;
-    for (uint32_t i = 0; i < shape->column_count; i++) {
-        const char *listed = i < item->columns.count ? item->columns.name[i] : NULL;
-        const char *own = is_nameless && listed != NULL ? listed : shape->column[i].name;
-        const char *renamed =
-            item->fit == NULL || shape->schema == NULL ? NULL : dr_fit_column_name(&fit, own);
-        const bool is_like =
-            strcasecmp(own, name) == 0 || (renamed != NULL && strcasecmp(renamed, name) == 0);
-        const char *old = shape->column[i].after;
-        if (old != NULL ? item->is_after && found != NULL &&
-                              strcmp(old, shape->column[*column_out].name) == 0
-                        : strcmp(own, name) == 0 || (found == NULL && is_like)) {
-            found = &row->value[i];
-            *column_out = i;
-        }
-    }
-    return found == NULL || found->type == DR_V_NULL ? NULL : found;
-}
-
-static json_t *parse_column(struct erasure_item *item, const char *name)
-{
-    uint32_t column = 0;
-    json_error_t error;
-    const struct dr_value *v = erasure_item_column(item, name, &column);
-    if (v == NULL || v->type != DR_V_TEXT) {
-        return NULL;
-    }
-    json_t *value = json_loadb(v->data, v->len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
-    if (value == NULL && json_error_code(&error) == json_error_numeric_overflow) {
-        value = json_loadb(v->data, v->len,
-                           JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
-    }
-    return value;
-}
-
-/* The path begins with a JSON column. */
-static bool take_from_json(struct erasure_item *item, const char *path, erasure_take take,
-                           void *arg)
-{
-    char name[NAME_BYTES];
-    const char *rest = split_path(path, name);
-    DR_AUTO(json) json_t *value = parse_column(item, name);
-    return take_path(value, rest, take, arg);
-}
-
-/* PostgreSQL writes an array as {1,2} or {"a b",c}. */
-static bool take_elements(struct dr_str *text, erasure_take take, void *arg)
-{
-    char *to = text->data;
-    bool is_quoted = false;
-    for (const char *at = text->data; *at != '\0'; at++) {
-        if (!is_quoted && strchr("{,}", *at) != NULL) {
-            if (to > text->data && take(arg, text->data, (size_t)(to - text->data))) {
-                return true;
-            }
-            to = text->data;
-        } else if (*at == '"') {
-            is_quoted = !is_quoted;
-        } else {
-            at += at[0] == '\\' && at[1] != '\0';
-            *to++ = *at;
-        }
-    }
-    return false;
-}
-
-static bool take_cell(struct erasure_item *item, uint32_t column, erasure_take take, void *arg)
-{
-    const struct dr_archived_table *table = item->row->table;
-    const char *type =
-        table->shape.column[column].type != NULL ? table->shape.column[column].type : "";
-    struct dr_str *text = &item->text;
-    dr_str_clear(text);
-    dr_cell_add_text(table, column, &item->row->value[column], text);
-    if (strstr(type, "[]") != NULL && dr_str_text(text)[0] == '{') {
-        return take_elements(text, take, arg);
-    }
-    size_t bytes = text->len;
-    const bool is_padded = dr_starts_with(type, "character(");
-    while (is_padded && bytes > 0 && text->data[bytes - 1] == ' ') {
-        bytes--;
-    }
-    return take(arg, dr_str_text(text), bytes);
-}
-
-/* A field may have the same name as the item's key. */
-static bool take_same_name(struct erasure_item *item, const char *path, erasure_take take,
-                           void *arg)
-{
-    const struct dr_archived_table *table = item->row->table;
-    const struct dr_store_description *store =
-        table->kind == DR_ARCHIVED_SQL_ROW ? NULL : dr_store_describe_name(table->engine);
-    const struct dr_store_subject *t = store != NULL ? store->subject : NULL;
-    const bool is_key = t != NULL && t->fields_member != NULL && strcmp(path, t->key_field) == 0;
-    DR_AUTO(json) json_t *fields = is_key ? parse_column(item, t->fields_member) : NULL;
-    return fields != NULL && take_path(fields, path, take, arg);
-}
-
-bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg)
-{
-    const struct dr_archived_table *table = item->row->table;
-    char name[NAME_BYTES];
-    uint32_t column = 0;
-    if (table->kind == DR_ARCHIVED_DOCUMENT) {
-        item->document = item->document != NULL ? item->document : parse_column(item, "document");
-        return take_path(item->document, path, take, arg);
-    }
-    const bool is_column =
-        erasure_item_column(item, path, &column) != NULL ||
-        (*split_path(path, name) == '\0' && erasure_item_column(item, name, &column) != NULL);
-    return (is_column && table->shape.column[column].logical != DR_LOGICAL_JSON
-                ? take_cell(item, column, take, arg)
-                : take_from_json(item, path, take, arg)) ||
-           take_same_name(item, path, take, arg);
+    const char *schema = table->shape.schema != NULL ? table->shape.schema : "";
+    const size_t bytes = strlen(schema);
+    const bool starts_with_schema = strncmp(name, schema, bytes) == 0 && name[bytes] == '.';
+    return starts_with_schema && strcmp(name + bytes + 1, table->shape.table) == 0;
 }
 
 /* ---- templates ---- */
 
+static bool is_escape(const char *template)
+{
+    return template[0] == '\\' && template[1] != '\0';
+}
+
+static bool has_values_of(const struct tombstones *m, const char *identifier, size_t bytes)
+{
+    const struct erasure_set *set = erasure_sets_findn(&m->sets, identifier, bytes);
+    if (set != NULL && set->count > 0) {
+        return true;
+    }
+    return erasure_sets_findn(&m->shared, identifier, bytes) != NULL;
+}
+
+/* Whether the record has values of each identifier in the template, which may be NULL. */
 static bool has_sets_for(const struct tombstones *m, const char *template)
 {
     for (const char *at = template; at != NULL && *at != '\0'; at++) {
-        const size_t bytes = strcspn(at + 1, "}");
-        const struct erasure_set *set =
-            *at == '{' ? erasure_sets_findn(&m->sets, at + 1, bytes) : NULL;
-        if (*at == '{' && (set == NULL || set->count == 0) &&
-            erasure_sets_findn(&m->shared, at + 1, bytes) == NULL) {
-            return false;
+        if (*at == '{') {
+            const size_t bytes = strcspn(at + 1, "}");
+            if (!has_values_of(m, at + 1, bytes)) {
+                return false;
+            }
+            at += bytes;
+        } else if (is_escape(at)) {
+            at++;
         }
-        at += *at == '{' ? bytes : at[0] == '\\' && at[1] != '\0';
     }
     return true;
 }
@@ -266,23 +74,36 @@ bool erasure_place_may_fit(const struct erasure_place *place, const struct tombs
     return true;
 }
 
+/* The comparison of an item's values with one template and one record. */
 struct attempt {
     struct erasure_item *item;
     const struct tombstones *tombstones;
-    const char *template;
-    bool is_part; /* of a combination, so it may be a shared value such as a tenant */
+    const char *template; /* for take_member, the name of an identifier */
+    bool is_part;         /* of a combination, so it may be a shared value such as a tenant */
 };
 
-/* A key is the person's only while their item held it. A live item has no time. */
-static bool was_held(const struct attempt *a, const char *name, const char *hash)
+/* Whether the value was the person's when the item was archived: a key is theirs only while their
+ * own item holds it. A live item has no time. Sets item->is_late for a traced value that was last
+ * seen with the person before that time. */
+static bool was_theirs_then(const struct attempt *a, const char *name, const char *hash)
 {
-    const dr_wall_ms at = a->item->at, seen = erasure_sets_time(&a->tombstones->seen, name, hash);
-    const bool is_late = seen != 0 && seen < at;
+    const struct tombstones *m = a->tombstones;
+    const dr_wall_ms archived_at = a->item->at;
+    const dr_wall_ms last_seen_at = erasure_sets_time(&m->seen, name, hash);
+    const bool is_late = last_seen_at != 0 && last_seen_at < archived_at;
     a->item->is_late |= is_late;
-    return at == 0 || (erasure_sets_time(&a->tombstones->former, name, hash) < at &&
-                       !(is_late && erasure_sets_have(&a->tombstones->reused, name, hash)));
+    if (archived_at == 0) {
+        return true;
+    }
+    const dr_wall_ms former_owner_until = erasure_sets_time(&m->former, name, hash);
+    if (archived_at <= former_owner_until) {
+        return false;
+    }
+    const bool has_next_owner = is_late && erasure_sets_have(&m->reused, name, hash);
+    return !has_next_owner;
 }
 
+/* Whether the record has the value under that identifier, and it counts at the item's time. */
 static bool is_member(const struct attempt *a, const char *name, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
@@ -299,33 +120,53 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
     if (a->is_part && erasure_sets_have(&a->tombstones->shared, name, hash)) {
         return true;
     }
-    return erasure_set_has(set, hash) &&
-           erasure_sets_time(&a->tombstones->sets, name, hash) >= a->item->at &&
-           was_held(a, name, hash);
+    if (!erasure_set_has(set, hash)) {
+        return false;
+    }
+    const dr_wall_ms erased_at = erasure_sets_time(&a->tombstones->sets, name, hash);
+    if (erased_at < a->item->at) {
+        return false;
+    }
+    return was_theirs_then(a, name, hash);
 }
 
 static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
 {
-    item->fitting = item->fitting != NULL ? item->fitting : json_object();
-    item->has_failed |=
-        json_object_set_new(item->fitting, name, json_stringn_nocheck(value, bytes)) != 0;
+    if (item->fitting == NULL) {
+        item->fitting = json_object();
+    }
+    const int result = json_object_set_new(item->fitting, name, json_stringn_nocheck(value, bytes));
+    item->has_failed |= result != 0;
 }
 
 static bool fits(const struct attempt *a, const char *template, const char *text, size_t bytes);
 
-/* A hash does not say how long its value is, so each length is tried that the rest allows. */
+/* Whether an identifier may take the first `n` bytes of the text, judged by the next character of
+ * the template. This saves most of the hashes. */
+static bool may_end_at(const char *rest, const char *text, size_t bytes, size_t n)
+{
+    const bool is_literal = rest[0] != '\0' && strchr("{*?\\", rest[0]) == NULL;
+    return !is_literal || (n < bytes && text[n] == rest[0]);
+}
+
+/* Like fits, with `template` just after the { of an identifier. Tries each length for its value. */
 // NOLINTNEXTLINE(misc-no-recursion)
 static bool fits_identifier(const struct attempt *a, const char *template, const char *text,
                             size_t bytes)
 {
-    char name[NAME_BYTES];
+    char name[ERASURE_NAME_BYTES];
     const size_t length = strcspn(template, "}");
-    const char *rest = template + length + (template[length] == '}');
     dr_copy_text(name, length < sizeof name ? length + 1 : sizeof name, template);
-    for (size_t n = rest[0] == '\0' && bytes > 0 ? bytes : 1; n <= bytes; n++) {
-        const bool may_end = rest[0] == '\0' || strchr("{*?\\", rest[0]) != NULL ||
-                             (n < bytes && text[n] == rest[0]);
-        if (may_end && is_member(a, name, text, n) && fits(a, rest, text + n, bytes - n)) {
+    const char *rest = template + length;
+    if (rest[0] == '}') {
+        rest++;
+    }
+    const bool takes_all = rest[0] == '\0' && bytes > 0;
+    for (size_t n = takes_all ? bytes : 1; n <= bytes; n++) {
+        if (!may_end_at(rest, text, bytes, n) || !is_member(a, name, text, n)) {
+            continue;
+        }
+        if (fits(a, rest, text + n, bytes - n)) {
             note_fit(a->item, name, text, n);
             return true;
         }
@@ -333,27 +174,44 @@ static bool fits_identifier(const struct attempt *a, const char *template, const
     return false;
 }
 
-/* The depth is limited by the template's wildcards and identifiers. */
+/* Like fits, with `template` just after a star. */
 // NOLINTNEXTLINE(misc-no-recursion)
-static bool fits(const struct attempt *a, const char *template, const char *text, size_t bytes)
+static bool fits_star(const struct attempt *a, const char *template, const char *text, size_t bytes)
 {
-    for (; *template != '\0' && *template != '{' && *template != '*';
-         template ++, text++, bytes--) {
-        const bool is_any = *template == '?';
-        template += template[0] == '\\' && template[1] != '\0';
-        if (bytes == 0 || (!is_any && *text != *template)) {
-            return false;
-        }
+    if (template[0] == '\0') {
+        return true;
     }
-    if (*template != '*') {
-        return *template == '{' ? fits_identifier(a, template + 1, text, bytes) : bytes == 0;
-    }
-    for (size_t n = template[1] == '\0' ? bytes : 0; n <= bytes; n++) {
-        if (fits(a, template + 1, text + n, bytes - n)) {
+    for (size_t n = 0; n <= bytes; n++) {
+        if (fits(a, template, text + n, bytes - n)) {
             return true;
         }
     }
     return false;
+}
+
+/* Whether the whole text fits the template (see erasure_place.match). If so, the values of its
+ * identifiers are in item->fitting. The depth is limited by its stars and identifiers. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static bool fits(const struct attempt *a, const char *template, const char *text, size_t bytes)
+{
+    for (const char *at = template; *at != '\0'; at++) {
+        if (*at == '{') {
+            return fits_identifier(a, at + 1, text, bytes);
+        }
+        if (*at == '*') {
+            return fits_star(a, at + 1, text, bytes);
+        }
+        const bool is_any = *at == '?';
+        if (is_escape(at)) {
+            at++;
+        }
+        if (bytes == 0 || (!is_any && *text != *at)) {
+            return false;
+        }
+        text++;
+        bytes--;
+    }
+    return bytes == 0;
 }
 
 static bool take_attempt(void *arg, const char *value, size_t bytes)
@@ -361,6 +219,8 @@ static bool take_attempt(void *arg, const char *value, size_t bytes)
     const struct attempt *a = arg;
     return fits(a, a->template, value, bytes);
 }
+
+/* ---- whose item it is ---- */
 
 bool erasure_join(const struct erasure_place *place, const json_t *values, struct dr_str *name,
                   struct dr_str *value)
@@ -371,45 +231,46 @@ bool erasure_join(const struct erasure_place *place, const json_t *values, struc
         if (text == NULL) {
             return false;
         }
-        dr_str_addf(name, "%s%s", i > 0 ? "\n" : "", own);
-        dr_str_addf(value, "%s%s", i > 0 ? "\n" : "", text);
+        const char *separator = i > 0 ? "\n" : "";
+        dr_str_addf(name, "%s%s", separator, own);
+        dr_str_addf(value, "%s%s", separator, text);
     }
     return place->together.count > 0;
 }
 
-/* One person's tenant with another's id is a third person. */
+/* Whether the values that have fitted are on record as a combination, if the place has one. One
+ * person's tenant with another's id is a third person. */
 static bool is_one_person(const struct attempt *a, const struct erasure_place *place)
 {
     DR_AUTO(str) struct dr_str name = {0};
     DR_AUTO(str) struct dr_str value = {0};
-    return !erasure_join(place, a->item->fitting, &name, &value) ||
-           is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
+    const bool is_combined = erasure_join(place, a->item->fitting, &name, &value);
+    if (!is_combined) {
+        return true;
+    }
+    return is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
 }
 
-static bool take_any(void *arg, const char *value, size_t bytes)
+/* Whether a value of the item at `path` fits the template. */
+static bool path_fits(struct attempt a, const char *path, const char *template)
 {
-    return bytes > 0;
+    a.template = template;
+    return erasure_item_values(a.item, path, take_attempt, &a);
 }
 
-bool erasure_item_has(struct erasure_item *item, const char *path)
-{
-    return erasure_item_values(item, path, take_any, NULL);
-}
-
-/* Keys are given out again, so one of the item's other identities must be the person's too. */
-static bool agrees(struct attempt *a, const struct erasure_place *place)
+/* Keys are given out again, so one of the item's other identities must be the person's too, if item
+ * and record have any in common. If none is, sets item->is_successor and item->is_unconfirmed. */
+static bool other_identities_agree(const struct attempt *a, const struct erasure_place *place)
 {
     struct erasure_item *item = a->item;
-    bool has_value = false, has_record = false;
+    bool has_value = false;
+    bool has_record = false;
     DR_EACH_FIELD (f, place->agrees) {
-        char template[NAME_BYTES];
+        char template[ERASURE_NAME_BYTES];
         (void)snprintf(template, sizeof template, "{%s}", f->text);
-        a->template = template;
-        if (erasure_item_values(item, f->path, take_attempt, a)) {
-            a->template = NULL;
+        if (path_fits(*a, f->path, template)) {
             return true;
         }
-        a->template = NULL;
         if (erasure_item_has(item, f->path)) {
             has_value = true;
             has_record |= erasure_sets_find(&a->tombstones->sets, f->text) != NULL;
@@ -433,27 +294,32 @@ bool erasure_item_has_key(struct erasure_item *item, const struct tombstones *to
     struct attempt a = {
         .item = item, .tombstones = tombstones, .template = erasure_text(place->gives, key)};
     item->columns = place->columns;
-    return a.template != NULL && place->is_person &&
-           erasure_place_has_table(place, item->row->table) &&
-           erasure_item_values(item, key, take_member, &a);
-}
-
-/* Two people may have one address. Once the person's own item is known, its key decides. */
-static bool has_other_key(struct attempt a, const struct erasure_place *place)
-{
-    char name[NAME_BYTES], hash[DR_KEYED_HASH_BYTES];
-    const char *key = place->key;
-    const struct erasure_set *bound = erasure_sets_find(&a.tombstones->bound, place->name);
-    const json_t *value = json_object_iter_value(json_object_iter(a.item->fitting));
-    if (bound == NULL || key == NULL || a.item->at == 0) {
+    if (a.template == NULL || !place->is_person ||
+        !erasure_place_has_table(place, item->row->table)) {
         return false;
     }
-    (void)snprintf(name, sizeof name, "%s.%s", place->name, key);
-    (void)erasure_hash(a.tombstones->stored.key, json_string_value(value),
-                       json_string_length(value), hash);
-    a.template = name;
-    return erasure_set_has(bound, hash) && erasure_sets_find(&a.tombstones->sets, name) != NULL &&
-           !erasure_item_values(a.item, key, take_member, &a);
+    return erasure_item_values(item, key, take_member, &a);
+}
+
+/* Two people may have one address. So if the value that has fitted was in the person's own live
+ * item, an archived item with another key is somebody else's. */
+static bool has_other_key(struct attempt a, const struct erasure_place *place)
+{
+    const struct tombstones *m = a.tombstones;
+    const struct erasure_set *bound = erasure_sets_find(&m->bound, place->name);
+    if (bound == NULL || place->key == NULL || a.item->at == 0) {
+        return false;
+    }
+    char hash[DR_KEYED_HASH_BYTES];
+    const json_t *value = json_object_iter_value(json_object_iter(a.item->fitting));
+    (void)erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
+    char key_identifier[ERASURE_NAME_BYTES];
+    (void)snprintf(key_identifier, sizeof key_identifier, "%s.%s", place->name, place->key);
+    if (!erasure_set_has(bound, hash) || erasure_sets_find(&m->sets, key_identifier) == NULL) {
+        return false;
+    }
+    a.template = key_identifier;
+    return !erasure_item_values(a.item, place->key, take_member, &a);
 }
 
 bool erasure_item_fits(struct erasure_item *item, const struct tombstones *tombstones,
@@ -461,83 +327,155 @@ bool erasure_item_fits(struct erasure_item *item, const struct tombstones *tombs
 {
     struct attempt a = {
         .item = item, .tombstones = tombstones, .is_part = place->together.count > 0};
-    item->is_successor = item->is_unconfirmed = false;
+    item->is_successor = false;
+    item->is_unconfirmed = false;
     if (!erasure_place_has_table(place, item->row->table)) {
         return false;
     }
     (void)json_object_clear(item->fitting);
     item->columns = place->columns;
     DR_EACH_FIELD (f, place->match) {
-        a.template = f->text;
-        if (a.template == NULL || !erasure_item_values(item, f->path, take_attempt, &a)) {
+        if (f->text == NULL || !path_fits(a, f->path, f->text)) {
             return false;
         }
     }
+    if (json_object_size(item->fitting) == 0) {
+        return false; /* only constants have fitted */
+    }
     a.is_part = false;
-    return json_object_size(item->fitting) > 0 && is_one_person(&a, place) &&
-           !has_other_key(a, place) && agrees(&a, place);
+    if (!is_one_person(&a, place) || has_other_key(a, place)) {
+        return false;
+    }
+    return other_identities_agree(&a, place);
 }
 
+/* ---- other owners ---- */
+
+/* Whether the erasure found that no live or archived person has this id. The template must begin
+ * with its identifier. */
 static bool is_unowned(const struct attempt *a, const char *value, size_t bytes)
 {
-    char hash[DR_KEYED_HASH_BYTES];
+    const struct tombstones *m = a->tombstones;
+    const char *identifier = a->template + 1;
     const struct erasure_set *set =
-        erasure_sets_findn(&a->tombstones->unowned, a->template + 1, strcspn(a->template + 1, "}"));
-    return set != NULL && a->tombstones->nearby != NULL && a->item->at <= a->tombstones->until &&
-           erasure_set_has(set, erasure_hash(a->tombstones->stored.key, value, bytes, hash));
+        erasure_sets_findn(&m->unowned, identifier, strcspn(identifier, "}"));
+    if (set == NULL || m->nearby == NULL || a->item->at > m->until) {
+        return false;
+    }
+    char hash[DR_KEYED_HASH_BYTES];
+    return erasure_set_has(set, erasure_hash(m->stored.key, value, bytes, hash));
 }
 
+/* Takes a value that names somebody, but none of the people in the attempt's list of records. */
 static bool take_third_party(void *arg, const char *value, size_t bytes)
 {
     struct attempt a = *(const struct attempt *)arg;
-    while (a.tombstones != NULL && !take_attempt(&a, value, bytes) &&
-           !is_unowned(&a, value, bytes)) {
-        a.tombstones = a.tombstones->next;
+    for (; a.tombstones != NULL; a.tombstones = a.tombstones->next) {
+        if (fits(&a, a.template, value, bytes) || is_unowned(&a, value, bytes)) {
+            return false;
+        }
     }
-    return a.tombstones == NULL && !dr_guess_is_placeholder(value, bytes);
+    return !dr_guess_is_placeholder(value, bytes);
+}
+
+/* Whether the item's value in one field of place->match allows for another owner. A constant must
+ * fit. A part of a combination only has to be there, since the whole is compared afterwards. */
+static bool field_may_name_other(struct erasure_item *item, const struct tombstones *list,
+                                 const struct erasure_place *place, const struct erasure_field *f)
+{
+    if (f->text == NULL) {
+        return false;
+    }
+    struct attempt a = {.item = item, .tombstones = list, .template = f->text};
+    const bool is_constant = strchr(f->text, '{') == NULL;
+    if (is_constant) {
+        return path_fits(a, f->path, f->text);
+    }
+    if (place->together.count > 0) {
+        return erasure_item_has(item, f->path);
+    }
+    return erasure_item_values(item, f->path, take_third_party, &a);
 }
 
 bool erasure_item_names_other(struct erasure_item *item, const struct tombstones *list,
                               const struct erasure_place *place)
 {
-    const bool is_combined = place->together.count > 0;
-    bool names_other = erasure_place_has_table(place, item->row->table);
+    if (!erasure_place_has_table(place, item->row->table)) {
+        return false;
+    }
     DR_EACH_FIELD (f, place->match) {
-        struct attempt a = {.item = item, .tombstones = list, .template = f->text};
-        const erasure_take take = is_combined ? take_any : take_third_party;
-        names_other = names_other && a.template != NULL &&
-                      erasure_item_values(
-                          item, f->path, strchr(a.template, '{') != NULL ? take : take_attempt, &a);
+        if (!field_may_name_other(item, list, place, f)) {
+            return false;
+        }
     }
-    for (const struct tombstones *m = list; names_other && is_combined && m != NULL; m = m->next) {
-        names_other = !erasure_item_fits(item, m, place);
+    if (place->together.count == 0) {
+        return true;
     }
-    return names_other;
+    for (const struct tombstones *m = list; m != NULL; m = m->next) {
+        if (erasure_item_fits(item, m, place)) {
+            return false;
+        }
+    }
+    return true;
 }
 
-/* item->text is the way to `value`, with a dot before each name. What is cleared ends where `path`
- * reaches `end`, which may be NULL; the way had `cut` bytes then. */
+/* ---- what to clear in a document ---- */
+
+/* A walk along a path of the map, such as "likes.user", that finds exact paths, such as
+ * "likes.3.user". The exact path so far is in item->text, with a dot before each name. */
+struct locator {
+    struct attempt attempt;
+    const char *cleared_end; /* where in the map's path the cleared subdocument ends, or NULL */
+    json_t *found;
+};
+
+/* Adds to l->found the exact path of each value at `path` that fits, or that of its cleared
+ * subdocument. `cleared_bytes` is the length of the latter once the walk has passed it, or 0. */
 // NOLINTNEXTLINE(misc-no-recursion)
-static void locate(struct attempt *a, const json_t *value, const char *path, const char *end,
-                   size_t cut, json_t *paths)
+static void locate(struct locator *l, const json_t *value, const char *path, size_t cleared_bytes)
 {
-    char name[NAME_BYTES];
-    struct dr_str *way = &a->item->text;
-    const size_t bytes = way->len;
-    cut = path == end ? bytes : cut; /* of an array, only the element */
+    struct erasure_item *item = l->attempt.item;
+    struct dr_str *exact = &item->text;
+    const size_t bytes = exact->len;
+    if (path == l->cleared_end) {
+        cleared_bytes = bytes; /* set again for an element, so that only the element is cleared */
+    }
     for (size_t i = 0; i < json_array_size(value); i++) {
-        way->len = bytes;
-        dr_str_addf(way, ".%zu", i);
-        locate(a, json_array_get(value, i), path, end, cut, paths);
+        exact->len = bytes;
+        dr_str_addf(exact, ".%zu", i);
+        locate(l, json_array_get(value, i), path, cleared_bytes);
     }
     if (json_is_object(value) && path[0] != '\0') {
-        const char *rest = split_path(path, name);
-        dr_str_addf(way, ".%s", name);
-        locate(a, json_object_get(value, name), rest, end, cut, paths);
-    } else if (path[0] == '\0' && bytes > 0 && erasure_json_value(value, take_attempt, a)) {
-        a->item->has_failed |=
-            json_array_append_new(paths,
-                                  json_stringn(way->data + 1, (cut != 0 ? cut : bytes) - 1)) != 0;
+        char name[ERASURE_NAME_BYTES];
+        const char *rest = erasure_split_path(path, name);
+        dr_str_addf(exact, ".%s", name);
+        locate(l, json_object_get(value, name), rest, cleared_bytes);
+        return;
+    }
+    if (path[0] != '\0' || bytes == 0) {
+        return;
+    }
+    const bool is_fit = erasure_json_value(value, take_attempt, &l->attempt);
+    if (is_fit) {
+        const size_t end = cleared_bytes != 0 ? cleared_bytes : bytes;
+        const int result = json_array_append_new(l->found, json_stringn(exact->data + 1, end - 1));
+        item->has_failed |= result != 0;
+    }
+}
+
+/* Appends what the place clears at an exact path: the members that it lists as ".NAME", or else
+ * the whole value. */
+static void add_cleared_paths(const struct erasure_place *place, json_t *exact, json_t *paths)
+{
+    const size_t count_before = json_array_size(paths);
+    DR_EACH_FIELD (member, place->clears) {
+        if (member->path[0] == '.') {
+            (void)json_array_append_new(paths,
+                                        json_pack("s+", json_string_value(exact), member->path));
+        }
+    }
+    if (json_array_size(paths) == count_before) {
+        (void)json_array_append(paths, exact);
     }
 }
 
@@ -545,27 +483,21 @@ void erasure_item_locate(struct erasure_item *item, const struct tombstones *tom
                          const struct erasure_place *place, json_t *paths)
 {
     DR_EACH_FIELD (f, place->match) {
-        struct attempt a = {.item = item, .tombstones = tombstones, .template = f->text};
         item->text.len = 0;
         const struct erasure_field *cleared = erasure_find(place->clears, f->path);
-        const size_t end = cleared != NULL ? cleared->bytes : 0;
-        DR_AUTO(json) json_t *found = json_array();
-        if (cleared != NULL) {
-            locate(&a, item->document, f->path,
-                   end > 0 && end < strlen(f->path) ? f->path + end : NULL, 0, found);
+        if (cleared == NULL) {
+            continue;
         }
-        for (size_t i = 0; i < json_array_size(found); i++) {
-            const size_t before = json_array_size(paths);
-            DR_EACH_FIELD (part, place->clears) { /* ".NAME": only that member is cleared */
-                if (part->path[0] == '.') {
-                    (void)json_array_append_new(
-                        paths,
-                        json_pack("s+", json_string_value(json_array_get(found, i)), part->path));
-                }
-            }
-            if (json_array_size(paths) == before) {
-                (void)json_array_append(paths, json_array_get(found, i));
-            }
+        DR_AUTO(json) json_t *found = json_array();
+        struct locator l = {
+            .attempt = {.item = item, .tombstones = tombstones, .template = f->text},
+            .found = found};
+        if (cleared->bytes > 0 && cleared->bytes < strlen(f->path)) {
+            l.cleared_end = f->path + cleared->bytes;
+        }
+        locate(&l, item->document, f->path, 0);
+        DR_JSON_EACH (exact, found) {
+            add_cleared_paths(place, exact, paths);
         }
     }
 }

@@ -77,7 +77,7 @@ DR_MUST enum dr_code tombstones_select_for(struct tombstones *list, struct dr_qu
                                            const struct dr_op *op, bool *is_any_out,
                                            struct dr_err *err);
 
-/* ---- match.c ---- */
+/* ---- item.c, match.c ---- */
 
 struct erasure_item { /* zeroed but for the first members; release it with erasure_item_fini */
     const struct dr_archived_row *row;
@@ -97,15 +97,18 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
 DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
 bool erasure_place_has_table(const struct erasure_place *place,
                              const struct dr_archived_table *table);
-/* The item's value in that column, or NULL. */
+/* The item's value in that column, or NULL if there is no such column or it is NULL. */
 const struct dr_value *erasure_item_column(const struct erasure_item *item, const char *name,
                                            uint32_t *column_out);
+/* Whether the item is at that place for a person of this one record, not of the rest of its list.
+ * Overwrites `fitting`, `columns`, `is_successor` and `is_unconfirmed`, and may set `is_late`. */
 bool erasure_item_fits(struct erasure_item *item, const struct tombstones *tombstones,
                        const struct erasure_place *place);
 /* Whether the place has people, and the item has the key that one of the erased had at its time. */
 bool erasure_item_has_key(struct erasure_item *item, const struct tombstones *tombstones,
                           const struct erasure_place *place);
-/* Calls `take` for each value of a column or path until it returns true, and returns that. */
+/* Calls `take` for each value of a column or path until it returns true, and returns that. May
+ * overwrite item->text, and keeps a parsed document in item->document. */
 typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
 bool erasure_json_value(const json_t *value, erasure_take take, void *arg); /* of a scalar */
@@ -116,7 +119,8 @@ void erasure_item_locate(struct erasure_item *item, const struct tombstones *tom
                          const struct erasure_place *place, json_t *paths);
 /* Whether the record has a value of every identifier that the place compares. */
 bool erasure_place_may_fit(const struct erasure_place *place, const struct tombstones *m);
-/* Whether the item has a value at the place that is nobody's of the list. */
+/* Whether the item has a value at the place that is nobody's of the list. May change the item as
+ * erasure_item_fits does. */
 bool erasure_item_names_other(struct erasure_item *item, const struct tombstones *list,
                               const struct erasure_place *place);
 
