@@ -17,6 +17,13 @@ struct map_reader {
 
 /* "FILE:LINE: KEY" in the map's arena. */
 const char *map_where(struct map_reader *r, const json_t *node, const char *key);
+/* Whether a text, which may be NULL, can name a place or an identity. */
+bool map_is_name(const char *text);
+bool map_is_blank(const char *text);
+/* Appends the places of an object to the map, each followed by its children. `parent` is NULL for
+ * the map's own "places". */
+enum dr_code map_add_places(struct map_reader *r, const json_t *places,
+                            const struct dr_subject_place *parent);
 enum map_ability { MAP_ANY, MAP_MASKS, MAP_IGNORES_CASE, MAP_HAS_ONLY_NAMES };
 /* `sql`, unless it is empty, and the other stores with that ability: "A, B and C". */
 const char *map_list_stores(const struct map_reader *r, const char *sql, enum map_ability ability);
@@ -35,7 +42,7 @@ enum dr_code map_add_lookup(struct map_reader *r, const struct dr_subject_link *
 /* Sets the store, URL and traits of `p`. `given` stands in `node`. */
 enum dr_code map_read_store(struct map_reader *r, const json_t *node, const char *given,
                             struct dr_subject_place *p);
-/* Appends a copy of `place` to the map. */
+/* Appends a copy of `place` to the map and to r->indexes. DR_INPUT if the map is full. */
 enum dr_code map_append_place(struct map_reader *r, struct dr_subject_place place,
                               struct dr_subject_place **out);
 enum dr_code map_read_links(struct map_reader *r, const json_t *stores);
