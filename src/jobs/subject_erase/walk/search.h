@@ -282,7 +282,13 @@ void subject_omit(struct subject_search *s);
 json_t *subject_holds(struct subject_search *s);        /* holds.c; see DR_SUBJECT_HOLDS */
 void subject_outside_collect(struct subject_search *s); /* outside.c; after the last pass */
 
-/* ---- values.c ---- */
+/* ---- extract.c ---- */
+
+/* Whether it is any type, a string or an integer, rather than an id in hex digits or a boolean. */
+static inline bool subject_type_is_plain(enum dr_subject_type type)
+{
+    return type == DR_SUBJECT_ANY || type == DR_SUBJECT_STRING || type == DR_SUBJECT_INTEGER;
+}
 
 /* Appends the texts at a dotted path, through lists, JSON texts and Extended JSON. */
 void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts);
@@ -301,8 +307,13 @@ void subject_combine(struct subject_search *s, const json_t *item, const char *c
 /* The first of those combinations, or "". It is valid until the next call. */
 const char *subject_join(struct subject_search *s, const json_t *item, const char *const *path,
                          uint32_t count);
-/* Adds to site->values from the people, and from what was found before. Returns whether it has
- * left out values that others share. */
+
+/* ---- values.c, tuples.c, values_match.c ---- */
+
+/* Adds to site->values from the people, and from what was found before. Sets site->misfits, and
+ * may set `is_searched` and `is_partial`. Asks the stores who else has the values, and returns
+ * whether it has left out some for that reason. DR_REFUSED for a value that could select somebody
+ * else's items. */
 bool subject_values_make(struct subject_search *s, struct subject_site *site);
 /* Whether the item has exactly the values of one of the lookup's tuples. Marks its people, and
  * appends their positions to `people`, which may be NULL. */
@@ -687,7 +698,7 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
                            const char *const *path, uint32_t count, bool is_shared, json_t *values,
                            json_t *picked);
 
-/* ---- record.c ---- */
+/* ---- record.c, record_place.c, record_people.c ---- */
 
 /* NULL for keys and objects. */
 const char *subject_record_table(struct subject_search *s, const struct subject_site *site);
