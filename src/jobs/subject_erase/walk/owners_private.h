@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What owners.c and edges.c share. */
+/* What owners.c, verdicts.c and edges.c share. */
 #pragma once
 
 #include <limits.h>
@@ -33,6 +33,12 @@ struct judge {
     bool has_dependents;
 };
 
+/* The distances of a row's nearest references to the people and to somebody else, or INT_MAX. */
+struct verdict {
+    int own, other;
+    json_t *who; /* that other person, or NULL; borrowed from an edge */
+};
+
 static inline const void *holder_of(const struct subject_site *site)
 {
     return site->table != NULL ? (const void *)site->table : site;
@@ -59,9 +65,25 @@ static inline int distance_of(const struct judge *j, const struct edge *e)
     return depth_of(j, e->parent) * SUBJECT_RANKS + e->rank;
 }
 
+/* ---- edges.c ---- */
+
 /* Fills j->edge and j->depth, and sets the weight of each link and lookup. */
 void subject_edges_list(struct judge *j);
 /* False unless each term compares a field with a column of one table. */
 bool subject_edge_of_lookup(const struct subject_search *s, const struct dr_subject_lookup *l,
                             struct edge *e);
 bool subject_is_key(const struct dr_sql_table *t, const char *const *path, uint32_t count);
+
+/* ---- verdicts.c ---- */
+
+/* A verdict for each of the holder's `rows`, by its edges to tables above `depth`. dr_free it.
+ * Reads the rows that they refer to, and adds their owners to the edges. */
+struct verdict *subject_weigh_rows(struct judge *j, const void *holder, const json_t *rows,
+                                   int depth);
+/* Whose a row of the table is, in the form of edge.owners. Release it. */
+json_t *subject_row_owner(const struct judge *j, const struct dr_sql_table *t, const char *id,
+                          size_t bytes, const struct verdict *v);
+/* Creates e->owners with the parent's rows that the search has found, unless it exists. */
+void subject_edge_note_own_parents(struct subject_search *s, struct edge *e);
+/* A short cut for most rows: one column that refers to a row of the people, by e->owners. */
+bool subject_edge_is_plainly_own(const struct edge *e, const json_t *row);
