@@ -19,7 +19,8 @@ struct dr_cli_request {
 
 /* Sends a request to the daemon, with the token of --token-file or $DROVER_TOKEN, and waits out the
  * daemon's restart. *answer_out is the JSON that came, also on failure, or NULL. A failure has the
- * daemon's own code and words, and sets c->place. DR_UNKNOWN if the outcome was not seen. */
+ * daemon's own code and words, and sets c->error_source and any c->refusals. DR_UNKNOWN if the
+ * outcome was not seen. */
 DR_MUST enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *request,
                                     json_t **answer_out, struct dr_err *err);
 /* The same for the catalog's routes; *result_out is the envelope's "result". Their codes: DR_INPUT,

@@ -103,8 +103,9 @@ DR_MUST enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy 
 struct policy_count dr_policy_count_with(const struct policy_verdict *v,
                                          const struct dr_prepared *p, const char *key,
                                          json_t *value);
-/* Compares v->count with the runs before. Sets v->pause_at if there are any, and v->cause and
- * v->reason if the plan is too large. May ask the store. */
+/* Compares v->count with the runs before. Sets v->pause_at, and v->cause and v->reason if the plan
+ * is too large. Sets nothing unless an earlier run has succeeded, has run out of time, or was too
+ * large and is still unapproved. May ask the store. */
 DR_MUST enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *policy,
                                           int64_t lineage, const struct dr_prepared *p,
                                           struct policy_verdict *v, struct dr_err *err);

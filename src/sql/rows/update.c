@@ -4,7 +4,8 @@
  *
  * The reads are paired by position: all are ordered by the key, so row n of one must be row n of
  * the next. If a key has changed or a row is missing, the update is refused, because its undo could
- * not find the row. The cost is two reads for each UPDATE, and the old values in memory. */
+ * not find the row. The cost is two reads for each UPDATE, or three if u->unchanged is set, and the
+ * old values in memory. */
 #include "sql/rows/update.h"
 
 #include <inttypes.h>

@@ -36,8 +36,8 @@ struct dr_sql_update {
  * DR_REFUSED names a row that the server rejects, or a table that has got a trigger or lost its
  * key. The caller rolls back after any failure. */
 DR_MUST enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *err);
-/* As dr_store_probe for an update. It may lock the rows. DR_BUSY while the batch's transaction is
- * still running. */
+/* As dr_store_probe for an update. It may lock the rows. Only PostgreSQL can show that the
+ * batch's transaction is still running; the result is then DR_BUSY. */
 DR_MUST enum dr_code dr_sql_update_probe(struct dr_sql_batch *b, struct dr_tally *tally,
                                          struct dr_err *err);
 /* An archived row as one of a plan's "examples". `is_undo` swaps "before" and "after". Pure. */

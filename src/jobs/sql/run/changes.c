@@ -159,8 +159,9 @@ static enum dr_code postpone_check(struct run *run, json_t *job, struct dr_err *
 }
 
 /* Turns `job` into the job of one of several statements, and previews it. Notes what it changes in
- * run->changed and run->set, also if it is refused. A refusal whose cause earlier statements may
- * remove becomes a warning. */
+ * run->changed and run->set, also if it is refused, but run->changed stays as it is if the
+ * statement fails before it has become a job. A refusal whose cause earlier statements may remove
+ * becomes a warning. */
 static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err *err)
 {
     const char *sql = dr_arena_strdup(run->x.arena, dr_json_get_string(job, "sql"));

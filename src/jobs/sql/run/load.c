@@ -42,8 +42,9 @@ static void replace_bare_returns(char *text)
     }
 }
 
-/* "-" is standard input. Other blanks and line ends stay as they are, because they may be part of a
- * text. The caller frees *out, also after a failure. */
+/* Reads the file as UTF-8; "-" is standard input. Drops a final Ctrl-Z and applies
+ * replace_bare_returns. Apart from that, blanks and line ends stay as they are, because they may be
+ * part of a quoted text. The caller frees *out, also after a failure. */
 static enum dr_code read_file(const char *path, char **out, struct dr_err *err)
 {
     DR_AUTO(free) char *data = NULL;
