@@ -90,15 +90,10 @@ enum dr_code dr_policy_failure(const json_t *run, enum dr_error_source *error_so
     return parse_code(dr_json_get_string(run, "code"));
 }
 
-static bool is_halted(const struct dr_policy_row *policy)
-{
-    return policy->halt[0] != '\0';
-}
-
 static bool may_begin_run(const struct dr_policy_change *c)
 {
     const bool exists = c->policy.lineage != 0 && !c->policy.is_removed;
-    return exists && !is_halted(&c->policy) && !c->is_busy;
+    return exists && !policy_is_halted(&c->policy) && !c->is_busy;
 }
 
 /* Makes `run` one more try to plan the attempt's job, and tells the attempt which try it is. */
@@ -292,7 +287,7 @@ static enum dr_code record(void *arg, struct dr_policy_change *c, struct dr_err 
     }
     if (o->failure != NULL && !is_worth_repeating(o)) {
         fail_run(c, o->failure->code, o->error_source, dr_encryption_conceal(o->failure->msg));
-    } else if (is_halted(&c->policy)) {
+    } else if (policy_is_halted(&c->policy)) {
         dr_policy_end_run(c, DR_RUN_SUPERSEDED, "the policy was paused or suspended");
     } else if (o->failure != NULL || is_plan_outdated(o, c)) {
         c->run.status = DR_RUN_QUEUED;

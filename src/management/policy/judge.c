@@ -13,6 +13,14 @@ enum { UNKNOWN = -1 }; /* as a number of items */
 
 static const struct policy_count uncounted = {.due = UNKNOWN};
 
+const char *dr_policy_format_due(struct policy_count count, char digits[POLICY_COUNT_BYTES])
+{
+    if (count.due < 0) {
+        return "uncounted";
+    }
+    return dr_human_count((uint64_t)count.due, digits, POLICY_COUNT_BYTES);
+}
+
 /* Plans `job`, which it takes and which may be NULL, at the moment of the plan `like`. Returns
  * false after any error. Release *out then too. */
 static bool plan_variant(const struct policy_verdict *v, const struct dr_prepared *like,
@@ -181,11 +189,8 @@ static void await_approval_of_edit(struct policy_verdict *v, const struct policy
     } else if (e->scope == POLICY_TO_ASK) {
         finding = ": the store could not compare it with the approved policy";
     }
-    char digits[DR_NAME_BYTES];
-    const char *planned = "uncounted";
-    if (v->count.due >= 0) {
-        planned = dr_human_count((uint64_t)v->count.due, digits, sizeof digits);
-    }
+    char digits[POLICY_COUNT_BYTES];
+    const char *planned = dr_policy_format_due(v->count, digits);
     v->cause = POLICY_WIDENED;
     (void)snprintf(v->reason, sizeof v->reason, "%.200s%s; the plan has %s items", edit, finding,
                    planned);

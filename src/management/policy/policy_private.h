@@ -8,7 +8,7 @@
 #include "engine/queue/policies.h"
 #include "management/policy/runner.h"
 
-enum { POLICY_ARENA_BYTES = 65536, POLICY_ID_BYTES = 9 };
+enum { POLICY_ARENA_BYTES = 65536, POLICY_ID_BYTES = 9, POLICY_COUNT_BYTES = 32 };
 enum { POLICY_FACTOR_DEFAULT = 5, POLICY_ABOVE_DEFAULT = 1000 };
 
 #define POLICY_WIDENED "widened"
@@ -19,9 +19,15 @@ enum { POLICY_FACTOR_DEFAULT = 5, POLICY_ABOVE_DEFAULT = 1000 };
 #define POLICY_FACT_PATH "path"
 #define POLICY_FACT_ERROR "error"
 
+/* Paused or suspended. */
+static inline bool policy_is_halted(const struct dr_policy_row *row)
+{
+    return row->halt[0] != '\0';
+}
+
 static inline bool policy_is_suspended(const struct dr_policy_row *row)
 {
-    return row->halt[0] != '\0' && strcmp(row->halt, DR_HALT_PAUSED) != 0;
+    return policy_is_halted(row) && strcmp(row->halt, DR_HALT_PAUSED) != 0;
 }
 
 /* ---- file.c ---- */
@@ -78,6 +84,8 @@ struct policy_count {
     int64_t held;
     bool is_exact;
 };
+/* The items that are due as "1,200", or "uncounted". The text lives in `digits` or is constant. */
+const char *dr_policy_format_due(struct policy_count count, char digits[POLICY_COUNT_BYTES]);
 
 struct policy_verdict {
     /* Given: */

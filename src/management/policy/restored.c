@@ -18,7 +18,7 @@ static enum dr_code suspend(void *arg, struct dr_policy_change *c, struct dr_err
 {
     const char *reason = arg;
     c->is_changed = true;
-    if (c->policy.halt[0] == '\0') {
+    if (!policy_is_halted(&c->policy)) {
         c->policy.halt = DR_HALT_RESTORED;
         c->policy.halt_by = c->by = DR_BY_GUARD;
         c->policy.halt_reason = reason;

@@ -185,7 +185,7 @@ static void take_row(struct dr_policy_runner *r, const struct dr_policy_row *row
     *s = (struct slot){.lineage = row->lineage,
                        .due_upto = row->due_upto,
                        .next_at = dr_cron_next(&p->cron, p->zone, row->due_upto),
-                       .is_halted = row->halt[0] != '\0',
+                       .is_halted = policy_is_halted(row),
                        .is_current = !row->is_removed &&
                                      (p->job[0] == '\0' || strcmp(row->job, p->job) == 0)};
     if (!s->is_current && r->resync_at == 0) { /* usually a command has seen an edit first */

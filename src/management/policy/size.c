@@ -11,7 +11,7 @@
 #include "data/age.h"
 #include "management/policy/policy_private.h"
 
-enum { RUNS_COMPARED = 30, RUNS_SEARCHED = 1000, PERIODS_MAX = 10000, COUNT_BYTES = 32 };
+enum { RUNS_COMPARED = 30, RUNS_SEARCHED = 1000, PERIODS_MAX = 10000 };
 enum { LATE_MS = 2 * DR_DAY_MS }; /* a day without a time or a zone is due up to so much later */
 
 struct history {
@@ -238,12 +238,9 @@ static double find_approved_items(const struct history *h)
 static void await_approval_of_size(struct policy_verdict *v, const struct history *h,
                                    bool is_contested)
 {
-    char planned_digits[COUNT_BYTES];
-    const char *planned = "uncounted";
-    if (v->count.due >= 0) {
-        planned = dr_human_count((uint64_t)v->count.due, planned_digits, sizeof planned_digits);
-    }
-    char usual_digits[COUNT_BYTES];
+    char planned_digits[POLICY_COUNT_BYTES];
+    const char *planned = dr_policy_format_due(v->count, planned_digits);
+    char usual_digits[POLICY_COUNT_BYTES];
     const char *usual = dr_human_count((uint64_t)h->usual, usual_digits, sizeof usual_digits);
     v->cause = POLICY_LARGER;
     (void)snprintf(v->reason, sizeof v->reason,

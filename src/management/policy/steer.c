@@ -25,7 +25,7 @@ static enum dr_code ask_for_run(const struct dr_policy_order *o, struct dr_polic
     if (is_disabled) {
         return dr_fail(err, DR_REFUSED, "policy %s has \"enabled: false\"", row->name);
     }
-    if (row->halt[0] != '\0') {
+    if (policy_is_halted(row)) {
         return dr_fail(err, DR_REFUSED, "policy %s is %s%s%s; to go on: drover policy resume %s",
                        row->name, policy_is_suspended(row) ? "suspended" : "paused",
                        row->halt_reason[0] != '\0' ? ": " : "", row->halt_reason,
@@ -107,7 +107,7 @@ static enum dr_code obey(void *arg, struct dr_policy_change *c, struct dr_err *e
         set_halt(c, DR_HALT_PAUSED, o->by, reason);
         break;
     case DR_POLICY_RESUME:
-        if (c->policy.halt[0] != '\0') {
+        if (policy_is_halted(&c->policy)) {
             set_halt(c, "", "", "");
         }
         break;

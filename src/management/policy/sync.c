@@ -94,7 +94,7 @@ static void begin_policy(const struct sync *s, const struct entry *e, struct dr_
                                         .due_upto = s->new_upto};
     c->policy = e->inherited.lineage != 0 ? e->inherited : fresh;
     c->policy.name = e->policy->name;
-    if (s->restored->reason != NULL && c->policy.halt[0] == '\0') {
+    if (s->restored->reason != NULL && !policy_is_halted(&c->policy)) {
         c->policy.halt = DR_HALT_RESTORED;
         c->policy.halt_by = DR_BY_GUARD;
         c->policy.halt_reason = s->restored->reason;

@@ -212,7 +212,7 @@ static const char *state_of(const struct dr_policy *p, const struct dr_policy_ro
     if (!p->is_enabled) {
         return "disabled";
     }
-    if (row->halt[0] != '\0') {
+    if (policy_is_halted(row)) {
         return policy_is_suspended(row) ? "suspended" : "paused";
     }
     if (last->id == 0 || last->ended_at != 0) {
@@ -240,7 +240,7 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
                            const struct dr_policy_run *last, const struct dr_policy_run_list *open,
                            dr_wall_ms now)
 {
-    const bool is_halted = row->halt[0] != '\0';
+    const bool will_run = p->is_enabled && !policy_is_halted(row);
     const bool has_overdue = row->overdue_since != 0;
     const dr_wall_ms after = row->due_upto > now + DR_DAY_MS ? now : row->due_upto;
     const dr_wall_ms next_at = dr_cron_next(&p->cron, p->zone, after);
@@ -256,7 +256,7 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     dr_json_put(&j, "cause", text_json(row->halt));
     dr_json_put(&j, "reason", text_json(row->halt_reason));
     dr_json_put(&j, "by", text_json(row->halt_by));
-    dr_json_put(&j, "next_run_at", dr_json_time(is_halted || !p->is_enabled ? 0 : next_at));
+    dr_json_put(&j, "next_run_at", dr_json_time(will_run ? next_at : 0));
     dr_json_put(&j, "last_success_at", dr_json_time(row->success_at));
     dr_json_put(&j, "last_run", last->id != 0 ? run_json(last, open) : json_null());
     dr_json_put(&j, "oldest_overdue", dr_json_time(has_overdue ? row->oldest_overdue : 0));
@@ -334,7 +334,8 @@ static enum dr_code add_behind(struct dr_queue *q, struct dr_policy_set *set,
         runs.at[n].items = i == 0 ? so_far : runs.at[n].items;
         n += runs.at[n].planned >= 0 && (runs.at[n].op_id != 0 || runs.at[n].is_success);
     }
-    json_t *behind = n > 0 && row->halt[0] == '\0' ? behind_json(p, runs.at, n, now) : json_null();
+    json_t *behind =
+        n > 0 && !policy_is_halted(row) ? behind_json(p, runs.at, n, now) : json_null();
     return dr_json_set(shown, "falling_behind", behind, err);
 }
 
