@@ -114,6 +114,8 @@ struct dr_sql_token dr_syntax_token(const struct dr_syntax *s, long i);
 /* Whether the token is one of the words or signs. A word after a dot is a name, and never matches.
  */
 bool dr_syntax_is(const struct dr_syntax *s, long i, const char *words);
+/* Whether MySQL's := begins at the token. */
+bool dr_syntax_is_colon_equals(const struct dr_syntax *s, long i);
 /* The first of the words from `from` on that is not nested, or `upto`. */
 long dr_syntax_find(const struct dr_syntax *s, long from, long upto, const char *words);
 /* Without its quotes. PostgreSQL's unquoted names are put into small letters. */
@@ -121,6 +123,8 @@ const char *dr_syntax_name(const struct dr_syntax *s, long i);
 bool dr_syntax_is_named(const struct dr_syntax *s, long i, const char *name);
 /* The part of a name with dots before the one at `name`, or DR_NO_TOKEN. */
 long dr_syntax_qualifier(const struct dr_syntax *s, long name);
+/* Where a name begins with its qualifier: at that qualifier, or at `name` if it has none. */
+long dr_syntax_qualified_from(const struct dr_syntax *s, long name);
 /* As it was written, with any comments between the tokens. */
 const char *dr_syntax_text(const struct dr_syntax *s, long from, long upto);
 /* Appends the blanks and comments before a token, or with `count` those after the last one. */

@@ -29,6 +29,11 @@ long syntax_skip(const struct dr_syntax *s, long i)
     return (i >= 0 && i < s->count ? s->end[i] : i) + 1;
 }
 
+bool dr_syntax_is_colon_equals(const struct dr_syntax *s, long i)
+{
+    return dr_syntax_is(s, i, ":") && dr_syntax_is(s, i + 1, "=");
+}
+
 long dr_syntax_find(const struct dr_syntax *s, long from, long upto, const char *words)
 {
     long i = from;
@@ -78,6 +83,12 @@ long syntax_end_of_name(const struct dr_syntax *s, long i, long upto)
 long dr_syntax_qualifier(const struct dr_syntax *s, long name)
 {
     return dr_syntax_is(s, name - 1, ".") && syntax_is_word(s, name - 2) ? name - 2 : DR_NO_TOKEN;
+}
+
+long dr_syntax_qualified_from(const struct dr_syntax *s, long name)
+{
+    const long qualifier = dr_syntax_qualifier(s, name);
+    return qualifier != DR_NO_TOKEN ? qualifier : name;
 }
 
 static char to_lower(char byte)

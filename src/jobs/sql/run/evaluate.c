@@ -67,8 +67,7 @@ static void add_columns(struct dr_sql_script *x, const struct dr_syntax *s,
 {
     struct dr_sql_rows rows;
     if (x->dialect == DR_SQL_MARIADB) {
-        const long schema = dr_syntax_qualifier(s, table->name);
-        const long first = schema != DR_NO_TOKEN ? schema : table->name;
+        const long first = dr_syntax_qualified_from(s, table->name);
         rows = dr_sql_query(x, "SHOW COLUMNS FROM %s", dr_syntax_text(s, first, table->name + 1));
     } else {
         const char *name = dr_sql_literal(x, dr_syntax_name(s, table->name));

@@ -127,9 +127,7 @@ static void qualify(const struct rewriting *r, const struct dr_node *name, const
 {
     const char *column = dr_syntax_name(r->syntax, name->name);
     DR_NODE_ALL (n, r->part->change) {
-        const bool is_bare_name =
-            n->kind == DR_NODE_COLUMN && n->from == n->name && n->parent->kind == DR_NODE_TERM;
-        if (!is_bare_name || !dr_syntax_is_named(r->syntax, n->name, column)) {
+        if (!rewrite_is_bare_name(r, n, column)) {
             continue;
         }
         const bool is_in_subquery = dr_node_above(n, DR_NODE_SELECT) != NULL;

@@ -50,6 +50,13 @@ struct dr_nodes rewrite_terms_of(const struct rewriting *r, const struct dr_node
     return terms;
 }
 
+bool rewrite_is_bare_name(const struct rewriting *r, const struct dr_node *n, const char *name)
+{
+    const bool is_unqualified_column = n->kind == DR_NODE_COLUMN && n->from == n->name;
+    return is_unqualified_column && n->parent->kind == DR_NODE_TERM &&
+           dr_syntax_is_named(r->syntax, n->name, name);
+}
+
 /* Whether that label stands alone at or below `top`. In PostgreSQL it then means the whole row. */
 static bool names_row(const struct rewriting *r, const struct dr_node *top, long label)
 {
@@ -58,9 +65,7 @@ static bool names_row(const struct rewriting *r, const struct dr_node *top, long
     }
     const char *name = dr_syntax_name(r->syntax, label);
     DR_NODE_ALL (n, top) {
-        const bool is_bare_name =
-            n->kind == DR_NODE_COLUMN && n->from == n->name && n->parent->kind == DR_NODE_TERM;
-        if (is_bare_name && dr_syntax_is_named(r->syntax, n->name, name)) {
+        if (rewrite_is_bare_name(r, n, name)) {
             return true;
         }
     }

@@ -118,16 +118,6 @@ static void read_token(struct dr_sql_run_statement *s, long i)
 
 /* ---- variables ---- */
 
-static bool is_colon_equals(const struct dr_syntax *s, long i)
-{
-    return dr_syntax_is(s, i, ":") && dr_syntax_is(s, i + 1, "=");
-}
-
-bool statement_is_assigned(const struct dr_syntax *s, const struct dr_node *variable)
-{
-    return is_colon_equals(s, variable->upto);
-}
-
 static bool has_same_name_in(const struct dr_syntax *s, const struct dr_node *n,
                              const struct dr_nodes *list)
 {
@@ -146,7 +136,7 @@ static void check_variables(struct dr_sql_run_statement *s)
     const struct dr_syntax *syntax = &s->syntax;
     struct dr_nodes assigned = {0};
     DR_NODE_ALL (n, syntax->root) {
-        if (n->kind == DR_NODE_VARIABLE && statement_is_assigned(syntax, n)) {
+        if (n->kind == DR_NODE_VARIABLE && dr_syntax_is_colon_equals(syntax, n->upto)) {
             dr_nodes_add(syntax, &assigned, n);
         }
     }
@@ -170,7 +160,7 @@ static void hide_assignments(struct dr_sql_run_statement *s, const char *text)
         return;
     }
     for (long i = 0; i < s->syntax.count; i++) {
-        if (is_colon_equals(&s->syntax, i)) {
+        if (dr_syntax_is_colon_equals(&s->syntax, i)) {
             statement_replace(s->text, i, i + 2, " " DR_SQL_KEPT_BECOMES " ");
             const ptrdiff_t colon_at = s->syntax.token[i].at - text;
             explained[colon_at] = ' ';
@@ -183,8 +173,7 @@ static void hide_assignments(struct dr_sql_run_statement *s, const char *text)
 /* The name of a TABLE as SQL, with its schema if it has one. */
 static const char *qualified_name(const struct dr_sql_run_statement *s, const struct dr_node *table)
 {
-    const long schema = dr_syntax_qualifier(&s->syntax, table->name);
-    const long first = schema != DR_NO_TOKEN ? schema : table->name;
+    const long first = dr_syntax_qualified_from(&s->syntax, table->name);
     return statement_join(&s->syntax, s->text, first, table->name + 1);
 }
 

@@ -38,7 +38,6 @@ const struct dr_sql_run_part *statement_part_of(const struct dr_sql_run_statemen
 /* Whether a value may read what an ASSIGNMENT sets. */
 bool statement_reads(const struct dr_sql_run_statement *s, const struct dr_node *value,
                      const struct dr_node *assignment);
-bool statement_is_assigned(const struct dr_syntax *s, const struct dr_node *variable);
 
 /* ---- rewrite.c ---- */
 
@@ -52,6 +51,8 @@ const char *rewrite_clause(const struct rewriting *r, const char *const *text, c
                            const struct dr_node *n);
 /* The expressions between the outer ANDs of a WHERE or ON, which may be NULL. */
 struct dr_nodes rewrite_terms_of(const struct rewriting *r, const struct dr_node *clause);
+/* Whether the node is that name in an expression, without a qualifier. */
+bool rewrite_is_bare_name(const struct rewriting *r, const struct dr_node *n, const char *name);
 /* Whether the expression needs no other table than the target. In a join it asks the server. */
 bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression);
 /* "WITH ..." for the queries that the part sees, from these tokens; or "". May refuse. */

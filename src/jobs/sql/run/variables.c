@@ -85,8 +85,7 @@ static bool is_set_or_assigned(const struct dr_syntax *s, long from, long upto, 
 {
     const bool is_item_of_set =
         dr_syntax_is(s, 0, "set") && depth == 0 && dr_syntax_is(s, from - 1, "set ,");
-    const bool has_sign = dr_syntax_is(s, upto, ":") && dr_syntax_is(s, upto + 1, "=");
-    return is_item_of_set || has_sign;
+    return is_item_of_set || dr_syntax_is_colon_equals(s, upto);
 }
 
 struct dr_sql_run_mentions dr_sql_run_find_variables(enum dr_dialect dialect, const char *sql,
