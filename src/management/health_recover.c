@@ -10,7 +10,7 @@
 #include "engine/encryption/encryption.h"
 #include "engine/queue/outcome.h"
 #include "management/health_private.h"
-#include "tables/health/manticore.h"
+#include "tables/health/health.h"
 
 enum { RETRIES_MAX = 3, STEPS_MAX = 256 };
 

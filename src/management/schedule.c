@@ -15,7 +15,7 @@
 #include "engine/queue/legal_holds.h"
 #include "management/health_private.h"
 #include "obs/metrics.h"
-#include "tables/health/manticore.h"
+#include "tables/health/health.h"
 
 enum { SLICE_MS = 500, QUORUM_MS = 2000, MINUTE_MS = 60 * 1000, OFF = -1 };
 enum { HOST_MS = 10000, HOST_REPEATS = 2, LOGIN_REPEATS = DR_PASSWORD_PATIENCE_MS / HOST_MS };

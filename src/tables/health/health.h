@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares the nodes of sharded tables with the catalog and the queue, and removes orphans. The
- * functions block for the nodes, and find nothing without a context or a catalog. */
+/* Compares the nodes of sharded tables with the catalog and the queue, removes orphans, and
+ * repairs clusters. The functions block for the nodes, and find nothing without a context or a
+ * catalog. */
 #pragma once
 
 #include "engine/queue/queue.h"
@@ -34,3 +35,14 @@ struct dr_table_sweep {
         *left; /* lists of what was removed, failed, or is left to the operator */
 };
 DR_MUST enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_err *err);
+
+/* ---- the clusters and wrappers of tables on Manticore ---- */
+
+/* Appends a text for each repair to `revived`, or {"what", "error"} to `failed`. Blocks.
+ * `keep` is as in dr_health_recover. */
+DR_MUST enum dr_code dr_table_repair_clusters(const struct dr_context *context, const char *keep,
+                                              json_t *revived, json_t *failed, struct dr_err *err);
+/* Restores the quorums that a crashed node took away, and returns their number. Also withdraws
+ * the wrappers of nodes that are down. Blocks for the nodes. Failures are left to the next health
+ * check. */
+size_t dr_table_watch_clusters(const struct dr_context *context);

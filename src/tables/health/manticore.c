@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Asks the nodes of tables on Manticore and starts their recovery. Runs in the caller's thread. */
-#include "tables/health/manticore.h"
-
 #include <string.h>
 
 #include "tables/catalog/table.h"
