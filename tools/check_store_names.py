@@ -17,7 +17,6 @@ EXCEPTIONS = (  # the start of a path, and what may stand there
     ("api/grpc_", r"(?i)qdrant"),  # the names of the wire protocol
     ("api/archives.c", r"s3:// URL"),  # a bucket for archives
     ("management/config_find.c", r'"(s3:|sqlite:|postgres)"'),  # signs that a stray file is drover's configuration
-    ("engine/request/paths.c", r'sqlite(?=:?")'),  # how JDBC and SQLAlchemy spell the URL of a file
     ("engine/request/protect.c", r'"sqlite_\*"'),  # a released default of "protect", in every store
     ("", r"DR_SQL_[A-Z]+|sqlite:/\w|postgres://HOST"),  # dialects, and examples in messages
 )

@@ -13,7 +13,7 @@
 #include "base/words.h"
 #include "engine/option.h"
 #include "engine/request/tier.h"
-#include "sql/db/sqldb.h"
+#include "sql/db/sqldb_url.h"
 
 /* The path that follows `prefix`, if it is relative; otherwise NULL. */
 static const char *relative_path(const char *text, const char *prefix)
@@ -47,24 +47,6 @@ static enum dr_code resolve(json_t *object, const char *key, const char *prefix,
     return DR_OK;
 }
 
-/* The file of a URL as SQLAlchemy or JDBC write it, or NULL. SQLAlchemy's sqlite:///app.db is
- * relative. It is also the plain form of /app.db, which comes first if that exists. */
-static const char *foreign_file(const char *url)
-{
-    const char *slashes = strstr(url, ":///");
-    if (dr_starts_with(url, "jdbc:sqlite:")) {
-        return url + strlen("jdbc:sqlite:");
-    }
-    if (!dr_starts_with(url, "sqlite") || slashes != strchr(url, ':') || slashes == NULL) {
-        return NULL;
-    }
-    const char *path = slashes + strlen(":///");
-    const char kind = url[strlen("sqlite")];
-    return kind == '+' || (kind == ':' && access(path - 1, F_OK) != 0 && access(path, F_OK) == 0)
-               ? path
-               : NULL;
-}
-
 static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *err)
 {
     char name[DR_NAMED_NAME_BYTES];
@@ -72,7 +54,7 @@ static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *
     if (url == NULL || dr_named_is_name(url) || dr_named_name_of(url, name) != NULL) {
         return DR_OK;
     }
-    const char *file = foreign_file(url);
+    const char *file = dr_sqldb_url_foreign_file(url);
     DR_AUTO(secret) char *whole = file == NULL ? NULL : dr_asprintf("%s%s", DR_URL_FILE, file);
     enum dr_code rc = file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
     if (file != NULL || whole != NULL) {

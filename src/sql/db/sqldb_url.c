@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "base/named.h"
 #include "base/password.h"
@@ -611,4 +612,27 @@ char *dr_sqldb_url_join(const char *url, const struct dr_str *options)
         return dr_strdup(url);
     }
     return dr_asprintf("%s%s%s", url, is_open ? "" : marker == NULL ? "?" : "&", options->data + 1);
+}
+
+const char *dr_sqldb_url_foreign_file(const char *url)
+{
+    if (dr_starts_with(url, "jdbc:sqlite:")) {
+        return url + strlen("jdbc:sqlite:");
+    }
+    const char *slashes = strstr(url, ":///");
+    if (!dr_starts_with(url, "sqlite") || slashes == NULL || slashes != strchr(url, ':')) {
+        return NULL;
+    }
+    const char *path = slashes + strlen(":///");
+    if (dr_starts_with(url, "sqlite+")) { /* with the name of SQLAlchemy's driver */
+        return path;
+    }
+    if (!dr_url_is_file(url)) {
+        return NULL;
+    }
+    /* SQLAlchemy's sqlite:///app.db is relative. It is also the plain form of /app.db, which comes
+     * first if that exists. */
+    const char *absolute = path - 1;
+    const bool is_only_relative = access(absolute, F_OK) != 0 && access(path, F_OK) == 0;
+    return is_only_relative ? path : NULL;
 }

@@ -72,3 +72,6 @@ DR_MUST enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const
                                            struct dr_sqldb **out, struct dr_err *err);
 /* `options` begins with &. The caller frees the result. */
 char *dr_sqldb_url_join(const char *url, const struct dr_str *options);
+/* The file of an SQLite URL as SQLAlchemy or JDBC write it, or NULL for any other URL. It points
+ * into `url`. May look whether the file exists. */
+const char *dr_sqldb_url_foreign_file(const char *url);
