@@ -6,6 +6,7 @@
 #include "data/mongosh.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
+#include "jobs/mongodb/drop/kind.h"
 #include "jobs/purge/kind.h"
 
 bool dr_purge_is_on_mongodb(const char *url)
@@ -14,8 +15,7 @@ bool dr_purge_is_on_mongodb(const char *url)
     if (dr_named_is_name(url) && dr_named_record(url, &record, NULL) == DR_OK) {
         url = record;
     }
-    return url != NULL &&
-           (strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL);
+    return url != NULL && dr_mongodb_is_url(url);
 }
 
 /* Gives the job's filter in the neutral form. */

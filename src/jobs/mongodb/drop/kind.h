@@ -28,6 +28,8 @@ static inline json_t *dr_mongodb_filter_of(const struct dr_request *r, const cha
                : json_object_get(r->json, "filter");
 }
 
+/* Whether the URL leads to MongoDB, also with a wrapping store in front. */
+bool dr_mongodb_is_url(const char *url);
 enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 /* The keys that "mongodb.purge" has too: collections, filter, temp_index, stop_balancer. */
 enum dr_code dr_mongodb_drop_parse_shared(struct dr_jr *jr, struct dr_request *r,

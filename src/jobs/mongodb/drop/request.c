@@ -12,9 +12,8 @@ enum { WHERE_BYTES = 512, DATABASE_BYTES_MAX = 63, DEPTH_MAX = 64 };
 
 /* --- names ----------------------------------------------------------------------------------- */
 
-static bool is_mongodb_url(const char *url)
+bool dr_mongodb_is_url(const char *url)
 {
-    /* A wrapping store may stand in front. */
     return strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL;
 }
 
@@ -133,7 +132,7 @@ static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
     bool has_url = dr_jr_string(jr, "status_store", false, &url);
     bool has_name = dr_jr_string(jr, "status_database", false, &name);
     DR_TRY(jr->rc);
-    if (has_url && !is_mongodb_url(url)) { /* not shown: it may hold a password */
+    if (has_url && !dr_mongodb_is_url(url)) { /* not shown: it may hold a password */
         return dr_fail(err, DR_INPUT, "%s.status_store: expected a mongodb:// URL", jr->path);
     }
     if (has_url && !has_name) {
@@ -190,7 +189,7 @@ enum dr_code dr_mongodb_drop_parse_shared(struct dr_jr *jr, struct dr_request *r
     (void)dr_jr_bool(jr, "temp_index", false, &d->temp_index);
     (void)dr_jr_bool(jr, "stop_balancer", false, &d->stop_balancer);
     DR_TRY(jr->rc);
-    if (!is_mongodb_url(r->store_url)) {
+    if (!dr_mongodb_is_url(r->store_url)) {
         return dr_fail(err, DR_INPUT, "%s.store: this kind needs a mongodb:// URL", jr->path);
     }
     DR_TRY(check_database(jr, "database", r->database, err));
