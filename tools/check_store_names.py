@@ -10,7 +10,7 @@ import re
 import sys
 from typing import Iterator
 
-FOLDERS = ("engine", "management", "api", "jobs/subject_erase")
+FOLDERS = ("engine", "management", "api", "jobs/archive_restore", "jobs/subject_erase")
 COMMON_WORDS = {"http", "https", "catalog", "sharded"}
 EXCEPTIONS = (  # the start of a path, and what may stand there
     ("engine/queue/db/", r"(?i)sqlite|postgres"),  # the queue's own databases

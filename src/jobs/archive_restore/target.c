@@ -90,9 +90,9 @@ static enum dr_code aim_at_table(const char *into, struct restore_selection *s,
 {
     struct dr_aim *aim = &s->choice.aim;
     const char *dot = strchr(into, '.');
-    const bool is_sqlite = info->dialect == DR_SQL_SQLITE;
+    const bool is_dot_in_name = info->dialect == DR_SQL_SQLITE && !dr_starts_with(into, "main.");
     aim->table = into;
-    if (dot == NULL || (is_sqlite && !dr_starts_with(into, "main."))) {
+    if (dot == NULL || is_dot_in_name) {
         return DR_OK;
     }
     if (dot == into || dot[1] == '\0') {
@@ -224,15 +224,6 @@ void restore_target_close(struct restore_target *t)
 
 /* ---- tables ---- */
 
-static const char *engine_of(const struct dr_sqldb *db)
-{
-    const struct dr_sqldb_info *info = dr_sqldb_info(db);
-    return info->dialect == DR_SQL_POSTGRES ? "postgresql"
-           : info->dialect == DR_SQL_SQLITE ? "sqlite"
-           : info->is_mysql                 ? "mysql"
-                                            : "mariadb";
-}
-
 /* Where the readers of the purged tables can be looked up, or NULL. An imported URL is not tried.
  */
 static struct dr_sqldb *find_origin(const struct restore_selection *s, struct restore_target *t)
@@ -275,7 +266,7 @@ static enum dr_code create_table(const struct restore_selection *s, struct resto
 {
     const struct dr_sql_create create = {.shape = &table->shape,
                                          .from_engine = table->engine,
-                                         .to_engine = engine_of(t->db),
+                                         .to_engine = dr_sqldb_engine(t->db),
                                          .schema = command->schema,
                                          .table = command->table,
                                          .has_key = true,

@@ -365,6 +365,11 @@ const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db)
     return &db->info;
 }
 
+const char *dr_sqldb_engine(const struct dr_sqldb *db)
+{
+    return db->info.is_mysql ? "mysql" : dr_sql_dialect_name(db->info.dialect);
+}
+
 bool dr_sqldb_is_alive(const struct dr_sqldb *db)
 {
     return db->impl != NULL && db->driver->is_alive(db->impl);

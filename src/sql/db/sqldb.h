@@ -54,6 +54,8 @@ DR_MUST enum dr_code dr_sqldb_open_any(const char *url, struct dr_sqldb **out, s
 DR_MUST enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *err);
 void dr_sqldb_close(struct dr_sqldb *db); /* accepts NULL */
 const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db);
+/* The server's product as archives name it: the dialect's name, or "mysql" for Oracle's. */
+const char *dr_sqldb_engine(const struct dr_sqldb *db);
 bool dr_sqldb_is_utc(const char *zone);
 
 /* Parameters are ? in both dialects (outside of quotes and comments). Values: NULL, INT, REAL,

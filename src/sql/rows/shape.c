@@ -64,9 +64,7 @@ json_t *dr_sql_table_json(const struct dr_sql_table *t)
 
 json_t *dr_sql_schema_json(const struct dr_sqldb *db, json_t *tables)
 {
-    const struct dr_sqldb_info *info = dr_sqldb_info(db);
-    const char *engine = info->is_mysql ? "mysql" : dr_sql_dialect_name(info->dialect);
-    json_t *schema = json_pack("{s:s, s:s}", "engine", engine, "encoding", "sql-row");
+    json_t *schema = json_pack("{s:s, s:s}", "engine", dr_sqldb_engine(db), "encoding", "sql-row");
     dr_json_put(&schema, "tables", tables);
     return schema;
 }
