@@ -55,8 +55,8 @@ bool dr_url_has_stray_password(const char *text);
 DR_MUST enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *err);
 /* The scheme; for an SQL server without JDBC's "jdbc:" and SQLAlchemy's "+driver". */
 struct dr_url_part dr_url_plain_scheme(const char *text);
-/* "sqlite", "mysql", "postgres", "manticore", "redis", "mongodb", "qdrant", "s3", "opensearch" or
- * "elasticsearch"; NULL for other schemes. */
+/* The name of the store that has this scheme, as in its description: "postgres" for postgresql://.
+ * NULL for other schemes. */
 const char *dr_url_engine(const char *text);
 
 bool dr_url_part_equals(struct dr_url_part a, struct dr_url_part b);
