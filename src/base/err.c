@@ -52,6 +52,17 @@ const char *dr_code_name(enum dr_code code)
     return codes[code].name;
 }
 
+bool dr_code_parse(const char *name, enum dr_code *out)
+{
+    for (unsigned i = 0; name != NULL && i < DR_CODE_COUNT; i++) {
+        if (strcmp(codes[i].name, name) == 0) {
+            *out = (enum dr_code)i;
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *dr_code_text(enum dr_code code)
 {
     if ((unsigned)code >= DR_CODE_COUNT) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 #define DR_MUST __attribute__((warn_unused_result))
@@ -68,6 +69,8 @@ struct dr_err {
 const char *dr_code_name(enum dr_code code); /* "REFUSED" */
 const char *dr_code_text(enum dr_code code); /* "a guard said no" */
 enum dr_retry dr_code_retry(enum dr_code code);
+/* The reverse of dr_code_name. False for NULL or an unknown name; *out then stays as it is. */
+bool dr_code_parse(const char *name, enum dr_code *out);
 
 /* Clear `err` (may be NULL). */
 void dr_err_clear(struct dr_err *err);

@@ -165,10 +165,10 @@ static void adopt_failure(struct exchange *x, const json_t *json, const char *lo
 {
     static const char *const error_sources[] = {DR_ERROR_SOURCE_NAMES};
     const char *name = dr_json_get_string(json_object_get(json, "error"), "code");
-    for (int code = DR_OK + 1; code < DR_CODE_COUNT; code++) {
-        if (strcmp(name, dr_code_name((enum dr_code)code)) == 0) {
-            err->code = (enum dr_code)code;
-        }
+    enum dr_code code = DR_OK;
+    (void)dr_code_parse(name, &code);
+    if (code != DR_OK) {
+        err->code = code;
     }
     for (size_t i = 0; i < sizeof error_sources / sizeof error_sources[0]; i++) {
         if (strcmp(location, error_sources[i]) == 0) {

@@ -255,7 +255,6 @@ void dr_reply_true(struct dr_cluster_reply *r);
 void dr_reply_completed(struct dr_cluster *c, struct dr_cluster_reply *r); /* of an update */
 const char *dr_class_name(enum dr_cluster_class cls);
 bool dr_class_parse(const char *name, enum dr_cluster_class *out);
-bool dr_code_parse(const char *name, enum dr_code *out);
 /* True if this peer is part of a cluster. Otherwise the reply is 405. */
 bool dr_reply_need_cluster(const struct dr_cluster *c, struct dr_cluster_reply *r);
 /* The collection, or 404 in the reply. */

@@ -38,17 +38,6 @@ bool dr_class_parse(const char *name, enum dr_cluster_class *out)
     return false;
 }
 
-bool dr_code_parse(const char *name, enum dr_code *out)
-{
-    for (unsigned i = 0; name != NULL && i < DR_CODE_COUNT; i++) {
-        if (strcmp(dr_code_name((enum dr_code)i), name) == 0) {
-            *out = (enum dr_code)i;
-            return true;
-        }
-    }
-    return false;
-}
-
 void dr_cluster_reply_fini(struct dr_cluster_reply *r)
 {
     json_decref(r->result);

@@ -74,20 +74,12 @@ static enum dr_error_source parse_error_source(const char *name)
     return DR_AT_NOTHING;
 }
 
-static enum dr_code parse_code(const char *name)
-{
-    for (enum dr_code code = DR_USAGE; code < DR_INTERNAL; code++) {
-        if (strcmp(name, dr_code_name(code)) == 0) {
-            return code;
-        }
-    }
-    return DR_INTERNAL;
-}
-
 enum dr_code dr_policy_failure(const json_t *run, enum dr_error_source *error_source_out)
 {
     *error_source_out = parse_error_source(dr_json_get_string(run, "cause"));
-    return parse_code(dr_json_get_string(run, "code"));
+    enum dr_code code = DR_OK;
+    (void)dr_code_parse(dr_json_get_string(run, "code"), &code);
+    return code != DR_OK ? code : DR_INTERNAL;
 }
 
 static bool may_begin_run(const struct dr_policy_change *c)

@@ -215,17 +215,6 @@ static void explain_wait(struct queue_statement *st, struct dr_step *s)
     }
 }
 
-/* DR_OK for "", and for a name that this version does not know. */
-static enum dr_code code_of_name(const char *name)
-{
-    for (int code = 0; name[0] != '\0' && code < DR_CODE_COUNT; code++) {
-        if (strcmp(dr_code_name((enum dr_code)code), name) == 0) {
-            return (enum dr_code)code;
-        }
-    }
-    return DR_OK;
-}
-
 static void fill_step(struct queue_statement *st, void *row)
 {
     struct dr_step *s = row;
@@ -248,7 +237,9 @@ static void fill_step(struct queue_statement *st, void *row)
     dr_copy_text(s->title, sizeof s->title, dr_q_text(st, 17));
     dr_copy_text(s->lease_owner, sizeof s->lease_owner, dr_q_text(st, 18));
     dr_copy_text(s->last_error, sizeof s->last_error, dr_q_text(st, 19));
-    s->last_error_code = code_of_name(dr_q_text(st, 26));
+    if (!dr_code_parse(dr_q_text(st, 26), &s->last_error_code)) {
+        s->last_error_code = DR_OK; /* "", or a name that this version does not know */
+    }
     s->waits_for_stage = -1;
     if (s->status == DR_S_CREATED || s->status == DR_S_UNDOING) {
         explain_wait(st, s);
