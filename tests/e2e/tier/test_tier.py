@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long tsan=outgrow threads=src/archive/tier/writers.c threads=src/archive/tier/spill.c
+# labels: long tsan="outgrow large_periods" threads=src/archive/tier/writers.c threads=src/archive/tier/spill.c
+# labels: threads=src/archive/tier/packer.c
 """A cold tier in a folder has each deleted row once, among kills, stops, rollbacks, erasures, holds and ages.
 DuckDB reads the files."""
 import json
