@@ -35,7 +35,7 @@ enum dr_code dr_session_open(const struct dr_context *context, const struct dr_r
     enum dr_code rc = DR_OK;
     *out = (struct dr_session){.runner = runner};
     if (runner == NULL || !owns_url(runner, url)) {
-        rc = dr_store_open(url, &out->store, err);
+        rc = dr_store_open_guarded(url, context != NULL ? context->guards : NULL, &out->store, err);
     }
     if (rc == DR_OK && runner != NULL) {
         rc = runner->open(context, out->store, &out->impl, err);

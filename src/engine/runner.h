@@ -27,6 +27,7 @@ struct dr_context {
     const struct dr_job_rules *rules; /* for the jobs of children; may be NULL */
     bool is_daemon;                   /* it writes cold tiers only to rules->tiers */
     struct dr_early_slices *early_slices; /* for the next child (request/slices.h), or NULL */
+    const struct dr_sqldb_guards *guards; /* a worker's, for each store that a session opens */
 };
 
 struct dr_runner {

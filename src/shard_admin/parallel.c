@@ -3,7 +3,6 @@
 #include <pthread.h>
 
 #include "shard_admin/layout.h"
-#include "sql/db/sqldb_fence.h"
 
 enum { LANES_MAX = 8 };
 
@@ -12,7 +11,6 @@ struct lane {
     size_t count;
     dr_shard_work *work;
     void *arg;
-    struct dr_sqldb_guards guards;
     pthread_t thread;
     size_t at; /* the task that has failed, or `count` */
     uint32_t number;
@@ -24,7 +22,6 @@ struct lane {
 static void *run_lane(void *arg)
 {
     struct lane *l = arg;
-    dr_sqldb_set_guards(l->guards);
     for (; l->at < l->count; l->at++) {
         struct dr_shard_task *task = &l->task[l->at];
         if (task->lane == l->number && (l->rc = l->work(l->arg, task, &l->err)) != DR_OK) {
@@ -56,12 +53,7 @@ enum dr_code dr_shard_run_tasks(struct dr_shard_task *task, size_t count, dr_sha
     const uint32_t lanes = assign_lanes(task, count);
     for (uint32_t i = 0; i < lanes; i++) {
         struct lane *l = &lane[i];
-        *l = (struct lane){.task = task,
-                           .count = count,
-                           .work = work,
-                           .arg = arg,
-                           .guards = dr_sqldb_guards(),
-                           .number = i};
+        *l = (struct lane){.task = task, .count = count, .work = work, .arg = arg, .number = i};
         l->has_thread = i > 0 && pthread_create(&l->thread, NULL, run_lane, l) == 0;
     }
     for (uint32_t i = 0; i < lanes; i++) {

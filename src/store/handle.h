@@ -10,6 +10,7 @@ struct dr_store {
     void *impl;
     char *shown_url; /* without secrets */
     struct dr_legal_holds holds;
+    const struct dr_sqldb_guards *guards; /* or NULL */
 };
 
 /* An optional field of a command, copied into the arena. A failure is recorded in `r`. */

@@ -123,6 +123,35 @@ enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err
     return open_url(resolved != NULL ? resolved : url, out, err);
 }
 
+enum dr_code dr_store_guard(struct dr_store *s, const struct dr_sqldb_guards *guards,
+                            struct dr_err *err)
+{
+    s->guards = guards;
+    return s->ops->guard != NULL ? s->ops->guard(s->impl, guards, err) : DR_OK;
+}
+
+enum dr_code dr_store_open_guarded(const char *url, const struct dr_sqldb_guards *guards,
+                                   struct dr_store **out, struct dr_err *err)
+{
+    DR_TRY(dr_store_open(url, out, err));
+    const enum dr_code rc = dr_store_guard(*out, guards, err);
+    if (rc != DR_OK) {
+        dr_store_close(*out);
+        *out = NULL;
+    }
+    return rc;
+}
+
+const struct dr_sqldb_guards *dr_store_guards(const struct dr_store *s)
+{
+    return s != NULL ? s->guards : NULL;
+}
+
+struct dr_sqldb *dr_store_connection(const struct dr_store *s)
+{
+    return s != NULL && s->ops->connection != NULL ? s->ops->connection(s->impl) : NULL;
+}
+
 void dr_store_close(struct dr_store *s)
 {
     if (s != NULL) {

@@ -350,6 +350,9 @@ struct dr_health {
 
 struct dr_table_size; /* store/relational.h */
 
+struct dr_sqldb;        /* sql/db/sqldb.h */
+struct dr_sqldb_guards; /* sql/db/sqldb_guards.h */
+
 struct dr_store; /* opaque handle */
 
 struct dr_store_ops {
@@ -373,7 +376,9 @@ struct dr_store_ops {
     enum dr_code (*restore)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                             struct dr_tally *tally, struct dr_err *err);
 
-    /* The rest is optional. */
+    /* The rest is optional, but a store with SQL connections must have `guard`. */
+    enum dr_code (*guard)(void *impl, const struct dr_sqldb_guards *guards, struct dr_err *err);
+    struct dr_sqldb *(*connection)(void *impl);
     enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
                          struct dr_err *err);
     enum dr_code (*ping)(void *impl, uint64_t *waiters_out, struct dr_err *err);
@@ -418,6 +423,16 @@ struct dr_store_ops {
 /* Find the adapter by the URL's scheme and open it. DR_INPUT for a bad URL, an unknown scheme or an
  * adapter that this build left out. DR_UNREACHABLE when the store does not answer. */
 DR_MUST enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err);
+/* Attaches `guards`, which may be NULL, to the store's SQL connections, and to those that it opens
+ * later. Keeps the pointer. Fails if a connection does not pass their gate. */
+DR_MUST enum dr_code dr_store_guard(struct dr_store *s, const struct dr_sqldb_guards *guards,
+                                    struct dr_err *err);
+/* dr_store_open, then dr_store_guard. *out is NULL after a failure. */
+DR_MUST enum dr_code dr_store_open_guarded(const char *url, const struct dr_sqldb_guards *guards,
+                                           struct dr_store **out, struct dr_err *err);
+const struct dr_sqldb_guards *dr_store_guards(const struct dr_store *s); /* accepts NULL */
+/* The connection of a store on one SQL server, for dr_sqldb_borrow; else NULL. Accepts NULL. */
+struct dr_sqldb *dr_store_connection(const struct dr_store *s);
 void dr_store_close(struct dr_store *s); /* accepts NULL */
 uint32_t dr_store_can(const struct dr_store *s);
 

@@ -9,6 +9,7 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "sql/db/identity.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/select/select.h"
 #include "store/relational.h"
 
@@ -142,6 +143,16 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     return DR_OK;
 }
 
+static enum dr_code guard(void *impl, const struct dr_sqldb_guards *guards, struct dr_err *err)
+{
+    return dr_sqldb_guard(((struct sql_store *)impl)->db, guards, err);
+}
+
+static struct dr_sqldb *connection(void *impl)
+{
+    return ((struct sql_store *)impl)->db;
+}
+
 static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
                              struct dr_err *err)
 {
@@ -172,7 +183,7 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
         .legacy = (legacy_form), .survey_spec = sql_store_survey_spec, .shard = (shard_ops),       \
         .identify = identify, .measure = measure, .check_undo = sql_store_check_undo,              \
         .legal = &sql_store_legal_ops, .partition = &sql_store_partition_ops, .gauge = gauge,      \
-        .ping = sql_store_ping,                                                                    \
+        .ping = sql_store_ping, .guard = guard, .connection = connection,                          \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "shard_admin/admin.h"
+#include "sql/db/sqldb_guards.h"
 
 enum { BLOCK_BYTES = 16 * 1024, NUMBER_BYTES = 24 };
 
@@ -118,12 +119,30 @@ void sharded_disconnect(struct sharded_store *s)
     }
 }
 
-static enum dr_code connect_node(struct sharded_node *n, const char *url, struct dr_err *err)
+static enum dr_code guard_node(const struct sharded_store *s, struct sharded_node *n,
+                               struct dr_err *err)
+{
+    DR_TRY(dr_store_guard(n->store, s->guards, err));
+    return dr_sqldb_guard(n->db, s->guards, err);
+}
+
+enum dr_code sharded_guard(void *impl, const struct dr_sqldb_guards *guards, struct dr_err *err)
+{
+    struct sharded_store *s = impl;
+    s->guards = guards;
+    for (struct sharded_node *n = s->nodes; n != NULL; n = n->next) {
+        DR_TRY(guard_node(s, n, err));
+    }
+    return DR_OK;
+}
+
+static enum dr_code connect_node(const struct sharded_store *s, struct sharded_node *n,
+                                 struct dr_err *err)
 {
     DR_AUTO(secret) char *primary = NULL;
-    DR_TRY(dr_shard_open(url, &n->store, &primary, err));
-    return dr_url_is_file(url) ? dr_sqldb_open_file(dr_url_file(url), &n->db, err)
-                               : dr_sqldb_open(primary, &n->db, err);
+    DR_TRY(dr_shard_open(n->url, &n->store, &primary, err));
+    DR_TRY(dr_sqldb_open_any(dr_url_is_file(n->url) ? n->url : primary, &n->db, err));
+    return guard_node(s, n, err);
 }
 
 static enum dr_code find_node(struct sharded_store *s, const char *url, struct sharded_node **out,
@@ -137,7 +156,7 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
     }
     struct sharded_node *n = dr_calloc(1, sizeof *n);
     n->url = dr_strdup(url);
-    enum dr_code rc = connect_node(n, url, err);
+    enum dr_code rc = connect_node(s, n, err);
     if (rc != DR_OK) {
         close_node(n);
         return rc;

@@ -20,6 +20,7 @@ struct sharded_store {
     const char *table;                    /* in the arena */
     json_t *map;                          /* as of the present or the last call */
     struct dr_legal_holds *holds;         /* NULL until there are any */
+    const struct dr_sqldb_guards *guards; /* for each node; or NULL */
     uint32_t shard;                       /* the one that was scanned last */
 };
 
@@ -31,6 +32,8 @@ struct sharded_copy {
 };
 
 /* ---- nodes.c ---- */
+DR_MUST enum dr_code sharded_guard(void *impl, const struct dr_sqldb_guards *guards,
+                                   struct dr_err *err);
 /* Reads the map of "main.TABLE". Every call begins with this, and ends with sharded_end. */
 DR_MUST enum dr_code sharded_begin(struct sharded_store *s, const char *collection,
                                    struct dr_err *err);

@@ -85,6 +85,7 @@ const struct dr_store_ops *dr_store_sharded_ops(void)
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_RESTORE | DR_CAN_WITNESS | DR_CAN_COUNT,
         .open = open_store,
         .close = close_store,
+        .guard = sharded_guard,
         .survey = refuse_survey,
         .survey_spec = sharded_survey,
         .epoch = read_epoch,

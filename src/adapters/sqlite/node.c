@@ -11,6 +11,7 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/hash.h"
 #include "base/words.h"
+#include "sql/db/sqldb_guards.h"
 
 static enum dr_code set_up(struct sqlite_node *n, struct dr_err *err)
 {
@@ -30,7 +31,7 @@ static enum dr_code set_up(struct sqlite_node *n, struct dr_err *err)
     sqlite3_randomness((int)sizeof n->token, &n->token);
     n->mark_version = -1;
     sqlite_node_wrap(n);
-    return DR_OK;
+    return dr_sqldb_guard(n->db, n->guards, err);
 }
 
 /* A reader that cannot create the WAL file cannot open the database in the usual way. While there
@@ -174,6 +175,7 @@ enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct s
     const char *path = join_path(&x, s->path, dr_sql_cell(&rows, 0, 0));
     if (n == NULL) {
         n = sqlite_node_create(name, path);
+        n->guards = s->guards;
         s->node = dr_realloc(s->node, (s->node_count + 1) * sizeof(struct sqlite_node *));
         s->node[s->node_count++] = n;
     } else if (strcmp(n->path, path) != 0) {

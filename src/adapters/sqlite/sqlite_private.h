@@ -85,6 +85,7 @@ struct sqlite_node {
     char *path;
     struct dr_sqlite sql; /* sql.db NULL: not open yet */
     struct dr_sqldb *db;  /* the same, for scripts; they also run in the transactions of node.c */
+    const struct dr_sqldb_guards *guards; /* for `db`; or NULL */
     struct sqlite_cached statement[SQLITE_STATEMENTS_MAX];
     uint64_t clock; /* for evicting the least recently used statement */
     struct sqlite_open_table *table[SQLITE_TABLES_MAX];
@@ -113,6 +114,7 @@ struct sqlite_store {
     char *path;
     uint32_t node_count;
     struct sqlite_node **node;
+    const struct dr_sqldb_guards *guards; /* for each node; or NULL */
 };
 
 /* A cached statement that is stepped directly, for loops over the rows of a batch. Its failures

@@ -15,6 +15,7 @@
 #include "adapters/sqlite/shard_private.h"
 #include "base/file.h"
 #include "base/url.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/select/select.h"
 #include "store/relational.h"
 
@@ -70,6 +71,23 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     }
     *impl_out = s;
     return DR_OK;
+}
+
+static enum dr_code guard_node(const struct sqlite_store *s, struct sqlite_node *n,
+                               struct dr_err *err)
+{
+    n->guards = s->guards;
+    return n->db != NULL ? dr_sqldb_guard(n->db, n->guards, err) : DR_OK;
+}
+
+static enum dr_code guard(void *impl, const struct dr_sqldb_guards *guards, struct dr_err *err)
+{
+    struct sqlite_store *s = impl;
+    s->guards = guards;
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        DR_TRY(guard_node(s, s->node[i], err));
+    }
+    return s->layout != NULL ? guard_node(s, s->layout, err) : DR_OK;
 }
 
 static uint64_t bytes_of_wal(const char *path)
@@ -215,6 +233,7 @@ static const struct dr_store_ops ops = {
            DR_CAN_COUNT,
     .open = open_store,
     .close = close_store,
+    .guard = guard,
     .survey = sqlite_survey,
     .epoch = sqlite_epoch,
     .health = read_health,

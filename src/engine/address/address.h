@@ -21,7 +21,7 @@ DR_MUST enum dr_code dr_address_compare(const struct dr_address_plan *plan,
 /* The same for a store, which may be NULL. */
 DR_MUST enum dr_code dr_address_confirm(const struct dr_address_plan *plan, struct dr_store *store,
                                         struct dr_err *err);
-/* The same as a check for dr_sqldb_set_gate. */
+/* The same as the check of a dr_sqldb_gate. */
 DR_MUST enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *db,
                                             struct dr_err *err);
 /* Records that the database at the address of an ended operation replaces that of its plan. */

@@ -93,16 +93,17 @@ static bool is_on_sql_table(const struct dr_request *r)
     return r->kind->needs_spec && r->kind->runner == NULL && is_on_sql_server(r);
 }
 
-/* Opens p->session, and makes its store obey the legal holds. May let this thread lend its first
- * SQL connection, which dr_job_plan ends. */
+/* Opens p->session, and makes its store obey the legal holds. Sets the request's `lender` and
+ * `guards`, which dr_job_plan clears. */
 static enum dr_code open_session(const struct dr_context *context, struct dr_prepared *p,
                                  struct dr_err *err)
 {
-    const struct dr_request *r = p->request;
-    const bool may_lend =
-        r->kind->policy.table_key != NULL && r->kind->has_own_database && is_on_sql_server(r);
-    dr_sqldb_lend(may_lend);
+    struct dr_request *r = p->request;
     DR_TRY(dr_session_open(context, r->kind->runner, r->store_url, &p->session, err));
+    r->guards = dr_store_guards(p->session.store);
+    if (r->kind->policy.table_key != NULL && r->kind->has_own_database) {
+        r->lender = dr_store_connection(p->session.store);
+    }
     if (context != NULL) {
         DR_TRY(dr_legal_hold_compare(context->queue, err));
     }
@@ -412,7 +413,8 @@ enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_conte
                          struct dr_err *err)
 {
     enum dr_code rc = survey_and_plan(rules, context, p, error_source_out, err);
-    dr_sqldb_lend(false);
+    p->request->lender = NULL;
+    p->request->guards = NULL;
     if (rc == DR_NOT_FOUND && p->session.store != NULL) { /* drover may know where it went */
         struct dr_err why = {0};
         const enum dr_code retired = check_not_retired(context, p, IS_GONE, &why);

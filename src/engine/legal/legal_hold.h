@@ -63,9 +63,10 @@ DR_MUST enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *stor
  * `url`. Does not connect. `q` may be NULL. */
 DR_MUST enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url,
                                                const char *table, struct dr_err *err);
-/* The same, but exact: if there are holds, it connects to the SQL database. `schema` may be NULL.
- */
+/* The same, but exact: if there are holds, it connects to the SQL database. `guards` and `schema`
+ * may be NULL. */
 DR_MUST enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const char *url,
+                                                   const struct dr_sqldb_guards *guards,
                                                    const char *schema, const char *table,
                                                    struct dr_err *err);
 /* DR_REFUSED, naming the hold, if the operation's archive may contain held items. After any failure

@@ -199,31 +199,25 @@ enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, cons
     return DR_OK;
 }
 
-/* The caller closes *store_out. */
-static enum dr_code guard_table(struct dr_queue *q, const char *url, const char *schema,
-                                const char *table, struct dr_store **store_out, struct dr_err *err)
-{
-    DR_TRY(dr_store_open(url, store_out, err));
-    DR_TRY(dr_legal_hold_apply(q, url, *store_out, err));
-    return dr_store_guard_legal_table(*store_out, schema, table, err);
-}
-
-enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const char *url, const char *schema,
+enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const char *url,
+                                           const struct dr_sqldb_guards *guards, const char *schema,
                                            const char *table, struct dr_err *err)
 {
-    struct dr_store *store = NULL;
-    struct dr_sqldb *db = NULL;
     int64_t version = 0;
     DR_TRY(dr_legal_hold_version(q, &version, err));
     if (version == 0) {
         return DR_OK;
     }
+    struct dr_store *store = NULL;
+    DR_TRY(dr_store_open_guarded(url, guards, &store, err));
+    const struct dr_sqldb *db = dr_store_connection(store);
     if (schema == NULL) {
-        DR_TRY(dr_sqldb_open(url, &db, err));
-        schema = dr_sqldb_info(db)->schema;
+        schema = db != NULL ? dr_sqldb_info(db)->schema : "main";
     }
-    const enum dr_code rc = guard_table(q, url, schema, table, &store, err);
+    enum dr_code rc = dr_legal_hold_apply(q, url, store, err);
+    if (rc == DR_OK) {
+        rc = dr_store_guard_legal_table(store, schema, table, err);
+    }
     dr_store_close(store);
-    dr_sqldb_close(db);
     return rc;
 }

@@ -9,7 +9,7 @@
 #include "engine/plan/builder.h"
 #include "engine/plan/reclaim.h"
 #include "engine/queue/reclaimed.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb.h"
 #include "sql/reclaim/reclaim.h"
 #include "store/relational.h"
 
@@ -107,7 +107,7 @@ enum dr_code dr_space_measure(struct dr_plan *p, struct dr_store *store, struct 
     if (!dr_plan_reclaims(p)) {
         return DR_OK;
     }
-    DR_TRY(dr_sqldb_borrow(p->request->store_url, &db, err));
+    DR_TRY(dr_request_connect(p->request, &db, err));
     const enum dr_code rc = check_reclaim(p, db, free_bytes, err);
     dr_sqldb_close(db);
     return rc;

@@ -34,6 +34,12 @@ struct dr_step_env {
     void *arg;
 };
 
+/* For each further connection that the step opens (sql/db/sqldb_guards.h). May be NULL. */
+static inline const struct dr_sqldb_guards *dr_step_guards(const struct dr_step_env *env)
+{
+    return dr_store_guards(env->session.store);
+}
+
 struct dr_step_report {
     bool is_done;       /* nothing of the step is left */
     bool is_full;       /* the budget limited the batch, even if `read` stayed below it */

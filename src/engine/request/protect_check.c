@@ -52,14 +52,16 @@ static enum dr_code take_name(void *search, const struct dr_value *v, uint32_t c
     return DR_OK;
 }
 
-/* Removes the patterns that match in the store. DR_UNSUPPORTED if it cannot list its names. */
-static enum dr_code search_store(const char *store, const char *database, json_t *patterns)
+/* Removes the patterns that match in the store. DR_UNSUPPORTED if it cannot list its names.
+ * `lender` may be NULL. */
+static enum dr_code search_store(struct dr_sqldb *lender, const char *store, const char *database,
+                                 json_t *patterns)
 {
     struct dr_err ignored = {0};
     struct search s = {.patterns = patterns};
     if (dr_sql_traits_of(store) != NULL) {
         struct dr_sqldb *db = NULL;
-        DR_TRY(dr_sqldb_borrow(store, &db, &ignored));
+        DR_TRY(dr_sqldb_borrow(lender, store, &db, &ignored));
         const struct dr_sqldb_info *info = dr_sqldb_info(db);
         s.catalog = dr_sql_has_schemas(dr_sql_traits_of(store)) ? info->database : NULL;
         const enum dr_code rc =
@@ -90,7 +92,8 @@ static bool search_named_stores(json_t *patterns)
         DR_AUTO(free) char *record = NULL;
         const char *name = dr_json_get_text(json_array_get(stores, i), "name");
         const bool is_known = i < STORES_MAX && dr_named_record(name, &record, NULL) == DR_OK;
-        const enum dr_code rc = is_known ? search_store(record, NULL, patterns) : DR_UNREACHABLE;
+        const enum dr_code rc =
+            is_known ? search_store(NULL, record, NULL, patterns) : DR_UNREACHABLE;
         if (rc != DR_OK && rc != DR_UNSUPPORTED) {
             (void)json_array_clear(patterns);
         }
@@ -136,8 +139,8 @@ static void warn_of_unmatched(struct dr_request *r, const struct dr_protect *pro
             (void)json_array_remove(patterns, i);
         }
     }
-    const bool is_listed =
-        json_array_size(patterns) > 0 && search_store(r->store_url, r->database, patterns) == DR_OK;
+    const bool is_listed = json_array_size(patterns) > 0 &&
+                           search_store(r->lender, r->store_url, r->database, patterns) == DR_OK;
     DR_JSON_EACH (pattern, patterns) {
         const char *meant = find_meant(pattern, names);
         DR_AUTO(json) json_t *misspelt = meant == NULL ? NULL : json_pack("[O]", pattern);
@@ -163,7 +166,7 @@ enum dr_code dr_protect_check_job(struct dr_request *r, const struct dr_protect 
         return DR_OK;
     }
     if (dr_sql_has_schemas(dr_sql_traits_of(r->store_url))) {
-        DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
+        DR_TRY(dr_request_connect(r, &db, err));
     }
     DR_AUTO(json)
     json_t *names = dr_protect_names(r, db == NULL ? NULL : dr_sqldb_info(db)->database);

@@ -15,6 +15,8 @@
 #include "data/warning.h"
 #include "engine/key.h"
 #include "engine/request/tier.h"
+#include "sql/db/sqldb_guards.h"
+#include "sql/db/sqldb_spare.h"
 
 enum {
     ARENA_BLOCK_BYTES = 4096,
@@ -401,4 +403,13 @@ void dr_request_copy_without_keys(const struct dr_jr *jr, struct dr_request *r)
     DR_AUTO(json) json_t *shallow = json_copy((json_t *)jr->object);
     (void)json_object_del(shallow, "keys");
     r->json = json_deep_copy(shallow);
+}
+
+enum dr_code dr_request_connect(const struct dr_request *r, struct dr_sqldb **out,
+                                struct dr_err *err)
+{
+    if (r->lender != NULL) {
+        return dr_sqldb_borrow(r->lender, r->store_url, out, err);
+    }
+    return dr_sqldb_open_guarded(r->store_url, r->guards, out, err);
 }

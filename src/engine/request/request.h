@@ -86,8 +86,12 @@ struct dr_request {
     double drift;
     const char *note; /* may be NULL */
     struct dr_tuning tuning;
-    json_t *json;           /* the job as given, for the record; times normalised to seconds */
-    dr_wall_ms planned_at;  /* the moment of the plan; set before the survey, 0 until then */
+    json_t *json;          /* the job as given, for the record; times normalised to seconds */
+    dr_wall_ms planned_at; /* the moment of the plan; set before the survey, 0 until then */
+    /* Set while it is planned, and else NULL: the store's connection, if that can be borrowed; and
+     * the guards of the worker, if a step plans it. */
+    struct dr_sqldb *lender;
+    const struct dr_sqldb_guards *guards;
     bool is_dry_run;        /* the plan will not be stored; set before the survey */
     bool is_only_read;      /* it is planned only to read its items; set before the survey */
     bool is_preview;        /* of a child, for its parent's plan; set before the survey */
@@ -131,6 +135,9 @@ DR_MUST enum dr_code dr_request_survey(const struct dr_request *r, struct dr_sto
                                        struct dr_survey **out, struct dr_err *err);
 /* What the operator types to confirm: the database, or database.collection. Arena-owned. */
 const char *dr_request_target(const struct dr_request *r);
+/* For planning: a connection to the job's SQL database, as dr_sqldb_borrow gives it. */
+DR_MUST enum dr_code dr_request_connect(const struct dr_request *r, struct dr_sqldb **out,
+                                        struct dr_err *err);
 /* What an adapter surveys by: a shallow copy of the job, with "is_routine" (a policy, or a job
  * that has run before), "is_dry_run", "is_erasing" and "is_only_read". Release with json_decref. */
 json_t *dr_request_survey_spec(const struct dr_request *r);

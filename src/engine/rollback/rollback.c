@@ -176,7 +176,7 @@ static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
         return dr_fail_text(err);
     }
     struct dr_dest *dest = NULL;
-    enum dr_code rc = dr_dest_create(text, r->op.uid, &dest, err);
+    enum dr_code rc = dr_dest_create(text, r->op.uid, NULL, &dest, err);
     if (rc == DR_OK && r->op.items_done > 0) {
         rc = dr_dest_recognise(dest, err);
     }

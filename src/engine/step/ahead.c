@@ -143,9 +143,9 @@ static void open_second_store(struct dr_step_run *run)
     if (a->store == NULL && !a->has_tried_store && a->from >= BATCHES_ALONE &&
         !dr_url_is_file(run->lease->store_url)) {
         a->has_tried_store = true;
-        a->store =
-            dr_store_open(run->lease->store_url, &a->store, &ignored) == DR_OK ? a->store : NULL;
-        if (a->store != NULL) {
+        const enum dr_code rc = dr_store_open_guarded(
+            run->lease->store_url, dr_step_guards(run->env), &a->store, &ignored);
+        if (rc == DR_OK) {
             dr_store_set_legal_holds(a->store,
                                      dr_store_legal_holds(run->env->session.store)->stored);
         }

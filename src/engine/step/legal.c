@@ -90,9 +90,9 @@ enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err)
     if (job == NULL) {
         return dr_fail_text(err);
     }
-    return dr_legal_hold_guard_sql_table(run->env->queue, dr_json_get_text(job, "dest"),
-                                         dr_json_get_text(job, "dest_database"),
-                                         dr_json_get_text(job, "dest_table"), err);
+    return dr_legal_hold_guard_sql_table(
+        run->env->queue, dr_json_get_text(job, "dest"), dr_step_guards(run->env),
+        dr_json_get_text(job, "dest_database"), dr_json_get_text(job, "dest_table"), err);
 }
 
 enum dr_code dr_step_note_held(struct dr_step_run *run, struct dr_err *err)

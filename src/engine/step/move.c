@@ -42,7 +42,8 @@ enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err)
     if (!run->spec.with_archive || run->spec.range.spec == NULL) {
         return dr_fail(err, DR_INPUT, "a step that moves items needs an archive and a job");
     }
-    return dr_dest_create(run->spec.range.spec, run->lease->op_uid, &run->move->dest, err);
+    return dr_dest_create(run->spec.range.spec, run->lease->op_uid, dr_step_guards(run->env),
+                          &run->move->dest, err);
 }
 
 void dr_move_end(struct move *m)

@@ -5,7 +5,7 @@
 #include "base/url.h"
 #include "engine/operation/steer.h"
 #include "engine/step/step_private.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/table/table.h"
 #include "sql/text/traits.h"
 
@@ -44,7 +44,7 @@ static enum dr_code find_operations(struct search *s, const char *name, struct d
     DR_AUTO(sql_table) struct dr_sql_table *child = NULL;
     struct dr_sqldb *db = NULL;
     const int bytes = (int)strcspn(name, ".");
-    DR_TRY(dr_sqldb_borrow(s->run->lease->store_url, &db, err));
+    DR_TRY(dr_sqldb_open_guarded(s->run->lease->store_url, dr_step_guards(s->run->env), &db, err));
     const enum dr_code rc =
         dr_sql_table_describe(db, dr_arena_printf(s->run->arena, "%.*s", bytes, name),
                               name + bytes + (name[bytes] == '.'), &child, err);

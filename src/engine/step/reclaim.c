@@ -9,6 +9,7 @@
 #include "engine/operation/stored.h"
 #include "engine/queue/reclaimed.h"
 #include "engine/step/step_private.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/reclaim/reclaim.h"
 
 enum { TRIES_MAX = 2 };
@@ -22,11 +23,12 @@ static struct dr_reclaim read_command(const char *url, const json_t *command)
 }
 
 /* Without `out` it only cleans up. */
-static enum dr_code connect_and_run(const struct dr_reclaim *r, struct dr_reclaim_result *out,
-                                    struct dr_err *err)
+static enum dr_code connect_and_run(const struct dr_reclaim *r,
+                                    const struct dr_sqldb_guards *guards,
+                                    struct dr_reclaim_result *out, struct dr_err *err)
 {
     struct dr_sqldb *db = NULL;
-    DR_TRY(dr_sqldb_open_any(r->url, &db, err));
+    DR_TRY(dr_sqldb_open_guarded(r->url, guards, &db, err));
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
     const enum dr_code rc = out != NULL ? dr_reclaim_run(&x, r, out) : dr_reclaim_clean_up(&x, r);
     dr_sqldb_close(db);
@@ -37,7 +39,7 @@ enum dr_code dr_step_clean_up_reclaim(const char *url, const char *command, stru
 {
     DR_AUTO(json) json_t *parsed = json_loads(command, 0, NULL);
     const struct dr_reclaim r = read_command(url, parsed);
-    return connect_and_run(&r, NULL, err);
+    return connect_and_run(&r, NULL, NULL, err);
 }
 
 /* A new legal hold waits for the lease to end. */
@@ -79,7 +81,7 @@ static enum dr_code rebuild(struct dr_step_run *run, struct dr_reclaim *r,
                                                             "free_bytes"));
     r->wait = wait_for_server;
     r->arg = run;
-    return connect_and_run(r, out, err);
+    return connect_and_run(r, dr_step_guards(run->env), out, err);
 }
 
 enum dr_code dr_step_reclaim(struct dr_step_run *run, struct dr_err *err)
@@ -90,7 +92,7 @@ enum dr_code dr_step_reclaim(struct dr_step_run *run, struct dr_err *err)
     DR_AUTO(json) json_t *command = json_loads(l->is_undo ? l->rollback_query : l->query, 0, NULL);
     struct dr_reclaim r = read_command(l->store_url, command);
     if (l->is_undo) { /* the rows must not wait; the clean-up at the end tries again */
-        (void)connect_and_run(&r, NULL, &why);
+        (void)connect_and_run(&r, dr_step_guards(run->env), NULL, &why);
         return DR_OK;
     }
     const enum dr_code rc = rebuild(run, &r, &result, &why);

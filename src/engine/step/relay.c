@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/fault.h"
 #include "engine/step/step_private.h"
-#include "sql/db/sqldb_fence.h"
+#include "sql/db/sqldb_guards.h"
 #include "store/legal_hold.h"
 
 /* Short steps do without, and so do small batches, whose time goes into round trips. */
@@ -96,8 +96,11 @@ static enum dr_code await_turn(void *arg, struct dr_err *err)
 static void *run_leg(void *arg)
 {
     struct leg *l = arg;
-    dr_sqldb_set_guards(l->relay->guards);
-    l->rc = l->store != NULL ? DR_OK : dr_store_open(l->relay->url, &l->store, &l->err);
+    dr_sqldb_expect_guards(true);
+    l->rc = DR_OK;
+    if (l->store == NULL) {
+        l->rc = dr_store_open_guarded(l->relay->url, &l->relay->guards, &l->store, &l->err);
+    }
     if (l->rc == DR_OK) {
         l->rc = dr_store_take(l->store, &l->range, &l->take, &l->err);
     }
@@ -186,7 +189,10 @@ static void create_relay(struct dr_step_run *run)
     (void)pthread_mutex_init(&r->mutex, NULL);
     dr_mono_cond_init(&r->changed);
     r->url = run->lease->store_url;
-    r->guards = dr_sqldb_guards();
+    const struct dr_sqldb_guards *guards = dr_step_guards(run->env);
+    if (guards != NULL) { /* overlapping batches tell nothing about the network, so no trips */
+        r->guards = (struct dr_sqldb_guards){.fence = guards->fence, .gate = guards->gate};
+    }
     for (struct leg *l = r->leg; l < r->leg + 2; l++) {
         l->relay = r;
         l->spec = run->slices.spec == NULL ? NULL : dr_strdup(run->slices.spec);

@@ -17,7 +17,7 @@
 #include "engine/request/reloaded.h"
 #include "engine/tier/tier_private.h"
 #include "obs/log.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb.h"
 
 struct planner {
     struct dr_queue *queue; /* may be NULL */
@@ -390,7 +390,7 @@ static enum dr_code plan_tables(struct planner *g, struct dr_err *err)
     if (g->queue != NULL) {
         DR_TRY(dr_queue_tier_layouts(g->queue, g->settings->place, &g->layouts, err));
     }
-    DR_TRY(dr_sqldb_borrow(p->request->store_url, &db, err));
+    DR_TRY(dr_request_connect(p->request, &db, err));
     enum dr_code rc = DR_OK;
     if (p->reached_count == 0 && p->request->collections.count == 1) { /* nothing is due */
         const struct dr_plan_table root = {.schema = p->request->database,

@@ -32,20 +32,24 @@ static enum dr_code take_kin(void *kin, const struct dr_value *value, uint32_t c
     return count == 1 ? dr_set_try_add(kin, value->data, value->len, err) : dr_fail_text(err);
 }
 
-enum dr_code dr_identity_kin(const char *url, struct dr_sqldb **db, const char *schema,
-                             const char *table, struct dr_set *kin, struct dr_err *err)
+enum dr_code dr_identity_kin(const char *url, const struct dr_sqldb_guards *guards,
+                             struct dr_sqldb **db, const char *schema, const char *table,
+                             struct dr_set *kin, struct dr_err *err)
 {
     const struct dr_value param[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
                                      {.type = DR_V_TEXT, .data = table, .len = strlen(table)}};
-    const enum dr_code rc = *db != NULL ? DR_OK : dr_sqldb_open(url, db, err);
-    return rc == DR_OK ? dr_sqldb_query(*db, kin_sql, param, 2, take_kin, kin, err) : rc;
+    if (*db == NULL) {
+        DR_TRY(dr_sqldb_open_guarded(url, guards, db, err));
+    }
+    return dr_sqldb_query(*db, kin_sql, param, 2, take_kin, kin, err);
 }
 
-bool dr_identity_may_be_gone(const char *url, struct dr_sqldb **db,
-                             const struct dr_sql_shape *shape)
+bool dr_identity_may_be_gone(const char *url, const struct dr_sqldb_guards *guards,
+                             struct dr_sqldb **db, const struct dr_sql_shape *shape)
 {
     struct dr_err ignored = {0};
     DR_AUTO(set) struct dr_set kin = {0};
-    const enum dr_code rc = dr_identity_kin(url, db, shape->schema, shape->table, &kin, &ignored);
+    const enum dr_code rc =
+        dr_identity_kin(url, guards, db, shape->schema, shape->table, &kin, &ignored);
     return rc != DR_OK || kin.count == 0;
 }

@@ -124,7 +124,8 @@ enum dr_code later_read_kin(struct later_look *look, const struct dr_archived_ta
         dr_copy_text(schema, sizeof schema, own->shape.schema);
     }
     look->is_kin_read = true;
-    return dr_identity_kin(look->lease->store_url, &look->db, schema, table, &look->kin, err);
+    return dr_identity_kin(look->lease->store_url, dr_step_guards(look->env), &look->db, schema,
+                           table, &look->kin, err);
 }
 
 /* Returns "schema.name", which is valid until look->text is used again. */

@@ -78,7 +78,8 @@ static bool may_be_dropped_partition(struct later_look *look, const struct dr_ar
     if (other->shape.column_count != own->shape.column_count) {
         return false;
     }
-    return dr_identity_may_be_gone(look->lease->store_url, &look->db, &other->shape);
+    return dr_identity_may_be_gone(look->lease->store_url, dr_step_guards(look->env), &look->db,
+                                   &other->shape);
 }
 
 /* Adds the keys of `other` to `taken`, if it may be the same table as `own`. The rows of a possible

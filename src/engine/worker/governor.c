@@ -8,7 +8,6 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "engine/worker/worker_private.h"
-#include "sql/db/sqldb_trips.h"
 
 enum { FEW_TRIPS = 10, PROBE_AFTER_MS = 100, SETTLE_MS = 30, PAUSE_MS = 220 };
 
@@ -43,7 +42,9 @@ struct dr_budget dr_governor_begin(struct worker *w, const struct worker_store *
                (y->windows > 0 || y->window_ms > PROBE_AFTER_MS)) { /* a small job does without */
         w->probe = dr_probe_start(s->ping_url);
     }
-    *dr_sqldb_trips() = (struct dr_sqldb_trips){0};
+    w->trips.count = 0;
+    w->trips.least_us = 0;
+    w->trips.commit_us = 0;
     return dr_pace_budget(&w->pace, &o->tuning, o->max_items > 0);
 }
 
@@ -78,7 +79,7 @@ struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
                                      const struct dr_tuning *t, const struct dr_step_report *report,
                                      double ms)
 {
-    const struct dr_sqldb_trips *trips = dr_sqldb_trips();
+    const struct dr_sqldb_trips *trips = &w->trips;
     const double fixed = fmin((double)trips->count, (double)(FEW_TRIPS + report->trips));
     /* Only a transaction is sure to have a statement that costs the server nothing: its BEGIN. */
     const double network_ms = trips->commit_us > 0 ? fixed * (double)trips->least_us / 1000 : 0;

@@ -559,6 +559,7 @@ static void init_pool(struct pool *p, const struct dr_pool_config *c)
     p->threads = p->threads < WORKER_THREADS_MAX ? p->threads : WORKER_THREADS_MAX;
     for (uint32_t i = 0; i < p->threads; i++) { /* the keeper looks at all from its first moment */
         p->worker[i].pool = p;
+        p->worker[i].guards.trips = &p->worker[i].trips;
         (void)pthread_mutex_init(&p->worker[i].mutex, NULL);
     }
     p->lease_ms = c->lease_ms > 0 ? c->lease_ms : LEASE_MS_DEFAULT;

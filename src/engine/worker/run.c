@@ -18,7 +18,7 @@
 #include "engine/undo/lost.h"
 #include "engine/undo/statements.h"
 #include "engine/worker/work_private.h"
-#include "sql/db/sqldb_fence.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/db/sqldb_spare.h"
 
 enum { READ_ONLY_RETRIES = 2 };
@@ -192,9 +192,9 @@ static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr
     }
     DR_TRY(load_address_plan(w, s, l, err));
     const struct dr_sqldb_gate gate = {l->store_url, dr_address_confirm_sql, &s->plan};
-    dr_sqldb_set_gate(&gate);
+    w->guards.gate = &gate;
     rc = run_step(w, s, l, undo, err);
-    dr_sqldb_set_gate(NULL);
+    w->guards.gate = NULL;
     /* After a failover, the next try connects again, and waits if that server is read-only. */
     if (rc == DR_READONLY && l->tries < READ_ONLY_RETRIES && !dr_url_is_file(l->store_url)) {
         rc = DR_UNREACHABLE;
@@ -218,16 +218,16 @@ static enum dr_code prepare_restore(struct dr_queue *q, const struct dr_lease *l
     return dr_statements_aim(q, undo, err);
 }
 
-/* Sets this thread's fence and its use of spare connections for the time of the step. */
+/* Sets the worker's fence, and this thread's use of spare connections, for the time of the step. */
 static enum dr_code run_fenced(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
                                struct dr_err *err)
 {
     const struct dr_sqldb_fence fence = {
         .check = dr_worker_check_lease, .arg = w, .idle_s = DR_DAEMON_IDLE_S};
     /* An operation without one store stays with its data folder, so nobody takes it over. */
-    const bool is_fenced =
-        w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
-    dr_sqldb_set_fence(is_fenced ? &fence : NULL);
+    const bool has_store = dr_runner_find(l->store_url, NULL) == NULL;
+    w->guards.fence = w->pool->control->is_shared && has_store ? &fence : NULL;
+    dr_sqldb_expect_guards(has_store);
     dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
 
     enum dr_code rc = prepare_restore(w->pool->config->queue, l, undo, err);
@@ -236,7 +236,8 @@ static enum dr_code run_fenced(struct worker *w, struct dr_lease *l, struct dr_u
     }
 
     dr_sqldb_spare_use(false);
-    dr_sqldb_set_fence(NULL);
+    dr_sqldb_expect_guards(false);
+    w->guards.fence = NULL;
     return rc;
 }
 

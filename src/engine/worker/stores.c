@@ -38,9 +38,11 @@ enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
     *s = (struct worker_store){.url = dr_strdup(url),
                                .is_for_erasure = dr_uid_is_private(l->op_uid)};
     dr_layout_create(&s->layout);
+    const struct dr_pool_config *config = w->pool->config;
+    w->context = config->context != NULL ? *config->context : (struct dr_context){0};
+    w->context.guards = &w->guards;
     dr_sqldb_spare_pass(runner == NULL && l->tries <= 1);
-    enum dr_code rc =
-        dr_address_open(w->pool->config->queue, w->pool->config->context, l, &s->session, err);
+    enum dr_code rc = dr_address_open(config->queue, &w->context, l, &s->session, err);
     dr_sqldb_spare_pass(false);
     if (rc != DR_OK) {
         dr_worker_close_store(s);

@@ -13,34 +13,10 @@
 #include "base/password.h"
 #include "base/text.h"
 #include "base/url.h"
-#include "sql/db/sqldb_fence.h"
 #include "sql/db/sqldb_memory_private.h"
-#include "sql/db/sqldb_spare.h"
-#include "sql/db/sqldb_trips.h"
+#include "sql/db/sqldb_private.h"
 #include "sql/db/sqldb_url.h"
 #include "sql/text/sqltext.h"
-
-/* A transaction that the server or the network ended is GONE until the caller has taken notice (by
- * rollback, commit or begin): statements that were meant for it must not run on their own. */
-enum tx_state { TX_NONE, TX_OPEN, TX_GONE };
-
-struct dr_sqldb {
-    const struct dr_sqldb_driver *driver;
-    void *impl; /* NULL: not connected */
-    bool is_borrowed;
-    bool is_lent_out;    /* see dr_sqldb_borrow */
-    bool is_pinned;      /* the caller's transactions are savepoints in one of ours */
-    bool keeps_locks;    /* see dr_sqldb_keep_locks */
-    bool has_idle_limit; /* the server ends a transaction that is left open (sqldb_fence.h) */
-    char *url;
-    char *database; /* copied once, so that info's pointers stay valid */
-    char *schema;
-    struct dr_sqldb_info info;
-    enum tx_state tx;
-    enum dr_code gone_code;
-    struct dr_sqldb_watcher *watched; /* or NULL */
-    struct sqldb_spare opened;        /* how `impl` was opened */
-};
 
 static const struct dr_sqldb_driver *(*drivers[DR_SQL_DIALECTS])(void);
 
@@ -62,9 +38,9 @@ static enum dr_code find_driver(enum dr_dialect dialect, const struct dr_sqldb_d
     return DR_OK;
 }
 
-static void disconnect(struct dr_sqldb *db)
+void sqldb_disconnect(struct dr_sqldb *db)
 {
-    if (db->impl != NULL && !db->is_borrowed) {
+    if (db->impl != NULL && !db->is_wrapped) {
         db->driver->close(db->impl);
         db->impl = NULL;
     }
@@ -78,13 +54,15 @@ static enum dr_code run_counted(struct dr_sqldb *db, const char *sql, const stru
     const int64_t begin_us = dr_mono_us();
     sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
     DR_TRY(db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err));
-    if (db->info.dialect != DR_SQL_SQLITE) {
-        sqldb_note_trip(sql, dr_mono_us() - begin_us);
+    if (db->info.dialect == DR_SQL_SQLITE) {
+        return DR_OK;
     }
+    sqldb_time_trip(db, sql, dr_mono_us() - begin_us);
+    sqldb_count_trips(db, db->driver->last_trips != NULL ? db->driver->last_trips(db->impl) : 1);
     return DR_OK;
 }
 
-static enum dr_code run_plain(struct dr_sqldb *db, const char *sql, struct dr_err *err)
+enum dr_code sqldb_run_plain(struct dr_sqldb *db, const char *sql, struct dr_err *err)
 {
     uint64_t affected = 0;
     return run_counted(db, sql, NULL, 0, &affected, NULL, NULL, err);
@@ -113,53 +91,20 @@ static const struct transaction_words *words_of(const struct dr_sqldb *db)
 
 static enum dr_code run_words(struct dr_sqldb *db, const char *const sql[2], struct dr_err *err)
 {
-    DR_TRY(run_plain(db, sql[0], err));
-    return sql[1] != NULL ? run_plain(db, sql[1], err) : DR_OK;
+    DR_TRY(sqldb_run_plain(db, sql[0], err));
+    return sql[1] != NULL ? sqldb_run_plain(db, sql[1], err) : DR_OK;
 }
 
 static void undo_transaction(struct dr_sqldb *db)
 {
     if (run_words(db, words_of(db)->undo, NULL) != DR_OK) {
-        disconnect(db); /* the server rolls back what a closed connection leaves */
+        sqldb_disconnect(db); /* the server rolls back what a closed connection leaves */
     }
-}
-
-static _Thread_local struct dr_sqldb_guards thread_guards;
-
-void dr_sqldb_set_gate(const struct dr_sqldb_gate *gate)
-{
-    thread_guards.gate = gate;
-}
-
-struct dr_sqldb_guards dr_sqldb_guards(void)
-{
-    return thread_guards;
-}
-
-void dr_sqldb_set_guards(struct dr_sqldb_guards guards)
-{
-    thread_guards = guards;
-}
-
-static enum dr_code pass_gate(struct dr_sqldb *db, struct dr_err *err)
-{
-    const struct dr_sqldb_gate *gate = thread_guards.gate;
-    if (gate == NULL || db->info.dialect == DR_SQL_SQLITE ||
-        !dr_url_is_same_location(gate->url, db->url)) {
-        return DR_OK;
-    }
-    thread_guards.gate = NULL; /* the check itself may connect again */
-    const enum dr_code rc = gate->check(gate->arg, db, err);
-    thread_guards.gate = gate;
-    if (rc != DR_OK) {
-        disconnect(db);
-    }
-    return rc;
 }
 
 static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
 {
-    disconnect(db);
+    sqldb_disconnect(db);
     db->opened = (struct sqldb_spare){.driver = db->driver, .opened_at = dr_mono_now()};
     if (!sqldb_spare_take(db->url, &db->opened)) {
         DR_TRY(dr_password_note_login(
@@ -177,16 +122,7 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
     if (dr_sqldb_is_utc(info.zone) || strpbrk(info.zone, "'\\") != NULL) {
         db->info.zone[0] = '\0';
     }
-    return pass_gate(db, err);
-}
-
-static _Thread_local bool is_lending;
-static _Thread_local struct dr_sqldb *lent;
-
-void dr_sqldb_lend(bool is_on)
-{
-    is_lending = is_on;
-    lent = NULL;
+    return sqldb_pass_gate(db, err);
 }
 
 static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_sqldb **out,
@@ -203,8 +139,6 @@ static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_
         dr_sqldb_close(db);
         db = NULL;
     }
-    lent = is_lending ? db : lent;
-    is_lending = false;
     *out = db;
     return rc;
 }
@@ -302,16 +236,30 @@ bool sqldb_is_idle(const struct dr_sqldb *db)
     return db->tx == TX_NONE && !db->keeps_locks && !db->is_pinned;
 }
 
-enum dr_code dr_sqldb_borrow(const char *url, struct dr_sqldb **out, struct dr_err *err)
+static bool can_lend(const struct dr_sqldb *db, const char *url)
 {
+    if (db->is_lent_out || !sqldb_is_idle(db) || db->watched != NULL ||
+        db->info.dialect == DR_SQL_SQLITE) {
+        return false;
+    }
     DR_AUTO(secret) char *resolved = NULL;
-    if (lent == NULL || lent->is_lent_out || !sqldb_is_idle(lent) || lent->watched != NULL ||
-        lent->info.dialect == DR_SQL_SQLITE || dr_named_resolve(url, &resolved, NULL) != DR_OK ||
-        strcmp(resolved != NULL ? resolved : url, lent->url) != 0) {
+    if (dr_named_resolve(url, &resolved, NULL) != DR_OK) {
+        return false;
+    }
+    return strcmp(resolved != NULL ? resolved : url, db->url) == 0;
+}
+
+enum dr_code dr_sqldb_borrow(struct dr_sqldb *lender, const char *url, struct dr_sqldb **out,
+                             struct dr_err *err)
+{
+    if (lender == NULL) {
         return dr_sqldb_open_any(url, out, err);
     }
-    lent->is_lent_out = true;
-    *out = lent;
+    if (!can_lend(lender, url)) {
+        return dr_sqldb_open_guarded(url, lender->guards, out, err);
+    }
+    lender->is_lent_out = true;
+    *out = lender;
     return DR_OK;
 }
 
@@ -321,8 +269,8 @@ static void take_back(struct dr_sqldb *db)
     db->is_lent_out = false;
     dr_sqldb_rollback(db);
     if (db->impl != NULL && db->info.dialect == DR_SQL_MARIADB &&
-        run_plain(db, "SET time_zone = '+00:00'", NULL) != DR_OK) {
-        disconnect(db);
+        sqldb_run_plain(db, "SET time_zone = '+00:00'", NULL) != DR_OK) {
+        sqldb_disconnect(db);
     }
 }
 
@@ -330,7 +278,7 @@ void dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
                    const struct dr_sqldb_info *info, struct dr_sqldb **out)
 {
     *out = dr_malloc(sizeof **out);
-    **out = (struct dr_sqldb){.driver = driver, .impl = impl, .is_borrowed = true, .info = *info};
+    **out = (struct dr_sqldb){.driver = driver, .impl = impl, .is_wrapped = true, .info = *info};
 }
 
 void dr_sqldb_close(struct dr_sqldb *db)
@@ -342,11 +290,10 @@ void dr_sqldb_close(struct dr_sqldb *db)
         take_back(db);
         return;
     }
-    lent = lent == db ? NULL : lent;
     dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
-    if (db->impl != NULL && !db->is_borrowed &&
+    if (db->impl != NULL && !db->is_wrapped &&
         !sqldb_spare_keep(db->url, &db->opened, sqldb_is_idle(db))) {
-        disconnect(db);
+        sqldb_disconnect(db);
     }
     dr_text_wipe(db->url); /* it holds the password */
     dr_free(db->database);
@@ -423,12 +370,12 @@ static bool is_reading(const char *sql)
 static void leave_setting(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
                           bool has_failed)
 {
-    if (db->impl == NULL || run_plain(db, setting->leave, NULL) == DR_OK) {
+    if (db->impl == NULL || sqldb_run_plain(db, setting->leave, NULL) == DR_OK) {
         return;
     }
     /* PostgreSQL runs nothing in a failed transaction, and its rollback takes the setting back. */
     if (!has_failed || db->tx != TX_OPEN || dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES) {
-        disconnect(db);
+        sqldb_disconnect(db);
     }
 }
 
@@ -437,7 +384,7 @@ static enum dr_code settle_failure(struct dr_sqldb *db, enum dr_code rc, bool is
 {
     bool is_lost = rc == DR_UNREACHABLE && !db->driver->is_alive(db->impl);
     if (is_lost) {
-        disconnect(db);
+        sqldb_disconnect(db);
     } else if (is_shielded) {
         undo_transaction(db);
     }
@@ -468,15 +415,15 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
     bool is_harmless = row != NULL && is_reading(sql);
     /* A failed query must not end the pin. Savepoints around writes would each use up an id. */
     bool is_shielded = db->is_pinned && db->tx == TX_NONE && is_harmless;
-    enum dr_code rc = is_shielded ? run_plain(db, "SAVEPOINT drover_pin", err) : DR_OK;
+    enum dr_code rc = is_shielded ? sqldb_run_plain(db, "SAVEPOINT drover_pin", err) : DR_OK;
     if (rc == DR_OK && enter != NULL) {
-        rc = run_plain(db, enter, err);
+        rc = sqldb_run_plain(db, enter, err);
     }
     if (rc == DR_OK) {
         rc = run_counted(db, sql, param, param_count, affected, row, arg, err);
     }
     if (rc == DR_OK && is_shielded) {
-        rc = run_plain(db, "RELEASE drover_pin", err);
+        rc = sqldb_run_plain(db, "RELEASE drover_pin", err);
     }
     return rc == DR_OK ? DR_OK : settle_failure(db, rc, is_harmless, is_shielded, err);
 }
@@ -491,7 +438,7 @@ enum dr_code sqldb_send_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb_
     while (n < session->prepared_count && session->prepared[n] != hash) {
         n++;
     }
-    if (n == SQLDB_PREPARED_MAX || db->info.is_pooled || db->is_borrowed) {
+    if (n == SQLDB_PREPARED_MAX || db->info.is_pooled || db->is_wrapped) {
         return sqldb_send_query(db, sql, NULL, 0, row, arg, err);
     }
     const bool is_new = n == session->prepared_count;
@@ -499,7 +446,7 @@ enum dr_code sqldb_send_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb_
     DR_AUTO(free) char *execute = dr_asprintf("EXECUTE drover_read_%u", n);
     struct dr_sqldb_call call[] = {{.sql = prepare}, {.sql = execute, .row = row, .arg = arg}};
     const enum dr_code rc = db->driver->send(db->impl, is_new ? call : call + 1, 1 + is_new, err);
-    dr_sqldb_trips()->count++;
+    sqldb_count_trips(db, 1);
     if (is_new) { /* after a failure, the name may or may not be taken */
         session->prepared[session->prepared_count++] = rc == DR_OK ? hash : 0;
     }
@@ -543,58 +490,6 @@ enum dr_code dr_sqldb_run_with(struct dr_sqldb *db, const struct dr_sqldb_settin
     return rc;
 }
 
-void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence)
-{
-    thread_guards.fence = fence;
-}
-
-void dr_sqldb_set_watch(struct dr_sqldb *db, struct dr_sqldb_watcher *watcher)
-{
-    if (db->watched != NULL) {
-        db->watched->destroy(db->watched);
-    }
-    db->watched = watcher;
-}
-
-void *dr_sqldb_watched(const struct dr_sqldb *db)
-{
-    return db->watched;
-}
-
-enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err)
-{
-    return db == NULL || db->watched == NULL ? DR_OK
-                                             : db->watched->check(db, db->watched, is_end, err);
-}
-
-/* MySQL can only limit all idle time, so there the limit lasts for one transaction. */
-static enum dr_code limit_idling(struct dr_sqldb *db, struct dr_err *err)
-{
-    char sql[96];
-    if (thread_guards.fence == NULL || db->has_idle_limit || db->info.dialect == DR_SQL_SQLITE) {
-        return DR_OK;
-    }
-    (void)snprintf(sql, sizeof sql,
-                   db->info.dialect == DR_SQL_POSTGRES
-                       ? "SET idle_in_transaction_session_timeout = '%us'"
-                   : db->info.is_mysql ? "SET @drover_idle = @@wait_timeout, wait_timeout = %u"
-                                       : "SET idle_transaction_timeout = %u",
-                   thread_guards.fence->idle_s);
-    enum dr_code rc = run_plain(db, sql, err);
-    db->has_idle_limit = rc == DR_OK;
-    return rc;
-}
-
-static void allow_idling(struct dr_sqldb *db)
-{
-    if (db->has_idle_limit && db->info.is_mysql) {
-        db->has_idle_limit = false;
-        if (run_plain(db, "SET wait_timeout = CAST(@drover_idle AS UNSIGNED)", NULL) != DR_OK) {
-            disconnect(db);
-        }
-    }
-}
-
 enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
 {
     if (db->tx == TX_OPEN) {
@@ -603,12 +498,12 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
     db->tx = TX_NONE;
     DR_TRY(dr_sqldb_watch(db, false, err));
     DR_TRY(ensure_ready(db, err));
-    enum dr_code rc = limit_idling(db, err);
+    enum dr_code rc = sqldb_limit_idling(db, err);
     if (rc == DR_OK) {
         rc = run_words(db, words_of(db)->begin, err);
     }
     if (rc != DR_OK) {
-        disconnect(db); /* its state is unknown */
+        sqldb_disconnect(db); /* its state is unknown */
         return rc;
     }
     db->tx = TX_OPEN;
@@ -622,14 +517,12 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
         return dr_fail(err, DR_INTERNAL, "commit on a pinned connection");
     }
     enum dr_code rc = db->tx == TX_OPEN ? dr_sqldb_watch(db, true, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = sqldb_pass_fence(db, err);
+    }
     if (rc != DR_OK) {
         dr_sqldb_rollback(db);
         return rc;
-    }
-    if (thread_guards.fence != NULL &&
-        thread_guards.fence->check(thread_guards.fence->arg, err) != DR_OK) {
-        dr_sqldb_rollback(db);
-        return DR_LOST;
     }
     enum tx_state before = db->tx;
     db->tx = TX_NONE;
@@ -642,11 +535,11 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
     }
     rc = db->impl != NULL ? run_words(db, words_of(db)->commit, err) : DR_UNREACHABLE;
     if (rc == DR_OK) {
-        allow_idling(db);
+        sqldb_allow_idling(db);
         return DR_OK;
     }
     if (!dr_sqldb_is_alive(db)) {
-        disconnect(db);
+        sqldb_disconnect(db);
         return dr_fail(err, DR_UNKNOWN,
                        "the connection was lost at commit, so the outcome is not known; check "
                        "before repeating it");
@@ -664,7 +557,7 @@ void dr_sqldb_rollback(struct dr_sqldb *db)
     if (before == TX_OPEN && db->impl != NULL) {
         undo_transaction(db);
     }
-    allow_idling(db);
+    sqldb_allow_idling(db);
 }
 
 enum dr_code dr_sqldb_pin(struct dr_sqldb *db, struct dr_err *err)
@@ -710,7 +603,7 @@ static void settle_pipe(struct dr_sqldb *db)
     if (dr_sqldb_is_alive(db)) {
         return;
     }
-    disconnect(db);
+    sqldb_disconnect(db);
     if (db->tx == TX_OPEN) {
         (void)lose_transaction(db, DR_UNREACHABLE);
     }

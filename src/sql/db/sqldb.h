@@ -208,6 +208,7 @@ struct dr_sqldb_driver {
     enum dr_code (*run)(void *impl, const char *sql, const struct dr_value *param,
                         uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row, void *arg,
                         struct dr_err *err);
+    unsigned (*last_trips)(void *impl); /* the round trips of the last `run`; NULL: always one */
     bool (*is_alive)(void *impl);
     bool (*reset)(void *impl); /* whether the session is like a new one again; may be NULL */
     enum dr_code (*pipe)(void *source, void *const *target, const char *const *into,

@@ -17,12 +17,11 @@ void dr_sqldb_spare_close(bool takes_all);
  */
 void dr_sqldb_spare_pass(bool is_on);
 
-/* While this is on, the first connection that the thread opens can be borrowed. Only this thread
- * may close it meanwhile. */
-void dr_sqldb_lend(bool is_on);
-/* As dr_sqldb_open_any, but gives the connection that is lent, if it has that URL and is idle.
- * Change no setting of the session but the time zone, and give it back with dr_sqldb_close. */
-DR_MUST enum dr_code dr_sqldb_borrow(const char *url, struct dr_sqldb **out, struct dr_err *err);
+/* Gives `lender` itself if it has that URL and is idle, and else a new connection with its guards.
+ * `lender` may be NULL. Change no setting of the session but the time zone, and give it back with
+ * dr_sqldb_close. */
+DR_MUST enum dr_code dr_sqldb_borrow(struct dr_sqldb *lender, const char *url,
+                                     struct dr_sqldb **out, struct dr_err *err);
 
 /* How many statements all connections of this process have sent to such servers. For PostgreSQL,
  * only those that begin a transaction or a savepoint. */

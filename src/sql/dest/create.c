@@ -38,12 +38,17 @@ static enum dr_code check_name(const char *url, struct dr_err *err)
     return rc;
 }
 
-enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err *err)
+enum dr_code dest_connect(const char *url, const struct dr_sqldb_guards *guards,
+                          struct dr_sqldb **out, struct dr_err *err)
 {
     char path[PATH_MAX];
     const char *file = dest_file_of(url, path);
     DR_TRY(check_name(url, err));
-    return file != NULL ? dr_sqldb_open_file(file, out, err) : dr_sqldb_open(url, out, err);
+    if (file == NULL) {
+        return dr_sqldb_open_guarded(url, guards, out, err);
+    }
+    DR_TRY(dr_sqldb_open_file(file, out, err));
+    return dr_sqldb_guard(*out, guards, err); /* a file passes every gate */
 }
 
 enum dr_code dest_describe(struct dr_sqldb *db, const char *schema, const char *name,

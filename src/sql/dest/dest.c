@@ -19,18 +19,21 @@ struct dr_dest {
     json_t *job;             /* owns the texts of `to` */
     struct dr_dest_table to;
     const char *op_uid;
+    const struct dr_sqldb_guards *guards;
     struct dr_sqldb *db;
     struct dr_sql_loader *loader;
     bool is_prepared, is_recognised;
 };
 
-enum dr_code dr_dest_create(const char *job, const char *op_uid, struct dr_dest **out,
+enum dr_code dr_dest_create(const char *job, const char *op_uid,
+                            const struct dr_sqldb_guards *guards, struct dr_dest **out,
                             struct dr_err *err)
 {
     struct dr_dest *d = dr_calloc(1, sizeof *d);
     *out = d;
     enum dr_code rc = dr_json_parse_upto("stored job", job, strlen(job), strlen(job), &d->job, err);
     d->op_uid = op_uid;
+    d->guards = guards;
     d->to = (struct dr_dest_table){dr_json_get_text(d->job, "dest"),
                                    dr_json_get_text(d->job, "dest_database"),
                                    dr_json_get_text(d->job, "dest_table")};
@@ -56,7 +59,7 @@ void dr_dest_destroy(struct dr_dest *d)
 
 static enum dr_code connect_once(struct dr_dest *d, struct dr_err *err)
 {
-    DR_TRY(d->db != NULL ? DR_OK : dest_connect(d->to.url, &d->db, err));
+    DR_TRY(d->db != NULL ? DR_OK : dest_connect(d->to.url, d->guards, &d->db, err));
     if (d->loader == NULL) {
         d->loader = dr_sql_loader_create(d->db);
     }
@@ -128,7 +131,7 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
     DR_TRY(dr_dest_check_subscribers(d->db, to.schema, to.table, NULL, a, NULL, err));
     DR_TRY(dest_add_create(d->db, to.schema, shape, &x.text, err));
     if (x.is_pg && from->url != NULL) {
-        DR_TRY(dr_sqldb_open(from->url, &source, err));
+        DR_TRY(dr_sqldb_open_guarded(from->url, d->guards, &source, err));
     }
     x.rc = dr_dest_restrict(source, from, d->db, &to, a, &x.text, err);
     dr_sql_send(&x, NULL, NULL);

@@ -6,6 +6,7 @@
  * operation wrote are ever removed. Calls block. One thread per handle. */
 #pragma once
 
+#include "sql/db/sqldb_guards.h"
 #include "store/store.h"
 
 /* ---- planning ---- */
@@ -49,8 +50,10 @@ DR_MUST enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_d
 
 struct dr_dest;
 /* `job` is JSON with "dest", "dest_database" and "dest_table". Its "moment" may have the survey's
- * "dest_identity". Keeps `op_uid`. Connects when it is first needed. */
-DR_MUST enum dr_code dr_dest_create(const char *job, const char *op_uid, struct dr_dest **out,
+ * "dest_identity". Keeps `op_uid`, and `guards`, which may be NULL. Connects when it is first
+ * needed. */
+DR_MUST enum dr_code dr_dest_create(const char *job, const char *op_uid,
+                                    const struct dr_sqldb_guards *guards, struct dr_dest **out,
                                     struct dr_err *err);
 void dr_dest_destroy(struct dr_dest *d); /* accepts NULL */
 

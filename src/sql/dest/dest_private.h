@@ -10,7 +10,8 @@
 /* ---- create.c ---- */
 
 const char *dest_file_of(const char *url, char path[PATH_MAX]); /* NULL unless it is SQLite's */
-DR_MUST enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err *err);
+DR_MUST enum dr_code dest_connect(const char *url, const struct dr_sqldb_guards *guards,
+                                  struct dr_sqldb **out, struct dr_err *err);
 /* The shape of a frame's schema as it goes to the table: with its names, and without a rowid. */
 void dest_aim_shape(struct dr_sql_shape *shape, const struct dr_dest_table *to);
 DR_MUST enum dr_code dest_read_shape(const json_t *schema, struct dr_arena *a,

@@ -93,7 +93,7 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
     x->dialect = DR_SQL_SQLITE;
     DR_TRY(rc);
     if (file == NULL || access(file, F_OK) == 0) {
-        DR_TRY(dest_connect(x->s->dest.url, &x->db, err));
+        DR_TRY(dest_connect(x->s->dest.url, NULL, &x->db, err));
     }
     if (x->db != NULL) {
         x->dialect = dr_sqldb_info(x->db)->dialect;
@@ -491,7 +491,7 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
 static enum dr_code describe_source(struct survey *x, struct dr_err *err)
 {
     const struct dr_dest_table *from = &x->s->source;
-    DR_TRY(dest_connect(from->url, &x->source, err));
+    DR_TRY(dest_connect(from->url, NULL, &x->source, err));
     DR_TRY(dr_sql_table_describe(x->source, from->schema, from->table, &x->from, err));
     json_t *tables = json_pack("[o]", dr_sql_table_json(x->from));
     x->schema = tables == NULL ? NULL : dr_sql_schema_json(x->source, tables);

@@ -3,7 +3,7 @@
  * block on the connection. */
 #pragma once
 
-#include "sql/db/sqldb_fence.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/rows/rows.h"
 #include "sql/table/table.h"
 #include "store/legal_hold.h"

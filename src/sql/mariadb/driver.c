@@ -293,12 +293,18 @@ static struct dr_sqldb_refusal *last_refusal(void *impl)
     return &((struct mariadb_link_conn *)impl)->refusal;
 }
 
+static unsigned last_trips(void *impl)
+{
+    return ((const struct mariadb_link_conn *)impl)->last_trips;
+}
+
 const struct dr_sqldb_driver *dr_sqldb_mariadb(void)
 {
     static const struct dr_sqldb_driver driver = {
         .open = open_conn,
         .close = close_conn,
         .run = mariadb_link_run,
+        .last_trips = last_trips,
         .is_alive = is_conn_alive,
         .pipe = mariadb_link_pipe,
         .feed = mariadb_link_feed,

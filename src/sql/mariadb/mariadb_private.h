@@ -28,6 +28,7 @@ struct mariadb_link_conn {
     char *database;
     struct dr_sqldb_refusal refusal;
     uint64_t tick;
+    unsigned last_trips;   /* of the last statement: two if it had to be prepared */
     uint64_t packet_bytes; /* max_allowed_packet; 0 until it is known */
     struct mariadb_link_statement statement[MARIADB_LINK_STATEMENTS_MAX];
 };

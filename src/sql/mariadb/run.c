@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "sql/db/sqldb_trips.h"
 #include "sql/mariadb/mariadb_private.h"
 
 enum {
@@ -86,7 +85,7 @@ static enum dr_code prepare(struct mariadb_link_conn *c, const char *sql,
             forget_statement(s);
             return dr_fail_nomem(err);
         }
-        dr_sqldb_trips()->count++;
+        c->last_trips++;
         if (mysql_stmt_prepare(s->stmt, sql, (unsigned long)strlen(sql)) != 0) {
             enum dr_code rc = mariadb_link_fail_stmt(c, s->stmt, err);
             unsigned number = mysql_stmt_errno(s->stmt);
@@ -252,8 +251,10 @@ enum dr_code mariadb_link_run(void *impl, const char *sql, const struct dr_value
                               uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
                               void *arg, struct dr_err *err)
 {
-    const enum dr_code rc = run_statement(impl, sql, param, param_count, affected, row, arg, err);
-    return rc == DR_UNREACHABLE ? judge_loss(impl, sql, param, param_count, err) : rc;
+    struct mariadb_link_conn *c = impl;
+    c->last_trips = 1;
+    const enum dr_code rc = run_statement(c, sql, param, param_count, affected, row, arg, err);
+    return rc == DR_UNREACHABLE ? judge_loss(c, sql, param, param_count, err) : rc;
 }
 
 /* ---- the text protocol ---- */

@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "base/named.h"
 #include "base/text.h"
-#include "sql/db/sqldb_fence.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/reclaim/reclaim_private.h"
 
 enum { RESERVE_BYTES = 7 << 20 /* that InnoDB keeps free in any file */, HOST_BYTES = 256 };
@@ -89,7 +89,6 @@ static void check_table(struct dr_sql_script *x, const struct dr_reclaim *r,
 struct rebuild {
     struct dr_sqldb *db;
     const char *sql;
-    struct dr_sqldb_guards guards;
     struct dr_err err;
     enum dr_code rc;
     atomic_bool has_ended;
@@ -98,7 +97,6 @@ struct rebuild {
 static void *rebuild_main(void *arg)
 {
     struct rebuild *b = arg;
-    dr_sqldb_set_guards(b->guards);
     const struct dr_sqldb_setting short_wait = {"SET lock_wait_timeout = 1", "DO 0"};
     b->rc = dr_sqldb_run_with(b->db, &short_wait, b->sql, NULL, 0, NULL, NULL, NULL, &b->err);
     atomic_store(&b->has_ended, true);
@@ -132,7 +130,6 @@ static void rebuild_on(struct dr_sql_script *x, const struct dr_reclaim *r, stru
     pthread_t thread;
     const char *lock = lock_name(x, r);
     struct rebuild b = {.db = db,
-                        .guards = dr_sqldb_guards(),
                         .sql =
                             dr_sql_format(x, "ALTER TABLE %s FORCE, ALGORITHM=INPLACE, LOCK=NONE",
                                           dr_sql_table_name(x, r->schema, r->table))};
@@ -164,7 +161,10 @@ static void rebuild(struct dr_sql_script *x, const struct dr_reclaim *r)
     const char *plain = resolved != NULL ? resolved : r->url;
     char *url =
         dr_asprintf("%s%cread_timeout=604800", plain, strchr(plain, '?') != NULL ? '&' : '?');
-    if (dr_sql_ok(x) && (x->rc = dr_sqldb_open(url, &db, x->err)) == DR_OK) {
+    if (dr_sql_ok(x)) {
+        x->rc = dr_sqldb_open_guarded(url, dr_sqldb_guards(x->db), &db, x->err);
+    }
+    if (dr_sql_ok(x)) {
         rebuild_on(x, r, db);
     }
     dr_sqldb_close(db);

@@ -13,7 +13,7 @@
 #include "sql/walk/transaction.h"
 
 #include "base/fault.h"
-#include "sql/db/sqldb_fence.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/walk/undo_check.h"
 
 static _Thread_local unsigned changes_running;

@@ -131,9 +131,8 @@ static void a_borrowed_connection_comes_back_idle_and_in_utc(void **state)
     (void)state;
     for (int d = 0; d < 2; d++) {
         struct dr_sqldb *borrowed = NULL;
-        dr_sqldb_lend(true);
         struct dr_sqldb *db = sql_open(server[d].url);
-        sql_must(dr_sqldb_borrow(server[d].url, &borrowed, &err), &err);
+        sql_must(dr_sqldb_borrow(db, server[d].url, &borrowed, &err), &err);
         assert_ptr_equal(borrowed, db);
         sql_must(dr_sqldb_begin(borrowed, &err), &err);
         sql_do(borrowed, enter[d]);
@@ -141,11 +140,10 @@ static void a_borrowed_connection_comes_back_idle_and_in_utc(void **state)
         assert_int_equal(sql_number(db, offset[d]), 0);
 
         sql_must(dr_sqldb_begin(db, &err), &err);
-        sql_must(dr_sqldb_borrow(server[d].url, &borrowed, &err), &err);
+        sql_must(dr_sqldb_borrow(db, server[d].url, &borrowed, &err), &err);
         assert_ptr_not_equal(borrowed, db);
         dr_sqldb_close(borrowed);
         dr_sqldb_close(db);
-        dr_sqldb_lend(false);
     }
 }
 

@@ -234,7 +234,7 @@ static enum dr_code look_at_holds(struct hold_watch *w)
         rc = dr_legal_hold_version(c->queue, &version, &err);
     }
     if (rc == DR_OK && version != w->version) {
-        rc = dr_legal_hold_guard_sql_table(c->queue, w->url, NULL, "users", &err);
+        rc = dr_legal_hold_guard_sql_table(c->queue, w->url, NULL, NULL, "users", &err);
     }
     c->error_source = DR_AT_STORE;
     w->version = version;

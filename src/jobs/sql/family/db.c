@@ -53,10 +53,10 @@ static void note_abilities(struct family_db *db)
         db->x.is_pg || info->is_mysql ? NULL : "SET STATEMENT foreign_key_checks = 0 FOR DELETE";
 }
 
-void family_db_open(struct family_db *db, const char *url)
+void family_db_open(struct family_db *db, const char *url, const struct dr_sqldb_guards *guards)
 {
     *db = (struct family_db){0};
-    const enum dr_code rc = dr_sqldb_open_any(url, &db->server, &db->err);
+    const enum dr_code rc = dr_sqldb_open_guarded(url, guards, &db->server, &db->err);
     db->x = dr_sql_script(db->server, dr_arena_create(BLOCK_BYTES), &db->err);
     db->x.owns_arena = true;
     db->x.prepare = prepare_statement;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/clock.h"
+#include "sql/db/sqldb_guards.h"
 #include "sql/walk/transaction.h"
 #include "store/legal_hold.h"
 
@@ -29,7 +30,7 @@ struct family_db {
     struct dr_err err;     /* of `x` */
 };
 
-void family_db_open(struct family_db *db, const char *url);
+void family_db_open(struct family_db *db, const char *url, const struct dr_sqldb_guards *guards);
 void family_db_close(struct family_db *db); /* accepts a zeroed one */
 
 static inline bool family_ok(const struct family_db *db)

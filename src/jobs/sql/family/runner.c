@@ -46,7 +46,7 @@ static void open_step(struct family_run *r, const struct dr_step_env *env, struc
     r->step = l->kind == DR_STEP_ERASE    ? FAMILY_ERASE
               : l->kind == DR_STEP_VERIFY ? FAMILY_VERIFY
                                           : FAMILY_COLLECT;
-    family_db_open(db, l->store_url);
+    family_db_open(db, l->store_url, dr_step_guards(env));
     db->commits_nothing = r->step != FAMILY_ERASE;
     db->holds = dr_store_legal_holds(env->session.store);
     if (family_ok(db)) {

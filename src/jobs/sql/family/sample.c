@@ -86,7 +86,7 @@ enum dr_code dr_sql_family_sample(const struct dr_prepared *p, struct dr_sample 
                                   struct dr_err *err)
 {
     struct family_db db = {0};
-    family_db_open(&db, p->request->store_url);
+    family_db_open(&db, p->request->store_url, p->request->guards);
     db.is_dry_run = true;
     db.holds = dr_store_legal_holds(p->session.store);
     struct family_model *m = family_model_create(&db, p->request->json);

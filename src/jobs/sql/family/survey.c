@@ -432,7 +432,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
                            .is_rehearsed = request->is_rehearsed,
                            .assumes_consent = request->assumes_consent};
     struct family_db *db = &r.db;
-    family_db_open(db, request->store_url);
+    family_db_open(db, request->store_url, request->guards);
     db->commits_nothing = true;
     db->holds = dr_store_legal_holds(store);
     db->is_dry_run = request->is_dry_run;
@@ -470,7 +470,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
 static void expect_family(const struct dr_request *r, const json_t *job)
 {
     struct family_db db;
-    family_db_open(&db, r->store_url);
+    family_db_open(&db, r->store_url, r->guards);
     if (family_ok(&db)) {
         family_model_expect(&db, job);
     }

@@ -155,7 +155,7 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
         }
     }
     if (family_ok(db) && json_object_size(l.wanted) > 0) {
-        family_db_open(db, r->store_url);
+        family_db_open(db, r->store_url, r->guards);
         db->holds = dr_store_legal_holds(store);
         json_t *linked = find_linked(db, r->database, &l);
         if (linked != NULL &&

@@ -2,7 +2,7 @@
 /* The kind "sql.mask": a "sql.purge" whose ranges have masks. Its survey adds "unmasked" to the
  * request, a condition by which the adapters leave out the rows that are masked already. */
 #include "jobs/sql/purge/kind.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb.h"
 
 #include <text/jobs/sql/mask/schema.yaml.h>
 
@@ -62,7 +62,7 @@ static enum dr_code survey_masks(const struct dr_request *r, struct dr_store *st
     struct dr_sqldb *db = NULL;
     DR_TRY(dr_sql_purge_find_table(r, store, err));
     DR_TRY(dr_sql_purge_check_reader(r, &m->survey.is_reader, err));
-    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
+    DR_TRY(dr_request_connect(r, &db, err));
     m->survey.schema = r->database;
     m->survey.table = m->purge.table;
     m->survey.warnings = r->warnings;

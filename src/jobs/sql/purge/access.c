@@ -8,7 +8,7 @@
 #include "data/warning.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/probe.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb.h"
 #include "sql/table/table.h"
 
 enum { TABLES_MAX = 20000 };
@@ -45,7 +45,7 @@ enum dr_code dr_sql_purge_suggest_tables(const struct dr_request *r, enum dr_cod
     struct dr_sqldb *db = NULL;
     struct dr_err cause = {0};
     if ((rc != DR_NOT_FOUND && rc != DR_DENIED) || err == NULL || names.wanted == NULL ||
-        dr_sql_purge_is_sharded(r) || dr_sqldb_borrow(r->store_url, &db, &cause) != DR_OK) {
+        dr_sql_purge_is_sharded(r) || dr_request_connect(r, &db, &cause) != DR_OK) {
         return rc;
     }
     list_tables(db, r->database, rc == DR_DENIED, &names);
@@ -100,7 +100,7 @@ enum dr_code dr_sql_purge_check_reader(const struct dr_request *r, bool *is_read
     if ((!r->is_dry_run && dr_url_is_file(r->store_url)) || dr_sql_purge_is_sharded(r)) {
         return DR_OK;
     }
-    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
+    DR_TRY(dr_request_connect(r, &db, err));
     const enum dr_code rc =
         r->is_dry_run ? check_reader(r, db, is_reader_out, err) : refuse_reader_instance(db, err);
     dr_sqldb_close(db);

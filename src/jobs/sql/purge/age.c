@@ -57,7 +57,7 @@ static enum dr_code visit_one(const struct visit *v, const char *url, const char
 {
     struct dr_sql_purge *p = v->request->details;
     struct dr_sqldb *db = NULL;
-    DR_TRY(dr_sqldb_borrow(url, &db, err));
+    DR_TRY(dr_sqldb_borrow(v->request->lender, url, &db, err));
     p->age.schema = shard != NULL ? dr_sqldb_info(db)->schema : v->request->database;
     p->age.table = shard != NULL ? shard : p->table;
     const enum dr_code rc = examine(db, v, is_last, err);

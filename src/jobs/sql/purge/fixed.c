@@ -10,7 +10,7 @@
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
 #include "jobs/sql/purge/kind.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb.h"
 #include "sql/select/purge_spec.h"
 #include "sql/table/guard.h"
 #include "sql/text/sqlclock.h"
@@ -98,7 +98,7 @@ static enum dr_code make_slices(const struct dr_request *r, struct dr_sql_select
         s->made_slices = early->slices;
         s->made_rows = early->rows;
     }
-    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
+    DR_TRY(dr_request_connect(r, &db, err));
     const enum dr_code rc =
         dr_sql_selection_fix(db, s, is_early ? early->slices : r->slices, r->arena, fixed, err);
     dr_sqldb_close(db);

@@ -50,8 +50,8 @@ enum dr_code run_file_session(struct run_file *f, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(run_fix_clock(f->run, err));
-    return run_session_open(f->run->request->store_url, f->settings, f->run->clock_us, f->arena,
-                            &f->session, err);
+    return run_session_open(f->run->request->store_url, f->run->request->guards, f->settings,
+                            f->run->clock_us, f->arena, &f->session, err);
 }
 
 static void set_or_remove(json_t *settings, const char *key, json_t *value)

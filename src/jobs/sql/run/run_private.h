@@ -77,8 +77,9 @@ struct run_session {
 
 /* `settings` has what a file has set: "zone", "search_path", "database", "limit_ms" for checks,
  * "group_concat_max_len", and "ignores_keys" with the line that turned foreign keys off. Blocks. */
-enum dr_code run_session_open(const char *url, const json_t *settings, int64_t clock_us,
-                              struct dr_arena *a, struct run_session *out, struct dr_err *err);
+enum dr_code run_session_open(const char *url, const struct dr_sqldb_guards *guards,
+                              const json_t *settings, int64_t clock_us, struct dr_arena *a,
+                              struct run_session *out, struct dr_err *err);
 void run_session_close(struct run_session *s); /* accepts a closed one */
 #define dr_auto_run_session run_session_close
 /* Around statements that must not write. A limit of 0 leaves only that of the URL. */

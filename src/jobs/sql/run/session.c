@@ -5,6 +5,7 @@
 
 #include "base/words.h"
 #include "jobs/sql/run/run_private.h"
+#include "sql/db/sqldb_guards.h"
 
 enum { SECOND_US = 1000000 };
 
@@ -43,11 +44,12 @@ static void enter_mysql(struct run_session *s, const json_t *settings)
     s->reading.sql_mode = dr_sql_string(x, "SELECT @@session.sql_mode");
 }
 
-enum dr_code run_session_open(const char *url, const json_t *settings, int64_t clock_us,
-                              struct dr_arena *a, struct run_session *out, struct dr_err *err)
+enum dr_code run_session_open(const char *url, const struct dr_sqldb_guards *guards,
+                              const json_t *settings, int64_t clock_us, struct dr_arena *a,
+                              struct run_session *out, struct dr_err *err)
 {
     struct dr_sqldb *db = NULL;
-    DR_TRY(dr_sqldb_open_any(url, &db, err));
+    DR_TRY(dr_sqldb_open_guarded(url, guards, &db, err));
     struct dr_sql_moment m = {db, .named_zone = dr_json_get_text(settings, "zone"),
                               .at_us = clock_us};
     *out = (struct run_session){.x = dr_sql_script(db, a, err)};

@@ -120,7 +120,8 @@ static enum dr_code prepare(const struct run_turn *turn, const char **sql_out, j
 enum dr_code run_turn_session(const struct run_turn *turn, struct run_session *out,
                               struct dr_err *err)
 {
-    return run_session_open(turn->lease->store_url, json_object_get(turn->command, "settings"),
+    return run_session_open(turn->lease->store_url, dr_step_guards(turn->env),
+                            json_object_get(turn->command, "settings"),
                             dr_json_get_integer(turn->moment, "at_us"), turn->arena, out, err);
 }
 

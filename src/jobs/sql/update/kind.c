@@ -14,7 +14,7 @@
 #include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/options.h"
 #include "jobs/sql/update/mistake.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb.h"
 #include "sql/rows/mask.h"
 #include "sql/select/assign.h"
 #include "sql/select/purge_spec.h"
@@ -204,7 +204,7 @@ static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db, c
 static enum dr_code visit(const struct dr_request *r, const json_t *moment, struct dr_err *err)
 {
     struct dr_sqldb *db = NULL;
-    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
+    DR_TRY(dr_request_connect(r, &db, err));
     const enum dr_code rc = check_set(r, db, moment, err);
     dr_sqldb_close(db);
     return dr_sql_purge_suggest_tables(r, rc, err);

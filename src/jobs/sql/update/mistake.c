@@ -3,7 +3,7 @@
 #include "jobs/sql/update/mistake.h"
 
 #include "jobs/sql/purge/kind.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb.h"
 #include "sql/select/always.h"
 
 bool update_takes_all_by_mistake(const struct dr_request *r, const struct dr_survey *s,
@@ -13,7 +13,7 @@ bool update_takes_all_by_mistake(const struct dr_request *r, const struct dr_sur
         return false;
     }
     struct dr_sqldb *db = NULL;
-    if (dr_sqldb_borrow(r->store_url, &db, NULL) != DR_OK) {
+    if (dr_request_connect(r, &db, NULL) != DR_OK) {
         return true;
     }
     DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
