@@ -13,10 +13,10 @@ from typing import NamedTuple
 import application
 import plot
 import shapes
-from bench_shapes import KINDS, settle
+from bench_shapes import KINDS, installed, settle
 from bench_sql import OPTIONS
 from far_link import far_port  # type: ignore[import]  # bench_sql has put its folder on the path
-from sql_database import Database, why_missing  # type: ignore[import]
+from sql_database import Database  # type: ignore[import]
 
 ROWS = {"postgres": 600000, "mariadb": 300000, "mysql": 200000}
 STEADY, SATURATING = 500, 0  # transactions a second
@@ -118,10 +118,7 @@ def main() -> None:
     folder = os.path.realpath(args.dir)
     os.makedirs(folder, exist_ok=True)
     panels = {}
-    for kind in args.kind or ("postgres", "mariadb"):
-        if reason := why_missing(kind):
-            print(f"SKIP {kind}: {reason}")
-            continue
+    for kind in installed(args.kind or ("postgres", "mariadb")):
         db = Database(kind, os.path.join(folder, kind), OPTIONS[kind])
         try:
             rows = args.rows or ROWS[kind]

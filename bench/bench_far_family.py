@@ -11,9 +11,10 @@ import subprocess
 import threading
 from typing import Iterator
 
+from bench_shapes import installed
 from bench_sql import OPTIONS
 from far_link import far_port  # type: ignore[import]  # bench_sql has put its folder on the path
-from sql_database import Database, why_missing  # type: ignore[import]
+from sql_database import Database  # type: ignore[import]
 
 FAMILIES, TABLES, AWAY_MS = 1000, 24, 30
 CONTESTANTS = (("--batch-min 1000", False), ("", False), ("", True))  # options, and whether a client is at work
@@ -72,10 +73,7 @@ def main() -> None:
     parser.add_argument("--kind", action="append", choices=OPTIONS)
     args = parser.parse_args()
     os.makedirs(args.dir, exist_ok=True)
-    for kind in args.kind or ("postgres", "mariadb"):
-        if reason := why_missing(kind):
-            print(f"SKIP {kind}: {reason}")
-            continue
+    for kind in installed(args.kind or ("postgres", "mariadb")):
         db = Database(kind, os.path.join(os.path.realpath(args.dir), kind), OPTIONS[kind])
         try:
             contest(db, args)

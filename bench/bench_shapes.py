@@ -7,7 +7,7 @@ import shutil
 import statistics
 import subprocess
 import time
-from typing import Callable
+from typing import Callable, Iterable, Iterator
 
 import shapes
 from bench_sql import BATCH, OPTIONS
@@ -117,6 +117,15 @@ def measure(kind: str, args: argparse.Namespace) -> None:
         shutil.rmtree(os.path.join(folder, "data"), ignore_errors=True)
 
 
+def installed(kinds: Iterable[str]) -> Iterator[str]:
+    """Leaves out the servers that this machine lacks, and says why."""
+    for kind in kinds:
+        if reason := kind != "sqlite" and why_missing(kind):
+            print(f"SKIP {kind}: {reason}")
+        else:
+            yield kind
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("drover")
@@ -127,11 +136,8 @@ def main() -> None:
     parser.add_argument("--kind", action="append", choices=KINDS)
     parser.add_argument("--shape", action="append", choices=[shape.name for shape in shapes.SHAPES])
     args = parser.parse_args()
-    for kind in args.kind or KINDS:
-        if reason := why_missing(kind):
-            print(f"SKIP {kind}: {reason}")
-        else:
-            measure(kind, args)
+    for kind in installed(args.kind or KINDS):
+        measure(kind, args)
 
 
 if __name__ == "__main__":

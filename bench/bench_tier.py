@@ -18,9 +18,9 @@ import time
 from typing import Callable
 
 import shapes
-from bench_shapes import ROWS, run_drover, settle
+from bench_shapes import ROWS, installed, run_drover, settle
 from bench_sql import OPTIONS, SUPPORT
-from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
 
 KINDS, YEAR_SECONDS = ("postgres", "mariadb"), 365 * 86400
 PRIME = 1000003  # multiplying by it shuffles the rows
@@ -164,11 +164,8 @@ def main() -> None:
     subprocess.run([SUPPORT / "conda.sh", "install", "duckdb"], check=True)
     args.duckdb = subprocess.check_output([SUPPORT / "conda.sh", "bin", "duckdb"], text=True).strip() + "/duckdb"
     os.makedirs(args.dir, exist_ok=True)
-    for kind in args.kind or KINDS:
-        if reason := why_missing(kind):
-            print(f"SKIP {kind}: {reason}")
-        else:
-            measure(kind, args)
+    for kind in installed(args.kind or KINDS):
+        measure(kind, args)
 
 
 if __name__ == "__main__":

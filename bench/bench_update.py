@@ -14,9 +14,9 @@ import time
 from typing import Any, BinaryIO
 
 import shapes
-from bench_shapes import KINDS, ROWS, run, settle
+from bench_shapes import KINDS, ROWS, installed, run, settle
 from bench_sql import BATCH, OPTIONS
-from sql_database import Database, renew_sqlite, why_missing  # type: ignore[import]  # on the path by bench_sql
+from sql_database import Database, renew_sqlite  # type: ignore[import]  # on the path by bench_sql
 
 SET = "price = price * 100"
 # Title, condition, and the keys in a range with BATCH selected rows.
@@ -158,10 +158,7 @@ def main() -> None:
     parser.add_argument("--kind", action="append", choices=(*KINDS, "sqlite"))
     args = parser.parse_args()
     os.makedirs(args.dir, exist_ok=True)
-    for kind in args.kind or (*KINDS, "sqlite"):
-        if reason := kind != "sqlite" and why_missing(kind):
-            print(f"SKIP {kind}: {reason}")
-            continue
+    for kind in installed(args.kind or (*KINDS, "sqlite")):
         with tempfile.TemporaryDirectory(dir=os.path.realpath(args.dir)) as folder:
             os.chmod(folder, 0o755)
             measure(kind, folder, args)
