@@ -247,11 +247,6 @@ static enum dr_code answer(struct dr_call *c, const struct dr_archive_view *look
     return DR_OK;
 }
 
-static const char *get_member(const void *body, const char *name)
-{
-    return dr_json_get_text(body, name);
-}
-
 enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr r;
@@ -273,7 +268,7 @@ enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
     (void)dr_jr_string(&r, "since", false, &text);
     (void)dr_jr_string(&r, "until", false, &text);
     DR_TRY(dr_api_selection_read(&r, &s, err));
-    DR_TRY(dr_history_read_filter(get_member, c->json, "body.", dr_wall_now(), &period, err));
+    DR_TRY(dr_history_read_json_filter(c->json, "body.", dr_wall_now(), &period, err));
     s.look.from = period.from;
     s.look.upto = period.upto;
     return answer(c, &s.look, &options, &asked, err);

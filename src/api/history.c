@@ -11,11 +11,6 @@
 
 enum { TEXT_BYTES_MAX = 1023 };
 
-static const char *get_text(const void *texts, const char *name)
-{
-    return dr_json_get_text(texts, name);
-}
-
 enum dr_code dr_api_filter_read(const struct dr_call *c, struct dr_api_filter *out,
                                 struct dr_err *err)
 {
@@ -33,7 +28,7 @@ enum dr_code dr_api_filter_read(const struct dr_call *c, struct dr_api_filter *o
             (void)json_object_set_new(out->texts, names[i], json_string_nocheck(text));
         }
     }
-    return dr_history_read_filter(get_text, out->texts, "query.", dr_wall_now(), &out->filter, err);
+    return dr_history_read_json_filter(out->texts, "query.", dr_wall_now(), &out->filter, err);
 }
 
 void dr_api_filter_fini(struct dr_api_filter *f)

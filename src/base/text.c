@@ -136,21 +136,36 @@ static enum dr_code read_text(int fd, const char *name, size_t bytes_max, char *
     return rc;
 }
 
+static bool is_standard_input(const char *path)
+{
+    return strcmp(path, "-") == 0;
+}
+
 const char *dr_text_source(const char *path)
 {
-    return strcmp(path, "-") == 0 ? "standard input" : path;
+    return is_standard_input(path) ? "standard input" : path;
+}
+
+static enum dr_code open_source(const char *path, int *fd_out, struct dr_err *err)
+{
+    *fd_out = STDIN_FILENO;
+    return is_standard_input(path) ? DR_OK : dr_file_open(path, O_RDONLY, fd_out, err);
+}
+
+static void close_source(const char *path, int fd)
+{
+    if (!is_standard_input(path)) {
+        (void)close(fd);
+    }
 }
 
 enum dr_code dr_text_load(const char *path, size_t bytes_max, char **out, struct dr_err *err)
 {
     int fd = -1;
     *out = NULL;
-    if (strcmp(path, "-") == 0) {
-        return read_text(STDIN_FILENO, dr_text_source(path), bytes_max, out, err);
-    }
-    DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
-    enum dr_code rc = read_text(fd, path, bytes_max, out, err);
-    (void)close(fd);
+    DR_TRY(open_source(path, &fd, err));
+    const enum dr_code rc = read_text(fd, dr_text_source(path), bytes_max, out, err);
+    close_source(path, fd);
     return rc;
 }
 
@@ -226,18 +241,13 @@ static enum dr_code split(int fd, size_t bytes_max, struct splitting *s, struct 
 enum dr_code dr_text_load_pieces(const char *path, size_t bytes_max,
                                  const struct dr_text_pieces *pieces, struct dr_err *err)
 {
-    const bool is_standard_input = strcmp(path, "-") == 0;
     struct splitting s = {
         .name = dr_text_source(path), .pieces = pieces, .scanned = pieces->bytes_min};
-    int fd = STDIN_FILENO;
+    int fd = -1;
     assert(pieces->bytes_min % sizeof(uint32_t) == 0);
-    if (!is_standard_input) {
-        DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
-    }
+    DR_TRY(open_source(path, &fd, err));
     const enum dr_code rc = split(fd, bytes_max, &s, err);
-    if (!is_standard_input) {
-        (void)close(fd);
-    }
+    close_source(path, fd);
     dr_str_fini(&s.raw);
     return rc;
 }

@@ -188,16 +188,20 @@ enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *gi
     return DR_OK;
 }
 
+/* A list that cannot be read is the user's input, whatever the cause. */
+static enum dr_code as_input_error(enum dr_code rc)
+{
+    return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
+}
+
 enum dr_code dr_draft_load_list(const char *path, char **text_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_text_load(path, LIST_BYTES_MAX, text_out, err);
-    return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
+    return as_input_error(dr_text_load(path, LIST_BYTES_MAX, text_out, err));
 }
 
 enum dr_code dr_draft_load_long_list(const char *path, json_t **out, struct dr_err *err)
 {
-    enum dr_code rc = dr_long_text_load(path, LIST_BYTES_MAX, out, err);
-    return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
+    return as_input_error(dr_long_text_load(path, LIST_BYTES_MAX, out, err));
 }
 
 /* ---- COLUMN=VALUE ---- */

@@ -104,6 +104,17 @@ enum dr_code dr_history_read_filter(const char *(*get)(const void *arg, const ch
     return DR_OK;
 }
 
+static const char *get_member(const void *object, const char *name)
+{
+    return dr_json_get_text(object, name);
+}
+
+enum dr_code dr_history_read_json_filter(const json_t *object, const char *prefix, dr_wall_ms now,
+                                         struct dr_op_filter *out, struct dr_err *err)
+{
+    return dr_history_read_filter(get_member, object, prefix, now, out, err);
+}
+
 bool dr_history_is_filtered(const struct dr_op_filter *f)
 {
     return f->from != 0 || f->upto != 0 || f->store != NULL || f->table != NULL ||

@@ -38,6 +38,10 @@ struct dr_op_filter {
 DR_MUST enum dr_code dr_history_read_filter(const char *(*get)(const void *arg, const char *name),
                                             const void *arg, const char *prefix, dr_wall_ms now,
                                             struct dr_op_filter *out, struct dr_err *err);
+/* The same from the members of an object, into which *out then points. */
+DR_MUST enum dr_code dr_history_read_json_filter(const json_t *object, const char *prefix,
+                                                 dr_wall_ms now, struct dr_op_filter *out,
+                                                 struct dr_err *err);
 bool dr_history_is_filtered(const struct dr_op_filter *f);
 bool dr_history_has_time(const struct dr_op_filter *f, dr_wall_ms at);
 /* Whether `given`, as a person types it, names `table`. Either may lack its schema. Pure. */

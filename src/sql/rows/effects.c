@@ -68,11 +68,7 @@ bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *
 
 static bool is_itself_or_parent(const struct dr_sql_table *t, const char *name)
 {
-    bool is_related = strcasecmp(t->name, name) == 0;
-    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
-        is_related |= strcasecmp(t->foreign_key[i].parent_table, name) == 0;
-    }
-    return is_related;
+    return strcasecmp(t->name, name) == 0 || dr_sql_table_has_parent(t, name);
 }
 
 /* Deleting from a table and inserting into it again only rebuilds it. A column that is computed

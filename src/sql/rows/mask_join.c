@@ -178,7 +178,7 @@ void sql_mask_add_range_scan(struct masking *m, struct sql_list rising)
         add_subscript(m, rising, FROM_WANTED, i);
     }
     dr_str_addf(sql, " WHERE %s AND CASE WHEN %s THEN true", range, range);
-    if (span_of(rising) >= rising.count) {
+    if (has_gaps(rising)) {
         dr_str_add(sql, " AND ");
         add_subscript(m, rising, FROM_KEY, 0);
     }

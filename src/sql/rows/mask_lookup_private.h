@@ -45,6 +45,12 @@ static inline uint64_t span_of(struct sql_list rising)
            (uint64_t)first_key(rising.at[0])->i;
 }
 
+/* Whether a number between the first key and the last is not a key. */
+static inline bool has_gaps(struct sql_list rising)
+{
+    return span_of(rising) >= rising.count;
+}
+
 /* Whether a scan from the first integer key to the last meets few other rows. */
 static inline bool lie_close(struct sql_list rising)
 {

@@ -29,11 +29,6 @@ bool sql_mask_can_pick(const struct masking *m)
     return can;
 }
 
-static bool has_gaps(struct sql_list rising)
-{
-    return span_of(rising) >= rising.count;
-}
-
 /* Only in the primary key does InnoDB pass a locked row that does not match, without waiting. */
 bool sql_mask_can_pick_in_range(const struct masking *m, struct sql_list rising)
 {

@@ -124,16 +124,6 @@ static const char *find_plain_obstacle(const struct dr_sql_table *t, unsigned ev
     return NULL;
 }
 
-static bool is_parent(const struct dr_sql_table *t, const char *name)
-{
-    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
-        if (!t->foreign_key[i].is_self && strcasecmp(t->foreign_key[i].parent_table, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A table that triggers fill again, such as a search index, loses nothing. A parent that they make
  * anew has still lost its other values and children. */
 static void find_emptied(const struct dr_sql_table *t, const struct sql_triggers *all,
@@ -145,7 +135,8 @@ static void find_emptied(const struct dr_sql_table *t, const struct sql_triggers
     for (const struct sql_write *w = job->at; w < job->at + job->count; w++) {
         const bool is_refilled =
             sql_rows_does(undo, SQL_INSERTS, w->table) || sql_rows_does(job, SQL_INSERTS, w->table);
-        bool is_new = w->verb == SQL_DELETES && (!is_refilled || is_parent(t, w->table));
+        bool is_new =
+            w->verb == SQL_DELETES && (!is_refilled || dr_sql_table_has_parent(t, w->table));
         for (size_t i = 0; i < out->emptied_count; i++) {
             is_new = is_new && strcasecmp(out->emptied[i], w->table) != 0;
         }

@@ -2,6 +2,7 @@
 /* A table's columns, and lists of keys in them. For this folder and sql/age. */
 #pragma once
 
+#include "sql/db/script.h"
 #include "sql/rows/rows.h"
 #include "sql/select/select.h"
 #include "sql/text/sqltext.h"
@@ -12,6 +13,9 @@
 enum dr_code selection_find_column(const struct dr_sql_table *t, const char *key, const char *name,
                                    const struct dr_sql_column **out, struct dr_err *err);
 bool selection_leads_index(const struct dr_sql_table *t, const struct dr_sql_column *c);
+/* MariaDB and MySQL: puts the code of the last warning of the last query into the variable
+ * @drover_code. If there was none, that gets the query's ROW_COUNT, which is -1 after a SELECT. */
+void selection_read_last_warning(struct dr_sql_script *x);
 /* Begins a transaction in the zone, unless it is NULL or a transaction is open. Roll it back. */
 enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct dr_arena *a,
                                   struct dr_err *err);

@@ -67,9 +67,7 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
         rc = evaluate(x, FIRST_ROWS, err);
     }
     DR_TRY(rc);
-    /* SHOW WARNINGS would be prepared, which clears them in MySQL. */
-    dr_sql_exec(&sql, "GET DIAGNOSTICS @drover_last = NUMBER");
-    dr_sql_exec(&sql, "GET DIAGNOSTICS CONDITION @drover_last @drover_code = MYSQL_ERRNO");
+    selection_read_last_warning(&sql);
     const bool has_failed_conversion =
         dr_sql_number(&sql, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)") != 0;
     if (!has_failed_conversion) {

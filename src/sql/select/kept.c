@@ -20,6 +20,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "sql/db/script.h"
+#include "sql/select/columns.h"
 #include "sql/select/purge_spec.h"
 #include "sql/select/select_private.h"
 #include "sql/text/sqlscan.h"
@@ -355,8 +356,7 @@ enum dr_code selection_kept_check(const struct selection_kept *k, struct dr_err 
     if (k->value_count == 0 || x.dialect != DR_SQL_MARIADB) {
         return DR_OK;
     }
-    dr_sql_exec(&x, "GET DIAGNOSTICS @drover_last = NUMBER, @drover_code = ROW_COUNT");
-    dr_sql_exec(&x, "GET DIAGNOSTICS CONDITION @drover_last @drover_code = MYSQL_ERRNO");
+    selection_read_last_warning(&x);
     const int64_t code = dr_sql_number(&x, "SELECT @drover_code FROM DUAL WHERE @drover_code IN "
                                            "(1260, 1292, 1365, 1411) AND @@global.sql_mode LIKE "
                                            "'%%STRICT%%'");

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes a table from the catalog. Runs on the thread of the connection. */
+#include <strings.h>
+
 #include <text/sql/table/catalog/postgres_restrictions.sql.h>
 #include <text/sql/table/catalog/timescale_table.sql.h>
 
@@ -131,4 +133,14 @@ void dr_sql_table_destroy(struct dr_sql_table *t)
     if (t != NULL) {
         dr_arena_destroy(t->arena);
     }
+}
+
+bool dr_sql_table_has_parent(const struct dr_sql_table *t, const char *name)
+{
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        if (!t->foreign_key[i].is_self && strcasecmp(t->foreign_key[i].parent_table, name) == 0) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -251,6 +251,8 @@ const char *dr_sql_table_zone(const struct dr_sqldb *db, const struct dr_sql_tab
 /* The same for a statement with this text. MariaDB would take an instant in it for local time. */
 const char *dr_sql_table_zone_for(const struct dr_sqldb *db, const struct dr_sql_table *t,
                                   unsigned events, const char *text);
+/* Whether a foreign key of `t` refers to another table of that name, in any schema. */
+bool dr_sql_table_has_parent(const struct dr_sql_table *t, const char *name);
 bool dr_sql_table_fires_users(const struct dr_sql_table *t, unsigned events); /* not drover's */
 const char *dr_sql_action_name(enum dr_sql_action action); /* "cascade", "set null"... */
 

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "archive/rows/cell.h"
+#include "base/json_form.h"
 #include "base/words.h"
 #include "engine/privacy/subject/store.h"
 #include "engine/privacy/tombstones/item_private.h"
@@ -192,17 +193,11 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
 static json_t *parse_column(struct erasure_item *item, const char *name)
 {
     uint32_t column = 0;
-    json_error_t error;
     const struct dr_value *v = erasure_item_column(item, name, &column);
     if (v == NULL || v->type != DR_V_TEXT) {
         return NULL;
     }
-    json_t *value = json_loadb(v->data, v->len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
-    if (value == NULL && json_error_code(&error) == json_error_numeric_overflow) {
-        value = json_loadb(v->data, v->len,
-                           JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
-    }
-    return value;
+    return dr_json_of_span((struct dr_json_span){v->data, v->len});
 }
 
 /* The path begins with a JSON column. */

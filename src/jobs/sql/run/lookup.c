@@ -238,17 +238,6 @@ static const char *list_partners(struct rewriting *r, struct terms *terms, const
 
 /* ---- values ---- */
 
-static bool reads_own_table(const struct rewriting *r)
-{
-    DR_NODE_ALL (n, r->syntax->root) {
-        if (n->kind == DR_NODE_TABLE && n != r->part->target &&
-            dr_syntax_is_named(r->syntax, n->name, r->part->table)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Whether the partners are found by the column that an assignment sets. */
 static bool finds_partners(const struct rewriting *r, const struct terms *terms,
                            const struct dr_node *assignment)
@@ -294,7 +283,7 @@ static bool write_assignment(struct rewriting *r, const struct dr_node *assignme
     }
     (void)json_array_append_new(r->job->values, json_string(value));
     /* MySQL reads the table that it changes only through a derived table. */
-    if (r->statement->reader->reading.is_mysql && reads_own_table(r)) {
+    if (r->statement->reader->reading.is_mysql && rewrite_reads_own_table(r, r->syntax->root)) {
         const char *name = dr_syntax_name(r->syntax, column->name);
         value = dr_sql_keep_digits(r->syntax, given, dr_sql_table_column(r->table, name), value);
         value = FORMAT(r, "(SELECT v FROM (SELECT %s v FROM %s LIMIT 1) d)", value, partners);

@@ -160,16 +160,6 @@ static bool reads_earlier(const struct rewriting *r, size_t i)
     return is_read;
 }
 
-static bool has_own_table(const struct rewriting *r, const struct dr_node *top)
-{
-    DR_NODE_ALL (n, top) {
-        if (n->kind == DR_NODE_TABLE && dr_syntax_is_named(r->syntax, n->name, r->part->table)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Whether a value of SQLite may see rows that the statement has changed. With FROM, and for a
  * subquery that does not depend on the row, SQLite computes all beforehand. */
 static bool sees_own_changes(const struct rewriting *r)
@@ -190,7 +180,7 @@ static bool sees_own_changes(const struct rewriting *r)
         }
     }
     const struct dr_node *with = dr_node_child(r->syntax->root, DR_NODE_WITH);
-    return depends_on_row && (has_own_table(r, set) || has_own_table(r, with));
+    return depends_on_row && (rewrite_reads_own_table(r, set) || rewrite_reads_own_table(r, with));
 }
 
 /* A subquery for the row's new value in the copy on which the statement was replayed. */

@@ -32,6 +32,17 @@ const char *rewrite_text(const struct rewriting *r, const struct dr_node *n)
     return statement_join(r->syntax, r->renamed, n->from, n->upto);
 }
 
+bool rewrite_reads_own_table(const struct rewriting *r, const struct dr_node *top)
+{
+    DR_NODE_ALL (n, top) {
+        if (n->kind == DR_NODE_TABLE && n != r->part->target &&
+            dr_syntax_is_named(r->syntax, n->name, r->part->table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *rewrite_clause(const struct rewriting *r, const char *const *text, const char *before,
                            const struct dr_node *n)
 {

@@ -49,6 +49,8 @@ const char *rewrite_text(const struct rewriting *r, const struct dr_node *n); /*
 /* `before`, and then the node from these tokens; or "" if `n` is NULL. */
 const char *rewrite_clause(const struct rewriting *r, const char *const *text, const char *before,
                            const struct dr_node *n);
+/* Whether `top`, which may be NULL, names the changed table anywhere but as the target. */
+bool rewrite_reads_own_table(const struct rewriting *r, const struct dr_node *top);
 /* The expressions between the outer ANDs of a WHERE or ON, which may be NULL. */
 struct dr_nodes rewrite_terms_of(const struct rewriting *r, const struct dr_node *clause);
 /* Whether the node is that name in an expression, without a qualifier. */
