@@ -93,14 +93,13 @@ static bool is_on_sql_table(const struct dr_request *r)
     return r->kind->needs_spec && r->kind->runner == NULL && is_on_sql_server(r);
 }
 
-/* Opens p->session, and makes its store obey the legal holds. Sets the request's `lender` and
- * `guards`, which dr_job_plan clears. */
+/* Opens p->session, and makes its store obey the legal holds. Sets the request's `lender`,
+ * which dr_job_plan clears. */
 static enum dr_code open_session(const struct dr_context *context, struct dr_prepared *p,
                                  struct dr_err *err)
 {
     struct dr_request *r = p->request;
     DR_TRY(dr_session_open(context, r->kind->runner, r->store_url, &p->session, err));
-    r->guards = dr_store_guards(p->session.store);
     if (r->kind->policy.table_key != NULL && r->kind->has_own_database) {
         r->lender = dr_store_connection(p->session.store);
     }
@@ -297,6 +296,7 @@ static enum dr_code locate(const struct dr_job_rules *rules, const struct dr_con
     struct dr_request *made = NULL;
     DR_TRY(dr_request_parse(given->json, "job", &made, err));
     made->planned_at = given->planned_at;
+    made->guards = given->guards;
     made->is_dry_run = given->is_dry_run;
     made->assumes_consent = given->assumes_consent;
     dr_warnings_add_all(made->warnings, given->warnings);
@@ -412,6 +412,7 @@ enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_conte
                          struct dr_prepared *p, enum dr_error_source *error_source_out,
                          struct dr_err *err)
 {
+    p->request->guards = context != NULL ? context->guards : NULL;
     enum dr_code rc = survey_and_plan(rules, context, p, error_source_out, err);
     p->request->lender = NULL;
     p->request->guards = NULL;

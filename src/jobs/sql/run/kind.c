@@ -20,7 +20,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     struct dr_sqldb *db = NULL;
     DR_AUTO(json) json_t *changed = json_object();
     DR_AUTO(json) json_t *set = json_object();
-    DR_TRY(dr_sqldb_open_any(r->store_url, &db, err));
+    DR_TRY(dr_request_connect(r, &db, err));
     const struct dr_sqldb_info *info = dr_sqldb_info(db);
     *run = (struct run){
         .request = r,
