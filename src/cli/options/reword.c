@@ -72,13 +72,15 @@ static const char *reword_location(const struct dr_command *command, const char 
     return at + length;
 }
 
+/* After these, a quoted word is a key of the job and not a name of the user's. */
+static const char *const advice_words[] = {" with ", " without ", " set ",       " Set ",  " use ",
+                                           " give ", " add ",     " leave out ", " needs "};
+
 static bool follows_advice(const char *text, const char *at)
 {
-    static const char *const words[] = {" with ", " without ", " set ",       " Set ",  " use ",
-                                        " give ", " add ",     " leave out ", " needs "};
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        const size_t length = strlen(words[i]);
-        if ((size_t)(at - text) >= length && strncmp(at - length, words[i], length) == 0) {
+    for (size_t i = 0; i < sizeof advice_words / sizeof advice_words[0]; i++) {
+        const size_t length = strlen(advice_words[i]);
+        if ((size_t)(at - text) >= length && strncmp(at - length, advice_words[i], length) == 0) {
             return true;
         }
     }
@@ -88,7 +90,12 @@ static bool follows_advice(const char *text, const char *at)
 /* Writes a JSON string, or a list of strings, as an option's value. Returns the rest. */
 static const char *reword_value(const char *at, struct dr_str *out)
 {
-    const char *end = *at == '"' ? strchr(at + 1, '"') : *at == '[' ? strchr(at, ']') : NULL;
+    const char *end = NULL;
+    if (*at == '"') {
+        end = strchr(at + 1, '"');
+    } else if (*at == '[') {
+        end = strchr(at, ']');
+    }
     dr_str_addc(out, ' ');
     if (end == NULL || (*at == '"' && memchr(at, ' ', (size_t)(end - at)) != NULL)) {
         return at;
@@ -114,8 +121,9 @@ static const char *reword_key(const struct dr_command *command, const char *text
     const bool is_set = o->type == DR_OPT_FLAG && skip(&at, ": true");
     const bool has_value =
         o->type != DR_OPT_FLAG && dr_starts_with(at, ": ") && strspn(at + 2, "\"[0123456789") > 0;
-    if (!is_set && !has_value && memchr(quote + 1, '_', length) == NULL &&
-        !follows_advice(text, quote)) {
+    const bool has_underscore = memchr(quote + 1, '_', length) != NULL;
+    const bool is_marked = is_set || has_value || has_underscore || follows_advice(text, quote);
+    if (!is_marked) {
         return NULL;
     }
     dr_str_addf(out, "--%s", dr_option_shown(o));

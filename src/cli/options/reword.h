@@ -7,8 +7,14 @@
  *     "mode": "drop"                 --mode drop
  *     raise "max_items"              raise --max-items
  *
- * A quoted key without a value or an underscore could be the user's column, so it changes only
- * after a word such as "with". */
+ * It works on finished text, because warnings, refusals and a daemon's errors arrive as plain JSON
+ * strings, and the API must show the keys. So whoever writes a message marks a key by its form:
+ *
+ * - as the subject, at the start: `job.KEY`, `job: tuning.KEY` or `tune.KEY`;
+ * - in double quotes with its value: `"KEY": true`, `"KEY": "drop"`, `"KEY": 5`, `"KEY": ["a"]`;
+ * - in double quotes alone, if it has an underscore;
+ * - in double quotes alone, directly after one of the advice_words of reword.c, such as "with".
+ *   Anywhere else, a quoted word such as "key" could be the user's column, and stays. */
 #pragma once
 
 #include <stddef.h>

@@ -1,8 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Makes suggested commands fit to paste. An operation's number or a policy's name means something
  * else in another data folder or daemon, so a suggested command gets the options that have chosen
- * them. It works on finished text, to cover what the engine and a daemon say too, and recognises a
- * command by the command table. Set up by the main thread. */
+ * them. Set up by the main thread.
+ *
+ * It works on finished text, to cover what a daemon says and what the state has stored. Text is a
+ * suggestion if it has "drover ", a name from the command table, the words that this command needs,
+ * and some option if the command requires one. Anything less only mentions the command. These stay
+ * as they are:
+ *
+ * - a command that needs no data folder, such as drover help;
+ * - the holder of a lock, "drover run (pid 7)", as another process has written it;
+ * - standard output, which may have rows, unless the command has prints_advice. In a plan, only the
+ *   lines that begin with "warning" are completed. */
 #include <string.h>
 
 #include "base/secret.h"
