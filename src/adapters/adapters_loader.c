@@ -18,7 +18,7 @@ static _Thread_local struct dr_err load_failure;
 static enum dr_code refuse_store(const char *url, void **impl_out, struct dr_err *err)
 {
     *impl_out = NULL;
-    return dr_fail(err, DR_UNSUPPORTED, "%s", load_failure.msg);
+    return dr_fail_as(err, DR_UNSUPPORTED, &load_failure);
 }
 
 static enum dr_code refuse_connection(const char *url, void **impl_out, struct dr_sqldb_info *info,

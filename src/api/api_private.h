@@ -270,7 +270,8 @@ const struct dr_route *dr_rest_route_at(uint32_t n);
 /* {"status": {"error": text}, "time": seconds} with this HTTP status. */
 void dr_rest_fail(struct dr_call *c, unsigned status, const char *text);
 /* The same for what fails before a handler runs; puts the text's class in front of it. */
-void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, const char *message);
+void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, const char *message,
+                        const struct dr_err_place *place);
 /* The envelope as text, its time to the microsecond (the key is taken out of `reply`); NULL if a
  * text is not UTF-8. */
 char *dr_rest_text(json_t *reply, bool has_numeric_ids);

@@ -72,18 +72,18 @@ void dr_rest_fail_absent(struct dr_call *c)
 
 /* Failures from the HTTP layer and from a lack of memory; those of the cluster have their class
  * already. */
-void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, const char *message)
+void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, const char *message,
+                        const struct dr_err_place *place)
 {
     char text[DR_ERR_BYTES];
     const char *prefix = "";
-    const char *body = "body: ";
     if (status == MHD_HTTP_FORBIDDEN) {
         prefix = "Forbidden: ";
     } else if (status == MHD_HTTP_NOT_FOUND) {
         prefix = "Not found: ";
-    } else if (status == MHD_HTTP_BAD_REQUEST && dr_starts_with(message, "body")) {
+    } else if (status == MHD_HTTP_BAD_REQUEST && dr_starts_with(place->subject, "body")) {
         prefix = "Format error in JSON body: ";
-        message += strncmp(message, body, strlen(body)) == 0 ? strlen(body) : 0;
+        message += strcmp(place->subject, "body") == 0 ? strlen("body: ") : 0;
     } else if (status == MHD_HTTP_BAD_REQUEST) {
         prefix = "Bad request: ";
     } else if (status >= MHD_HTTP_INTERNAL_SERVER_ERROR && strcmp(code, "BUSY") != 0) {

@@ -83,63 +83,36 @@ unsigned dr_api_status_of(enum dr_code code, enum dr_error_source error_source)
     return MHD_HTTP_INTERNAL_SERVER_ERROR;
 }
 
-/* The X of `unknown key "X"` and `key "X" is missing`, 0 characters for anything else. */
-static const char *quoted_key(const char *what, size_t *length_out)
-{
-    static const char *const leads[] = {"unknown key \"", "key \""};
-    for (size_t i = 0; i < sizeof leads / sizeof leads[0]; i++) {
-        size_t lead = strlen(leads[i]);
-        if (strncmp(what, leads[i], lead) == 0) {
-            *length_out = strcspn(what + lead, "\"");
-            return what + lead;
-        }
-    }
-    *length_out = 0;
-    return what;
-}
-
-/* "job.applications[2]" of "job.applications[2]: must be a text"; "" when no field is named. */
-static void field_of(const char *message, char *buf, size_t buf_bytes)
+/* The field of the request that an error is about: "applications[2]" for the subject
+ * "job.applications[2]". "" when the error is about something else. */
+static void name_field(const struct dr_err_place *place, char *buf, size_t buf_bytes)
 {
     static const char *const roots[] = {"body", "job", "query"};
-    static const char path_letters[] = "abcdefghijklmnopqrstuvwxyz_.[]0123456789";
+    const char *path = NULL;
+    for (size_t i = 0; path == NULL && i < sizeof roots / sizeof roots[0]; i++) {
+        path = dr_err_path_below(place, roots[i]);
+    }
     buf[0] = '\0';
-    for (size_t i = 0; i < sizeof roots / sizeof roots[0]; i++) {
-        size_t key = 0;
-        size_t root = strlen(roots[i]);
-        const char *path = message + root;
-        if (strncmp(message, roots[i], root) != 0 || (*path != '.' && *path != ':')) {
-            continue;
-        }
-        path += *path == '.' ? 1 : 0;
-        size_t length = strcspn(path, ": ");
-        if (path[length] != ':' || path[length + 1] != ' ') {
-            return; /* the place of a mistake in the JSON's form: "body:3:7: ..." */
-        }
-        const char *what = path + length + 2;
-        const char *name = quoted_key(what, &key);
-        if (length == 0 && key == 0) { /* "job: tuning.rate: ..." */
-            length = strspn(what, path_letters);
-            path = what;
-            length = what[length] == ':' ? length : 0;
-        }
-        (void)snprintf(buf, buf_bytes, "%.*s%s%.*s", (int)length, path,
-                       length > 0 && key > 0 ? "." : "", (int)key, name);
+    if (path == NULL || strpbrk(path, ": ") != NULL) {
         return;
     }
+    const char *dot = path[0] != '\0' && place->member[0] != '\0' ? "." : "";
+    DR_AUTO(free) char *field = dr_asprintf("%s%s%s", path, dot, place->member);
+    dr_copy_text(buf, buf_bytes, field);
 }
 
-void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const char *message)
+static void fail_at(struct dr_call *c, unsigned status, const char *code, const char *message,
+                    const struct dr_err_place *place)
 {
     char field[API_FIELD_BYTES] = "";
     char shown[DR_ERR_BYTES];
     message = dr_secret_hide(message, strlen(message), shown, sizeof shown);
     if (c->is_catalog) {
-        dr_rest_fail_early(c, status, code, message);
+        dr_rest_fail_early(c, status, code, message, place);
         return;
     }
     if (status == MHD_HTTP_BAD_REQUEST) {
-        field_of(message, field, sizeof field);
+        name_field(place, field, sizeof field);
     }
     json_t *error = json_pack("{s:s, s:s}", "code", code, "message", message);
     if (error == NULL) { /* the message may quote a name that is not UTF-8 */
@@ -157,6 +130,12 @@ void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const ch
     c->content_type = NULL;
 }
 
+void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const char *message)
+{
+    static const struct dr_err_place nowhere;
+    fail_at(c, status, code, message, &nowhere);
+}
+
 void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err *err)
 {
     unsigned status = dr_api_status_of(code, c->error_source);
@@ -168,8 +147,8 @@ void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err 
     if (c->has_rows && dr_redact_reveal(&whole) && dr_api_audit(c, 0, line, &ignored) == DR_OK) {
         err = &whole;
     }
-    dr_call_fail(c, status, dr_code_name(code),
-                 err->msg[0] != '\0' ? err->msg : dr_code_text(code));
+    const char *message = err->msg[0] != '\0' ? err->msg : dr_code_text(code);
+    fail_at(c, status, dr_code_name(code), message, &err->place);
 }
 
 /* Not const only because the library's parameter is not; nobody writes to it. */

@@ -9,7 +9,6 @@
 #include "api/rest_private.h"
 #include "base/cost.h"
 #include "base/mem.h"
-#include "base/redact.h"
 #include "base/yaml.h"
 #include "management/access/access.h"
 
@@ -222,7 +221,7 @@ static bool check_body_headers(struct dr_call *c)
 
 static bool check_query(struct dr_call *c)
 {
-    char message[API_TEXT_BYTES];
+    struct dr_err err = {0};
     struct query_check q = {.route = c->route};
     if (c->route->is_catalog) {
         return true; /* Qdrant ignores unknown parameters */
@@ -231,8 +230,8 @@ static bool check_query(struct dr_call *c)
     if (q.unknown[0] == '\0') {
         return true;
     }
-    (void)snprintf(message, sizeof message, "query.%s: there is no such parameter", q.unknown);
-    dr_call_fail(c, MHD_HTTP_BAD_REQUEST, "INPUT", message);
+    (void)dr_fail(&err, DR_INPUT, "query.%s: there is no such parameter", q.unknown);
+    dr_call_fail_err(c, DR_INPUT, &err);
     return false;
 }
 
@@ -401,7 +400,6 @@ static enum MHD_Result answer(struct dr_call *c)
     }
     c->status = MHD_HTTP_OK;
     c->error_source = DR_AT_NOTHING;
-    (void)dr_redact_reveal(NULL); /* forgets the connection's previous request */
     const enum dr_code rc = run_route(c, &err);
     dr_api_release_key(c);
     if (rc != DR_OK) {

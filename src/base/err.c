@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "base/str.h"
+#include "base/words.h"
 
 static const struct {
     const char *name;
@@ -79,6 +81,13 @@ enum dr_retry dr_code_retry(enum dr_code code)
     return codes[code].retry;
 }
 
+static void clear_place(struct dr_err_place *place)
+{
+    place->subject[0] = '\0';
+    place->member[0] = '\0';
+    place->line = 0;
+}
+
 void dr_err_clear(struct dr_err *err)
 {
     if (err == NULL) {
@@ -87,6 +96,35 @@ void dr_err_clear(struct dr_err *err)
     err->code = DR_OK;
     err->consent = 0;
     err->msg[0] = '\0';
+    err->withheld.text[0] = '\0';
+    clear_place(&err->place);
+}
+
+/* Formats the first `fmt_bytes` of `fmt` as the subject, unless they are a phrase. */
+DR_PRINTF(2, 0)
+static void format_subject(struct dr_err_place *place, const char *fmt, size_t fmt_bytes,
+                           va_list args)
+{
+    char head[DR_ERR_SUBJECT_BYTES];
+    if (fmt_bytes >= sizeof head || memchr(fmt, ' ', fmt_bytes) != NULL) {
+        return;
+    }
+    memcpy(head, fmt, fmt_bytes);
+    head[fmt_bytes] = '\0';
+    (void)dr_secret_vformat(place->subject, sizeof place->subject, head, args);
+}
+
+/* Makes an error that has a message and perhaps a subject. Callers copy it to `err` afterwards,
+ * because an argument may be the old message of that same `err`. */
+DR_PRINTF(3, 0)
+static void make_error(struct dr_err *made, enum dr_code code, const char *fmt, va_list args)
+{
+    *made = (struct dr_err){.code = code};
+    (void)dr_secret_vformat(made->msg, sizeof made->msg, fmt, args);
+    const char *colon = strstr(fmt, ": ");
+    if (colon != NULL) {
+        format_subject(&made->place, fmt, (size_t)(colon - fmt), args);
+    }
 }
 
 enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...)
@@ -96,15 +134,53 @@ enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...
         return code;
     }
 
-    /* Uses a temporary buffer, because an argument may be the old message of the same `err`. */
-    char text[DR_ERR_BYTES];
+    struct dr_err made;
     va_list args;
     va_start(args, fmt);
-    (void)dr_secret_vformat(text, sizeof text, fmt, args);
+    make_error(&made, code, fmt, args);
     va_end(args);
-    err->code = code;
-    err->consent = 0;
-    memcpy(err->msg, text, sizeof text);
+    *err = made;
+    return code;
+}
+
+enum dr_code dr_fail_from(struct dr_err *err, enum dr_code code, const struct dr_err *cause,
+                          const char *fmt, ...)
+{
+    assert(code != DR_OK);
+    if (err == NULL) {
+        return code;
+    }
+
+    struct dr_err made;
+    va_list args;
+    va_start(args, fmt);
+    make_error(&made, code, fmt, args);
+    const bool begins_with_cause =
+        dr_starts_with(fmt, "%s") && va_arg(args, const char *) == cause->msg;
+    va_end(args);
+    if (begins_with_cause) {
+        made.place = cause->place;
+    }
+    made.withheld = cause->withheld;
+    *err = made;
+    return code;
+}
+
+enum dr_code dr_fail_as(struct dr_err *err, enum dr_code code, const struct dr_err *cause)
+{
+    return dr_fail_from(err, code, cause, "%s", cause->msg);
+}
+
+enum dr_code dr_fail_below(struct dr_err *err, enum dr_code code, const char *path,
+                           const struct dr_err *cause)
+{
+    const struct dr_err_place inner = cause->place;
+    (void)dr_fail_from(err, code, cause, "%s.%s", path, cause->msg);
+    if (err != NULL && inner.subject[0] != '\0') {
+        char subject[2 * DR_ERR_SUBJECT_BYTES];
+        (void)snprintf(subject, sizeof subject, "%s.%s", path, inner.subject);
+        dr_copy_text(err->place.subject, sizeof err->place.subject, subject);
+    }
     return code;
 }
 
@@ -115,9 +191,12 @@ void dr_wrap(struct dr_err *err, const char *fmt, ...)
     }
 
     char text[DR_ERR_BYTES];
+    struct dr_err_place place = {0};
+    const char *colon = strstr(fmt, ": ");
     va_list args;
     va_start(args, fmt);
     const size_t used = dr_secret_vformat(text, sizeof text, fmt, args);
+    format_subject(&place, fmt, colon != NULL ? (size_t)(colon - fmt) : strlen(fmt), args);
     va_end(args);
     if (err->msg[0] != '\0') {
         /* A long chain loses its tail, not its head: the head says what the user asked for. */
@@ -126,6 +205,48 @@ void dr_wrap(struct dr_err *err, const char *fmt, ...)
         }
     }
     memcpy(err->msg, text, sizeof text);
+    err->place = place;
+}
+
+void dr_wrap_document(struct dr_err *err, const char *document)
+{
+    static const char path_letters[] = "abcdefghijklmnopqrstuvwxyz_.[]0123456789";
+    if (err == NULL || err->code == DR_OK) {
+        return;
+    }
+    const struct dr_err_place inner = err->place;
+    dr_wrap(err, "%s", document);
+    if (inner.subject[strspn(inner.subject, path_letters)] == '\0') {
+        (void)dr_at_member(err, inner.subject, err->code);
+    }
+}
+
+enum dr_code dr_at_line(struct dr_err *err, unsigned line, enum dr_code code)
+{
+    if (err != NULL) {
+        err->place.line = line;
+    }
+    return code;
+}
+
+enum dr_code dr_at_member(struct dr_err *err, const char *member, enum dr_code code)
+{
+    if (err != NULL) {
+        dr_copy_text(err->place.member, sizeof err->place.member, member);
+    }
+    return code;
+}
+
+const char *dr_err_path_below(const struct dr_err_place *place, const char *root)
+{
+    if (!dr_starts_with(place->subject, root)) {
+        return NULL;
+    }
+    const char *rest = place->subject + strlen(root);
+    if (*rest == '.') {
+        return rest + 1;
+    }
+    return *rest == '\0' ? rest : NULL;
 }
 
 void dr_note_nomem(struct dr_err *err)

@@ -58,12 +58,31 @@ enum dr_code {
         }                                                                                          \
     } while (0)
 
-enum { DR_ERR_BYTES = 1024 };
+enum { DR_ERR_BYTES = 1024, DR_ERR_SUBJECT_BYTES = 144, DR_ERR_MEMBER_BYTES = 128 };
+
+/* Where the mistake is, for code that must not read the message. Unknown parts are "" or 0. */
+struct dr_err_place {
+    /* What the message is about, such as "job.keys[2]" or a file. A format names it by beginning
+     * with it: dr_fail(err, DR_INPUT, "%s.keys[%zu]: must not be null", path, i). It ends at the
+     * format's first ": ", and a format with a space before that has no subject. */
+    char subject[DR_ERR_SUBJECT_BYTES];
+    char member[DR_ERR_MEMBER_BYTES]; /* within the subject, such as a missing or unknown key */
+    unsigned line;                    /* of the file that the message begins with, from 1 */
+};
+
+/* The text for which the message has a placeholder. It may quote rows, so only dr_redact_reveal
+ * shows it. Never log, store or send a struct dr_err as a whole. */
+struct dr_err_withheld {
+    char text[DR_ERR_BYTES]; /* "" if there is none */
+    int thread_id;           /* of the thread that withheld it */
+};
 
 struct dr_err {
     enum dr_code code;
     char msg[DR_ERR_BYTES]; /* always NUL-terminated; "" when code is DR_OK */
     unsigned consent;       /* the option that lifts this refusal (data/consent.h), or 0 */
+    struct dr_err_place place;
+    struct dr_err_withheld withheld;
 };
 
 const char *dr_code_name(enum dr_code code); /* "REFUSED" */
@@ -78,8 +97,35 @@ void dr_err_clear(struct dr_err *err);
 /* Sets code and message, and returns the code. `err` may be NULL. */
 enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
 
-/* Puts "prefix: " before the message, so that it reads from general to specific. */
+/* Fails with the message, the place and the withheld text of `cause`, but without its consent. */
+enum dr_code dr_fail_as(struct dr_err *err, enum dr_code code, const struct dr_err *cause);
+
+/* Like dr_fail, for a message that has cause->msg as an argument. Keeps the cause's withheld text,
+ * and also its place if its message comes first. `cause` may be `err`. */
+enum dr_code dr_fail_from(struct dr_err *err, enum dr_code code, const struct dr_err *cause,
+                          const char *fmt, ...) DR_PRINTF(4, 5);
+
+/* Like dr_fail_as, but puts "path." before the subject: "set: ..." becomes "job.set: ...". */
+enum dr_code dr_fail_below(struct dr_err *err, enum dr_code code, const char *path,
+                           const struct dr_err *cause);
+
+/* Puts "prefix: " before the message, so that it reads from general to specific. The place becomes
+ * that of the prefix. */
 void dr_wrap(struct dr_err *err, const char *fmt, ...) DR_PRINTF(2, 3);
+
+/* Like dr_wrap, for an error in a part of `document`, as in "job: tuning.rate: expected ...". The
+ * old subject becomes the member, unless it has other characters than drover's own keys have. */
+void dr_wrap_document(struct dr_err *err, const char *document);
+
+/* These add to the place of the error that has just been set, and return `code`:
+ *
+ *     return dr_at_line(err, line, dr_fail(err, DR_INPUT, "%s:%u: too deep", name, line)); */
+enum dr_code dr_at_line(struct dr_err *err, unsigned line, enum dr_code code);
+enum dr_code dr_at_member(struct dr_err *err, const char *member, enum dr_code code);
+
+/* The subject below `root`: "keys[2]" for "job.keys[2]" and "job", and "" for "job" itself. NULL if
+ * the subject is something else. */
+const char *dr_err_path_below(const struct dr_err_place *place, const char *root);
 
 /* For a library or a dr_try_* function that had no memory. Inline, so that compilers and analysers
  * see what it returns. */

@@ -49,8 +49,9 @@ static enum dr_code check_depth(const char *name, const char *text, size_t bytes
         } else if (c == '{' || c == '[') {
             depth++;
             if (depth > DR_JSON_DEPTH_MAX) {
-                return dr_fail(err, DR_INPUT, "%s:%u:%zu: nested deeper than %d levels", name, line,
-                               i - line_start + 1, DR_JSON_DEPTH_MAX);
+                return dr_at_line(err, line,
+                                  dr_fail(err, DR_INPUT, "%s:%u:%zu: nested deeper than %d levels",
+                                          name, line, i - line_start + 1, DR_JSON_DEPTH_MAX));
             }
         } else if ((c == '}' || c == ']') && depth > 0) {
             depth--;
@@ -130,8 +131,9 @@ enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes
             *at = ' ';
         }
     }
-    return dr_fail(err, DR_INPUT, "%s:%d:%d: %s%s", name, error.line, error.column, error.text,
-                   cause);
+    (void)dr_fail(err, DR_INPUT, "%s:%d:%d: %s%s", name, error.line, error.column, error.text,
+                  cause);
+    return dr_at_line(err, error.line > 0 ? (unsigned)error.line : 0, DR_INPUT);
 }
 
 enum dr_code dr_json_parse_saved(const char *name, const char *data, size_t bytes, size_t bytes_max,
@@ -325,10 +327,12 @@ static void refuse_missing(struct dr_jr *r, const char *key)
             char shown[SHOWN_BYTES];
             r->rc = dr_fail(r->err, DR_INPUT, "%s: unknown key \"%s\" (did you mean \"%s\"?)",
                             r->path, dr_json_show(other, shown, sizeof shown), key);
+            (void)dr_at_member(r->err, shown, r->rc);
             return;
         }
     }
     r->rc = dr_fail(r->err, DR_INPUT, "%s: key \"%s\" is missing", r->path, key);
+    (void)dr_at_member(r->err, key, r->rc);
 }
 
 /* Note the key as known and look it up; NULL when absent or when a mistake was made before. */
@@ -662,7 +666,7 @@ enum dr_code dr_jr_finish(struct dr_jr *r)
             r->rc = dr_fail(r->err, DR_INPUT, "%s: unknown key \"%s\" (known: %s)", r->path, shown,
                             known);
         }
-        break;
+        return dr_at_member(r->err, shown, r->rc);
     }
     return r->rc;
 }

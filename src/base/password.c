@@ -188,7 +188,7 @@ static enum dr_code read_source(struct source *s, const json_t *store, const cha
         const char *key = is_file ? "password_file" : "password_command";
         const enum dr_code code = s->failure.code == DR_STOPPED ? DR_STOPPED : DR_INPUT;
         failed_at = dr_mono_now();
-        return dr_fail(err, code, "%s: %s: %s", s->label, key, s->failure.msg);
+        return dr_fail_from(err, code, &s->failure, "%s: %s: %s", s->label, key, s->failure.msg);
     }
     if (s->login.user != NULL) {
         user = s->login.user;

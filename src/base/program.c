@@ -276,7 +276,7 @@ static void quote_errors(const struct child *c, const json_t *words, struct dr_e
     const char *lines = skipped > 0 ? strchrnul(errors, '\n') : errors;
     DR_AUTO(free) char *complaint = dr_complaint_clean(lines, output, words, environ);
     if (complaint[0] != '\0') {
-        (void)dr_fail(err, err->code, "%s: %s", err->msg, complaint);
+        (void)dr_fail_from(err, err->code, err, "%s: %s", err->msg, complaint);
     }
 }
 

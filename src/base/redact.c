@@ -3,12 +3,13 @@
 #include "base/redact.h"
 
 #include <stdatomic.h>
-#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
+
+#include "base/str.h"
 
 static const char placeholder[] = "[withheld: may quote rows]";
 static atomic_bool is_redacting;
-static _Thread_local char withheld[DR_ERR_BYTES];
 
 void dr_redact_begin(void)
 {
@@ -20,19 +21,55 @@ const char *dr_redact(const char *text)
     if (!atomic_load(&is_redacting) || text == NULL || text[0] == '\0') {
         return text == NULL ? "" : text;
     }
-    (void)snprintf(withheld, sizeof withheld, "%s", text);
     return placeholder;
+}
+
+static bool has_placeholder(const struct dr_err *err)
+{
+    return err != NULL && strstr(err->msg, placeholder) != NULL;
+}
+
+static bool has_text(const struct dr_err_withheld *withheld)
+{
+    return withheld != NULL && withheld->text[0] != '\0';
+}
+
+enum dr_code dr_withhold(struct dr_err *err, const char *text, enum dr_code code)
+{
+    if (dr_redact(text) == placeholder && has_placeholder(err)) {
+        dr_copy_text(err->withheld.text, sizeof err->withheld.text, text);
+        err->withheld.thread_id = gettid();
+    }
+    return code;
+}
+
+const struct dr_err_withheld *dr_withheld_copy(const struct dr_err_withheld *withheld,
+                                               struct dr_arena *arena)
+{
+    return has_text(withheld) ? dr_arena_memdup(arena, withheld, sizeof *withheld) : NULL;
+}
+
+enum dr_code dr_withhold_from(struct dr_err *err, const struct dr_err_withheld *cause,
+                              enum dr_code code)
+{
+    if (has_text(cause) && has_placeholder(err) && !has_text(&err->withheld)) {
+        err->withheld = *cause;
+    }
+    return code;
 }
 
 bool dr_redact_reveal(struct dr_err *err)
 {
-    const char *at = err == NULL || withheld[0] == '\0' ? NULL : strstr(err->msg, placeholder);
-    if (at != NULL) {
-        struct dr_err whole;
-        (void)dr_fail(&whole, err->code, "%.*s%s%s", (int)(at - err->msg), err->msg, withheld,
-                      at + strlen(placeholder));
-        *err = whole;
+    if (!has_text(&err->withheld) || err->withheld.thread_id != gettid()) {
+        return false;
     }
-    withheld[0] = '\0';
-    return at != NULL;
+    const char *at = strstr(err->msg, placeholder);
+    if (at == NULL) {
+        return false;
+    }
+    const struct dr_err_place place = err->place;
+    (void)dr_fail(err, err->code, "%.*s%s%s", (int)(at - err->msg), err->msg, err->withheld.text,
+                  at + strlen(placeholder));
+    err->place = place;
+    return true;
 }

@@ -80,12 +80,14 @@ static enum dr_code fail(struct dr_sqlite *s, int sqlite_rc, bool has_run, const
     if (s->db != NULL && (sqlite3_extended_errcode(s->db) & 0xff) == (sqlite_rc & 0xff)) {
         detail = sqlite3_errmsg(s->db);
     }
+    const char *shown = detail;
     if (has_run && (sqlite_rc == SQLITE_CONSTRAINT_TRIGGER ||
                     (rule == &other_rule && fnmatch(names_only, detail, FNM_EXTMATCH) != 0))) {
-        detail = dr_redact(detail);
+        shown = dr_redact(detail);
     }
-    return dr_fail(err, rule->code, "%s: %s while %s (%s); %s",
-                   s->path == NULL ? "database" : s->path, rule->plain, what, detail, rule->remedy);
+    (void)dr_fail(err, rule->code, "%s: %s while %s (%s); %s",
+                  s->path == NULL ? "database" : s->path, rule->plain, what, shown, rule->remedy);
+    return dr_withhold(err, detail, rule->code);
 }
 
 enum dr_code dr_sqlite_fail(struct dr_sqlite *s, int sqlite_rc, const char *what,

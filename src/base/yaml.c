@@ -41,7 +41,7 @@ static enum dr_code read_text(struct dr_yaml *d, const char *text, bool is_trust
         d->json_text = dr_strdup(text);
         return DR_OK;
     }
-    return rc != DR_INPUT || must_be_json(d->name, text) ? dr_fail(err, rc, "%s", json_err.msg)
+    return rc != DR_INPUT || must_be_json(d->name, text) ? dr_fail_as(err, rc, &json_err)
                                                          : dr_yaml_read(d, text, is_trusted, err);
 }
 
@@ -256,7 +256,7 @@ static enum dr_code fail_at(const struct dr_yaml *d, struct cursor *c, enum dr_c
     (void)dr_fail(err, code, "%s:%u: %s%s%s", d->name, position_line(c->position),
                   dr_str_text(&c->path), c->path.len > 0 ? ": " : "", what);
     dr_str_fini(&c->path);
-    return code;
+    return dr_at_line(err, position_line(c->position), code);
 }
 
 enum dr_code dr_yaml_fail(struct dr_yaml *d, const json_t *node, const char *key,

@@ -44,8 +44,9 @@ static void node_fini(struct node *n)
 static enum dr_code refuse_at(const struct reader *r, yaml_mark_t mark, const char *what,
                               const char *more)
 {
-    return dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: %s%s", r->name, mark.line + 1, mark.column + 1,
-                   what, more);
+    const size_t line = mark.line + 1;
+    (void)dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: %s%s", r->name, line, mark.column + 1, what, more);
+    return dr_at_line(r->err, (unsigned)line, DR_INPUT);
 }
 
 static enum dr_code refuse(const struct reader *r, const char *what)
@@ -56,9 +57,9 @@ static enum dr_code refuse(const struct reader *r, const char *what)
 static enum dr_code refuse_key(const struct reader *r, const yaml_event_t *key, const char *what)
 {
     char shown[SHOWN_BYTES];
-    return dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: key \"%s\" %s", r->name, key->start_mark.line + 1,
-                   key->start_mark.column + 1,
-                   dr_json_show((const char *)key->data.scalar.value, shown, sizeof shown), what);
+    (void)dr_json_show((const char *)key->data.scalar.value, shown, sizeof shown);
+    DR_AUTO(free) char *subject = dr_asprintf("key \"%s\" ", shown);
+    return refuse_at(r, key->start_mark, subject, what);
 }
 
 static const char *line_at(const char *text, size_t line)
@@ -187,11 +188,11 @@ static enum dr_code read_scalar(struct reader *r, struct node *out)
 
 static enum dr_code check_depth(const struct reader *r, unsigned depth)
 {
-    return depth <= DR_JSON_DEPTH_MAX
-               ? DR_OK
-               : dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: nested deeper than %d levels", r->name,
-                         r->event.start_mark.line + 1, r->event.start_mark.column + 1,
-                         DR_JSON_DEPTH_MAX);
+    if (depth <= DR_JSON_DEPTH_MAX) {
+        return DR_OK;
+    }
+    DR_AUTO(free) char *what = dr_asprintf("nested deeper than %d levels", DR_JSON_DEPTH_MAX);
+    return refuse(r, what);
 }
 
 /* The value is shared until the whole text is read, so that refusing a huge expansion is cheap. */
@@ -206,9 +207,9 @@ static enum dr_code read_alias(struct reader *r, unsigned depth, struct node *ou
     r->bytes += bytes;
     r->alias_bytes += bytes;
     if (r->alias_bytes > r->alias_bytes_max) {
-        return dr_fail(r->err, DR_INPUT, "%s:%zu:%zu: aliases expand to more than %zu bytes",
-                       r->name, r->event.start_mark.line + 1, r->event.start_mark.column + 1,
-                       r->alias_bytes_max);
+        DR_AUTO(free)
+        char *what = dr_asprintf("aliases expand to more than %zu bytes", r->alias_bytes_max);
+        return refuse(r, what);
     }
     out->value = json_incref(json_array_get(anchor, 0));
     out->inside = json_incref(json_array_get(anchor, 1));

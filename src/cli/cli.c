@@ -91,7 +91,9 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     if (rc != DR_OK) {
         /* A daemon's output is a log, but it has read no rows before its state is open. */
         const bool may_quote_rows = c.queue != NULL && dr_command_is(c.command, "serve");
-        (void)dr_redact_reveal(may_quote_rows ? NULL : &err);
+        if (!may_quote_rows) {
+            (void)dr_redact_reveal(&err);
+        }
         dr_cli_print_failure(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
                              is_json_asked(argc, argv));
     }

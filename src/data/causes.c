@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/redact.h"
 #include "data/consent.h"
 
 struct dr_causes {
@@ -38,15 +39,23 @@ static void append(struct dr_causes *causes, struct dr_refusal_cause cause, cons
             return;
         }
     }
+    cause.withheld = dr_withheld_copy(cause.withheld, causes->arena);
     *end = dr_arena_memdup(causes->arena, &cause, sizeof cause);
 }
 
 void dr_causes_add(struct dr_causes *causes, const struct dr_err *why, const char *brief)
 {
-    if (causes != NULL) {
-        append(causes, (struct dr_refusal_cause){NULL, why->code, why->consent, why->msg, brief},
-               NULL);
+    if (causes == NULL) {
+        return;
     }
+    const struct dr_refusal_cause cause = {
+        .code = why->code,
+        .consent = why->consent,
+        .message = why->msg,
+        .brief = brief,
+        .withheld = &why->withheld,
+    };
+    append(causes, cause, NULL);
 }
 
 void dr_causes_add_from(struct dr_causes *causes, const struct dr_refusal_cause *from,
@@ -81,5 +90,7 @@ enum dr_code dr_causes_raise(const struct dr_causes *causes, struct dr_err *err)
     if (first == NULL) {
         return DR_OK;
     }
-    return dr_needs_consent(err, first->consent, dr_fail(err, first->code, "%s", first->message));
+    (void)dr_fail(err, first->code, "%s", first->message);
+    (void)dr_withhold_from(err, first->withheld, first->code);
+    return dr_needs_consent(err, first->consent, first->code);
 }

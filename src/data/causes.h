@@ -22,6 +22,7 @@ struct dr_refusal_cause {
     unsigned consent; /* as in struct dr_err */
     const char *message;
     const char *brief; /* the message without the remedy that its consent implies, or all of it */
+    const struct dr_err_withheld *withheld; /* as in struct dr_err, or NULL */
 };
 
 struct dr_causes;

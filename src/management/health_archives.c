@@ -145,7 +145,7 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
         rc = read_share(l, v, expected, &portion, &why);
     }
     if (!dr_inventory_is_damage(&v->location.repository, rc)) {
-        return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+        return rc == DR_OK ? DR_OK : dr_fail_as(err, rc, &why);
     }
     if (harm->segments++ == 0) {
         harm->step_id = expected->id;
@@ -269,7 +269,7 @@ static enum dr_code open_archive(struct look *l, const struct dr_op *op, struct 
         dr_census_note_failure(&l->census, op->origin.archive_url, &harm.error);
         return DR_OK;
     }
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", harm.error.msg);
+    return rc == DR_OK ? DR_OK : dr_fail_as(err, rc, &harm.error);
 }
 
 /* --- buckets ---------------------------------------------------------------------------------- */

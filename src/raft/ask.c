@@ -35,7 +35,8 @@ static void destroy_request(struct node_request *r)
 static enum dr_code say_stopped(const struct dr_node *n, struct dr_err *err)
 {
     if (n->status.state == DR_NODE_FAILED) {
-        return dr_fail(err, DR_STOPPED, "this raft peer has failed: %s", n->status.failure.msg);
+        return dr_fail_from(err, DR_STOPPED, &n->status.failure, "this raft peer has failed: %s",
+                            n->status.failure.msg);
     }
     return dr_fail(err, DR_STOPPED, "this raft peer is not running");
 }

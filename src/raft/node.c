@@ -334,7 +334,8 @@ static enum dr_code wait_until(struct dr_node *n, bool (*is_true)(const struct d
         return DR_OK;
     }
     if (n->status.state == DR_NODE_FAILED) {
-        return dr_fail(err, DR_STOPPED, "this raft peer has failed: %s", n->status.failure.msg);
+        return dr_fail_from(err, DR_STOPPED, &n->status.failure, "this raft peer has failed: %s",
+                            n->status.failure.msg);
     }
     if (n->is_over) {
         return dr_fail(err, DR_STOPPED, "this raft peer is not running");

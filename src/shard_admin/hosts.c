@@ -64,7 +64,7 @@ static enum dr_code ask_host(struct search *s, struct dr_url_part host, struct d
                        (int)s->primary_host.len, s->primary_host.at, (int)host.len, host.at);
     }
     if (rc == DR_INPUT || rc == DR_UNSUPPORTED || rc == DR_NOMEM) {
-        return dr_fail(err, rc, "%s", why.msg);
+        return dr_fail_as(err, rc, &why);
     }
     if (rc == DR_READONLY) {
         dr_str_addf(&s->standbys, ",%.*s", (int)host.len, host.at);

@@ -65,7 +65,7 @@ enum dr_code dr_shard_run_tasks(struct dr_shard_task *task, size_t count, dr_sha
         }
         failed = l->rc != DR_OK && (failed == NULL || l->at < failed->at) ? l : failed;
     }
-    return failed == NULL ? DR_OK : dr_fail(err, failed->rc, "%s", failed->err.msg);
+    return failed == NULL ? DR_OK : dr_fail_as(err, failed->rc, &failed->err);
 }
 
 struct dr_shard_task *dr_shard_list_tasks(const struct dr_shard_layout *layout, struct dr_arena *a,

@@ -114,9 +114,10 @@ struct dr_collection {
     const char *missing_field; /* the first field of the filter that it lacks, or NULL */
     const char *filter_error;  /* why the filter cannot match this collection, or NULL */
     const char *refusal;       /* why its rows cannot be erased and what to do about it, or NULL */
-    bool is_counted;           /* rows_matched is an exact count */
-    bool is_total_estimated;   /* but rows_total still tells whether all rows are selected */
-    enum dr_extent selected;   /* of all rows, held ones included */
+    const struct dr_err_withheld *withheld; /* of the refusal, or NULL */
+    bool is_counted;                        /* rows_matched is an exact count */
+    bool is_total_estimated; /* but rows_total still tells whether all rows are selected */
+    enum dr_extent selected; /* of all rows, held ones included */
 
     /* Only SQL stores fill in the rest. */
     struct dr_sql_obstacle *obstacles; /* sql/table/guard.h */

@@ -59,6 +59,45 @@ static void err_wrap_puts_the_general_before_the_particular(void **state)
     assert_string_equal(err.msg, "");
 }
 
+static void err_has_the_subject_that_its_format_begins_with(void **state)
+{
+    (void)state;
+    struct dr_err err = {0};
+    (void)dr_fail(&err, DR_INPUT, "%s.keys[%d]: expected %s", "job", 2, "a: b");
+    assert_string_equal(dr_err_path_below(&err.place, "job"), "keys[2]");
+    assert_null(dr_err_path_below(&err.place, "jo"));
+
+    (void)dr_fail(&err, DR_INPUT, "%s", "job.keys: only a value");
+    assert_string_equal(err.place.subject, "");
+    (void)dr_fail(&err, DR_INPUT, "cannot read %s: it is empty", "job");
+    assert_string_equal(err.place.subject, "");
+
+    (void)dr_fail(&err, DR_INPUT, "tuning.rate: too high");
+    dr_wrap_document(&err, "job");
+    assert_string_equal(err.msg, "job: tuning.rate: too high");
+    assert_string_equal(err.place.subject, "job");
+    assert_string_equal(err.place.member, "tuning.rate");
+}
+
+static void err_keeps_its_place_while_its_message_comes_first(void **state)
+{
+    (void)state;
+    struct dr_err cause = {0}, err = {0};
+    (void)dr_at_line(&cause, 7, dr_fail(&cause, DR_INPUT, "set: is empty"));
+
+    (void)dr_fail_from(&err, DR_USAGE, &cause, "%s; fill it", cause.msg);
+    assert_string_equal(err.place.subject, "set");
+    assert_int_equal(err.place.line, 7);
+
+    (void)dr_fail_from(&err, DR_USAGE, &cause, "%s: %s", "other", cause.msg);
+    assert_string_equal(err.place.subject, "other");
+    assert_int_equal(err.place.line, 0);
+
+    (void)dr_fail_below(&err, DR_INPUT, "job", &cause);
+    assert_string_equal(err.msg, "job.set: is empty");
+    assert_string_equal(err.place.subject, "job.set");
+}
+
 static void err_is_always_terminated_and_null_is_allowed(void **state)
 {
     (void)state;
@@ -429,6 +468,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(err_every_code_has_a_name_and_a_text),
         cmocka_unit_test(err_wrap_puts_the_general_before_the_particular),
+        cmocka_unit_test(err_has_the_subject_that_its_format_begins_with),
+        cmocka_unit_test(err_keeps_its_place_while_its_message_comes_first),
         cmocka_unit_test(err_is_always_terminated_and_null_is_allowed),
         cmocka_unit_test(err_errno_becomes_a_code_with_a_remedy),
         cmocka_unit_test(mem_that_runs_out_ends_the_process),

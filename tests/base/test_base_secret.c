@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: core quick */
 /* Passwords are hidden in URLs and messages, however malformed, and other text stays as it is. */
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,6 +13,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/redact.h"
 #include "base/secret.h"
 #include "base/url.h"
 
@@ -229,6 +231,45 @@ static void a_password_is_not_taken_for_a_host(void **state)
     assert_false(dr_url_has_stray_password("postgres://app:Q@Z@a,b:1/shop?application_name=a@b"));
 }
 
+static void *fail_with_row(void *arg)
+{
+    static const char key[] = "zoe@example.org";
+    struct dr_err *err = arg;
+    (void)dr_withhold(err, key, dr_fail(err, DR_REFUSED, "row %s stays", dr_redact(key)));
+    return NULL;
+}
+
+static void a_withheld_text_travels_with_its_own_error(void **state)
+{
+    (void)state;
+    struct dr_err cause = {0}, other = {0}, err = {0};
+    dr_redact_begin();
+    (void)fail_with_row(&cause);
+    (void)dr_withhold(&other, "bob", dr_fail(&other, DR_REFUSED, "%s", dr_redact("bob")));
+    (void)dr_fail_as(&err, DR_REFUSED, &cause);
+    dr_wrap(&err, "people");
+    assert_null(strstr(err.msg, "zoe"));
+
+    assert_true(dr_redact_reveal(&err));
+    assert_string_equal(err.msg, "people: row zoe@example.org stays");
+
+    (void)dr_fail(&other, DR_REFUSED, "%s", cause.msg);
+    assert_false(dr_redact_reveal(&other));
+}
+
+static void another_threads_text_is_not_revealed(void **state)
+{
+    (void)state;
+    struct dr_err err = {0};
+    pthread_t thread;
+    dr_redact_begin();
+    assert_int_equal(pthread_create(&thread, NULL, fail_with_row, &err), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+
+    assert_false(dr_redact_reveal(&err));
+    assert_null(strstr(err.msg, "zoe"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +281,8 @@ int main(void)
         cmocka_unit_test(messages_are_formatted_as_printf_does),
         cmocka_unit_test(a_json_mistake_does_not_quote_a_password),
         cmocka_unit_test(a_password_is_not_taken_for_a_host),
+        cmocka_unit_test(a_withheld_text_travels_with_its_own_error),
+        cmocka_unit_test(another_threads_text_is_not_revealed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -297,9 +297,10 @@ static enum dr_code fail_statement(struct manticore_store *s, const char *sql, b
         return rc;
     }
     enum dr_code rc = code_of(number, text);
-    text = has_rows && rc != DR_DENIED ? dr_redact(text) : text;
-    return dr_fail(err, rc, "Manticore node %s: \"%.*s\": %s%s", s->shown, shown, sql, text,
-                   rc == DR_REFUSED ? "; a restart frees the ports of deleted clusters" : "");
+    const char *reason = has_rows && rc != DR_DENIED ? dr_redact(text) : text;
+    (void)dr_fail(err, rc, "Manticore node %s: \"%.*s\": %s%s", s->shown, shown, sql, reason,
+                  rc == DR_REFUSED ? "; a restart frees the ports of deleted clusters" : "");
+    return dr_withhold(err, text, rc);
 }
 
 /* A node sends nothing between statements, so a readable socket has been closed. */

@@ -39,9 +39,10 @@ enum dr_code search_fail(struct search_store *s, uint32_t status, const json_t *
     const enum dr_code open = status < 500 ? DR_UNSUPPORTED
                               : is_write   ? DR_UNKNOWN
                                            : DR_UNREACHABLE;
-    return dr_password_note_login(dr_fail(
+    const enum dr_code rc = dr_fail(
         s->err, c->status != 0 ? c->code : open, "the server answered %" PRIu32 " %s: %.500s%s",
-        status, type, c->code == DR_INPUT ? dr_redact(reason) : reason, dr_or_empty(c->advice)));
+        status, type, c->code == DR_INPUT ? dr_redact(reason) : reason, dr_or_empty(c->advice));
+    return dr_password_note_login(dr_withhold(s->err, reason, rc));
 }
 
 enum dr_code search_unless_lasting(struct search_store *s, enum dr_code rc)

@@ -134,7 +134,8 @@ enum dr_code search_create(struct search_store *s, const char *name, json_t *def
         return search_allow(s, rc, rc);
     }
     /* The server does not accept a setting or an alias any more. */
-    (void)dr_fail(difference, rc, "it lacks its aliases and lesser settings: %s", s->err->msg);
+    (void)dr_fail_from(difference, rc, s->err, "it lacks its aliases and lesser settings: %s",
+                       s->err->msg);
     json_t *settings = pick_settings(s, wanted, essential);
     (void)json_object_update(settings, more_settings);
     return search_ask(s, "PUT /@", name,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Deletes the versions that were read, and rehearses that and its undo. */
 #include "adapters/opensearch/opensearch_private.h"
+#include "base/redact.h"
 #include "data/consent.h"
 
 enum { REHEARSED_MAX = 50 };
@@ -121,13 +122,14 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
                      rc == DR_OK ? "no document is selected now" : why.msg);
     }
     if (rc == DR_REFUSED && !dr_json_get_flag(s->job, "allow_misfits")) {
-        return DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
-                                 "the documents of %s might not come back: %s; set "
-                                 "\"allow_misfits\": true to delete them anyway",
-                                 index, why.msg);
+        (void)DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
+                                "the documents of %s might not come back: %s; set "
+                                "\"allow_misfits\": true to delete them anyway",
+                                index, why.msg);
+        return dr_withhold_from(err, &why.withheld, DR_REFUSED);
     }
     if (rc == DR_DENIED && !json_is_true(dr_json_at(s->job, "planned/is_dry_run"))) {
-        return dr_fail(err, rc, "%s: %s", index, why.msg);
+        return dr_fail_from(err, rc, &why, "%s: %s", index, why.msg);
     }
     const bool may_be_blocked = check->is_recreated || is_unlocked(s, index);
     const bool is_expected =

@@ -260,7 +260,7 @@ void search_lifecycle_add_note(const struct search_return *lifecycle, struct dr_
 {
     const struct dr_err other = *difference;
     if (lifecycle->note != NULL) {
-        (void)dr_fail(difference, DR_CONFLICT, "%s%s%s", lifecycle->note,
-                      other.code != DR_OK ? "; " : "", other.msg);
+        (void)dr_fail_from(difference, DR_CONFLICT, &other, "%s%s%s", lifecycle->note,
+                           other.code != DR_OK ? "; " : "", other.msg);
     }
 }

@@ -265,7 +265,7 @@ static enum dr_code run_all(struct run *r, const struct dr_store_command *first,
             dr_sql_ignore_error(&r->x, rc);
         }
     } while (failed > 0 && failed < failed_before);
-    return failed == 0 ? DR_OK : dr_fail(err, missing.code, "%s", missing.msg);
+    return failed == 0 ? DR_OK : dr_fail_as(err, missing.code, &missing);
 }
 
 enum dr_code sql_store_command(void *impl, const char *node, const struct dr_store_command *first,

@@ -223,7 +223,7 @@ static enum dr_code explain_refusal(const struct dr_qdrant *q, const struct dr_h
     const char *message_text = json_is_string(text) ? json_string_value(text) : a->detail;
     (void)dr_fail(err, code, "%s answered %u: %.600s%s", q->base, a->status,
                   has_points && code == DR_INPUT ? dr_redact(message_text) : message_text, advice);
-    return dr_password_note_login(code);
+    return dr_password_note_login(dr_withhold(err, message_text, code));
 }
 
 static enum dr_code judge(const struct dr_qdrant *q, const struct dr_qdrant_call *call,

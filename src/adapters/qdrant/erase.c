@@ -371,6 +371,7 @@ enum dr_code qdrant_check_undo(void *impl, const struct dr_range *range,
                      "them with --irreversible. Ids: %s%s",
                      chosen.group.collection, m.count, dr_redact(dr_str_text(&m.ids)),
                      m.count > NAMED_POINTS_MAX ? ", ..." : "");
+        (void)dr_withhold(err, dr_str_text(&m.ids), rc);
     }
     dr_str_fini(&m.ids);
     return rc;

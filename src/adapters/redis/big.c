@@ -159,6 +159,7 @@ void redis_explain_kept(const struct dr_item *key, struct dr_err *err)
             "the key %s is not deleted, because a rollback could not put it back (--irreversible "
             "deletes it without an archive)",
             dr_redact(shown));
+    (void)dr_withhold(err, shown, DR_OK);
 }
 
 static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct dr_batch *batch,

@@ -94,11 +94,13 @@ enum dr_code redis_fail_reply(struct redis_node *n, const redisReply *r, const c
             if (rules[i].code == DR_UNREACHABLE || rules[i].code == DR_DENIED) {
                 redis_node_drop(n);
             }
-            return dr_fail(err, rules[i].code, "redis %s: %s: %.200s%s", n->name, what,
-                           message_text, rules[i].advice);
+            (void)dr_fail(err, rules[i].code, "redis %s: %s: %.200s%s", n->name, what, message_text,
+                          rules[i].advice);
+            return dr_withhold(err, r->str + plain, rules[i].code);
         }
     }
-    return dr_fail(err, DR_UNSUPPORTED, "redis %s: %s: %.200s", n->name, what, message_text);
+    (void)dr_fail(err, DR_UNSUPPORTED, "redis %s: %s: %.200s", n->name, what, message_text);
+    return dr_withhold(err, r->str + plain, DR_UNSUPPORTED);
 }
 
 static enum dr_code fail_lost(struct redis_node *n, bool is_write, struct dr_err *err)

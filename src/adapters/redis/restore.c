@@ -55,7 +55,7 @@ enum dr_code redis_reject_beyond_limits(struct redis_restoring *run, struct redi
     if (rc == DR_REFUSED) {
         return redis_reject(run, e, DR_REJECT_REFUSED, why.msg, err);
     }
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK ? DR_OK : dr_fail_as(err, rc, &why);
 }
 
 enum dr_code redis_judge_refusal(struct redis_restoring *run, struct redis_entry *e,
@@ -73,7 +73,7 @@ enum dr_code redis_judge_refusal(struct redis_restoring *run, struct redis_entry
         return redis_reject(run, e, DR_REJECT_NO_ROOM, why.msg, err);
     }
     if (rc != DR_UNSUPPORTED || r->type != REDIS_REPLY_ERROR) {
-        return dr_fail(err, rc, "%s", why.msg);
+        return dr_fail_as(err, rc, &why);
     }
     if (redis_is_error(r, "ERR DUMP payload") || redis_is_error(r, "ERR Bad data format")) {
         (void)dr_fail(&why, rc,

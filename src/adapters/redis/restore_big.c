@@ -432,7 +432,7 @@ static enum dr_code measure(struct building *b, struct dr_err *err)
     if (rc == DR_CORRUPT) {
         return redis_reject(b->run, b->e, DR_REJECT_DAMAGED, why.msg, err);
     }
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK ? DR_OK : dr_fail_as(err, rc, &why);
 }
 
 /* Settles the entry if it is damaged, there already, or beyond the server's limits. */

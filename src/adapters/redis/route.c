@@ -110,8 +110,7 @@ enum dr_code redis_refresh(struct redis_store *s, struct dr_err *err)
         }
     }
     /* A wrong password must not look like an outage because the last node is down. */
-    return rc == DR_UNREACHABLE && denial.code != DR_OK ? dr_fail(err, DR_DENIED, "%s", denial.msg)
-                                                        : rc;
+    return rc == DR_UNREACHABLE && denial.code != DR_OK ? dr_fail_as(err, DR_DENIED, &denial) : rc;
 }
 
 enum dr_code redis_learn(struct redis_store *s, struct dr_err *err)

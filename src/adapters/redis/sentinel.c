@@ -65,7 +65,7 @@ static enum dr_code ask_all(struct redis_store *s, bool may_connect, struct prim
         return dr_fail(err, DR_BUSY, "redis %s: is failing over", s->node[0]->name);
     }
     if (out->port == 0 && denial.code != DR_OK) { /* even if the last sentinel is merely down */
-        return dr_fail(err, DR_DENIED, "%s", denial.msg);
+        return dr_fail_as(err, DR_DENIED, &denial);
     }
     return out->port != 0 ? DR_OK : rc;
 }

@@ -168,7 +168,7 @@ enum dr_code objects_erase(void *impl, const struct dr_range *range, const struc
     const bool is_seen = rc == DR_OK;
     if (is_seen && (rc = delete_unchanged(&l, err)) == DR_UNREACHABLE) {
         const struct dr_err why = *err;
-        rc = dr_fail(err, DR_UNKNOWN, "%s", why.msg);
+        rc = dr_fail_as(err, DR_UNKNOWN, &why);
     }
     for (size_t i = 0; is_seen && i < batch->count; i++) {
         batch->item[i].has_stayed = l.state[i] != SAME;

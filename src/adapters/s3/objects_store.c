@@ -29,7 +29,7 @@ static void *run_tasks(void *arg)
         struct dr_err err = {0};
         const enum dr_code rc = t->task(t->arg, i, &err);
         if (rc != DR_OK && !atomic_exchange(&t->has_failed, true)) {
-            t->rc = dr_fail(t->err, rc, "%s", err.msg);
+            t->rc = dr_fail_as(t->err, rc, &err);
         }
     }
     return NULL;

@@ -93,9 +93,9 @@ enum dr_code sharded_end(struct sharded_store *s, enum dr_code rc, struct dr_err
     }
     sharded_disconnect(s);
     if (rc == DR_STALE || (dr_code_retry(rc) == DR_RETRY_NEVER && may_be_moving(s))) {
-        char why[DR_ERR_BYTES];
-        dr_copy_text(why, sizeof why, err == NULL ? "" : err->msg);
-        return dr_fail(err, DR_BUSY, "%s is being changed: %s", s->table, why);
+        return err == NULL
+                   ? DR_BUSY
+                   : dr_fail_from(err, DR_BUSY, err, "%s is being changed: %s", s->table, err->msg);
     }
     return rc;
 }

@@ -9,6 +9,7 @@
 
 #include "adapters/sqlite/fit_private.h"
 #include "base/json.h"
+#include "base/redact.h"
 #include "base/words.h"
 #include "data/warning.h"
 
@@ -335,6 +336,7 @@ static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
     }
     if (t->legal.refusal != NULL) {
         v->at->refusal = dr_arena_strdup(v->arena, t->legal.refusal);
+        v->at->withheld = dr_withheld_copy(t->legal.withheld, v->arena);
     }
     const enum dr_code rc = count_table(v, n, t, &total, &matched, err);
     v->at->rows_total += total;

@@ -358,12 +358,13 @@ static enum dr_code fail_hash(const struct scan *c, const struct dr_value *store
         dr_value_print(&c->id[i], &id);
     }
     dr_value_print(stored, &shown);
-    return dr_fail(
+    (void)dr_fail(
         err, DR_CORRUPT,
         "node %s, table %s, row %.200s: the stored hash is %.40s, but %s hashes to %" PRId64
         "; correct the row before anything is deleted by its hash",
         c->node->name, c->walk.table->name, dr_redact(dr_str_text(&id)), dr_str_text(&shown),
         c->walk.table->column[c->walk.hashed_column].name, right);
+    return dr_withhold(err, dr_str_text(&id), DR_CORRUPT);
 }
 
 /* `at` is the result column of the hashed field; the stored hash is c->at[0], the row c->id. */

@@ -213,9 +213,9 @@ static enum dr_code refuse_locked(const struct dr_archive_location *location, co
                       "name the right file with --key-file",
                       location->op_id, dr_str_text(&ids), dr_keyring_settings().key_file);
     } else {
-        (void)dr_fail(err, DR_REFUSED,
-                      "operation %" PRId64 " is encrypted for the key %.100s, but %s",
-                      location->op_id, dr_str_text(&ids), why->msg);
+        (void)dr_fail_from(err, DR_REFUSED, why,
+                           "operation %" PRId64 " is encrypted for the key %.100s, but %s",
+                           location->op_id, dr_str_text(&ids), why->msg);
     }
     return DR_REFUSED;
 }

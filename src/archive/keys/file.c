@@ -161,7 +161,7 @@ enum dr_code key_file_read(const char *path, struct key_file *out, struct dr_err
     if (rc == DR_NOMEM) {
         return dr_fail_nomem(err);
     }
-    return rc == DR_OK ? DR_OK : dr_fail(err, DR_REFUSED, "key file: %s", why.msg);
+    return rc == DR_OK ? DR_OK : dr_fail_from(err, DR_REFUSED, &why, "key file: %s", why.msg);
 }
 
 /* ---- writing ---- */

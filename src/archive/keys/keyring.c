@@ -75,7 +75,7 @@ enum dr_code dr_keyring_own(struct dr_public_keys *out, struct dr_err *err)
     out->count = rc == DR_OK ? ring.file.public.count : 0;
     memcpy(out->at, ring.file.public.at, out->count * sizeof *out->at);
     (void)pthread_mutex_unlock(&mutex);
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK ? DR_OK : dr_fail_as(err, rc, &why);
 }
 
 enum dr_code dr_keyring_recipients(struct dr_public_keys *out, struct dr_err *err)

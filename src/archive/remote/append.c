@@ -40,7 +40,7 @@ const struct remote_segment *remote_found(const struct dr_appender *a)
 
 static enum dr_code check_sound(const struct appender *a, struct dr_err *err)
 {
-    return a->failure.code == DR_OK ? DR_OK : dr_fail(err, a->failure.code, "%s", a->failure.msg);
+    return a->failure.code == DR_OK ? DR_OK : dr_fail_as(err, a->failure.code, &a->failure);
 }
 
 static enum dr_code run_upload(struct remote_request *r, struct dr_err *err)

@@ -120,7 +120,7 @@ enum dr_code remote_finish(struct remote_request *r, struct dr_err *err)
     if (watcher != NULL && r->rc == DR_UNREACHABLE) {
         watcher->was_unreachable = true;
     }
-    return r->rc == DR_OK ? DR_OK : dr_fail(err, r->rc, "%s", r->err.msg);
+    return r->rc == DR_OK ? DR_OK : dr_fail_as(err, r->rc, &r->err);
 }
 
 enum dr_code remote_run(struct remote_request *r, struct dr_err *err)

@@ -117,7 +117,7 @@ static enum dr_code compile_parts(struct dr_rows *r, const struct dr_rows_query 
         }
     }
     copy_keys(r->walk, query);
-    return has_table || misfit.code == DR_OK ? DR_OK : dr_fail(err, DR_INPUT, "%s", misfit.msg);
+    return has_table || misfit.code == DR_OK ? DR_OK : dr_fail_as(err, DR_INPUT, &misfit);
 }
 
 static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struct dr_err *err)

@@ -70,7 +70,7 @@ static enum dr_code collect_task(struct dr_tier_packer *p, struct task *t, struc
         return DR_OK;
     }
     if (t->rc != DR_OK) {
-        return dr_fail(err, t->rc, "%s", t->why.msg);
+        return dr_fail_as(err, t->rc, &t->why);
     }
     DR_TRY(dr_tier_piles_add(p->packs, t->rows.pile->key, t->pack.data, t->pack.len, err));
     p->raw_values += t->raw_values;

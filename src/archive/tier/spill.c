@@ -51,7 +51,7 @@ static void join_thread(struct tier_spill *s)
 
 static enum dr_code check_failure(const struct tier_spill *s, struct dr_err *err)
 {
-    return s->rc == DR_OK ? DR_OK : dr_fail(err, s->rc, "%s", s->why.msg);
+    return s->rc == DR_OK ? DR_OK : dr_fail_as(err, s->rc, &s->why);
 }
 
 /* Waits until the closed batch is written, and puts the open one in its place. */

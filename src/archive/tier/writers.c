@@ -127,7 +127,7 @@ enum dr_code dr_tier_write_files(const struct dr_tier_io *io, const struct dr_ti
     const size_t threads = writing->threads < writing->count ? writing->threads : writing->count;
     assert(threads <= DR_TIER_WRITERS_MAX);
     if (threads > 1 && run_team(&t, threads)) {
-        return t.rc == DR_OK ? DR_OK : dr_fail(err, t.rc, "%s", t.why.msg);
+        return t.rc == DR_OK ? DR_OK : dr_fail_as(err, t.rc, &t.why);
     }
     for (size_t n = 0; n < writing->count; n++) {
         DR_TRY(writing->write(writing->arg, io, n, err));

@@ -316,8 +316,9 @@ static enum dr_code attempt_patiently(struct exchange *x, json_t **out, struct d
     if (x->is_in_doubt && (x->may_pass || rc == DR_UNKNOWN) && strcmp(x->http.method, "GET") != 0 &&
         x->request->take == NULL) {
         const struct dr_err last = *err;
-        return dr_fail(err, DR_UNKNOWN, "%.*s; the outcome is not known, so check before you retry",
-                       SHOWN_BYTES, last.msg);
+        return dr_fail_from(err, DR_UNKNOWN, &last,
+                            "%.*s; the outcome is not known, so check before you retry",
+                            SHOWN_BYTES, last.msg);
     }
     return rc;
 }

@@ -153,7 +153,8 @@ enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_plan *plan
     rc = dr_admit_plan(c->queue, plan, op_id_out, err);
     if (rc == DR_BUSY && dr_queue_shares_folder(c->queue)) {
         const struct dr_err why = *err;
-        return dr_fail(err, rc, "%s; wait for it, or store the job with drover submit", why.msg);
+        return dr_fail_from(err, rc, &why, "%s; wait for it, or store the job with drover submit",
+                            why.msg);
     }
     return rc;
 }

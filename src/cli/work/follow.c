@@ -318,10 +318,10 @@ static enum dr_code fail_on_full_disk(const struct dr_cli *c, int64_t op_id, boo
     } else {
         dr_str_add(&command, "work");
     }
-    return dr_fail(err, DR_FULL,
-                   "%.600s; nothing is lost. Free some space, for example with drover archive "
-                   "expire, and go on with: drover %s",
-                   why.msg, dr_str_text(&command));
+    return dr_fail_from(err, DR_FULL, &why,
+                        "%.600s; nothing is lost. Free some space, for example with drover archive "
+                        "expire, and go on with: drover %s",
+                        why.msg, dr_str_text(&command));
 }
 
 static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,

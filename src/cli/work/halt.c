@@ -46,8 +46,8 @@ enum dr_code dr_cli_fail_unwatched(int64_t op_id, struct dr_err *err)
 static enum dr_code fail_unhalted(int64_t op_id, struct dr_err *err)
 {
     const struct dr_err why = *err;
-    return dr_fail(
-        err, DR_STOPPED,
+    return dr_fail_from(
+        err, DR_STOPPED, &why,
         "interrupted, but the work goes on: operation %lld could not be paused (%.250s); "
         "to end it: drover stop %lld",
         (long long)op_id, why.msg, (long long)op_id);

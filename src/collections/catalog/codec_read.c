@@ -368,7 +368,8 @@ enum dr_code dr_catalog_decode(const struct dr_section *section, const char *tex
     enum dr_code rc = read_snapshot(c, text, bytes, &why);
     if (rc != DR_OK) {
         bool is_machine = rc == DR_NOMEM || rc == DR_UNSUPPORTED;
-        return dr_fail(err, is_machine ? rc : DR_CORRUPT, "catalog snapshot: %s", why.msg);
+        return dr_fail_from(err, is_machine ? rc : DR_CORRUPT, &why, "catalog snapshot: %s",
+                            why.msg);
     }
     *out = c;
     c = NULL;

@@ -294,7 +294,7 @@ enum dr_code dr_sql_pool_lend(struct sql_pool *p, struct dr_sqldb **out, struct 
     }
     if (rc != DR_OK) {
         release_slot(p, NULL);
-        return dr_fail(err, rc, "this peer's points: %s", why.msg);
+        return dr_fail_from(err, rc, &why, "this peer's points: %s", why.msg);
     }
     *out = db;
     return DR_OK;
@@ -387,7 +387,7 @@ static enum dr_code look_once(struct sql_pool *p, struct dr_log *log, struct dr_
                    &why);
         return DR_OK;
     }
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK ? DR_OK : dr_fail_as(err, rc, &why);
 }
 
 static enum dr_code set_up(struct sql_pool *p, const struct shard_location *location,

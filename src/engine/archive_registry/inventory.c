@@ -37,7 +37,7 @@ static enum dr_code load_manifest(struct dr_queue *q, struct dr_inventory *v, st
     dr_manifest_fini(&v->manifest);
     v->manifest_error.code = rc;
     if (rc != DR_BUSY && !dr_inventory_is_damage(&v->location.repository, rc)) {
-        return dr_fail(err, rc, "%s", v->manifest_error.msg);
+        return dr_fail_as(err, rc, &v->manifest_error);
     }
     if (rc == DR_BUSY || (rc == DR_NOT_FOUND && (due != 0 || v->found.count == 0))) {
         dr_err_clear(&v->manifest_error); /* it is being written, or has nothing to describe */
@@ -121,7 +121,7 @@ enum dr_code dr_inventory_take_bare(const struct dr_archive_location *location,
     const struct dr_archive_objects *listed = &out->manifest.objects;
     enum dr_code rc = dr_manifest_load(location, &out->manifest, &out->manifest_error);
     if (rc != DR_OK && !dr_inventory_is_damage(&location->repository, rc)) {
-        return dr_fail(err, rc, "%s", out->manifest_error.msg);
+        return dr_fail_as(err, rc, &out->manifest_error);
     }
     DR_TRY(dr_archive_list_segments(location, &out->found, err));
     for (size_t i = 0, k = 0; i < listed->count || k < out->found.count;) {

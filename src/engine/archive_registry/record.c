@@ -197,7 +197,7 @@ static enum dr_code write_manifest(struct dr_queue *q, const struct dr_op *op,
     DR_AUTO(json) json_t *facts = NULL;
     const enum dr_code found = v->manifest_error.code;
     if (found != DR_OK && found != DR_NOT_FOUND && found != DR_CORRUPT) {
-        return dr_fail(err, found, "%s", v->manifest_error.msg);
+        return dr_fail_as(err, found, &v->manifest_error);
     }
     DR_TRY(op->ended_at == 0 ? DR_OK : describe_segments(v, err));
     DR_TRY(gather_facts(q, op, &facts, err));

@@ -201,8 +201,7 @@ enum dr_code dr_encryption_complete(struct dr_queue *q, int64_t op_id, char **te
     if (is_whole_out != NULL) {
         *is_whole_out = rc == DR_OK;
     }
-    return rc == DR_OK || rc == DR_REFUSED || rc == DR_CORRUPT ? DR_OK
-                                                               : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK || rc == DR_REFUSED || rc == DR_CORRUPT ? DR_OK : dr_fail_as(err, rc, &why);
 }
 
 /* ---- errors ---- */

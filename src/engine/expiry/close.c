@@ -78,7 +78,8 @@ static enum dr_code guard_older(void *arg, const struct dr_op *op, struct dr_err
     const enum dr_code rc = is_concerned ? dr_legal_hold_guard_archive(v->queue, op, &why) : DR_OK;
     return rc == DR_OK || !has_erased_table(v, op)
                ? DR_OK
-               : dr_fail(err, rc, "a final erasure would withhold evidence for good: %s", why.msg);
+               : dr_fail_from(err, rc, &why, "a final erasure would withhold evidence for good: %s",
+                              why.msg);
 }
 
 /* An erasure withholds its people's items in older archives. So one that has met held items stays
@@ -194,7 +195,7 @@ static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *
         rc = each_of_family(q, e->op_id, remove_archive, r, err);
     }
     dr_fault_point("erasure.removed");
-    return rc == DR_OK && called != DR_OK ? dr_fail(err, called, "%s", failure.msg) : rc;
+    return rc == DR_OK && called != DR_OK ? dr_fail_as(err, called, &failure) : rc;
 }
 
 enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *by,
@@ -258,7 +259,7 @@ static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struc
     if (erasure_count_common(s->tombstones, other) > 0 && tombstones_cover(s->tombstones, other) &&
         dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why) != DR_OK &&
         (why.code != DR_REFUSED || is_half_removed(s->queue, e->op_id))) {
-        return dr_fail(err, why.code, "%s", why.msg);
+        return dr_fail_as(err, why.code, &why);
     }
     return DR_OK;
 }
@@ -318,7 +319,7 @@ enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op, int64_
     if (rc == DR_OK && (e.is_closing ? dr_outside_is_pending(q, &e) : !op->is_archive_expired)) {
         *erasure_out = e.op_id;
     }
-    return rc == DR_OK || rc == DR_NOT_FOUND ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK || rc == DR_NOT_FOUND ? DR_OK : dr_fail_as(err, rc, &why);
 }
 
 struct sweep {

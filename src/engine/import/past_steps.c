@@ -263,7 +263,7 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
     struct dr_past_step *s = listed != NULL ? listed : &other;
     const enum dr_code checked = dr_inventory_check(&v->inventory, known, &all, &found, &why);
     if (checked != DR_OK && checked != DR_CORRUPT && checked != DR_CONFLICT) {
-        return dr_fail(err, checked, "%s", why.msg);
+        return dr_fail_as(err, checked, &why);
     }
     /* Another operation's, or a crash at its creation has left nothing. */
     if (known->bytes == 0 && (checked == DR_CONFLICT || (checked == DR_OK && found.frames == 0))) {

@@ -47,6 +47,7 @@ struct search {
     json_t *job;      /* with the keys that were found so far */
     json_t *refusals; /* the result */
     json_t *heads;    /* {KEY: the cause in the message of its refusal}; "" stands for no key */
+    struct dr_err_withheld *withheld; /* of the first error */
     bool has_many_tables;
 };
 
@@ -184,12 +185,23 @@ static bool would_scan(const struct dr_refusal_cause *cause)
     return false;
 }
 
+/* An error has room for one withheld text, so the earliest stays. */
+static void keep_withheld(struct search *s, const struct dr_refusal_cause *first)
+{
+    for (const struct dr_refusal_cause *c = first; c != NULL; c = c->next) {
+        if (c->withheld != NULL && s->withheld->text[0] == '\0') {
+            *s->withheld = *c->withheld;
+        }
+    }
+}
+
 /* Adds the refusal for one plan, which has failed with `why`. Returns true if the job has got a key
  * and can be planned again. */
 static bool lift_one(struct search *s, const struct dr_causes *causes, const struct dr_err *why)
 {
     const struct dr_refusal_cause *first = dr_causes_first(causes);
     assert(first != NULL);
+    keep_withheld(s, first);
     for (const struct dr_refusal_cause *c = first; c != NULL; c = c->next) {
         DR_AUTO(json) json_t *job = with_consent(s, c);
         if (job == NULL) {
@@ -236,7 +248,7 @@ static void review_keys(struct search *s)
 }
 
 json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_context *context,
-                            struct dr_prepared *p, const struct dr_err *first)
+                            struct dr_prepared *p, struct dr_err *first)
 {
     if (first == NULL) {
         return NULL;
@@ -250,7 +262,8 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
                        p->request,
                        .job = json_copy(p->job),
                        .refusals = json_array(),
-                       .heads = json_object()};
+                       .heads = json_object(),
+                       .withheld = &first->withheld};
     if (dr_causes_first(p->request->causes) == NULL) {
         dr_causes_add(p->request->causes, first, NULL);
     }

@@ -520,8 +520,8 @@ static enum dr_code copy_and_confirm(struct dr_queue *q, const struct addition *
     const enum dr_code copied = legal_compare(q, true, a->row.name, &(int64_t){0}, &why);
     const bool has_copy = copied == DR_OK;
     if (copied == DR_CORRUPT || copied == DR_UNSUPPORTED) { /* no later attempt would succeed */
-        return dr_fail(err, copied, "legal hold %s is stored, but has no copy: %s", a->row.name,
-                       why.msg);
+        return dr_fail_from(err, copied, &why, "legal hold %s is stored, but has no copy: %s",
+                            a->row.name, why.msg);
     }
     const enum dr_code rc = find_record(q, a->row.name, &record, err);
     if (rc != DR_OK && rc != DR_NOT_FOUND) {

@@ -55,7 +55,8 @@ enum dr_code dr_steer_ask(struct dr_store *store, const char *target, const char
 {
     const enum dr_code rc = dr_store_gauge(store, target, query, out, err);
     const enum dr_code code = rc == DR_UNREACHABLE ? rc : DR_INPUT;
-    return rc == DR_OK ? DR_OK : dr_fail(err, code, "the throttle query failed: %s", err->msg);
+    return rc == DR_OK ? DR_OK
+                       : dr_fail_from(err, code, err, "the throttle query failed: %s", err->msg);
 }
 
 enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *changes,

@@ -342,10 +342,10 @@ enum dr_code dr_outside_call(struct dr_queue *q, const struct dr_erasure *e, con
         }
         (void)json_object_set_new(change, "error", json_string(why.msg));
         DR_TRY(dr_certificate_edit(q, e->op_id, edit_row, change, err));
-        result = dr_fail(err, DR_REFUSED,
-                         "%s has not confirmed erasure %" PRId64
-                         ": %s; drover subject finalize --due tries again",
-                         party, e->op_id, why.msg);
+        result = dr_fail_from(err, DR_REFUSED, &why,
+                              "%s has not confirmed erasure %" PRId64
+                              ": %s; drover subject finalize --due tries again",
+                              party, e->op_id, why.msg);
     }
     return result;
 }

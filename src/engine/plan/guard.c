@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/redact.h"
 #include "base/suggest.h"
 #include "data/consent.h"
 #include "data/warning.h"
@@ -182,7 +183,8 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
                        c->name);
     }
     if (c->refusal != NULL) {
-        return dr_fail(err, DR_REFUSED, "%s: %s", c->name, c->refusal);
+        (void)dr_fail(err, DR_REFUSED, "%s: %s", c->name, c->refusal);
+        return dr_withhold_from(err, c->withheld, DR_REFUSED);
     }
     const struct dr_sql_intent intent = {
         .events = p->request->mask != NULL

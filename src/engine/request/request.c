@@ -160,9 +160,10 @@ static void read_tuning(struct dr_jr *jr, struct dr_request *r)
     (void)dr_zone_load("local", &r->tuning.zone);
     const json_t *tuning = NULL;
     if (dr_jr_object(jr, "tuning", false, &tuning)) {
-        char path[PATH_BYTES];
-        (void)snprintf(path, sizeof path, "%.480s: tuning", jr->path);
-        jr->rc = dr_tuning_parse(tuning, path, &r->tuning, jr->err);
+        jr->rc = dr_tuning_parse(tuning, "tuning", &r->tuning, jr->err);
+        if (jr->rc != DR_OK) {
+            dr_wrap_document(jr->err, jr->path);
+        }
     }
     if (r->tuning.zone
             .is_local) { /* by name, so that a process in another zone uses the same one */

@@ -65,6 +65,6 @@ void dr_request_check_spelling(struct dr_request *r)
 void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err)
 {
     if ((rc == DR_NOT_FOUND || rc == DR_INPUT) && r->spelling_hint != NULL) {
-        (void)dr_fail(err, rc, "%s; %s", err->msg, r->spelling_hint);
+        (void)dr_fail_from(err, rc, err, "%s; %s", err->msg, r->spelling_hint);
     }
 }

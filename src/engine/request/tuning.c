@@ -147,8 +147,10 @@ enum dr_code dr_tuning_refuse_loose(const struct dr_jr *job, struct dr_err *err)
     for (unsigned i = 0; i < jr.known_count; i++) {
         if (json_object_get(job->object, jr.known[i]) != NULL &&
             !dr_jr_is_known(job, jr.known[i])) {
-            return dr_fail(err, DR_INPUT, "%s: unknown key \"%s\" (it belongs under \"tuning\")",
-                           job->path, jr.known[i]);
+            return dr_at_member(err, jr.known[i],
+                                dr_fail(err, DR_INPUT,
+                                        "%s: unknown key \"%s\" (it belongs under \"tuning\")",
+                                        job->path, jr.known[i]));
         }
     }
     return json_object_get(job->object, "max_delay") == NULL

@@ -63,8 +63,8 @@ enum dr_code dr_step_batch_within_ceiling(struct dr_step_run *run, const struct 
     }
     const struct dr_err cause = *err;
     set_ceiling(l, 0);
-    return dr_fail(
-        err, DR_REFUSED,
+    return dr_fail_from(
+        err, DR_REFUSED, &cause,
         "even a single item is too large; raise the limit and retry, or leave the item out: %s",
         cause.msg);
 }

@@ -72,7 +72,7 @@ enum dr_code dr_step_await_release(const struct dr_step_run *run, struct dr_err 
     enum dr_code rc = s->store == NULL || s->runner != NULL
                           ? DR_OK
                           : dr_store_guard_legal_commands(s->store, run->lease->query, &why);
-    return rc == DR_OK ? rc : dr_fail(err, rc == DR_REFUSED ? DR_BRAKED : rc, "%s", why.msg);
+    return rc == DR_OK ? rc : dr_fail_as(err, rc == DR_REFUSED ? DR_BRAKED : rc, &why);
 }
 
 enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct dr_err *err)

@@ -219,7 +219,7 @@ enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, stru
     enum dr_code rc = copy_and_try(&c, tally, err);
     dr_bell_fini(&c.ended);
     if (c.rc != DR_OK) {
-        return dr_fail(err, c.rc, "%s", c.err.msg);
+        return dr_fail_as(err, c.rc, &c.err);
     }
     if (rc == DR_OK && tally->erased == 0) {
         rc = erase_copied(run, tally, err);
@@ -341,9 +341,9 @@ enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err)
     }
     if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
         const struct dr_err cause = *err;
-        rc = dr_fail(err, rc, "%s; roll back %swith --keep-dest to leave it as it is", cause.msg,
-                     is_reached ? ""
-                                : "with --dest URL if its address or password has changed, or ");
+        rc = dr_fail_from(
+            err, rc, &cause, "%s; roll back %swith --keep-dest to leave it as it is", cause.msg,
+            is_reached ? "" : "with --dest URL if its address or password has changed, or ");
     }
     return rc;
 }

@@ -98,7 +98,7 @@ enum dr_code dr_step_reclaim(struct dr_step_run *run, struct dr_err *err)
     const enum dr_code rc = rebuild(run, &r, &result, &why);
     if (rc == DR_STOPPED || rc == DR_LOST ||
         ((rc == DR_BUSY || rc == DR_UNREACHABLE || rc == DR_UNKNOWN) && l->tries + 1 < TRIES_MAX)) {
-        return dr_fail(err, rc, "%s", why.msg);
+        return dr_fail_as(err, rc, &why);
     }
     const char *name =
         dr_url_is_file(r.url) ? r.schema : dr_arena_printf(run->arena, "%s.%s", r.schema, r.table);

@@ -277,7 +277,7 @@ static enum dr_code give_turn(struct leg *l, struct dr_take *take, struct dr_err
     const enum dr_code rc = take->before_commit(take->arg, err);
     finish(l, rc);
     DR_TRY(rc);
-    return l->rc == DR_OK ? DR_OK : dr_fail(err, l->rc, "%s", l->err.msg);
+    return l->rc == DR_OK ? DR_OK : dr_fail_as(err, l->rc, &l->err);
 }
 
 enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct dr_err *err)

@@ -116,8 +116,8 @@ static enum dr_code ask_operator(struct dr_step_run *run, uint64_t n, struct dr_
         return DR_OK;
     }
     const struct dr_lease *lease = run->lease;
-    return dr_fail(
-        err, DR_CONFLICT,
+    return dr_fail_from(
+        err, DR_CONFLICT, &doubt,
         "a batch is in doubt. List its rows with drover archive show %" PRId64 " --after %" PRId64
         ".%" PRIu64 ".0.0 --limit %" PRIu64 ", and answer with drover quarantine retry %" PRId64
         " --outcome committed or not-committed. %s",

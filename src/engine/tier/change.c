@@ -109,7 +109,7 @@ static enum dr_code write_file(void *arg, const struct dr_tier_io *io, size_t n,
         dr_tier_copy_parts(io, c->removed + s->removed_from, s->removed_count, file, err);
     if (rc == DR_CORRUPT || rc == DR_NOT_FOUND) {
         const struct dr_err why = *err;
-        return dr_fail(err, DR_CONFLICT, "%s; run drover tier --repair", why.msg);
+        return dr_fail_from(err, DR_CONFLICT, &why, "%s; run drover tier --repair", why.msg);
     }
     return rc == DR_OK ? dr_fault_pass("tier.written", err) : rc;
 }

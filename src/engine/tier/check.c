@@ -73,7 +73,7 @@ static enum dr_code check_file(struct tier_check *check, const struct comparison
     if (rc == DR_CORRUPT) {
         return check->tell(check, TIER_CHANGED, file->name, file, err);
     }
-    return rc == DR_OK || rc == DR_NOT_FOUND ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK || rc == DR_NOT_FOUND ? DR_OK : dr_fail_as(err, rc, &why);
 }
 
 enum dr_code tier_check_table(struct tier_check *check, const char *folder, struct dr_err *err)

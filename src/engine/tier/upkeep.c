@@ -112,7 +112,7 @@ static enum dr_code judge_file(const struct aging *a, struct dr_tier_files *file
         }
         const enum dr_code rc = guard_holds(a, part->op_id, &why);
         if (rc != DR_OK && rc != DR_REFUSED) {
-            return dr_fail(err, rc, "%s", why.msg);
+            return dr_fail_as(err, rc, &why);
         }
         part->is_dropped = rc == DR_OK;
         verdict->has_due_parts |= part->is_dropped;

@@ -58,7 +58,7 @@ enum dr_code tier_find_archive(struct dr_queue *q, int64_t op_id, struct dr_op *
     struct dr_err why = {0};
     const enum dr_code rc = dr_queue_op(q, op_id, out, &why);
     if (rc != DR_OK && rc != DR_NOT_FOUND) {
-        return dr_fail(err, rc, "%s", why.msg);
+        return dr_fail_as(err, rc, &why);
     }
     if (rc == DR_NOT_FOUND || out->is_archive_expired) {
         out->id = 0;
@@ -84,14 +84,14 @@ enum dr_code tier_each_op(struct dr_queue *q, const char *place, tier_op_visit v
             rc = visit(arg, &tier, &op, &failure);
         }
         if (rc != DR_OK && first.code == DR_OK) {
-            (void)dr_fail(&first, rc, "%s", failure.msg);
+            (void)dr_fail_as(&first, rc, &failure);
         }
         if (dr_code_retry(rc) != DR_RETRY_NEVER) { /* each further one would wait for the same */
             break;
         }
         DR_TRY(dr_queue_next_tier_op(q, op_id, is_only_stale, &op_id, err));
     }
-    return first.code == DR_OK ? DR_OK : dr_fail(err, first.code, "%s", first.msg);
+    return first.code == DR_OK ? DR_OK : dr_fail_as(err, first.code, &first);
 }
 
 /* A holder that has died on another host is waited out. */

@@ -255,7 +255,7 @@ static enum dr_code note_warnings(struct dr_queue *q, int64_t op_id, const json_
         const enum dr_code noted =
             dr_queue_note(q, op_id, DR_NOTE_PLAIN, json_string_value(text), &why);
         if (noted != DR_OK && rc == DR_OK) {
-            rc = dr_fail(err, why.code, "%s", why.msg);
+            rc = dr_fail_as(err, why.code, &why);
         }
     }
     return rc;

@@ -29,7 +29,8 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const js
             rc = dr_mongosh_to_neutral(query, out, err);
         }
         if (rc == DR_UNSUPPORTED) {
-            return dr_fail(err, DR_INPUT, "%s: %s; use the kind mongodb.drop", jr->path, err->msg);
+            return dr_fail_from(err, DR_INPUT, err, "%s: %s; use the kind mongodb.drop", jr->path,
+                                err->msg);
         }
         return rc;
     }
@@ -50,13 +51,13 @@ static enum dr_code parse_filter(struct dr_jr *jr, struct dr_request *r, const j
     DR_TRY(read_filter(jr, r, given, &neutral, err));
     enum dr_code rc = dr_filter_parse(neutral, r->arena, &r->filter, err);
     if (rc == DR_REFUSED && json_object_size(neutral) == 0) {
-        (void)dr_fail(err, rc, "%s, or %s", err->msg,
-                      r->age != NULL
-                          ? "leave out \"filter\""
-                          : "empty the table with drover tenant drop (the kind tenant.drop)");
+        (void)dr_fail_from(err, rc, err, "%s, or %s", err->msg,
+                           r->age != NULL
+                               ? "leave out \"filter\""
+                               : "empty the table with drover tenant drop (the kind tenant.drop)");
     }
     if (rc != DR_OK && rc != DR_NOMEM) {
-        dr_wrap(err, "%s", jr->path); /* its message names the place */
+        dr_wrap_document(err, jr->path); /* its message names the place */
     }
     return rc;
 }

@@ -279,7 +279,7 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
     if (subject_ok(&s)) {
         walk_all(&w, r);
     }
-    enum dr_code rc = subject_ok(&s) ? DR_OK : dr_fail(err, s.rc, "%s", s.err.msg);
+    enum dr_code rc = subject_ok(&s) ? DR_OK : dr_fail_as(err, s.rc, &s.err);
     subject_tables_close(&s);
     subject_search_fini(&s);
     dr_recall_destroy(w.recall);

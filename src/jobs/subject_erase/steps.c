@@ -136,9 +136,9 @@ static bool plan_child(struct preparer *p, const struct subject_site *site, cons
         child->request == NULL ? NULL : dr_causes_first(child->request->causes);
     if (s->err.consent == DR_CONSENT_TRIGGERS || s->err.consent == DR_CONSENT_ROW_SECURITY ||
         s->err.consent == DR_CONSENT_MISFITS) {
-        (void)dr_fail(&s->err, rc,
-                      "%s; that key goes under the \"options\" of this place in the map",
-                      s->err.msg);
+        (void)dr_fail_from(&s->err, rc, &s->err,
+                           "%s; that key goes under the \"options\" of this place in the map",
+                           s->err.msg);
     }
     dr_wrap(&s->err, "%s", site->place->where);
     dr_causes_add(p->request->causes, &s->err, NULL);
@@ -717,7 +717,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
         DR_TRY(subject_finish_begin(r, context->queue, err));
     }
     if (e->map == NULL) {
-        return dr_fail(err, e->no_map.code, "%s", e->no_map.msg);
+        return dr_fail_as(err, e->no_map.code, &e->no_map);
     }
     if (e->is_replay) {
         e->map->outside_count = 0; /* the first erasure tells them */

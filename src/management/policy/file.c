@@ -194,12 +194,9 @@ struct loading {
     struct dr_err first;
 };
 
-/* The message begins with FILE:LINE. */
 static void note_mistake(struct loading *l, const char *policy, const struct dr_err *why)
 {
-    const size_t bytes = strlen(l->path);
-    const bool has_line = strncmp(why->msg, l->path, bytes) == 0 && why->msg[bytes] == ':';
-    const long line = has_line ? strtol(why->msg + bytes + 1, NULL, 10) : 0;
+    const unsigned line = why->place.line;
     if (l->mistake_count++ == 0 || why->code == DR_NOMEM) {
         l->first = *why;
     }
@@ -214,10 +211,9 @@ static void locate_mistake(struct loading *l, const char *name, const json_t *no
                            struct dr_err *why)
 {
     char key[DR_NAME_BYTES] = "";
-    const size_t skip = strlen("policy.");
-    if (strncmp(why->msg, "policy.", skip) == 0) {
-        (void)snprintf(key, sizeof key, "%.*s", (int)strcspn(why->msg + skip, ".:["),
-                       why->msg + skip);
+    const char *path = dr_err_path_below(&why->place, "policy");
+    if (path != NULL) {
+        (void)snprintf(key, sizeof key, "%.*s", (int)strcspn(path, ".:["), path);
     }
     const bool is_default =
         json_object_get(node, key) == NULL && json_object_get(l->defaults, key) != NULL;
@@ -385,9 +381,10 @@ static enum dr_code load(struct loading *l, struct dr_err *err)
         return DR_OK;
     }
     rc = l->first.code == DR_NOMEM ? DR_NOMEM : DR_INPUT;
-    return l->mistake_count == 1 ? dr_fail(err, rc, "%s", l->first.msg)
-                                 : dr_fail(err, rc, "%s (and %zu more; see drover policy check)",
-                                           l->first.msg, l->mistake_count - 1);
+    return l->mistake_count == 1
+               ? dr_fail_as(err, rc, &l->first)
+               : dr_fail_from(err, rc, &l->first, "%s (and %zu more; see drover policy check)",
+                              l->first.msg, l->mistake_count - 1);
 }
 
 enum dr_code dr_policy_load(const char *path, const struct dr_job_rules *rules, json_t *mistakes,

@@ -290,8 +290,10 @@ static enum dr_code check_spelling(const json_t *keys, struct dr_err *err)
         for (const char *const *own = dr_policy_own_keys; *own != NULL; own++) {
             const unsigned distance = dr_suggest_distance(key, *own);
             if (distance > 0 && distance <= TYPO_DISTANCE_MAX) {
-                return dr_fail(err, DR_INPUT, "policy: unknown key \"%s\" (did you mean \"%s\"?)",
-                               key, *own);
+                return dr_at_member(err, key,
+                                    dr_fail(err, DR_INPUT,
+                                            "policy: unknown key \"%s\" (did you mean \"%s\"?)",
+                                            key, *own));
             }
         }
     }

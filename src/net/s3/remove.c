@@ -88,6 +88,7 @@ static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struc
             "retention ends, or lift the legal hold",
             r->s3->url,
             s3_printable(r->s3->hides_names ? dr_redact(v->name) : v->name, name, sizeof name));
+        (void)dr_withhold(err, r->s3->hides_names ? v->name : NULL, rc);
     }
     if (strcmp(reply.headers[S3_DELETE_MARKER].value, "true") == 0) {
         r->s3->versioning = S3_VERSIONED;

@@ -257,14 +257,16 @@ enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *r, struct s3_rep
     }
     if (r->encryption != NULL && err != NULL &&
         strcmp(reply_out->error_code, "AccessDenied") == 0) {
-        rc = dr_fail(err, rc, "%s; if the bucket's policy demands encryption, set %s to match it",
-                     err->msg, r->encryption->variable);
+        rc = dr_fail_from(err, rc, err,
+                          "%s; if the bucket's policy demands encryption, set %s to match it",
+                          err->msg, r->encryption->variable);
     }
     if (rc != DR_OK) {
         char name[200];
         s3_printable(r->name == NULL ? "" : r->name, name, sizeof name);
         dr_wrap(err, "cannot %s %.300s/%s", r->action, s3->url,
                 s3->hides_names ? dr_redact(name) : name);
+        (void)dr_withhold(err, s3->hides_names ? name : NULL, rc);
     }
     explicit_bzero(&c.credentials, sizeof c.credentials);
     return rc;

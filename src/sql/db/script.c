@@ -288,7 +288,7 @@ enum dr_code dr_sql_send(struct dr_sql_script *x, dr_sqldb_row_fn row, void *arg
     const enum dr_code rc = dr_sql_ok(x) ? run(x, &(struct reading){x, row, arg}, &err) : DR_OK;
     x->is_sending = false;
     if (rc != DR_OK && dr_sql_ok(x)) {
-        dr_sql_fail(x, rc, "%s", err.msg);
+        x->rc = dr_fail_as(x->err, rc, &err);
         x->refusal = dr_sqldb_refusal(x->db);
     }
     x->count = rc == DR_OK ? x->count : 0;

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/redact.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/legal/legal_private.h"
@@ -135,6 +136,7 @@ static enum dr_code DR_PRINTF(3, 4)
     va_start(args, fmt);
     g->out->refusal = dr_arena_vprintf(g->arena, fmt, args);
     va_end(args);
+    g->out->withheld = err != NULL ? dr_withheld_copy(&err->withheld, g->arena) : NULL;
     dr_err_clear(err);
     return DR_OK;
 }
@@ -429,7 +431,10 @@ void dr_sql_legal_add(const struct dr_sql_legal *l, struct dr_str *sql, bool *is
 
 enum dr_code dr_sql_legal_guard(const struct dr_sql_legal *l, struct dr_err *err)
 {
-    return l->refusal == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s", l->refusal);
+    if (l->refusal == NULL) {
+        return DR_OK;
+    }
+    return dr_withhold_from(err, l->withheld, dr_fail(err, DR_REFUSED, "%s", l->refusal));
 }
 
 /* A table that has left the hold's table gets no new held rows, so it may go if it has none. */

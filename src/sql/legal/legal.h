@@ -16,7 +16,8 @@ struct dr_sql_legal {
     const char *held;                   /* in parentheses, and never NULL for a row; NULL: no row */
     const char *name;                   /* of one hold behind `held` */
     const char *refusal;                /* why no row may go at all, or NULL */
-    const char *reader;                 /* a hold that looks up rows of the table, or NULL */
+    const struct dr_err_withheld *withheld; /* of the refusal, or NULL */
+    const char *reader;                     /* a hold that looks up rows of the table, or NULL */
     const char *at_risk; /* the holds for which `held` is not enough, between spaces; or NULL */
     bool is_guessed;     /* `held` only because it may have been a held table */
     bool may_miss_triggers;

@@ -199,10 +199,11 @@ static enum dr_code count_before(struct dr_sqldb *db, struct watcher *w, struct 
         const enum dr_code rc = count_hold(db, w, one, &why);
         const bool is_sure = one->is_known && (rc == DR_REFUSED || one->hold->is_certain);
         if (rc != DR_OK && (is_sure || !hold_is_rejection(rc))) {
-            return dr_fail(err, hold_is_rejection(rc) ? DR_REFUSED : rc,
-                           "changing %s could reach the rows of legal hold %s, and that cannot be "
-                           "checked: %s",
-                           one->changed, one->hold->name, why.msg);
+            return dr_fail_from(
+                err, hold_is_rejection(rc) ? DR_REFUSED : rc, &why,
+                "changing %s could reach the rows of legal hold %s, and that cannot be "
+                "checked: %s",
+                one->changed, one->hold->name, why.msg);
         }
     }
     return DR_OK;

@@ -283,10 +283,12 @@ static enum dr_code link_fail(struct mariadb_link_conn *c, unsigned number, cons
     }
     const char *message_text = quotes_no_rows(number, state, code) ? text : dr_redact(text);
     if (message_text != text && c->refusal.kind == DR_REFUSAL_UNIQUE) {
-        return dr_fail(err, code, "%s: a duplicate in the key %s: %s (error %u)", c->shown,
-                       c->refusal.name, message_text, number);
+        (void)dr_fail(err, code, "%s: a duplicate in the key %s: %s (error %u)", c->shown,
+                      c->refusal.name, message_text, number);
+    } else {
+        (void)dr_fail(err, code, "%s: %s (error %u)", c->shown, message_text, number);
     }
-    return dr_fail(err, code, "%s: %s (error %u)", c->shown, message_text, number);
+    return dr_withhold(err, text, code);
 }
 
 enum dr_code mariadb_link_fail_conn(struct mariadb_link_conn *c, struct dr_err *err)

@@ -183,8 +183,9 @@ static enum dr_code check_warnings(struct mariadb_link_conn *c, uint64_t expecte
         return DR_OK;
     }
     DR_TRY(mariadb_link_run_text(c, "SHOW WARNINGS", &affected, note_warning, &text, err));
-    return dr_fail(err, DR_CONFLICT, "%s: rows would not be stored as they were read: %.300s",
-                   c->shown, dr_redact(dr_str_text(&text)));
+    (void)dr_fail(err, DR_CONFLICT, "%s: rows would not be stored as they were read: %.300s",
+                  c->shown, dr_redact(dr_str_text(&text)));
+    return dr_withhold(err, dr_str_text(&text), DR_CONFLICT);
 }
 
 /* *is_refused_out: the server takes no LOCAL, and nothing was read for it. */

@@ -211,8 +211,9 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
                    detail == NULL ? "" : "; ", detail == NULL ? "" : detail);
     const size_t plain =
         quotes_no_rows(result, state) ? strnlen(message_text, strlen(message) + 2) : 0;
-    return dr_fail(err, code, "%s: %.*s%s%s (SQLSTATE %s)", c->shown, (int)plain, message_text,
-                   dr_redact(message_text + plain), advise_grant(message), state);
+    (void)dr_fail(err, code, "%s: %.*s%s%s (SQLSTATE %s)", c->shown, (int)plain, message_text,
+                  dr_redact(message_text + plain), advise_grant(message), state);
+    return dr_withhold(err, message_text + plain, code);
 }
 
 /* Finds the SQLSTATE in "FATAL: 28P01: ...", since libpq has no field for it after a failed

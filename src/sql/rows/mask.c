@@ -431,6 +431,7 @@ static void refuse(struct masking *m, const struct sql_item *item)
                       item->cause == DR_REJECT_UNIQUE_TAKEN
                           ? "only the mask random is always unique"
                           : "choose masks that the table accepts, such as random with a suffix");
+    (void)dr_withhold(&r->err, key, r->x.rc);
 }
 
 /* Within one transaction, SQLite's rowid is as good as a key. */

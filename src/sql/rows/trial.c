@@ -209,8 +209,8 @@ bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc)
 enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err)
 {
     const struct dr_err cause = *err;
-    return dr_fail(
-        err, DR_REFUSED,
+    return dr_fail_from(
+        err, DR_REFUSED, &cause,
         "%s: in a rehearsal, a trigger got in the way of the first rows (%.400s); change "
         "the trigger, or leave such rows out of the condition. If it waits for other rows to go "
         "first, name them with --with-children and --relation",

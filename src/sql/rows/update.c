@@ -498,10 +498,11 @@ static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto
     }
     const char *key = dr_sql_row_key(&w->shape, w->rows, w->x.arena);
     const char *details = dr_arena_printf(w->x.arena, "%s: %.400s", dr_or_empty(key), err->msg);
-    return dr_fail(err, DR_REFUSED,
-                   "%s: a row cannot be updated, and is unchanged: %s; correct the row or the "
-                   "expression",
-                   w->u->range->collection, dr_redact(details));
+    (void)dr_fail(err, DR_REFUSED,
+                  "%s: a row cannot be updated, and is unchanged: %s; correct the row or the "
+                  "expression",
+                  w->u->range->collection, dr_redact(details));
+    return dr_withhold(err, details, DR_REFUSED);
 }
 
 static uint64_t rows_per_statement(const struct updating *w)

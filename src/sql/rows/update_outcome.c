@@ -73,11 +73,12 @@ static enum dr_code report_doubt(const struct dr_sql_batch *b, const uint64_t *r
     list_keys(b, &keys);
     const char *suspicion =
         b->batch->is_suspect ? ", but the rows before them have been rewritten" : "";
-    return dr_fail(err, DR_CONFLICT,
-                   "In %s, of its %" PRIu64 " rows %" PRIu64 " have the new values, %" PRIu64
-                   " the old ones and %" PRIu64 " neither%s. The rows are %s",
-                   b->range->collection, b->batch->count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD],
-                   rows[SQL_HAS_NEITHER], suspicion, dr_redact(dr_str_text(&keys) + 1));
+    (void)dr_fail(err, DR_CONFLICT,
+                  "In %s, of its %" PRIu64 " rows %" PRIu64 " have the new values, %" PRIu64
+                  " the old ones and %" PRIu64 " neither%s. The rows are %s",
+                  b->range->collection, b->batch->count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD],
+                  rows[SQL_HAS_NEITHER], suspicion, dr_redact(dr_str_text(&keys) + 1));
+    return dr_withhold(err, dr_str_text(&keys) + 1, DR_CONFLICT);
 }
 
 /* An acknowledged commit stands unless the rows contradict it. Any other needs their evidence. */

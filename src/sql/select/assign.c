@@ -285,7 +285,7 @@ static enum dr_code explain(const struct dr_sql_set *s, const char *text, struct
         return DR_OK;
     }
     const enum dr_code code = x.rc == DR_NOT_FOUND ? DR_INPUT : x.rc;
-    return dr_fail(err, code, "set: %s", why.msg);
+    return dr_fail_from(err, code, &why, "set: %s", why.msg);
 }
 
 struct fixing_value {

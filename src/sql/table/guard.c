@@ -277,7 +277,7 @@ enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
     while (o != NULL && has_remedy) {
         o = refuse_group(o, shown, intent, &other);
     }
-    return DR_REFUSE_WITHOUT(first.consent, err, "%s", first.msg);
+    return dr_needs_consent(err, first.consent, dr_fail_as(err, DR_REFUSED, &first));
 }
 
 static bool covers_all(const void *arg, const char *schema, const char *table)

@@ -394,10 +394,11 @@ static enum dr_code check_sent(const struct dr_catalog_port *catalog,
             dr_wrap(err, "%s", why.msg);
             return saved;
         }
-        return dr_fail(err, rc, "%s; drover health lists any rows that were set aside%s", why.msg,
-                       c->is_undo ? ", and a retry overwrites the copy that was sent" : "");
+        return dr_fail_from(err, rc, &why, "%s; drover health lists any rows that were set aside%s",
+                            why.msg,
+                            c->is_undo ? ", and a retry overwrites the copy that was sent" : "");
     }
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK ? DR_OK : dr_fail_as(err, rc, &why);
 }
 
 /* Comparing takes long, so it happens between the rounds, without the lock. */

@@ -543,8 +543,8 @@ enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
     }
     if (rc == DR_OK && (forward.code != DR_OK || back.code != DR_OK)) {
         const struct dr_err *why = back.code != DR_OK ? &back : &forward;
-        rc = dr_fail(err, why->code, "%s of operation %" PRId64 ": %.700s",
-                     back.code != DR_OK ? "undoing a step" : "a step", t.op_id, why->msg);
+        rc = dr_fail_from(err, why->code, why, "%s of operation %" PRId64 ": %.700s",
+                          back.code != DR_OK ? "undoing a step" : "a step", t.op_id, why->msg);
     }
     for (uint32_t i = 0; i < t.count; i++) {
         dr_set_fini(&t.step[i].before);

@@ -124,14 +124,14 @@ static enum dr_code follow_round(const struct transfer *t, uint64_t entries_max,
         struct dr_shard_spread x = {.from = &t->from, .to = &t->to, .shard = s, .budget = &budget};
         enum dr_code rc = dr_shard_spread_log(&x, &out->why);
         if (rc != DR_OK && rc != DR_EXISTS) {
-            return dr_fail(err, rc, "%s", out->why.msg);
+            return dr_fail_as(err, rc, &out->why);
         }
         out->is_blocked |= rc == DR_EXISTS;
         out->applied += x.items;
         out->left += x.left;
     }
     /* The row in the way may be outdated, but then its entry is in a log that has moved on. */
-    return out->is_blocked && out->applied == 0 ? dr_fail(err, DR_BUSY, "%s", out->why.msg) : DR_OK;
+    return out->is_blocked && out->applied == 0 ? dr_fail_as(err, DR_BUSY, &out->why) : DR_OK;
 }
 
 /* Goes on while the logs get shorter. Under heavy writes, they stay as long as what arrives during

@@ -113,8 +113,8 @@ static enum dr_code check_node(const json_t *node, struct dr_store *front, const
         return rc;
     }
     const struct dr_err why = *err;
-    return dr_fail(err, DR_REFUSED, "the table cannot be made on %s: %s",
-                   dr_json_get_string(node, "name"), why.msg);
+    return dr_fail_from(err, DR_REFUSED, &why, "the table cannot be made on %s: %s",
+                        dr_json_get_string(node, "name"), why.msg);
 }
 
 static bool can_all_be_accepted(const json_t *obstacles)

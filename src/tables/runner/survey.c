@@ -301,10 +301,10 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
     enum dr_code rc = is_left_out ? dr_fail(&why, DR_UNREACHABLE, "it was declared down")
                                   : look_patiently(p, url, node, &why);
     if (p->is_refused || (is_new && rc == DR_READONLY)) {
-        return dr_fail(err, DR_REFUSED, "node %s: %s", name, why.msg);
+        return dr_fail_from(err, DR_REFUSED, &why, "node %s: %s", name, why.msg);
     }
     if (is_new && is_mistake(rc)) {
-        return dr_fail(err, rc, "node %s: %s", name, why.msg);
+        return dr_fail_from(err, rc, &why, "node %s: %s", name, why.msg);
     }
     enum dr_code set_rc = dr_json_set(node, "is_alive", json_boolean(rc == DR_OK), err);
     return set_rc == DR_OK ? dr_json_set(node, "why", dr_show_text_json(why.msg), err) : set_rc;

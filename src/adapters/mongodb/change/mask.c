@@ -214,6 +214,7 @@ static enum dr_code refuse(const struct masking *m, uint32_t k, struct dr_err *e
             ? "the validator rejects it; choose masks that it accepts"
             : mongodb_refusal_reason(code),
         code);
+    (void)dr_withhold(err, shown, rc);
     bson_free(shown);
     return rc;
 }

@@ -136,7 +136,7 @@ enum dr_code mongodb_each_move(struct mongodb_store *s, take_move take, void *ar
                      "moves are detected from the metadata alone");
         return DR_OK;
     }
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", own.msg);
+    return rc == DR_OK ? DR_OK : dr_fail_as(err, rc, &own);
 }
 
 void mongodb_move_print(const struct mongodb_move *move, char *to, size_t to_bytes)

@@ -421,7 +421,7 @@ static enum dr_code refuse_shard(struct mongodb_store *s, struct dr_err *err)
     DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8("shardIdentity"));
     enum dr_code rc = mongodb_find_one(s, "admin", "system.version", query, NULL, &found, &own);
     if (rc != DR_OK && rc != DR_DENIED) {
-        return dr_fail(err, rc, "%s", own.msg);
+        return dr_fail_as(err, rc, &own);
     }
     if (found == NULL) {
         return DR_OK; /* a plain replica set, or the login may not check */

@@ -307,17 +307,21 @@ enum dr_code mongodb_fail(const struct mongodb_store *s, const bson_error_t *e, 
     const bool is_duplicate = reply != NULL && bson_iter_init(&it, reply) &&
                               bson_iter_find_descendant(&it, "writeErrors.0.keyPattern", &found);
     const char *shown = is_of_server && !is_duplicate ? dr_redact(text) : text;
+    char named[sizeof text];
     if (shown != text) {
         const char *name = reply == NULL ? NULL : find_text(reply, "codeName");
-        (void)snprintf(text, sizeof text, "%.64s: %s", name != NULL ? name : dr_code_text(rc),
+        (void)snprintf(named, sizeof named, "%.64s: %s", name != NULL ? name : dr_code_text(rc),
                        shown);
+        shown = named;
     }
-    if (number == 0 && reply != NULL && bson_has_field(reply, "writeConcernError")) {
-        return dr_fail(err, rc, "mongodb: %s: the write concern is not met yet: %s", what, text);
+    if (number != 0) {
+        (void)dr_fail(err, rc, "mongodb: %s: %s (error %d)%s", what, shown, number, remedy_of(rc));
+    } else if (reply != NULL && bson_has_field(reply, "writeConcernError")) {
+        (void)dr_fail(err, rc, "mongodb: %s: the write concern is not met yet: %s", what, shown);
+    } else {
+        (void)dr_fail(err, rc, "mongodb: %s: %s%s", what, shown, remedy_of(rc));
     }
-    return number == 0 ? dr_fail(err, rc, "mongodb: %s: %s%s", what, text, remedy_of(rc))
-                       : dr_fail(err, rc, "mongodb: %s: %s (error %d)%s", what, text, number,
-                                 remedy_of(rc));
+    return dr_withhold(err, text, rc);
 }
 
 enum dr_code mongodb_fail_partly(enum dr_code rc, uint64_t erased, struct dr_err *err)

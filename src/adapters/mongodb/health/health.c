@@ -303,7 +303,7 @@ enum dr_code mongodb_health(void *impl, const char *node, struct dr_health *out,
         DR_AUTO(bson) bson_t *ping = BCON_NEW("ping", BCON_INT32(1));
         rc = mongodb_run(s, "admin", ping, false, false, &reply, "ping", &own);
         if (rc != DR_OK) {
-            return dr_fail(err, rc, "%s", own.msg);
+            return dr_fail_as(err, rc, &own);
         }
     }
     return DR_OK;

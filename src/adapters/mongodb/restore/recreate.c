@@ -57,7 +57,7 @@ static enum dr_code tolerate(enum dr_code rc, struct dr_err *why, struct dr_err 
     if (rc == DR_OK) {
         why->msg[0] = '\0';
     }
-    return is_temporary(rc) ? dr_fail(err, rc, "%s", why->msg) : DR_OK;
+    return is_temporary(rc) ? dr_fail_as(err, rc, why) : DR_OK;
 }
 
 /* ---- comparing definitions ---- */

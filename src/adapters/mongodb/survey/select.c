@@ -78,7 +78,7 @@ enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, str
         is_routine(c->job) && !dr_json_get_flag(c->job, "is_dry_run") ? ""
                                                                       : dr_candidates_text(&names));
     if (!is_routine(c->job) && !is_plausible) {
-        return dr_fail(err, why.code, "%s", why.msg);
+        return dr_fail_as(err, why.code, &why);
     }
     return mongodb_scope_warn(c, dr_warning_json(DR_WARN_NOT_FOUND, json_string(why.msg)), err);
 }

@@ -122,6 +122,7 @@ static enum dr_code fail_lying(const struct mongodb_walk *w, const bson_t *doc, 
                 "%s: the document %.200s %s; rebuild that index (validate tells more) before "
                 "anything is deleted here",
                 w->range->collection, dr_redact(text), how);
+    (void)dr_withhold(err, text, rc);
     bson_free(text);
     return rc;
 }

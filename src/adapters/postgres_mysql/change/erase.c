@@ -71,7 +71,7 @@ static enum dr_code explain_failure(struct sql_store_change *c, enum dr_code rc,
     struct dr_err why = {0};
     const enum dr_code checked = check_epoch(c, &why);
     if (checked == DR_STALE) {
-        return dr_fail(err, DR_STALE, "%s", why.msg);
+        return dr_fail_as(err, DR_STALE, &why);
     }
     return rc;
 }
@@ -438,7 +438,7 @@ static enum dr_code report_failed_retry(const struct sql_store_change *c, enum d
                                         const struct dr_err *why, struct dr_err *err)
 {
     if (rc == DR_UNKNOWN || has_commit_hook(c)) {
-        return dr_fail(err, DR_UNKNOWN, "%s", why->msg);
+        return dr_fail_as(err, DR_UNKNOWN, why);
     }
     return DR_OK;
 }

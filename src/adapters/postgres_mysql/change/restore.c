@@ -203,7 +203,7 @@ static enum dr_code restore_each_piece(struct pieces *p, struct dr_tally *sum, s
             reject_as_too_large(p, from, from + piece.count, why.msg);
             tally.misfits = piece.count;
         } else if (rc != DR_OK) {
-            return dr_fail(err, rc, "%s", why.msg);
+            return dr_fail_as(err, rc, &why);
         }
         sum->restored += tally.restored;
         sum->conflicts += tally.conflicts;

@@ -271,7 +271,7 @@ static enum dr_code detach_partition(struct dr_partition *p, struct dr_err *err)
     struct dr_err why = {0};
     begin_call(p, err);
     p->dialect->detach(p);
-    return partition_ignore_error(p, &why) ? dr_fail(err, DR_REFUSED, "%s", why.msg)
+    return partition_ignore_error(p, &why) ? dr_fail_as(err, DR_REFUSED, &why)
                                            : explain_wait(p, "detached");
 }
 

@@ -198,7 +198,7 @@ static enum dr_code judge_target(const struct comparing *c, struct side *x, bool
                                  struct dr_err *err)
 {
     if (!dr_sql_ok(&x->sql)) {
-        return dr_fail(err, x->sql.rc, "target: %s", x->err.msg);
+        return dr_fail_from(err, x->sql.rc, &x->err, "target: %s", x->err.msg);
     }
     if (strcmp(x->shard.made_of, c->source.shard.made_of) != 0 ||
         x->table.key_count != c->source.table.key_count) {
@@ -256,7 +256,7 @@ static enum dr_code compare_next(struct comparing *c, const struct dr_budget *bu
     bool is_logged = false;
     const enum dr_code rc = sum_next(c, budget, cursor);
     if (rc != DR_OK) {
-        return dr_fail(err, rc, "%s", c->source.err.msg);
+        return dr_fail_as(err, rc, &c->source.err);
     }
     for (uint32_t i = 0; i < c->target_count; i++) {
         DR_TRY(judge_target(c, &c->target[i], &is_same, err));

@@ -2,6 +2,7 @@
 /* Rehearses the undo of a range: reads a few rows as a purge would archive them, deletes them and
  * restores them from those bytes, in a transaction that gives way to others and is rolled back. */
 #include "adapters/postgres_mysql/sql_private.h"
+#include "base/redact.h"
 #include "base/words.h"
 #include "sql/rows/trial.h"
 
@@ -115,7 +116,8 @@ static enum dr_code judge(struct rehearsal *r, enum dr_code rc, struct dr_err *e
         const struct dr_err cause = *err;
         dr_err_clear(err);
         const struct dr_reject reject = {DR_REJECT_REFUSED, .reason = cause.msg};
-        return dr_sql_batch_judge_misfit(&r->rows, &reject, check, err);
+        rc = dr_sql_batch_judge_misfit(&r->rows, &reject, check, err);
+        return dr_withhold_from(err, &cause.withheld, rc);
     }
     return rc;
 }

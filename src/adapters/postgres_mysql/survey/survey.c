@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
+#include "base/redact.h"
 #include "base/words.h"
 #include "data/warning.h"
 #include "store/filter_fit.h"
@@ -67,6 +68,7 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
     out->bytes_total = t->bytes / BYTES_STEP * BYTES_STEP;
     if (t->legal.refusal != NULL) {
         out->refusal = dr_arena_strdup(a, t->legal.refusal);
+        out->withheld = dr_withheld_copy(t->legal.withheld, a);
     }
     warn_of_table(t, warnings);
     out->shard_of =

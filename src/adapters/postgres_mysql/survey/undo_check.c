@@ -168,7 +168,7 @@ enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
                                             : check_planned(&k, err);
     if (rc == DR_UNKNOWN) { /* nothing here is committed */
         const struct dr_err lost = *err;
-        rc = dr_fail(err, DR_UNREACHABLE, "%s", lost.msg);
+        rc = dr_fail_as(err, DR_UNREACHABLE, &lost);
     }
     if (rc != DR_OK) {
         sql_store_table_forget(s, range->collection); /* a retry must see the remedy */

@@ -239,7 +239,7 @@ static enum dr_code look_at_holds(struct hold_watch *w)
     c->error_source = DR_AT_STORE;
     w->version = version;
     w->next_look = dr_mono_now() + LOOK_EVERY_MS;
-    return rc == DR_OK ? rc : dr_fail(&w->why, rc, "%s", err.msg);
+    return rc == DR_OK ? rc : dr_fail_as(&w->why, rc, &err);
 }
 
 static bool is_asked_to_stop(void *arg)
@@ -313,7 +313,7 @@ static enum dr_code purge_watching(struct dr_cli *c, const struct given *g,
         rc = dr_tokenserver_run(purge, is_asked_to_stop, &watch, &result, err);
     }
     if (watch.why.code != DR_OK) {
-        return dr_fail(err, watch.why.code, "%s", watch.why.msg);
+        return dr_fail_as(err, watch.why.code, &watch.why);
     }
     DR_TRY(rc);
     c->error_source = DR_AT_NOTHING;

@@ -70,7 +70,7 @@ static enum dr_code check_key(struct segments *s, const struct dr_op *op, bool *
     } else if (rc == DR_CORRUPT) {
         note_damage(s, &why);
     } else if (rc != DR_OK) {
-        return dr_fail(err, rc, "%s", why.msg);
+        return dr_fail_as(err, rc, &why);
     }
     return DR_OK;
 }
@@ -318,7 +318,7 @@ static enum dr_code list_ops(struct segments *all, struct dr_err *err)
     DR_TRY(rc);
     if (census.failure.code != DR_OK) { /* after the archives in other places */
         all->c->error_source = DR_AT_ARCHIVE;
-        return dr_fail(err, census.failure.code, "%s", census.failure.msg);
+        return dr_fail_as(err, census.failure.code, &census.failure);
     }
     return DR_OK;
 }
@@ -446,9 +446,10 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
                        s.first_damage);
     }
     if (s.locked.code != DR_OK) {
-        return dr_fail(err, DR_REFUSED,
-                       "all checksums match, but only the key shows that nothing was forged: %s",
-                       s.locked.msg);
+        return dr_fail_from(
+            err, DR_REFUSED, &s.locked,
+            "all checksums match, but only the key shows that nothing was forged: %s",
+            s.locked.msg);
     }
     if (c->is_json) {
         return dr_cli_put_json(op_json(&op, &s), err);

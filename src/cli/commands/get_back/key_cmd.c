@@ -282,8 +282,8 @@ static enum dr_code reseal(struct dr_cli *c, struct dr_resealing *r, struct dr_e
                      r->changed, r->unchanged, r->failed);
     }
     if (r->failed > 0) {
-        DR_TRY(dr_fail(err, r->failure.code, "the change of keys is not complete: %s",
-                       r->failure.msg));
+        DR_TRY(dr_fail_from(err, r->failure.code, &r->failure,
+                            "the change of keys is not complete: %s", r->failure.msg));
     }
     return DR_OK;
 }

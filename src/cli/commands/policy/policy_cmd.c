@@ -101,7 +101,7 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struc
     if ((rc == DR_NOT_FOUND && set == NULL) ||
         (loaded == DR_NOT_FOUND && c->config.policies != NULL)) {
         c->error_source = DR_AT_NOTHING;
-        rc = dr_fail(err, DR_INPUT, "%s", why.msg);
+        rc = dr_fail_as(err, DR_INPUT, &why);
     } else if (rc == DR_NOT_FOUND && !is_real) {
         dr_err_clear(err);
         rc = record_draft(set, look, err);

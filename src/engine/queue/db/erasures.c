@@ -95,7 +95,7 @@ static enum dr_code follow_cover(struct dr_queue *q, struct dr_erasure *e, struc
     }
     const enum dr_code rc = read_record(q, e->covered_by, &later, &why);
     if (rc != DR_OK && rc != DR_NOT_FOUND) {
-        return dr_fail(err, rc, "%s", why.msg);
+        return dr_fail_as(err, rc, &why);
     }
     if (rc == DR_NOT_FOUND || later.verdict != DR_ERASURE_VERIFIED ||
         (later.state != DR_ERASURE_DONE && later.state != DR_ERASURE_FINAL)) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Legal holds in a model. A held row is never chosen, and keeps its whole family like a row of a
  * kept table, whether it would be deleted or only changed. */
+#include "base/redact.h"
 #include "jobs/sql/family/model_private.h"
 
 /* How the purge changes the table's rows, or 0. */
@@ -25,6 +26,7 @@ void family_legal_read(struct family_model *m, struct family_table *t)
         dr_sql_legal_read(db->server, db->holds, t->described, m->arena, &t->legal, &db->err);
     if (t->legal.refusal != NULL) {
         dr_sql_fail(&db->x, DR_REFUSED, "%s: %s", t->shown, t->legal.refusal);
+        (void)dr_withhold_from(&db->err, t->legal.withheld, db->x.rc);
     }
     if (family_ok(db)) {
         db->x.rc = dr_sql_legal_watch(db->server, &t->legal, t->described, events_of(t), &db->err);

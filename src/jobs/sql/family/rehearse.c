@@ -280,6 +280,7 @@ static void judge_failure(struct rehearsal *h)
             &db->x, "a rollback could not put %s of %s back, as a rehearsal has shown: %.300s",
             rows, shown, h->reason);
         db->x.rc = dr_sql_trial_refuse(finding, remedy, h->result.used_numbers, &db->err);
+        (void)dr_withhold(&db->err, h->failed != NULL ? h->key : NULL, db->x.rc);
     }
 }
 
@@ -302,12 +303,18 @@ static bool run_round(struct rehearsal *h, struct family_table *root)
     const bool is_whole = h->is_erased && family_ok(db);
     const char *why = family_ok(db) ? "the first rows are too large or too many"
                                     : dr_sql_format(&db->x, "%s", db->err.msg);
+    const struct dr_err_withheld withheld = db->err.withheld;
     if (!db->has_bad_text) {
         (void)family_result(db, NULL);
     }
-    if (h->failed != NULL || has_failed) {
-        h->reason = h->failed != NULL ? h->reason : why;
+    if (h->failed != NULL) {
         judge_failure(h);
+        return false;
+    }
+    if (has_failed) {
+        h->reason = why;
+        judge_failure(h);
+        (void)dr_withhold_from(&db->err, &withheld, db->x.rc);
         return false;
     }
     if (is_whole) {

@@ -51,7 +51,9 @@ enum dr_code dr_sql_purge_suggest_tables(const struct dr_request *r, enum dr_cod
     list_tables(db, r->database, rc == DR_DENIED, &names);
     dr_sqldb_close(db);
     cause = *err;
-    return names.has_wanted ? rc : dr_fail(err, rc, "%s%s", cause.msg, dr_candidates_text(&names));
+    return names.has_wanted
+               ? rc
+               : dr_fail_from(err, rc, &cause, "%s%s", cause.msg, dr_candidates_text(&names));
 }
 
 static enum dr_code check_reader(const struct dr_request *r, struct dr_sqldb *db, bool *is_out,

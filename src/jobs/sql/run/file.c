@@ -352,7 +352,7 @@ static enum dr_code read_statement(struct run_file *f, struct dr_err *err)
         }
         DR_TRY(check_end(f, sql, err));
         if (parsed != DR_OK) {
-            return dr_fail(err, parsed, "%s", why.msg);
+            return dr_fail_as(err, parsed, &why);
         }
         return statements[i].read(f, err);
     }

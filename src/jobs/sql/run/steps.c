@@ -194,7 +194,7 @@ enum dr_code run_check(const struct run_turn *turn, struct dr_err *err)
         return report_failure(turn, &why, false, err);
     }
     if (prepared != DR_OK) {
-        return dr_fail(err, prepared, "%s", why.msg);
+        return dr_fail_as(err, prepared, &why);
     }
     DR_TRY(run_turn_session(turn, &session, err));
     session.x.err = &why;

@@ -98,9 +98,13 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_string(jr, "set_earlier", false, &(const char *){NULL}); /* from sql.run */
     DR_TRY(dr_jr_any(jr, "set", true, &set) ? DR_OK : jr->rc);
     DR_AUTO(json) json_t *list = list_assignments((json_t *)set, s.dialect);
-    struct dr_err why = {.msg = "set: expected assignments, as in [\"cents = price * 100\"]"};
-    if (json_array_size(list) == 0 || read_set(r, list, &s, &why) != DR_OK) {
-        return dr_fail(err, DR_INPUT, "%s.%s", jr->path, why.msg);
+    if (json_array_size(list) == 0) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.set: expected assignments, as in [\"cents = price * 100\"]", jr->path);
+    }
+    struct dr_err why = {0};
+    if (read_set(r, list, &s, &why) != DR_OK) {
+        return dr_fail_below(err, DR_INPUT, jr->path, &why);
     }
     r->mask = dr_masks_text(&u->survey.masks, r->arena);
     DR_TRY(dr_sql_purge_parse(jr, r, err));

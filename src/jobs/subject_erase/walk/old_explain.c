@@ -111,7 +111,7 @@ enum dr_code subject_explain_map(const struct dr_subject_map *map, json_t **out,
     subject_search_run(&s);
     *out = subject_ok(&s) ? explain(&s) : NULL;
     (void)subject_have(&s, *out != NULL);
-    const enum dr_code rc = subject_ok(&s) ? DR_OK : dr_fail(err, s.rc, "%s", s.err.msg);
+    const enum dr_code rc = subject_ok(&s) ? DR_OK : dr_fail_as(err, s.rc, &s.err);
     subject_tables_close(&s);
     subject_search_fini(&s);
     return rc;

@@ -9,6 +9,7 @@
 #include "archive/rows/cell.h"
 #include "base/array.h"
 #include "base/json_write.h"
+#include "base/redact.h"
 #include "base/url.h"
 #include "base/words.h"
 #include "jobs/subject_erase/walk/search.h"
@@ -501,6 +502,7 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
         if (subject_ok(s) && dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
             subject_fail(s, err.code, "%s: reading %s: %s",
                          (q->site != NULL ? q->site : s->site[0])->place->where, t->name, err.msg);
+            (void)dr_withhold_from(&s->err, &err.withheld, s->rc);
         }
     }
     dr_cells_fini(&q->cells);

@@ -48,8 +48,8 @@ bool subject_check(struct subject_search *s, const struct subject_site *site, en
         s->rc = s->err.code = rc == DR_NOT_FOUND ? DR_INPUT : rc;
         if (rc == DR_INPUT && site->place->traits->has_strict_types && has_two_types(site)) {
             const struct dr_err message_text = s->err;
-            (void)dr_fail(
-                &s->err, rc,
+            (void)dr_fail_from(
+                &s->err, rc, &message_text,
                 "%s (a number is also searched for as a string; if the field has only "
                 "one type, write {from: VALUE, as: string} or \"as: integer\" in the map)",
                 message_text.msg);
