@@ -110,7 +110,7 @@ static enum dr_code compile_parts(struct dr_rows *r, const struct dr_rows_query 
             DR_TRY(rc);
             continue;
         }
-        (void)dr_fail(&misfit, rc, "%s", err != NULL ? err->msg : "");
+        (void)dr_fail_as(&misfit, rc, err != NULL ? err : &(struct dr_err){0});
         dr_err_clear(err);
         for (size_t k = 0; k < table->form_count; k++) {
             rows_match_release(table->form[k]);
