@@ -59,7 +59,7 @@ def refusals_of(path):
     """The texts of each call that refuses."""
     tokens = tokens_of(path)
     for at, token in enumerate(tokens):
-        if token in ("dr_fail", "dr_sql_fail", "DR_REFUSE_WITHOUT"):
+        if token in ("dr_fail", "dr_fail_from", "dr_sql_fail", "DR_REFUSE_WITHOUT"):
             end, depth = at + 2, 1
             while depth > 0:
                 depth += {"(": 1, ")": -1}.get(tokens[end], 0)
