@@ -254,6 +254,18 @@ def a_list_of_keys_is_taken_as_people_save_it(site):
 
 
 @case(REDIS)
+def a_user_who_may_only_read_can_try_a_pattern_and_a_list(site):
+    server = site.server()
+    server.many(("SET", f"k:{i}", 1) for i in range(3))
+    server("ACL", "SETUSER", "reader", "on", ">secret", "+@all", "-@write", "~*")
+    url = server.url.replace("//", "//reader:secret@")
+    path = Path(site.folder, "keys.txt")
+    path.write_text("k:0\nk:1\n")
+    assert dry_run(site, url, "--match", "k:*")["layout"]["keys"] == 3
+    assert dry_run(site, url, "--keys-from", path)["layout"]["keys"] == 2
+
+
+@case(REDIS)
 def a_repeat_supersedes_only_the_same_list(site):
     server = site.server()
     server.many(("SET", f"{prefix}:{i}", 1) for prefix in "ab" for i in range(30))

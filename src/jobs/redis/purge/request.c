@@ -260,6 +260,7 @@ static json_t *census_spec(const struct dr_request *r)
     json_t *spec = d->is_listed
                        ? dr_redis_purge_spec(r, 0, (d->listed_count + stride - 1) / stride, stride)
                        : dr_request_survey_spec(r);
+    dr_json_put(&spec, "is_dry_run", json_boolean(r->is_dry_run));
     dr_json_put(&spec, "census",
                 json_pack("{s:I, s:b}", "keys", (json_int_t)most, "names", r->is_dry_run));
     return spec;
