@@ -87,12 +87,20 @@ enum dr_code dr_store_survey_of(struct dr_store *s, const char *database, const 
 enum dr_code dr_store_survey_spec(struct dr_store *s, const char *spec, struct dr_survey **out,
                                   struct dr_err *err)
 {
+    return dr_store_survey_with(s, spec, &(struct dr_survey_options){0}, out, err);
+}
+
+enum dr_code dr_store_survey_with(struct dr_store *s, const char *spec,
+                                  const struct dr_survey_options *options, struct dr_survey **out,
+                                  struct dr_err *err)
+{
     *out = NULL;
     if (s->ops->survey_spec == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store is not surveyed by keys", s->shown_url);
     }
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
     survey->arena = dr_arena_create(SURVEY_BLOCK_BYTES);
+    survey->options = *options;
     enum dr_code rc = s->ops->survey_spec(s->impl, spec, survey, err);
     if (rc != DR_OK) {
         dr_survey_destroy(survey);

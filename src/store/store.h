@@ -138,10 +138,26 @@ static inline enum dr_extent dr_collection_selected(const struct dr_collection *
     return c->selected != DR_EXTENT_COUNTED ? c->selected : is_all ? DR_EXTENT_ALL : DR_EXTENT_PART;
 }
 
+/* What a survey by spec must know besides the job. None of it is stored with the job. All zero is
+ * the first real run of a job. */
+struct dr_survey_options {
+    /* A policy, or a job that has run before. A missing collection or field is then no sign of a
+     * typo, since an earlier run may have deleted its last items. */
+    bool is_routine;
+    bool is_dry_run;   /* the plan will not be stored, so a login that may only read can do */
+    bool is_erasing;   /* the job is a part of the erasure of a person */
+    bool is_only_read; /* the items will only be read, so what keeps a delete out is no obstacle */
+    /* For a store that can count only by reading: about how many keys it may read. 0: none. */
+    uint64_t census_keys;
+    /* For SQL: the condition that the job's ages add to its "where" (sql/age/age.h), or NULL. */
+    const char *age_where;
+};
+
 struct dr_survey {
     struct dr_arena *arena; /* owns everything below */
     const char *database;
     const char *only; /* if not NULL, an adapter may leave out the other collections */
+    struct dr_survey_options options; /* from the caller; its text is valid during the survey */
     uint32_t node_count;
     const char **node;
     uint32_t collection_count;
@@ -408,7 +424,7 @@ struct dr_store_ops {
     enum dr_code (*command)(void *impl, const char *node, const char *text, struct dr_err *err);
     /* Writes an operation's progress into the store; see dr_store_publish. Optional. */
     enum dr_code (*publish)(void *impl, const char *spec, const char *state, struct dr_err *err);
-    /* Surveys by an adapter-specific selection. NULL if filters are enough. */
+    /* Surveys by the job's JSON and survey->options. NULL if filters are enough. */
     enum dr_code (*survey_spec)(void *impl, const char *spec, struct dr_survey *survey,
                                 struct dr_err *err);
     /* Validates a text for `command`; see dr_store_check. Optional. */
@@ -452,6 +468,10 @@ DR_MUST enum dr_code dr_store_survey_of(struct dr_store *s, const char *database
 /* The same where the request's own JSON says what is looked for (DR_CAN_KEY_LIST stores).
  * DR_UNSUPPORTED when the adapter knows only filters. */
 DR_MUST enum dr_code dr_store_survey_spec(struct dr_store *s, const char *spec,
+                                          struct dr_survey **out, struct dr_err *err);
+/* The same with options other than zero. The adapter finds them in dr_survey.options. */
+DR_MUST enum dr_code dr_store_survey_with(struct dr_store *s, const char *spec,
+                                          const struct dr_survey_options *options,
                                           struct dr_survey **out, struct dr_err *err);
 /* The layout's epoch now; compare with the planned one before each batch. */
 DR_MUST enum dr_code dr_store_epoch(struct dr_store *s, const char *collection, uint64_t *epoch_out,

@@ -157,7 +157,7 @@ static unsigned list_needs(const struct dr_collection *c, const json_t *lock, bo
 }
 
 enum dr_code search_check_needs(const struct search_index *x, const json_t *lock,
-                                struct dr_collection *c)
+                                const struct dr_survey_options *options, struct dr_collection *c)
 {
     const json_t *job = x->store->job;
     const bool has_undo = !dr_json_get_flag(job, "irreversible");
@@ -165,7 +165,7 @@ enum dr_code search_check_needs(const struct search_index *x, const json_t *lock
     if (is_walked && c->is_counted) {
         DR_TRY(check_sequence_numbers(x, c));
     }
-    if (dr_json_get_flag(job, "is_only_read")) {
+    if (options->is_only_read) {
         return DR_OK;
     }
     return check_apis(x, list_needs(c, lock, has_undo));

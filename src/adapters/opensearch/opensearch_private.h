@@ -119,6 +119,7 @@ DR_MUST enum dr_code search_check_listed(struct search_store *s, const char *exp
 /* Fails if the index or the server lacks what the work in `c` or its rollback will need. May cancel
  * the drop of an empty index. */
 DR_MUST enum dr_code search_check_needs(const struct search_index *x, const json_t *lock,
+                                        const struct dr_survey_options *options,
                                         struct dr_collection *c);
 
 /* ---- lock.c ---- */

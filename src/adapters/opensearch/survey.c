@@ -14,7 +14,7 @@ struct survey {
     struct dr_age *age; /* or NULL */
     struct search_reading how;
     struct search_consent may;
-    bool is_only_read;
+    const struct dr_survey_options *options;
     json_t *known; /* the fields of all indices */
     /* {"planned", "names": the set of all that the job reaches, "total", "staying": the selected
      * documents that cannot be deleted, ...} */
@@ -152,7 +152,7 @@ static const char *find_obstacle(const struct survey *v, const struct search_ind
         return "documents of a searchable snapshot or a frozen index cannot be deleted; restore "
                "it as an ordinary index, purge that, and take a new snapshot";
     }
-    const bool is_erasing = dr_json_get_flag(s->job, "is_erasing");
+    const bool is_erasing = v->options->is_erasing;
     if (search_is_closed(x->settings) && is_erasing) {
         return closed_to_readers;
     }
@@ -203,7 +203,7 @@ static enum dr_code choose_work(struct survey *v, struct search_selection *sel,
     if (can_be_read && dr_json_get_flag(s->job, "drop_indices") && is_due_whole(v, x, c)) {
         DR_TRY(search_plan_drop(x, v->out->arena, c));
     }
-    const char *obstacle = v->is_only_read ? NULL : find_obstacle(v, x, c);
+    const char *obstacle = v->options->is_only_read ? NULL : find_obstacle(v, x, c);
     if (c->drop_refusal != NULL && c->rows_matched > 0) {
         (void)search_note(v->how.notes, x->name,
                           obstacle != NULL ? DR_WARN_ITEMS_STAY : DR_WARN_REMARK,
@@ -218,7 +218,7 @@ static enum dr_code choose_work(struct survey *v, struct search_selection *sel,
     if (c->rows_matched == 0 && c->is_counted && c->create_text == NULL) {
         return DR_OK;
     }
-    DR_TRY(search_check_needs(x, lock, c));
+    DR_TRY(search_check_needs(x, lock, v->options, c));
     (void)json_object_set(sel->planned, "lock", lock);
     if (c->rows_matched > 0) {
         DR_TRY(sample_versions(sel));
@@ -240,7 +240,8 @@ static void note_peculiarities(struct survey *v, const struct search_index *x,
                           "the index is dropped, but its documents cannot be deleted from the "
                           "snapshot that it was mounted from");
     }
-    DR_JSON_MEMBERS (path, ignored, v->is_only_read && c->rows_matched > 0 ? v->how.fields : NULL) {
+    DR_JSON_MEMBERS (path, ignored,
+                     v->options->is_only_read && c->rows_matched > 0 ? v->how.fields : NULL) {
         if (json_object_get(x->fields, path) != NULL && !search_is_in_source(x, path)) {
             search_note_unreadable(x, path, v->how.notes);
         }
@@ -266,7 +267,7 @@ static enum dr_code refresh(const struct survey *v, const struct search_index *x
 {
     DR_TRY(search_count(x, NULL, &(uint64_t){0})); /* a refresh would wait for a missing shard */
     const enum dr_code rc = search_refresh(x);
-    const bool is_excused = rc == DR_DENIED && dr_json_get_flag(x->store->job, "is_dry_run");
+    const bool is_excused = rc == DR_DENIED && v->options->is_dry_run;
     dr_warn(is_excused ? v->how.warnings : NULL, DR_WARN_MISSING_PRIVILEGE,
             "this login may not refresh an index, which the real run needs");
     return is_excused ? DR_OK : rc;
@@ -322,7 +323,7 @@ static enum dr_code add_index(struct search_store *s, struct survey *v, const ch
     if (c.is_counted) {
         DR_TRY(refresh(v, x));
         DR_TRY(count_index(v, &sel, &c));
-    } else if (v->is_only_read) {
+    } else if (v->options->is_only_read) {
         (void)search_note(v->how.notes, name, DR_WARN_NOT_SEARCHED, "%s", closed_to_readers);
         c.is_counted = true;
     }
@@ -365,7 +366,7 @@ static enum dr_code begin(struct search_store *s, struct survey *v, const json_t
     char *now = dr_arena_alloc(s->arena, DR_AGE_TEXT_BYTES);
     json_t *kinds = search_json(s, "{}");
     /* The lookups of an erasure adapt to each mapping by themselves. */
-    if (filter != NULL && !v->is_only_read && !dr_json_get_flag(s->job, "is_erasing")) {
+    if (filter != NULL && !v->options->is_only_read && !v->options->is_erasing) {
         DR_TRY(search_learn_kinds(s, listed, filter, v->may.open, kinds));
     }
     if (v->age != NULL) {
@@ -380,7 +381,7 @@ static enum dr_code begin(struct search_store *s, struct survey *v, const json_t
         search_json(s,
                     "{'names': {}, 'total': 0, 'staying': 0, 'planned': {'now': %s, 'now_ms': %d, "
                     "'kinds': %j, 'is_dry_run': %b, 'indices': {}}}",
-                    now, now_ms, kinds, dr_json_get_flag(s->job, "is_dry_run"));
+                    now, now_ms, kinds, v->options->is_dry_run);
     v->restorable = search_lifecycles_begin(s);
     v->out->database = s->engine;
     v->out->collection =
@@ -394,7 +395,7 @@ static enum dr_code finish(struct search_store *s, struct survey *v)
     if (dr_json_get_count(v->extra, "total") > 0 || v->opened_count > 0) {
         DR_TRY(search_check_used(s, v->how.fields, v->known));
     }
-    if (v->is_only_read) {
+    if (v->options->is_only_read) {
         DR_TRY(search_note_cold(s, v->expression, v->how.notes));
     }
     DR_TRY(search_lifecycles_warn_plan(&v->restorable, dr_json_at(v->extra, "planned/indices"),
@@ -417,15 +418,14 @@ enum dr_code search_store_survey_spec(void *impl, const char *spec, struct dr_su
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     (void)search_read_job(s, spec, "");
     struct survey v = {survey, dr_json_get_text(s->job, "index"), .may = search_consent_of(s->job),
-                       .is_only_read = dr_json_get_flag(s->job, "is_only_read"),
-                       .known = search_json(s, "{}")};
+                       .options = &survey->options, .known = search_json(s, "{}")};
     json_t *listed = NULL;
     FAIL_IF(v.expression == NULL, s, DR_UNSUPPORTED, "this kind of job does not work on indices");
     DR_TRY(dr_age_of_job(s->job, s->arena, &v.age, err));
     DR_TRY(search_list(s, v.expression, &listed));
     const bool is_empty = json_object_size(listed) == 0;
-    FAIL_IF(is_empty && !dr_json_get_flag(s->job, "is_routine"), s, DR_NOT_FOUND,
-            "no index matches %s", v.expression);
+    FAIL_IF(is_empty && !v.options->is_routine, s, DR_NOT_FOUND, "no index matches %s",
+            v.expression);
     DR_TRY(begin(s, &v, listed));
     dr_warn(is_empty ? v.how.warnings : NULL, DR_WARN_NOT_FOUND, "no index matches %s",
             v.expression);

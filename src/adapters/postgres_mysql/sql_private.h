@@ -197,8 +197,9 @@ void sql_store_add_read(struct dr_sql_script *q, const struct sql_store_column *
 void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_store_column *c,
                                    const char *sign, const struct dr_value *v);
 /* Fixes the walk's expression at the server's present time. The caller owns *moment_out. */
-enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w, struct dr_arena *a,
-                                  json_t **moment_out, struct dr_err *err);
+enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
+                                  const struct dr_survey *survey, json_t **moment_out,
+                                  struct dr_err *err);
 
 /* ---- table.c, catalog.c: facts of a table ---- */
 /* "schema.table" in two parts; schema into the arena. */

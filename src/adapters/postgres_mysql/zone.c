@@ -80,9 +80,11 @@ void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_sto
 
 /* ---- the moment of a survey ---- */
 
-enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w, struct dr_arena *a,
-                                  json_t **moment_out, struct dr_err *err)
+enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
+                                  const struct dr_survey *survey, json_t **moment_out,
+                                  struct dr_err *err)
 {
+    struct dr_arena *a = survey->arena;
     struct dr_sql_moment m = {.db = s->db,
                               .from = w->table->from,
                               .written = w->spec.written,
@@ -101,7 +103,8 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
     if (dr_sql_has_styles(w->spec.zone)) {
         DR_TRY(dr_json_set(*moment_out, "styled_zone", json_string(w->spec.zone), err));
     }
-    DR_TRY(dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err));
+    DR_TRY(dr_sql_clock_narrow(*moment_out, survey->options.age_where, s->is_pg, a, &w->spec.where,
+                               err));
     DR_TRY(
         dr_sql_sight_note(s->db, w->table->described, m.translated, *moment_out, m.warnings, err));
     if (dr_warnings_first(m.warnings) != NULL) {

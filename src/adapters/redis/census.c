@@ -239,12 +239,12 @@ static enum dr_code count_servers(struct census *c, const struct dr_collection *
 }
 
 static enum dr_code take_census(struct redis_store *s, struct census *c,
-                                const struct dr_collection *all, const json_t *request,
+                                const struct dr_collection *all, uint64_t keys_max,
                                 uint64_t servers, json_t **out, struct dr_err *err)
 {
     DR_TRY(dr_batch_create(&c->batch, err));
     redis_slots_hash(s, s->spec->planned_slots); /* each scan stays on its own server */
-    DR_TRY(count_servers(c, all, servers, dr_json_get_count(request, "keys"), err));
+    DR_TRY(count_servers(c, all, servers, keys_max, err));
     *out = json_pack("{s:b, s:I, s:I, s:I, s:f, s:O, s:O, s:o, s:I, s:o}", "exact", c->is_exact,
                      "keys", (json_int_t)c->keys, "bytes", (json_int_t)c->bytes, "asked",
                      (json_int_t)c->range.length, "share", c->shares / (double)servers, "by_server",
@@ -254,9 +254,10 @@ static enum dr_code take_census(struct redis_store *s, struct census *c,
 }
 
 enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t *job,
-                          const struct dr_collection *all, json_t **out, struct dr_err *err)
+                          const struct dr_survey *survey, json_t **out, struct dr_err *err)
 {
-    const json_t *request = json_object_get(job, "census");
+    const struct dr_survey_options *options = &survey->options;
+    const struct dr_collection *all = survey->collection;
     const json_t *listed = json_object_get(job, "keys");
     const uint64_t servers = listed != NULL && s->is_cluster ? 1 : all->chunk_count;
     struct census c = {.s = s,
@@ -264,15 +265,15 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
                                  .access = listed != NULL ? DR_BY_KEYS : DR_BY_SCAN,
                                  .spec = spec,
                                  .length = json_array_size(listed)},
-                       .wants_names = dr_json_get_flag(request, "names"),
+                       .wants_names = options->is_dry_run,
                        .is_exact = true,
-                       .is_routine = dr_json_get_flag(job, "is_routine"),
+                       .is_routine = options->is_routine,
                        .by_server = json_object(),
                        .largest = json_array(),
                        .prefixes = json_object(),
                        .own_prefixes = json_object()};
     *out = NULL;
-    enum dr_code rc = take_census(s, &c, all, request, servers, out, err);
+    enum dr_code rc = take_census(s, &c, all, options->census_keys, servers, out, err);
     dr_batch_destroy(c.batch);
     json_decref(c.by_server);
     json_decref(c.largest);

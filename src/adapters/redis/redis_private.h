@@ -164,6 +164,7 @@ struct redis_node {
 struct redis_spec {
     char *text;
     struct dr_key_selection keys;
+    bool is_spent; /* a census has changed it, so redis_spec_use parses the same text again */
     bool zero_values;
     bool overwrite;
     char planned_slots[REDIS_HASH_BYTES];   /* the slot table of the plan, or "" */
@@ -426,10 +427,10 @@ DR_MUST enum dr_code redis_undo_expiries(struct redis_store *s, const struct dr_
                                          bool *is_left_out, struct dr_err *err);
 
 /* ---- census.c ---- */
-/* For a job with "census": {"keys": most to read, "names": BOOL}. */
+/* Estimates what the job selects in survey->collection, by reading about
+ * survey->options.census_keys keys. Changes the age and the counts of s->spec. */
 DR_MUST enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t *job,
-                                  const struct dr_collection *all, json_t **out,
-                                  struct dr_err *err);
+                                  const struct dr_survey *survey, json_t **out, struct dr_err *err);
 
 /* ---- value.c: what of a key is archived ---- */
 /* Equal for equal contents; see big_private.h. */

@@ -137,7 +137,7 @@ enum dr_code redis_spec_use(struct redis_store *s, const char *text, struct redi
     if (text == NULL) {
         return dr_fail(err, DR_INPUT, "redis: a walk needs the job's description of the keys");
     }
-    if (s->spec != NULL && strcmp(s->spec->text, text) == 0) {
+    if (s->spec != NULL && !s->spec->is_spent && strcmp(s->spec->text, text) == 0) {
         *out = s->spec;
         return DR_OK;
     }

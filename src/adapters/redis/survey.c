@@ -246,11 +246,11 @@ static enum dr_code take_census(struct redis_store *s, struct facts *f,
     if (!f->has_scan && json_object_get(f->job, "keys") == NULL) {
         return DR_OK;
     }
-    DR_TRY(redis_census(s, f->spec, f->job, survey->collection, &f->census, err));
+    DR_TRY(redis_census(s, f->spec, f->job, survey, &f->census, err));
     enum dr_code rc = DR_OK;
     if (dr_legal_has_holds(s->holds)) {
         s->holds->is_inverted = true;
-        rc = redis_census(s, f->spec, f->job, survey->collection, &held, err);
+        rc = redis_census(s, f->spec, f->job, survey, &held, err);
         s->holds->is_inverted = false;
         survey->collection->rows_held = dr_json_get_count(held, "keys");
     }
@@ -262,7 +262,7 @@ static enum dr_code gather_facts(struct redis_store *s, struct facts *f, const c
 {
     struct redis_spec *p = NULL;
     DR_TRY(read_options(spec, f, err));
-    s->is_dry_run = dr_json_get_flag(f->job, "is_dry_run");
+    s->is_dry_run = survey->options.is_dry_run;
     DR_TRY(redis_spec_use(s, spec, &p, err));
     DR_TRY(redis_learn(s, err));
     DR_TRY(survey_nodes(s, f, survey, err));
@@ -272,7 +272,7 @@ static enum dr_code gather_facts(struct redis_store *s, struct facts *f, const c
     if (dr_json_get_flag(f->job, "must_exist") && json_array_size(f->down) == 0) {
         DR_TRY(redis_check_service(s, spec, f->job, err));
     }
-    if (json_object_get(f->job, "census") != NULL) {
+    if (survey->options.census_keys > 0) {
         DR_TRY(take_census(s, f, survey, err));
     }
     return add_extra(s, f, survey, err);
@@ -288,6 +288,9 @@ enum dr_code redis_survey_spec(void *impl, const char *spec, struct dr_survey *s
     s->is_planning = true;
     enum dr_code rc = gather_facts(s, &f, spec, survey, err);
     s->is_planning = false;
+    if (s->spec != NULL && survey->options.census_keys > 0) {
+        s->spec->is_spent = true;
+    }
     json_decref(f.census);
     json_decref(f.job);
     json_decref(f.unreadable);

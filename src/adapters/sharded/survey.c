@@ -73,7 +73,8 @@ static void add_shard(struct sum *sum, uint32_t shard, struct dr_survey **one, j
 }
 
 static enum dr_code survey_shard(struct sharded_store *s, uint32_t shard, const char *spec,
-                                 struct sum *sum, struct dr_err *err)
+                                 const struct dr_survey_options *options, struct sum *sum,
+                                 struct dr_err *err)
 {
     struct sharded_copy copy;
     DR_AUTO(survey) struct dr_survey *one = NULL;
@@ -83,7 +84,7 @@ static enum dr_code survey_shard(struct sharded_store *s, uint32_t shard, const 
     }
     DR_TRY(sharded_open(s, shard, 0, NULL, &copy, err));
     DR_TRY(sharded_spec(s, &copy, spec, &spec, err));
-    DR_TRY(dr_store_survey_spec(copy.node->store, spec, &one, err));
+    DR_TRY(dr_store_survey_with(copy.node->store, spec, options, &one, err));
     if (one->collection_count != 1 || one->collection->chunk_count != 1 || one->sql == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "the shard %s is missing; see drover health", copy.table);
     }
@@ -172,7 +173,7 @@ enum dr_code sharded_survey(void *impl, const char *spec, struct dr_survey *surv
                        s->table);
     }
     for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s); i++) {
-        rc = survey_shard(s, i, spec, &sum, err);
+        rc = survey_shard(s, i, spec, &survey->options, &sum, err);
     }
     if (rc == DR_OK && sum.model != NULL) {
         rc = present(s, &sum, survey, err);

@@ -109,7 +109,8 @@ enum dr_code sqlite_add_zone_functions(struct dr_sqlite *sql, struct dr_err *err
     return rc == SQLITE_OK ? DR_OK : dr_fail_nomem(err);
 }
 
-enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
+enum dr_code sqlite_fix_moment(json_t *job, const char *age_where, struct dr_arena *a,
+                               struct dr_err *err)
 {
     struct dr_sql_moment m = {.written = dr_json_get_text(job, "where"),
                               .named_zone = dr_json_get_text(job, "where_timezone"),
@@ -119,6 +120,5 @@ enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *e
     }
     DR_TRY(dr_sql_moment_fix(&m, a, err));
     DR_TRY(dr_json_set(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed), err));
-    const char *ages = dr_json_get_text(job, "age_where");
-    return dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &m.fixed, err);
+    return dr_sql_clock_narrow(json_object_get(job, "moment"), age_where, false, a, &m.fixed, err);
 }

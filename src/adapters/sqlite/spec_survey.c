@@ -376,7 +376,7 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
         .node = "main", .collection = c->name, .access = DR_BY_SCAN, .spec = spec, .epoch = 1};
     DR_TRY(sqlite_node_find(e->store, "main", &e->node, err));
     DR_TRY(sqlite_table_usable(e->node, e->spec.table, &e->table, err));
-    DR_TRY(sqlite_fix_moment(e->job, e->arena, err));
+    DR_TRY(sqlite_fix_moment(e->job, survey->options.age_where, e->arena, err));
     DR_TRY(gather(e, &r, err));
     DR_TRY(count_matches(e, &r, c, err));
     DR_TRY(choose_index(e, &r, c, err));

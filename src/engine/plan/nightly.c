@@ -41,7 +41,7 @@ bool dr_plan_reads_other_rows(const struct dr_request *r)
 bool dr_plan_is_nightly(const struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
-    return r->age != NULL || r->is_policy || r->earlier_items > 0 || dr_plan_reads_clock(r);
+    return r->age != NULL || dr_request_is_routine(r) || dr_plan_reads_clock(r);
 }
 
 void dr_plan_advise_index(struct dr_plan *p, const char *statement)

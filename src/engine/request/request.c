@@ -346,23 +346,28 @@ void dr_request_set_collection(struct dr_request *r, const char **name)
     r->target = dr_arena_printf(r->arena, "%s.%s", r->database, *name);
 }
 
-json_t *dr_request_survey_spec(const struct dr_request *r)
+bool dr_request_is_routine(const struct dr_request *r)
 {
-    json_t *spec = json_copy(r->json);
-    dr_json_put(&spec, "is_routine", json_boolean(r->is_policy || r->earlier_items > 0));
-    dr_json_put(&spec, "is_dry_run", json_boolean(r->is_dry_run));
-    dr_json_put(&spec, "is_erasing", json_boolean(r->is_erasing));
-    dr_json_put(&spec, "is_only_read", json_boolean(r->is_only_read));
-    return spec;
+    return r->is_policy || r->earlier_items > 0;
+}
+
+struct dr_survey_options dr_request_survey_options(const struct dr_request *r)
+{
+    return (struct dr_survey_options){.is_routine = dr_request_is_routine(r),
+                                      .is_dry_run = r->is_dry_run,
+                                      .is_erasing = r->is_erasing,
+                                      .is_only_read = r->is_only_read};
 }
 
 enum dr_code dr_request_survey_by_spec(const struct dr_request *r, struct dr_store *store,
                                        struct dr_survey **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *spec = dr_request_survey_spec(r);
-    DR_AUTO(free)
-    char *text = r->kind->keeps_order ? dr_json_text_in_order(spec) : dr_json_text(spec);
-    return text == NULL ? dr_fail_text(err) : dr_store_survey_spec(store, text, out, err);
+    const struct dr_survey_options options = dr_request_survey_options(r);
+    DR_AUTO(free) char *spec = dr_request_json_text(r);
+    if (spec == NULL) {
+        return dr_fail_text(err);
+    }
+    return dr_store_survey_with(store, spec, &options, out, err);
 }
 
 enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *store,

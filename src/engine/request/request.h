@@ -138,10 +138,11 @@ const char *dr_request_target(const struct dr_request *r);
 /* For planning: a connection to the job's SQL database, as dr_sqldb_borrow gives it. */
 DR_MUST enum dr_code dr_request_connect(const struct dr_request *r, struct dr_sqldb **out,
                                         struct dr_err *err);
-/* What an adapter surveys by: a shallow copy of the job, with "is_routine" (a policy, or a job
- * that has run before), "is_dry_run", "is_erasing" and "is_only_read". Release with json_decref. */
-json_t *dr_request_survey_spec(const struct dr_request *r);
-/* Has the store survey by that. Only reads; blocks. */
+/* Whether it is a policy, or a job whose last run has changed items. */
+bool dr_request_is_routine(const struct dr_request *r);
+/* The options that hold for every kind. A kind adds those of its store. */
+struct dr_survey_options dr_request_survey_options(const struct dr_request *r);
+/* Has the store survey by the job's JSON and those options. Only reads; blocks. */
 DR_MUST enum dr_code dr_request_survey_by_spec(const struct dr_request *r, struct dr_store *store,
                                                struct dr_survey **out, struct dr_err *err);
 /* The text to store as the operation's request. Free with dr_free; NULL if a

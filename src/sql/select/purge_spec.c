@@ -187,7 +187,6 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
     const json_t *last_row = json_object_get(moment, "last_row");
     const char *zone = NULL;
     DR_TRY(read_expression(job, dialect, a, out, err));
-    DR_TRY(read_where(job, "age_where", dialect == DR_SQL_POSTGRES, a, &out->age_where, err));
     DR_TRY(read_zone(job, "where_timezone", a, &out->named_zone, err));
     DR_TRY(read_zone(moment, "timezone", a, &zone, err));
     const char *index = dr_json_get_text(moment, "listed_index");

@@ -14,10 +14,9 @@ enum { DR_PURGE_SLICE_KEYS_MAX = 2500 }; /* each batch sends its whole slice */
 struct dr_purge_spec {
     const char *table;      /* as the job names it, or NULL */
     const char *collection; /* schema.table, NULL when the spec names none */
-    const char *written;   /* the expression as the job has it, unchecked; NULL also with a slice */
-    const char *where;     /* the same at the moment of the plan, or a slice; NULL: everything */
-    const char *age_where; /* for a survey: what the ages add to `written` (sql/age/age.h) */
-    const char *unmasked;  /* of a job that masks: a part of `where`. Otherwise NULL */
+    const char *written;  /* the expression as the job has it, unchecked; NULL also with a slice */
+    const char *where;    /* the same at the moment of the plan, or a slice; NULL: everything */
+    const char *unmasked; /* of a job that masks: a part of `where`. Otherwise NULL */
     const char *assignments;  /* of an update: the checked text after SET. Otherwise NULL */
     const char *unchanged;    /* holds for the rows whose kept values are still right, or is NULL */
     const char *set_earlier;  /* the columns that earlier statements of its file set, or NULL */

@@ -358,13 +358,14 @@ json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed
                      "timezone", clock->zone, "where", fixed_where);
 }
 
-enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, struct dr_arena *a,
-                                 const char **where_out, struct dr_err *err)
+enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, bool is_postgres,
+                                 struct dr_arena *a, const char **where_out, struct dr_err *err)
 {
     json_t *written = json_object_get(moment, "where");
     if (condition == NULL) {
         return DR_OK;
     }
+    DR_TRY(dr_sql_check_where("age_where", condition, is_postgres, err));
     if (written == NULL) {
         return dr_fail_text(err);
     }

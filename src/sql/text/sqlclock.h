@@ -34,7 +34,8 @@ json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed
 
 /* Adds the checked `condition` of a job's ages to the moment's "where", which becomes *where_out
  * and lives in the arena. The former is kept as "written_where". Does nothing if it is NULL. */
-DR_MUST enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, struct dr_arena *a,
-                                         const char **where_out, struct dr_err *err);
+DR_MUST enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, bool is_postgres,
+                                         struct dr_arena *a, const char **where_out,
+                                         struct dr_err *err);
 /* The "where" of a job that has only ages. */
 #define DR_SQL_EVERY_ROW "1 = 1"

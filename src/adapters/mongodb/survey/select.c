@@ -14,6 +14,7 @@
 struct selector {
     struct mongodb_store *s;
     const json_t *job;
+    const struct dr_survey_options *options;
     struct dr_arena *arena;
     const char *database;
     struct dr_age *age; /* or NULL */
@@ -51,11 +52,6 @@ enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *warning, struct
     return append_to(c->facts, "warnings", warning, err);
 }
 
-static bool is_routine(const json_t *job)
-{
-    return dr_json_get_flag(job, "is_routine");
-}
-
 enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, struct dr_err *err)
 {
     struct dr_err why = {0};
@@ -72,12 +68,11 @@ enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, str
             c->age->type != DR_TIME_UNKNOWN ||
             (dr_json_get_flag(c->job, "allow_scan") && !dr_candidates_show_typo(&names));
     }
-    (void)dr_fail(
-        &why, DR_REFUSED, "%s: no document that was read has a value in %s; check the name%s",
-        c->s->coll.ns, field,
-        is_routine(c->job) && !dr_json_get_flag(c->job, "is_dry_run") ? ""
-                                                                      : dr_candidates_text(&names));
-    if (!is_routine(c->job) && !is_plausible) {
+    const bool suggests_names = !c->options->is_routine || c->options->is_dry_run;
+    (void)dr_fail(&why, DR_REFUSED,
+                  "%s: no document that was read has a value in %s; check the name%s",
+                  c->s->coll.ns, field, suggests_names ? dr_candidates_text(&names) : "");
+    if (!c->options->is_routine && !is_plausible) {
         return dr_fail_as(err, why.code, &why);
     }
     return mongodb_scope_warn(c, dr_warning_json(DR_WARN_NOT_FOUND, json_string(why.msg)), err);
@@ -174,7 +169,7 @@ static enum dr_code add_conditions(struct selector *w, struct mongodb_scope *c, 
     if (filter != NULL) {
         DR_TRY(add_filter(w, c, filter, err));
     }
-    if (w->age != NULL && w->age->has_limit && dr_json_get_flag(w->job, "is_routine")) {
+    if (w->age != NULL && w->age->has_limit && w->options->is_routine) {
         const json_t *terms = filter != NULL ? json_object_get(c->query, "$and") : NULL;
         count_undated(c, tenant, json_array_get(terms, json_array_size(terms) - 1));
     }
@@ -239,6 +234,7 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
 {
     struct mongodb_scope c = {.s = w->s,
                               .job = w->job,
+                              .options = w->options,
                               .arena = w->arena,
                               .age = w->age,
                               .now_s = w->now_s,
@@ -270,7 +266,7 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
     if (!is_named) {
         return DR_OK;
     }
-    if (!c->is_there && is_routine(w->job)) { /* the first write creates it */
+    if (!c->is_there && w->options->is_routine) { /* the first write creates it */
         json_t *facts =
             json_pack("{s:[o]}", "warnings",
                       dr_warning_json(DR_WARN_NOT_FOUND,
@@ -335,20 +331,21 @@ static enum dr_code list_names(struct selector *w, struct dr_err *err)
         return mongodb_fail(w->s, &e, NULL, false, "list collections", err);
     }
     return w->names[0] != NULL ||
-                   (is_routine(w->job) && json_object_get(w->job, "collections") != NULL)
+                   (w->options->is_routine && json_object_get(w->job, "collections") != NULL)
                ? DR_OK
                : dr_fail(err, DR_NOT_FOUND,
                          "mongodb: there is no database %s, or it has no collections", w->database);
 }
 
-enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, struct dr_arena *a,
-                            json_t **out, struct dr_err *err)
+enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job,
+                            const struct dr_survey *survey, json_t **out, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct selector *,
                                           struct dr_err *) = {fix_cutoff, list_names, visit_all};
     struct selector w = {.s = s,
                          .job = job,
-                         .arena = a,
+                         .options = &survey->options,
+                         .arena = survey->arena,
                          .database = dr_json_get_text(job, "database"),
                          .queries = json_object(),
                          .facts = json_object()};

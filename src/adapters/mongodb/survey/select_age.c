@@ -339,8 +339,7 @@ enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err)
     struct mongodb_sample sample;
     struct form form = {.type = DR_TIME_UNKNOWN};
     DR_TRY(mongodb_sample_field(c->s, c->age->column, c->now_s, &sample, err));
-    if (sample.is_partial &&
-        (c->age->type == DR_TIME_UNKNOWN || dr_json_get_flag(c->job, "is_routine")) &&
+    if (sample.is_partial && (c->age->type == DR_TIME_UNKNOWN || c->options->is_routine) &&
         (dr_json_get_flag(c->job, "allow_scan") || dr_json_get_flag(c->job, "temp_index"))) {
         DR_TRY(mongodb_search_field(c->s, c->age->column, c->now_s, &sample, err));
     }

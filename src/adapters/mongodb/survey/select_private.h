@@ -38,6 +38,7 @@ struct mongodb_sample {
 struct mongodb_scope {
     struct mongodb_store *s;
     const json_t *job;
+    const struct dr_survey_options *options;
     struct dr_arena *arena;
     const struct dr_age *age; /* fixed; NULL: the job has none */
     int64_t now_s;
@@ -56,9 +57,11 @@ DR_MUST enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *warning
 /* No document has the field. That is refused, except for a policy, which may have deleted them. */
 DR_MUST enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field,
                                          struct dr_err *err);
-/* Gives {"queries": {NAME: query}, "facts": {NAME: {...}}, "now_ms", "job"}. Reads only. */
-DR_MUST enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, struct dr_arena *a,
-                                    json_t **out, struct dr_err *err);
+/* Gives {"queries": {NAME: query}, "facts": {NAME: {...}}, "now_ms", "job"}. Uses the survey's
+ * options and arena. Reads only. */
+DR_MUST enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job,
+                                    const struct dr_survey *survey, json_t **out,
+                                    struct dr_err *err);
 /* Takes s->coll's query from the result of mongodb_select, in the way of mongodb_fit_native. */
 DR_MUST enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *selection,
                                            struct dr_arena *a, struct dr_collection *c,

@@ -692,7 +692,7 @@ enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey 
     w.is_undoable = !dr_json_get_flag(job, "irreversible");
     w.takes_series = mongodb_is_purge(job) || dr_json_get_flag(job, "time_series");
     w.completed = completed;
-    DR_TRY(mongodb_is_purge(job) ? mongodb_select(impl, job, survey->arena, &selection, err)
+    DR_TRY(mongodb_is_purge(job) ? mongodb_select(impl, job, survey, &selection, err)
                                  : mongodb_filter_use(impl, &whole, &w.query, err));
     w.selection = selection;
     DR_TRY(mongodb_completed(w.s, spec, completed, err));

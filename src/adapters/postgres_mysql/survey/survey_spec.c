@@ -468,14 +468,15 @@ static enum dr_code forbid_sorting(struct sql_store *s, struct facts *f, uint64_
 }
 
 /* Chooses between the table's key and an index that serves the expression. */
-static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_arena *a,
-                                struct dr_collection *c, struct dr_err *err)
+static enum dr_code survey_walk(struct sql_store *s, struct facts *f,
+                                const struct dr_survey *survey, struct dr_collection *c,
+                                struct dr_err *err)
 {
     struct sql_store_walk *w = &f->walk;
     struct choice other = {0};
     f->has_own_last = w->spec.last.parts > 0;
     bool is_key_given = w->spec.key_count > 0 || f->has_own_last;
-    DR_TRY(w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, a, &f->moment, err));
+    DR_TRY(w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, survey, &f->moment, err));
     w->spec.listed_index = NULL; /* of an earlier plan */
     DR_TRY(sql_store_walk_by_spec(w, err));
     if (w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
@@ -606,7 +607,7 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     }
     DR_TRY(sql_store_survey_hypertable(s, &f->walk, f->warnings, err));
     survey->sql->needs_no_key = f->walk.table->time != NULL;
-    const enum dr_code rc = survey_walk(s, f, a, c, err);
+    const enum dr_code rc = survey_walk(s, f, survey, c, err);
     hint_at_quotes(rc, spec.written, err);
     DR_TRY(rc);
     DR_TRY(sql_store_survey_relatives(s, &f->walk, c, err));

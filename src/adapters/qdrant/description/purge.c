@@ -294,7 +294,7 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
     struct aging a = {.collection = d->collection,
                       .age = r->age,
                       .names.wanted = r->age->column,
-                      .is_routine = r->is_policy || r->earlier_items > 0};
+                      .is_routine = dr_request_is_routine(r)};
     dr_age_fix(r->age, r->planned_at, 0);
     DR_TRY(dr_qdrant_open(r->store_url, &a.client, err));
     const enum dr_code rc = examine(r, store, &a, err);

@@ -245,11 +245,14 @@ json_t *dr_redis_purge_spec(const struct dr_request *r, size_t first, size_t cou
     return spec;
 }
 
-/* A long list is represented by keys from all over it. */
-static json_t *census_spec(const struct dr_request *r)
+/* The job for a census of about `most` keys. A long list is represented by keys from all over it.
+ */
+static json_t *census_spec(const struct dr_request *r, size_t most)
 {
     const struct dr_redis_purge *d = r->details;
-    const size_t most = r->is_dry_run ? CENSUS_KEYS_DRY : CENSUS_KEYS;
+    if (!d->is_listed) {
+        return json_copy(r->json);
+    }
     size_t bytes = 0;
     for (size_t i = 0; i < d->listed_count; i++) {
         bytes += strlen(d->listed[i].text) + sizeof "\"\",";
@@ -257,20 +260,18 @@ static json_t *census_spec(const struct dr_request *r)
     const size_t by_bytes = bytes / CENSUS_LISTED_BYTES + 1;
     const size_t stride =
         d->listed_count / most >= by_bytes ? d->listed_count / most + 1 : by_bytes;
-    json_t *spec = d->is_listed
-                       ? dr_redis_purge_spec(r, 0, (d->listed_count + stride - 1) / stride, stride)
-                       : dr_request_survey_spec(r);
-    dr_json_put(&spec, "is_dry_run", json_boolean(r->is_dry_run));
-    dr_json_put(&spec, "census",
-                json_pack("{s:I, s:b}", "keys", (json_int_t)most, "names", r->is_dry_run));
-    return spec;
+    return dr_redis_purge_spec(r, 0, (d->listed_count + stride - 1) / stride, stride);
 }
 
 enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *store,
                                    struct dr_survey **out, struct dr_err *err)
 {
     const struct dr_redis_purge *d = r->details;
-    DR_AUTO(json) json_t *spec = census_spec(r);
+    const struct dr_survey_options options = {
+        .is_routine = dr_request_is_routine(r) && !d->is_listed,
+        .is_dry_run = r->is_dry_run,
+        .census_keys = r->is_dry_run ? CENSUS_KEYS_DRY : CENSUS_KEYS};
+    DR_AUTO(json) json_t *spec = census_spec(r, options.census_keys);
     (void)json_object_del(spec, "planned_on");
     (void)json_object_del(spec, "planned_expiry");
     if (is_expiring(r)) {
@@ -280,7 +281,7 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
         dr_json_put(&spec, "planned_age", planned_age(r->planned_at));
     }
     DR_AUTO(free) char *text = spec == NULL ? NULL : dr_json_text(spec);
-    return text == NULL ? dr_fail_text(err) : dr_store_survey_spec(store, text, out, err);
+    return text == NULL ? dr_fail_text(err) : dr_store_survey_with(store, text, &options, out, err);
 }
 
 static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struct dr_err *err)

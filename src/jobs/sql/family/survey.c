@@ -206,15 +206,11 @@ static json_t *describe(struct family_model *m, const json_t *job, json_t *undo_
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */
-static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_survey **out,
-                                 struct dr_err *err)
+static enum dr_code survey_table(const struct dr_request *r, struct dr_store *store, json_t *job,
+                                 struct dr_survey **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *extra = NULL;
-    DR_AUTO(free) char *spec = dr_json_text(job);
-    if (spec == NULL) {
-        return dr_fail_text(err);
-    }
-    DR_TRY(dr_store_survey_spec(store, spec, out, err));
+    DR_TRY(dr_sql_purge_first_survey(r, store, job, out, err));
     if ((*out)->extra != NULL) {
         DR_TRY(dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err));
     }
@@ -501,7 +497,7 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     if (json_object_get(job, "tenant") != NULL) {
         create_survey(out);
     } else {
-        rc = survey_table(store, job, out, err);
+        rc = survey_table(r, store, job, out, err);
     }
     if (rc == DR_OK) {
         dr_sqldb_catalog_begin();

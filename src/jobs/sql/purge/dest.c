@@ -84,11 +84,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     DR_TRY(dr_sql_purge_find_table(r, store, err));
     DR_TRY(dr_sql_purge_settle_age(r, store, err));
     DR_AUTO(json) json_t *job = dr_sql_purge_first_spec(r);
-    DR_AUTO(free) char *spec = job == NULL ? NULL : dr_json_text(job);
-    if (spec == NULL) {
-        return dr_fail_text(err);
-    }
-    DR_TRY(dr_store_survey_spec(store, spec, out, err));
+    DR_TRY(dr_sql_purge_first_survey(r, store, job, out, err));
     /* The plan says what is wrong with a missing table or a view. */
     if ((*out)->collection_count == 0 || (*out)->collection[0].is_view) {
         return DR_OK;

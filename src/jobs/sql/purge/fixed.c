@@ -67,11 +67,23 @@ json_t *dr_sql_purge_first_spec(const struct dr_request *r)
         dr_json_put(&spec, "where",
                     json_string(r->age != NULL ? DR_SQL_EVERY_ROW : DR_PURGE_NO_ROW));
     }
-    if (r->age != NULL) {
-        dr_json_put(&spec, "age_where",
-                    json_string(r->age->has_limit ? p->age.condition : DR_SQL_EVERY_ROW));
-    }
     return spec;
+}
+
+enum dr_code dr_sql_purge_first_survey(const struct dr_request *r, struct dr_store *store,
+                                       const json_t *job, struct dr_survey **out,
+                                       struct dr_err *err)
+{
+    struct dr_survey_options options = dr_request_survey_options(r);
+    if (r->age != NULL) {
+        const char *condition = dr_sql_purge_of(r)->age.condition;
+        options.age_where = r->age->has_limit ? condition : DR_SQL_EVERY_ROW;
+    }
+    DR_AUTO(free) char *spec = job == NULL ? NULL : dr_json_text(job);
+    if (spec == NULL) {
+        return dr_fail_text(err);
+    }
+    return dr_store_survey_with(store, spec, &options, out, err);
 }
 
 static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_collection *c,
@@ -132,8 +144,8 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->moment = moment;
     s->mask = r->mask;
     s->unmasked = dr_json_get_text(r->json, "unmasked");
-    s->tells_nulls = s->unmasked != NULL && !r->is_policy && r->earlier_items == 0 &&
-                     !r->is_preview && !r->is_rehearsed; /* neither routine nor an erasure */
+    s->tells_nulls = s->unmasked != NULL && !dr_request_is_routine(r) && !r->is_preview &&
+                     !r->is_rehearsed; /* neither routine nor an erasure */
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;

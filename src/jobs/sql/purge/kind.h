@@ -52,7 +52,7 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
 enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store *store,
                                      struct dr_err *err);
 
-/* age.c: "older_than" and "keep_newest". Settle the age before dr_sql_purge_first_spec, and look
+/* age.c: "older_than" and "keep_newest". Settle the age before dr_sql_purge_first_survey, and look
  * for the oldest row when the request has its moment. All but the first block. */
 enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store *store,
@@ -67,6 +67,11 @@ enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
 enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 /* The job for the store's survey of the expression. NULL if a text is not UTF-8. */
 json_t *dr_sql_purge_first_spec(const struct dr_request *r);
+/* Has the store survey by that `job`, and by the condition of the request's ages. Fails if `job` is
+ * NULL. Only reads; blocks. */
+enum dr_code dr_sql_purge_first_survey(const struct dr_request *r, struct dr_store *store,
+                                       const json_t *job, struct dr_survey **out,
+                                       struct dr_err *err);
 /* After that survey, fixes the keys if necessary. It then fills r->slices, and changes `moment` and
  * the count in `c`. The caller says in `s` what else the purge changes. */
 enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selection *s,

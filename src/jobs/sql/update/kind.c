@@ -143,7 +143,7 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s, cons
 {
     struct sql_update *u = r->details;
     const char *where = dr_json_get_string(moment, u->purge.fixed.why ? "fixed_where" : "where");
-    if ((r->is_policy || r->earlier_items > 0 || r->run_time_s > 0) &&
+    if ((dr_request_is_routine(r) || r->run_time_s > 0) &&
         (!u->may_stop_matching || (s->builds_up && !dr_sql_set_ends_match(s, where)))) {
         dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
                 "updated rows may still match, and each run changes those again; let the condition "
