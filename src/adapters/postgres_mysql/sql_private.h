@@ -13,6 +13,7 @@
 #include "sql/select/purge_spec.h"
 #include "sql/table/guard.h"
 #include "sql/text/sqlclock.h"
+#include "sql/text/stored_moment.h"
 #include "sql/walk/key_list.h"
 #include "sql/walk/survey.h"
 #include "sql/walk/transaction.h"
@@ -196,10 +197,11 @@ bool sql_store_is_shifted(const struct dr_sql_script *q, const struct sql_store_
 void sql_store_add_read(struct dr_sql_script *q, const struct sql_store_column *c);
 void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_store_column *c,
                                    const char *sign, const struct dr_value *v);
-/* Fixes the walk's expression at the server's present time. The caller owns *moment_out. */
+/* Fixes the walk's expression at the server's present time. The texts of *moment_out live in the
+ * survey's arena, and the caller releases its `warnings`. */
 enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
-                                  const struct dr_survey *survey, json_t **moment_out,
-                                  struct dr_err *err);
+                                  const struct dr_survey *survey,
+                                  struct dr_stored_moment *moment_out, struct dr_err *err);
 
 /* ---- table.c, catalog.c: facts of a table ---- */
 /* "schema.table" in two parts; schema into the arena. */

@@ -81,8 +81,8 @@ void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_sto
 /* ---- the moment of a survey ---- */
 
 enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
-                                  const struct dr_survey *survey, json_t **moment_out,
-                                  struct dr_err *err)
+                                  const struct dr_survey *survey,
+                                  struct dr_stored_moment *moment_out, struct dr_err *err)
 {
     struct dr_arena *a = survey->arena;
     struct dr_sql_moment m = {.db = s->db,
@@ -95,21 +95,20 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
     w->spec.zone = dr_sql_styles_join(dr_purge_zone(m.clock.zone), s->info->styles, a);
     w->spec.must_not_sort = false;
     w->spec.last_row.parts = 0;
-    w->spec.where = m.fixed;
-    *moment_out = dr_sql_clock_to_json(&m.clock, m.fixed);
-    if (*moment_out == NULL) {
-        return dr_fail_text(err);
-    }
+    *moment_out = dr_stored_moment_at(&m.clock, m.fixed, a);
     if (dr_sql_has_styles(w->spec.zone)) {
-        DR_TRY(dr_json_set(*moment_out, "styled_zone", json_string(w->spec.zone), err));
+        moment_out->styled_zone = dr_arena_strdup(a, w->spec.zone);
     }
-    DR_TRY(dr_sql_clock_narrow(*moment_out, survey->options.age_where, s->is_pg, a, &w->spec.where,
-                               err));
-    DR_TRY(
-        dr_sql_sight_note(s->db, w->table->described, m.translated, *moment_out, m.warnings, err));
+    DR_TRY(dr_stored_moment_add_ages(moment_out, survey->options.age_where, s->is_pg, a, err));
+    DR_TRY(dr_sql_sight_note(s->db, w->table->described, m.translated, m.warnings, a,
+                             &moment_out->sight, err));
     if (dr_warnings_first(m.warnings) != NULL) {
-        DR_TRY(dr_json_set(*moment_out, "warnings", dr_warnings_to_json(m.warnings), err));
+        moment_out->warnings = dr_warnings_to_json(m.warnings);
+        if (moment_out->warnings == NULL) {
+            return dr_fail_text(err);
+        }
     }
+    w->spec.where = moment_out->where;
     dr_purge_spec_narrow(&w->spec, a);
     return DR_OK;
 }

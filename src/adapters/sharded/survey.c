@@ -5,6 +5,7 @@
 
 #include "adapters/sharded/sharded_private.h"
 #include "sql/table/guard.h"
+#include "sql/text/stored_moment.h"
 #include "sql/walk/survey.h"
 
 struct sum {
@@ -61,7 +62,7 @@ static void add_shard(struct sum *sum, uint32_t shard, struct dr_survey **one, j
         sum->last_key = sum->last_row = json_null();
     }
     take_greater(&sum->last_key, json_object_get(extra, "last_key"));
-    take_greater(&sum->last_row, json_object_get(json_object_get(extra, "moment"), "last_row"));
+    take_greater(&sum->last_row, dr_stored_moment_of(extra).last_row);
     if (sum->model == NULL || c->rows_matched > sum->model->collection->rows_matched) {
         struct dr_survey *former = sum->model;
         json_decref(sum->extra);
@@ -93,29 +94,34 @@ static enum dr_code survey_shard(struct sharded_store *s, uint32_t shard, const 
     return DR_OK;
 }
 
-static int set_bound(json_t *object, const char *key, json_t *bound)
+/* Changes the model's extra so that it holds for every shard. */
+static enum dr_code generalise_extra(const struct sum *sum, struct dr_err *err)
 {
-    (void)json_object_del(object, key);
-    return json_is_array(bound) ? json_object_set(object, key, bound) : 0;
+    struct dr_stored_moment moment = dr_stored_moment_of(sum->extra);
+    moment.finding_index = NULL; /* names differ between shards */
+    if (moment.listed_index != NULL && moment.listed_index[0] != '\0') {
+        moment.listed_index = NULL;
+    }
+    moment.last_row = json_is_array(sum->last_row) ? sum->last_row : NULL;
+    DR_TRY(dr_stored_moment_put(sum->extra, &moment, err));
+    if (!json_is_array(sum->last_key)) {
+        (void)json_object_del(sum->extra, "last_key");
+        return DR_OK;
+    }
+    return dr_json_set(sum->extra, "last_key", json_incref(sum->last_key), err);
 }
 
 static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
                                 struct dr_survey *survey, struct dr_err *err)
 {
     struct sharded_copy copy;
-    json_t *moment = json_object_get(sum->extra, "moment");
     DR_TRY(sharded_open(s, sum->model_shard, 0, NULL, &copy, err));
-    (void)json_object_del(moment, "finding_index"); /* names differ between shards */
-    if (*dr_json_get_string(moment, "listed_index") != '\0') {
-        (void)json_object_del(moment, "listed_index");
-    }
-    int bad = set_bound(sum->extra, "last_key", sum->last_key);
-    bad |= json_is_object(moment) ? set_bound(moment, "last_row", sum->last_row) : 0;
+    DR_TRY(generalise_extra(sum, err));
     survey->sql->advice = NULL;
     survey->sql->model.url = dr_arena_strdup(survey->arena, copy.node->url);
     survey->sql->model.schema = dr_arena_strdup(survey->arena, copy.schema);
     survey->sql->model.table = dr_arena_strdup(survey->arena, copy.table);
-    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(sum->extra);
+    DR_AUTO(free) char *text = dr_json_text(sum->extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
     return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
 }

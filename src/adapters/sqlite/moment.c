@@ -119,6 +119,7 @@ enum dr_code sqlite_fix_moment(json_t *job, const char *age_where, struct dr_are
         return DR_OK;
     }
     DR_TRY(dr_sql_moment_fix(&m, a, err));
-    DR_TRY(dr_json_set(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed), err));
-    return dr_sql_clock_narrow(json_object_get(job, "moment"), age_where, false, a, &m.fixed, err);
+    struct dr_stored_moment moment = dr_stored_moment_at(&m.clock, m.fixed, a);
+    DR_TRY(dr_stored_moment_add_ages(&moment, age_where, false, a, err));
+    return dr_stored_moment_put(job, &moment, err);
 }

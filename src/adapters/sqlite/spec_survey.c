@@ -8,6 +8,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "sql/text/sqltext.h"
+#include "sql/text/stored_moment.h"
 #include "sql/walk/index_advice.h"
 #include "sql/walk/tree.h"
 
@@ -203,10 +204,10 @@ static enum dr_code report(const struct evidence *e, struct dr_survey *survey, s
     out->is_unique = out->is_by_key = e->walk.is_own_tree;
     out->uses_index = !e->has_sort;
     out->serves = e->serves;
+    const struct dr_stored_moment moment = dr_stored_moment_of(e->job);
     DR_AUTO(json)
-    json_t *stored =
-        json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", dr_bound_to_json(&e->last), "moment",
-                  json_object_get(e->job, "moment"));
+    json_t *stored = json_pack("{s:o, s:o}", "key", key, "last_key", dr_bound_to_json(&e->last));
+    DR_TRY(dr_stored_moment_put(stored, &moment, err));
     DR_AUTO(free) char *text = dr_json_text(stored);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
     return text == NULL ? dr_fail_text(err) : DR_OK;
@@ -286,17 +287,25 @@ enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_op
 static enum dr_code name_key(struct evidence *e, const struct dr_index *x, struct dr_err *err)
 {
     json_t *key = json_array();
-    bool is_good = json_object_set_new(e->job, "key", key) == 0;
-    for (uint32_t i = 0; is_good && i < x->field_count; i++) {
-        is_good = json_array_append_new(key, json_string(x->field[i])) == 0;
+    for (uint32_t i = 0; i < x->field_count; i++) {
+        dr_json_push(&key, json_string(x->field[i]));
     }
-    if (is_good && e->last.parts == 1 && e->last.part[0].type == DR_V_INT) {
-        json_t *moment = json_object_get(e->job, "moment");
-        json_t *where = json_sprintf("(%s) AND +%s <= %lld", dr_json_get_string(moment, "where"),
-                                     e->walk.ref[0].sql, (long long)e->last.part[0].i);
-        is_good = json_object_set_new(moment, "where", where) == 0;
+    DR_TRY(dr_json_set(e->job, "key", key, err));
+    if (e->last.parts != 1 || e->last.part[0].type != DR_V_INT) {
+        return DR_OK;
     }
-    return is_good ? DR_OK : dr_fail_text(err);
+    struct dr_stored_moment moment = dr_stored_moment_of(e->job);
+    moment.where = dr_arena_printf(e->arena, "(%s) AND +%s <= %lld", dr_or_empty(moment.where),
+                                   e->walk.ref[0].sql, (long long)e->last.part[0].i);
+    return dr_stored_moment_put(e->job, &moment, err);
+}
+
+/* Keeps the order of the walk, and has the steps take their keys from the index. */
+static enum dr_code list_by(struct evidence *e, const struct dr_index *x, struct dr_err *err)
+{
+    struct dr_stored_moment moment = dr_stored_moment_of(e->job);
+    moment.listed_index = x->name;
+    return dr_stored_moment_put(e->job, &moment, err);
 }
 
 /* The table's own order is the fastest way while many rows match; otherwise look for an index. */
@@ -314,9 +323,11 @@ static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
     if (x == NULL || (!e->walk.is_listed && dr_sql_is_many(c->rows_matched, c->rows_total))) {
         return DR_OK;
     }
-    DR_TRY(!x->is_partial && !is_given ? name_key(e, x, err)
-                                       : dr_json_set(json_object_get(e->job, "moment"),
-                                                     "listed_index", json_string(x->name), err));
+    if (!x->is_partial && !is_given) {
+        DR_TRY(name_key(e, x, err));
+    } else {
+        DR_TRY(list_by(e, x, err));
+    }
     DR_TRY(gather(e, r, err));
     e->serves = true;
     return DR_OK;

@@ -16,11 +16,13 @@
 #include "base/words.h"
 #include "engine/operation/show.h"
 #include "engine/queue/tier.h"
+#include "sql/text/stored_moment.h"
 
 enum { ARENA_BLOCK_BYTES = 16 * 1024, WHEN_BYTES = 40, GRACE_DAYS = 7 };
 
 static const json_int_t count_max = 1000LL * 1000 * 1000 * 1000 * 10;
 static const char stars[] = "***";
+static const char hidden_where[] = "'hidden in the manifest' IS NULL";
 
 uint64_t registry_count(const json_t *object, const char *key)
 {
@@ -100,9 +102,19 @@ static bool take_url(struct import_past *p, json_t *job, const char *key, const 
 static bool replace_hidden(json_t *object, const char *key)
 {
     DR_AUTO(free) char *text = json_dumps(json_object_get(object, key), JSON_ENCODE_ANY);
-    const char *sql = strcmp(key, "where") == 0 ? "'hidden in the manifest' IS NULL" : "hidden = 0";
+    const char *sql = strcmp(key, "where") == 0 ? hidden_where : "hidden = 0";
     return !strstr(dr_or_empty(text), stars) ||
            json_object_set_new(object, key, json_string(sql)) == 0;
+}
+
+static enum dr_code replace_hidden_in_moment(json_t *job, struct dr_err *err)
+{
+    struct dr_stored_moment moment = dr_stored_moment_of(job);
+    if (moment.where == NULL || strstr(moment.where, stars) == NULL) {
+        return DR_OK;
+    }
+    moment.where = hidden_where;
+    return dr_stored_moment_put(job, &moment, err);
 }
 
 /* Returns a copy in the arena, or NULL if a text is not UTF-8. */
@@ -173,10 +185,10 @@ static enum dr_code take_job(struct import_past *p, struct dr_err *err)
     (void)json_object_del(job, "status_store");
     if (!take_url(p, job, "store", "--url") || !take_url(p, job, "dest", "--dest") ||
         !replace_hidden(job, "where") || !replace_hidden(job, "set") ||
-        !replace_hidden(job, "assignments") ||
-        !replace_hidden(json_object_get(job, "moment"), "where")) {
+        !replace_hidden(job, "assignments")) {
         return dr_fail_text(err);
     }
+    DR_TRY(replace_hidden_in_moment(job, err));
     DR_AUTO(json) json_t *whole = NULL;
     enum dr_code rc = parse_job(p, job, &whole, &request, err);
     if (rc == DR_OK) {

@@ -12,6 +12,7 @@
 #include "engine/archive_registry/inventory.h"
 #include "engine/encryption/encryption.h"
 #include "engine/plan/walk.h"
+#include "sql/text/stored_moment.h"
 
 enum {
     STAGE_MAX = 100 * 1000, /* each of thousands of indices may have its own */
@@ -107,8 +108,8 @@ static const char *keep_json(struct import_past *p, json_t *j)
 static json_t *guess_command(const struct import_past *p, const json_t *context)
 {
     const json_t *job = json_object_get(p->manifest.facts, "job");
-    const bool has_spec = json_object_get(job, "where") != NULL ||
-                          json_object_get(json_object_get(job, "moment"), "written_where") != NULL;
+    const bool has_spec =
+        json_object_get(job, "where") != NULL || dr_stored_moment_of(job).written_where != NULL;
     return json_pack("{s:{s:s, s:s, s:s, s:i, s:s*}}", "range", "access", "scan", "collection",
                      dr_json_get_string(context, "collection"), "node",
                      dr_json_get_string(context, "node"), "epoch", 0, "spec",

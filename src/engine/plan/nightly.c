@@ -2,13 +2,15 @@
 /* The guards of a job that runs every night. Pure. */
 #include "engine/plan/nightly.h"
 
+#include "base/words.h"
 #include "engine/plan/by_time.h"
 #include "sql/text/sqltext.h"
+#include "sql/text/stored_moment.h"
 
 const char *dr_plan_evaluated_where(const json_t *job)
 {
-    const json_t *moment = json_object_get(job, "moment");
-    return dr_json_get_text_or(moment, "fixed_where", dr_json_get_string(moment, "where"));
+    const struct dr_stored_moment moment = dr_stored_moment_of(job);
+    return moment.fixed_where != NULL ? moment.fixed_where : dr_or_empty(moment.where);
 }
 
 static bool has_word(const char *where, const char *words)

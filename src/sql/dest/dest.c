@@ -11,6 +11,7 @@
 #include "sql/db/identity.h"
 #include "sql/dest/dest_private.h"
 #include "sql/rows/batch.h"
+#include "sql/text/stored_moment.h"
 
 enum { BLOCK_BYTES = 64 * 1024, SHOWN_BYTES = 256 };
 
@@ -166,9 +167,9 @@ static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err
 /* Until the ledger has the operation's mark, only the server's identity can tell. */
 static enum dr_code check_planned(const struct dr_dest *d, struct dr_err *err)
 {
-    const json_t *moment = json_object_get(d->job, "moment");
-    const char *planned = dr_json_get_text(moment, "dest_identity");
-    const dr_wall_ms planned_at = dr_json_get_integer(moment, "at_us") / 1000;
+    const struct dr_stored_moment moment = dr_stored_moment_of(d->job);
+    const char *planned = moment.dest_identity;
+    const dr_wall_ms planned_at = moment.at_us / 1000;
     struct dr_store_identity found = {0};
     if (planned == NULL || d->is_recognised) {
         return DR_OK;

@@ -305,7 +305,8 @@ static enum dr_code accepts_value(void *arg, const char *value, bool *is_accepte
     return has_answer ? DR_OK : rc;
 }
 
-enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const json_t *moment, struct dr_err *err)
+enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const struct dr_stored_moment *moment,
+                            struct dr_err *err)
 {
     struct fixing_value f = {.set = s};
     struct dr_sql_clock clock = {.dialect = s->dialect, .accepts = accepts_value, .arg = &f};
@@ -318,12 +319,12 @@ enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const json_t *moment, struct d
     return explain(s, join_assignments(s, "NULL"), err);
 }
 
-enum dr_code selection_read_clock(const json_t *moment, struct dr_sql_clock *clock,
+enum dr_code selection_read_clock(const struct dr_stored_moment *moment, struct dr_sql_clock *clock,
                                   struct dr_err *err)
 {
-    const char *offset = strrchr(dr_json_get_string(moment, "local"), ' ');
-    clock->zone = dr_json_get_text(moment, "timezone");
-    clock->at_us = dr_json_get_integer(moment, "at_us");
+    const char *offset = strrchr(dr_or_empty(moment->local), ' ');
+    clock->zone = moment->timezone;
+    clock->at_us = moment->at_us;
     bool has_offset = false;
     if (offset != NULL) {
         has_offset = dr_parse_utc_offset(offset + 1, &clock->offset_s);

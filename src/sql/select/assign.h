@@ -45,7 +45,8 @@ DR_MUST enum dr_code dr_sql_set_judge(const struct dr_sql_set *s, const char *ma
 DR_MUST enum dr_code dr_sql_set_keep(struct dr_sql_set *s, const char *mask, struct dr_err *err);
 /* Replaces the clock in `at` and `text` by a survey's moment, and has the server check the result.
  * `columns` keeps the clock. DR_INPUT for a wrong name or type. Only reads the database; blocks. */
-DR_MUST enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const json_t *moment, struct dr_err *err);
+DR_MUST enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const struct dr_stored_moment *moment,
+                                    struct dr_err *err);
 /* After that: whether a constant value makes a term of the checked condition false. Blocks. */
 bool dr_sql_set_ends_match(const struct dr_sql_set *s, const char *where);
 /* A plan's "examples" by a SELECT; empty if that fails. Blocks. */

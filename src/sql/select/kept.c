@@ -167,7 +167,7 @@ static void add_query(struct dr_str *sql, enum dr_dialect dialect, const char *q
 }
 
 /* Gives a text of the job the form of a checked one, at the survey's moment. */
-static enum dr_code read_text(const struct selection_kept *k, const json_t *moment,
+static enum dr_code read_text(const struct selection_kept *k, const struct dr_stored_moment *moment,
                               const char *given, const char **out, struct dr_err *err)
 {
     struct dr_sql_clock clock = {.dialect = k->table->dialect, .accepts = accepts, .arg = k->db};

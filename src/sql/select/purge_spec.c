@@ -68,15 +68,26 @@ static void read_table(const char *schema, const json_t *job, struct dr_arena *a
     out->table = dr_arena_strdup(a, table);
 }
 
-static enum dr_code read_where(const json_t *object, const char *key, bool is_postgres,
+static const char *copy_or_null(struct dr_arena *a, const char *text)
+{
+    return text == NULL ? NULL : dr_arena_strdup(a, text);
+}
+
+/* Leaves *out unchanged if `where` is NULL. A message calls it `name`. */
+static enum dr_code take_where(const char *name, const char *where, bool is_postgres,
                                struct dr_arena *a, const char **out, struct dr_err *err)
 {
-    const char *where = dr_json_get_text(object, key);
     if (where == NULL) {
         return DR_OK;
     }
     *out = dr_arena_strdup(a, where);
-    return dr_sql_check_where(key, where, is_postgres, err);
+    return dr_sql_check_where(name, where, is_postgres, err);
+}
+
+static enum dr_code read_where(const json_t *job, const char *key, bool is_postgres,
+                               struct dr_arena *a, const char **out, struct dr_err *err)
+{
+    return take_where(key, dr_json_get_text(job, key), is_postgres, a, out, err);
 }
 
 /* The text may be a client's, whose comments and quotes have not been checked. */
@@ -119,11 +130,11 @@ static enum dr_code read_slice(const char *slice, bool is_postgres, struct dr_ar
 
 /* Without a moment, the expression is that of a survey, or was checked and stored by version 0.1.
  */
-static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
+static enum dr_code read_expression(const json_t *job, const struct dr_stored_moment *moment,
+                                    enum dr_dialect dialect, struct dr_arena *a,
                                     struct dr_purge_spec *out, struct dr_err *err)
 {
     const bool is_postgres = dialect == DR_SQL_POSTGRES;
-    const json_t *moment = json_object_get(job, "moment");
     const char *written = dr_json_get_text(job, "where");
     out->is_slice = json_object_get(job, "slice") != NULL;
     const bool is_ranked = json_object_get(job, "keep_newest") != NULL;
@@ -134,9 +145,9 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
         return DR_OK;
     }
     out->reads_other_rows = !is_ranked && written != NULL && has_select(written);
-    out->written = written == NULL ? NULL : dr_arena_strdup(a, written);
-    if (json_object_get(moment, "where") != NULL) {
-        return read_where(moment, "where", is_postgres, a, &out->where, err);
+    out->written = copy_or_null(a, written);
+    if (moment->where != NULL) {
+        return take_where("where", moment->where, is_postgres, a, &out->where, err);
     }
     struct dr_err ignored = {0};
     if (written == NULL || dr_sql_check_where("where", written, is_postgres, &ignored) == DR_OK) {
@@ -146,17 +157,12 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
     return dr_sql_translate_loosely(dialect, "where", written, a, &out->where, err);
 }
 
-static enum dr_code read_zone(const json_t *object, const char *key, struct dr_arena *a,
-                              const char **out, struct dr_err *err)
+/* `zone` may be NULL. A message calls it `name`. */
+static enum dr_code check_zone(const char *name, const char *zone, struct dr_err *err)
 {
-    const char *zone = dr_json_get_text(object, key);
-    if (zone == NULL) {
-        return DR_OK;
+    if (zone != NULL && !dr_sql_is_zone_name(zone)) {
+        return dr_fail(err, DR_INPUT, "%s: \"%.80s\" is not a time zone", name, zone);
     }
-    if (!dr_sql_is_zone_name(zone)) {
-        return dr_fail(err, DR_INPUT, "%s: \"%.80s\" is not a time zone", key, zone);
-    }
-    *out = dr_arena_strdup(a, zone);
     return DR_OK;
 }
 
@@ -165,10 +171,12 @@ const char *dr_purge_zone(const char *zone)
     return dr_sqldb_is_utc(zone) ? NULL : zone;
 }
 
-const char *dr_purge_zone_of(const json_t *moment)
+const char *dr_purge_zone_of(const struct dr_stored_moment *moment)
 {
-    const char *styled = dr_json_get_text(moment, "styled_zone");
-    return styled != NULL ? styled : dr_purge_zone(dr_json_get_text_or(moment, "timezone", "UTC"));
+    if (moment->styled_zone != NULL) {
+        return moment->styled_zone;
+    }
+    return moment->timezone == NULL ? NULL : dr_purge_zone(moment->timezone);
 }
 
 void dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a)
@@ -183,22 +191,21 @@ void dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a)
 static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
                                    struct dr_purge_spec *out, struct dr_err *err)
 {
-    const json_t *moment = json_object_get(job, "moment");
-    const json_t *last_row = json_object_get(moment, "last_row");
-    const char *zone = NULL;
-    DR_TRY(read_expression(job, dialect, a, out, err));
-    DR_TRY(read_zone(job, "where_timezone", a, &out->named_zone, err));
-    DR_TRY(read_zone(moment, "timezone", a, &zone, err));
-    const char *index = dr_json_get_text(moment, "listed_index");
-    out->listed_index = index == NULL ? NULL : dr_arena_strdup(a, index);
-    index = dr_json_get_text(moment, "finding_index");
-    out->finding_index = index == NULL ? NULL : dr_arena_strdup(a, index);
+    const struct dr_stored_moment moment = dr_stored_moment_of(job);
+    const char *named_zone = dr_json_get_text(job, "where_timezone");
+    DR_TRY(read_expression(job, &moment, dialect, a, out, err));
+    DR_TRY(check_zone("where_timezone", named_zone, err));
+    DR_TRY(check_zone("timezone", moment.timezone, err));
+    out->named_zone = copy_or_null(a, named_zone);
+    out->zone = copy_or_null(a, dr_purge_zone_of(&moment));
     out->clock_us = dr_json_get_integer(job, "clock_us");
-    out->must_not_sort = dr_json_get_flag(moment, "must_not_sort");
-    zone = dr_purge_zone_of(moment);
-    out->zone = zone == NULL ? NULL : dr_arena_strdup(a, zone);
-    return json_array_size(last_row) == 0 ? DR_OK
-                                          : dr_bound_from_json(last_row, a, &out->last_row, err);
+    out->listed_index = copy_or_null(a, moment.listed_index);
+    out->finding_index = copy_or_null(a, moment.finding_index);
+    out->must_not_sort = moment.must_not_sort;
+    if (json_array_size(moment.last_row) == 0) {
+        return DR_OK;
+    }
+    return dr_bound_from_json(moment.last_row, a, &out->last_row, err);
 }
 
 static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dialect dialect,
@@ -216,7 +223,7 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
             read_where(job, "assignments", dialect == DR_SQL_POSTGRES, a, &out->assignments, err));
     }
     const char *set_earlier = dr_json_get_text(job, "set_earlier");
-    out->set_earlier = set_earlier == NULL ? NULL : dr_arena_strdup(a, set_earlier);
+    out->set_earlier = copy_or_null(a, set_earlier);
     out->keeps_rows = out->unmasked != NULL || out->assignments != NULL;
     dr_purge_spec_narrow(out, a);
     DR_TRY(read_key(json_object_get(job, "key"), a, out, err));

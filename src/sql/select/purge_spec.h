@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "sql/db/sqldb.h"
+#include "sql/text/stored_moment.h"
 
 enum { DR_PURGE_SLICE_KEYS_MAX = 2500 }; /* each batch sends its whole slice */
 
@@ -48,8 +49,8 @@ void dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a);
 /* The form of dr_purge_spec.zone: NULL for any name of UTC. */
 const char *dr_purge_zone(const char *zone);
 /* The same for the expression of a moment, with the styles of its plan (sql/db/styles.h). Borrowed
- * from `moment`, which may be NULL. */
-const char *dr_purge_zone_of(const json_t *moment);
+ * from `moment`. A moment that is not present means UTC. */
+const char *dr_purge_zone_of(const struct dr_stored_moment *moment);
 
 /* What a request with slices selects without one. */
 #define DR_PURGE_NO_ROW "1 = 0"

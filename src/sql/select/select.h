@@ -6,7 +6,7 @@
 #include "base/spool.h"
 #include "data/age.h"
 #include "sql/db/sqldb.h"
-#include "sql/text/sqlclock.h"
+#include "sql/text/stored_moment.h"
 #include "store/store.h"
 
 /* ---- the client's form ---- */
@@ -116,10 +116,10 @@ struct dr_sql_selection {
     bool tells_nulls; /* warn if the masks leave NULL in selected rows */
     bool may_move;    /* the walk could meet a row twice, which an update must not */
     bool asks_extent; /* the table could not be counted */
+    const struct dr_stored_moment *moment; /* of the survey */
     /* What the plan computes once (kept.h). Each is NULL unless something is. */
     const json_t *kept;                 /* the job's */
     const json_t *set;                  /* the assignments of an update, as a list */
-    const json_t *moment;               /* of the survey */
     const struct dr_spool *made_slices; /* by an earlier call for the same selection, or NULL */
     uint64_t made_rows;
     /* Above 0, the first so many keys are fixed in any case, and the slices ask nothing else. */

@@ -28,7 +28,7 @@ enum dr_code selection_read_set_settings(struct dr_sqldb *db, enum dr_dialect di
                                          struct dr_arena *a, struct dr_sql_reading *out,
                                          struct dr_err *err);
 /* Sets the time and the zone of a clock from a survey's moment, which must outlive it. */
-enum dr_code selection_read_clock(const json_t *moment, struct dr_sql_clock *clock,
+enum dr_code selection_read_clock(const struct dr_stored_moment *moment, struct dr_sql_clock *clock,
                                   struct dr_err *err);
 
 /* ---- terms.c ---- */

@@ -350,30 +350,9 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
     return rc;
 }
 
-json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed_where)
+const char *dr_sql_clock_local_text(const struct dr_sql_clock *clock, struct dr_arena *a)
 {
     DR_AUTO(str) struct dr_str local = {0};
     add_constant(&local, clock, "{D} {T} {z}", 0);
-    return json_pack("{s:I, s:s, s:s, s:s}", "at_us", (json_int_t)clock->at_us, "local", local.data,
-                     "timezone", clock->zone, "where", fixed_where);
-}
-
-enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, bool is_postgres,
-                                 struct dr_arena *a, const char **where_out, struct dr_err *err)
-{
-    json_t *written = json_object_get(moment, "where");
-    if (condition == NULL) {
-        return DR_OK;
-    }
-    DR_TRY(dr_sql_check_where("age_where", condition, is_postgres, err));
-    if (written == NULL) {
-        return dr_fail_text(err);
-    }
-    *where_out = strcmp(json_string_value(written), DR_SQL_EVERY_ROW) == 0
-                     ? dr_arena_strdup(a, condition)
-                     : dr_arena_printf(a, "(%s) AND %s", json_string_value(written), condition);
-    return json_object_set(moment, "written_where", written) == 0 &&
-                   json_object_set_new(moment, "where", json_string(*where_out)) == 0
-               ? DR_OK
-               : dr_fail_text(err);
+    return dr_arena_strdup(a, local.data);
 }

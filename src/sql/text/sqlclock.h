@@ -28,14 +28,5 @@ struct dr_sql_clock {
 /* `where` has passed dr_sql_check_where; so does *out, which lives in the arena. */
 DR_MUST enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *where,
                                       struct dr_arena *a, const char **out, struct dr_err *err);
-/* The "moment" of a survey and of a stored request: {"at_us", "local", "timezone", "where"}. NULL
- * if a text is not UTF-8. */
-json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed_where);
-
-/* Adds the checked `condition` of a job's ages to the moment's "where", which becomes *where_out
- * and lives in the arena. The former is kept as "written_where". Does nothing if it is NULL. */
-DR_MUST enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, bool is_postgres,
-                                         struct dr_arena *a, const char **where_out,
-                                         struct dr_err *err);
-/* The "where" of a job that has only ages. */
-#define DR_SQL_EVERY_ROW "1 = 1"
+/* The time in its zone, with the offset: "2027-01-04 13:00:00 +01:00". Lives in the arena. */
+const char *dr_sql_clock_local_text(const struct dr_sql_clock *clock, struct dr_arena *a);

@@ -12,6 +12,7 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/columns.h"
 #include "sql/text/sqltext.h"
+#include "sql/text/stored_moment.h"
 
 /* "" unless the server is PostgreSQL and has an answer. */
 static const char *ask(struct dr_sql_script *x, const char *sql, const char *schema,
@@ -43,13 +44,12 @@ enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,
 }
 
 enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t, const char *where,
-                               json_t *moment, struct dr_warnings *warnings, struct dr_err *err)
+                               struct dr_warnings *warnings, struct dr_arena *a,
+                               const char **sight_out, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
     const char *sight = t->has_row_security ? ask(&x, sight_policies_sql, t->schema, t->name) : "";
-    if (sight[0] != '\0') {
-        DR_TRY(dr_json_set(moment, "sight", json_string(sight), err));
-    }
+    *sight_out = sight[0] == '\0' ? NULL : dr_arena_strdup(a, sight);
     if (!x.is_pg || !dr_sql_has_name(where, "select")) {
         return x.rc;
     }
@@ -68,10 +68,9 @@ enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t
 }
 
 enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                const json_t *moment, struct dr_err *err)
+                                const char *planned, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
-    const char *planned = dr_json_get_text(moment, "sight");
     const char *sight = ask(&x, sight_policies_sql, t->schema, t->name);
     DR_TRY(x.rc);
     const bool is_lost = planned != NULL ? strcmp(sight, planned) != 0 : strcmp(sight, "none") == 0;
@@ -92,5 +91,5 @@ enum dr_code dr_sql_sight_check_spec(struct dr_sqldb *db, const struct dr_sql_ta
     if (spec != NULL && t->has_row_security) {
         DR_TRY(dr_json_parse("spec", spec, strlen(spec), &job, err));
     }
-    return dr_sql_sight_check(db, t, json_object_get(job, "moment"), err);
+    return dr_sql_sight_check(db, t, dr_stored_moment_of(job).sight, err);
 }

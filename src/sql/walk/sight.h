@@ -8,20 +8,22 @@
 
 struct dr_warnings;
 
-/* For a plan. Notes the table's policies in `moment`, and warns of the other tables
- * with row security that a subquery of `where` reads. */
+/* For a plan. Sets *sight_out to the table's policies, for dr_stored_moment.sight, or to NULL if
+ * none apply. The text lives in the arena. Warns of the other tables with row security that a
+ * subquery of `where` reads. */
 DR_MUST enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                       const char *where, json_t *moment,
-                                       struct dr_warnings *warnings, struct dr_err *err);
+                                       const char *where, struct dr_warnings *warnings,
+                                       struct dr_arena *a, const char **sight_out,
+                                       struct dr_err *err);
 
 /* The rows that WITH CHECK would keep a rollback from putting back. */
 DR_MUST enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,
                                           struct dr_sql_condition *out, struct dr_err *err);
 
-/* For a run. DR_REFUSED if the policies show the login no row, or are not those of `moment`, which
- * may be NULL. */
+/* For a run. DR_REFUSED if the policies show the login no row, or are not `planned`. That is
+ * the `sight` of the job's moment, and may be NULL. */
 DR_MUST enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                        const json_t *moment, struct dr_err *err);
+                                        const char *planned, struct dr_err *err);
 
 /* The same with the moment of a range's spec, which may be NULL. */
 DR_MUST enum dr_code dr_sql_sight_check_spec(struct dr_sqldb *db, const struct dr_sql_table *t,

@@ -202,12 +202,14 @@ static json_t *list_values(const struct end *e)
 }
 
 struct facts {
+    struct dr_arena *arena; /* the survey's */
     struct sql_store_walk walk;
     struct end first, last;
     struct sql_store_explained explained;
     struct dr_str advice;
     struct dr_warnings *warnings;
-    json_t *moment;    /* NULL without an expression */
+    /* Present only with an expression. Its `warnings` and `last_row` are owned. */
+    struct dr_stored_moment moment;
     bool serves;       /* the walked index narrows what the expression selects */
     bool lacks_index;  /* none could serve, however few rows matched */
     bool has_own_last; /* the job gives the last key */
@@ -247,8 +249,8 @@ static enum dr_code report(const struct sql_store *s, const struct facts *f,
     out->serves = f->serves;
     survey->collection->warnings = f->warnings;
     DR_AUTO(json)
-    json_t *stored = json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", list_values(&f->last),
-                               "moment", f->moment);
+    json_t *stored = json_pack("{s:o, s:o}", "key", key, "last_key", list_values(&f->last));
+    DR_TRY(dr_stored_moment_put(stored, &f->moment, err));
     DR_AUTO(free) char *text = dr_json_text(stored);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(a, text);
     return text == NULL ? dr_fail_text(err) : DR_OK;
@@ -389,23 +391,26 @@ static enum dr_code prefer_key(struct sql_store *s, const struct sql_store_walk 
 }
 
 /* In the repeated hour of autumn, an index on a local time finds other rows than the walk does. */
-static enum dr_code note_finding(const struct sql_store *s, struct facts *f,
-                                 const struct sql_store_index *x, struct dr_err *err)
+static void note_finding(const struct sql_store *s, struct facts *f,
+                         const struct sql_store_index *x)
 {
     const struct dr_sql_script zoned = {.is_pg = s->is_pg, .zone = f->walk.spec.zone};
     for (uint32_t i = 0; i < x->shown.field_count; i++) {
         if (sql_store_is_shifted(&zoned, &f->walk.table->column[x->column[i]])) {
-            return DR_OK;
+            return;
         }
     }
-    return dr_json_set(f->moment, "finding_index", json_string(x->shown.name), err);
+    f->moment.finding_index = dr_arena_strdup(f->arena, x->shown.name);
 }
 
 /* Leaves the table's key for another index. The key's end still keeps later rows out. */
 static enum dr_code change_index(struct sql_store *s, struct facts *f,
                                  const struct sql_store_index *x, struct dr_err *err)
 {
-    DR_TRY(dr_json_set(f->moment, "last_row", list_values(&f->last), err));
+    f->moment.last_row = list_values(&f->last);
+    if (f->moment.last_row == NULL) {
+        return dr_fail_text(err);
+    }
     f->walk.spec.last_row = f->walk.spec.last;
     f->walk.spec.last.parts = 0;
     f->first.count = 0;
@@ -442,14 +447,14 @@ static enum dr_code try_unforced(struct sql_store *s, const struct sql_store_wal
 
 /* Keeps the order of the walk, and takes its keys from an index that gives no such order. If that
  * is NULL, the server chooses. */
-static enum dr_code list_by(struct facts *f, const struct sql_store_index *x, struct dr_err *err)
+static void list_by(struct facts *f, const struct sql_store_index *x)
 {
     sql_store_walk_listed(&f->walk, x);
     f->serves = true;
     f->is_unique = false;
     f->explained.uses_index = true;
     dr_copy_text(f->explained.plan, sizeof f->explained.plan, "one query lists the rows");
-    return dr_json_set(f->moment, "listed_index", json_string(x == NULL ? "" : x->shown.name), err);
+    f->moment.listed_index = x == NULL ? "" : dr_arena_strdup(f->arena, x->shown.name);
 }
 
 /* PostgreSQL guesses that few rows match an expression it has no statistics for, and would read and
@@ -458,12 +463,12 @@ static enum dr_code forbid_sorting(struct sql_store *s, struct facts *f, uint64_
                                    struct dr_err *err)
 {
     bool is_sort_cheap = f->serves && rows_matched <= DR_SQL_SORTED_ROWS_MAX;
-    if (!s->is_pg || f->moment == NULL || f->walk.index == NULL || !f->walk.index->is_strict ||
+    if (!s->is_pg || !f->moment.is_present || f->walk.index == NULL || !f->walk.index->is_strict ||
         f->explained.uses_index || is_sort_cheap) {
         return DR_OK;
     }
     f->walk.spec.must_not_sort = true;
-    DR_TRY(dr_json_set(f->moment, "must_not_sort", json_true(), err));
+    f->moment.must_not_sort = true;
     return explain_both(s, f, err);
 }
 
@@ -491,15 +496,15 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f,
         f->serves = true; /* the server reads only the chunks of those times */
         return count_rows(s, f, sql_store_find_time_index(w->table), c, err);
     }
-    if (f->moment != NULL && w->index != NULL) {
+    if (f->moment.is_present && w->index != NULL) {
         DR_TRY(find_serving(s, w, is_key_given, &other, err));
     }
     const bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
-    if (f->moment != NULL && other.serving == NULL && may_list) {
+    if (f->moment.is_present && other.serving == NULL && may_list) {
         DR_TRY(sql_store_find_listing(s, w, &other.listing, err));
     }
     bool is_shorter = false;
-    if (f->moment != NULL && !is_key_given) {
+    if (f->moment.is_present && !is_key_given) {
         DR_TRY(try_unforced(s, w, &other, &is_shorter, err));
     }
     const struct sql_store_index *finding = other.serving != NULL ? other.serving : other.listing;
@@ -507,7 +512,8 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f,
     if (is_shorter && c->chunk[0].is_rows_known) {
         if (c->rows_matched <= UNFORCED_ROWS_MAX &&
             !dr_sql_is_many(c->rows_matched, c->rows_total)) {
-            return list_by(f, NULL, err);
+            list_by(f, NULL);
+            return DR_OK;
         }
         if (finding == NULL) { /* it is a scan after all, whose consent needs an exact total */
             c->is_total_estimated = ((struct dr_chunk *)c->chunk)->is_rows_known = false;
@@ -525,9 +531,11 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f,
         DR_TRY(change_index(s, f, other.serving, err));
     }
     if (is_key_best && other.serving != NULL && other.serving != w->index) {
-        DR_TRY(note_finding(s, f, other.serving, err));
+        note_finding(s, f, other.serving);
     }
-    DR_TRY(is_key_best || other.listing == NULL ? DR_OK : list_by(f, other.listing, err));
+    if (!is_key_best && other.listing != NULL) {
+        list_by(f, other.listing);
+    }
     DR_TRY(forbid_sorting(s, f, c->rows_matched, err));
     if (!f->explained.uses_index && !f->serves) {
         dr_warn(f->warnings, DR_WARN_SLOW,
@@ -648,7 +656,8 @@ enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_surve
                                    struct dr_err *err)
 {
     struct sql_store *s = impl;
-    struct facts f = {.first.arena = survey->arena, .last.arena = survey->arena};
+    struct facts f = {
+        .arena = survey->arena, .first.arena = survey->arena, .last.arena = survey->arena};
     static const char *const main_node = "main";
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
@@ -656,6 +665,7 @@ enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_surve
     f.warnings = dr_warnings_create(survey->arena);
     const enum dr_code rc = gather(s, spec, &f, survey, err);
     dr_str_fini(&f.advice);
-    json_decref(f.moment);
+    json_decref(f.moment.warnings);
+    json_decref(f.moment.last_row);
     return rc;
 }

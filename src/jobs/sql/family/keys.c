@@ -13,6 +13,7 @@
 #include "base/json_build.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/text/sqltext.h"
+#include "sql/text/stored_moment.h"
 
 enum { NUMBER_BYTES = 8, POSITION_BYTES = 2, SLICE_BYTES = 4 };
 
@@ -91,8 +92,8 @@ static json_t *link_json(const struct family_link *l)
 void family_slices_fix(struct family_model *m, const struct dr_request *request, json_t *job,
                        struct dr_collection *c)
 {
-    json_t *moment = json_object_get(job, "moment");
-    if (moment == NULL) {
+    struct dr_stored_moment moment = dr_stored_moment_of(job);
+    if (!moment.is_present) {
         return;
     }
     DR_AUTO(json) json_t *tables = json_array();
@@ -120,7 +121,10 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
     struct dr_sql_selection s = {.other_tables = tables, .reset_columns = columns, .links = links};
     if (family_have(m->db, tables != NULL && columns != NULL && links != NULL) &&
         family_ok(m->db)) {
-        m->db->x.rc = dr_sql_purge_fix(request, &s, moment, c, &m->db->err);
+        m->db->x.rc = dr_sql_purge_fix(request, &s, &moment, c, &m->db->err);
+    }
+    if (family_ok(m->db)) {
+        m->db->x.rc = dr_stored_moment_put(job, &moment, &m->db->err);
     }
     if (has_heirs && dr_sql_purge_of(request)->fixed.why != NULL) {
         dr_sql_fail(
@@ -128,16 +132,16 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
             "a list of keys, or an expression whose keys must be fixed, cannot choose rows in "
             "tables that inherit; purge each of them under its own name");
     } else if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
-        chosen->seed = dr_json_get_text(moment, "where");
+        chosen->seed = dr_stored_moment_of(job).where;
         family_slices_attach(m, request->slices);
     }
 }
 
 json_t *family_selection_json(const struct family_run *r)
 {
-    const json_t *moment = json_object_get(r->job, "moment");
-    const char *where =
-        dr_json_get_text(moment, dr_json_get_count(r->job, "slices") > 0 ? "fixed_where" : "where");
+    const struct dr_stored_moment moment = dr_stored_moment_of(r->job);
+    const bool has_slices = dr_json_get_count(r->job, "slices") > 0;
+    const char *where = has_slices ? moment.fixed_where : moment.where;
     const uint64_t listed = dr_json_get_count(r->job, "listed_keys");
     const char *table = dr_json_get_text(r->job, "table");
     return listed == 0 ? json_sprintf("%s where %s", table, where)

@@ -111,7 +111,6 @@ static void seed(struct family_model *m, const json_t *job)
 {
     const json_t *keep = json_object_get(job, "keep");
     const json_t *tenant = json_object_get(job, "tenant");
-    const json_t *moment = json_object_get(job, "moment");
     for (size_t i = 0; i < json_array_size(keep); i++) {
         struct family_table *t = need_table(m, json_string_value(json_array_get(keep, i)));
         if (t != NULL) {
@@ -132,10 +131,12 @@ static void seed(struct family_model *m, const json_t *job)
     if (t != NULL && t->is_kept) {
         dr_sql_fail(&m->db->x, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
     } else if (t != NULL) {
+        const struct dr_stored_moment moment = dr_stored_moment_of(job);
+        const char *zone = dr_purge_zone_of(&moment);
         struct dr_str where = {0};
-        dr_sql_add_where(&where, dr_json_get_text(moment, "where"));
+        dr_sql_add_where(&where, moment.where);
         t->seed = dr_sql_keep(&m->db->x, &where);
-        m->zone = dr_purge_zone_of(moment);
+        m->zone = zone == NULL ? NULL : dr_arena_strdup(m->arena, zone);
         family_heirs_seed(m, t);
     }
 }

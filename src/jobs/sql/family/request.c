@@ -11,6 +11,7 @@
 #include "engine/request/parse.h"
 #include "jobs/sql/family/model_private.h"
 #include "jobs/sql/purge/kind.h"
+#include "sql/text/stored_moment.h"
 
 enum { PATH_BYTES = 512, RELATIONS_MAX = 2000, VALUE_BYTES_MAX = 1000 };
 
@@ -193,9 +194,9 @@ enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey 
 {
     DR_AUTO(json) json_t *extra = NULL;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
-    json_t *moment = json_object_get(extra, "moment");
-    if (moment != NULL) {
-        DR_TRY(dr_json_set(r->json, "moment", json_incref(moment), err));
+    const struct dr_stored_moment moment = dr_stored_moment_of(extra);
+    if (moment.is_present) {
+        DR_TRY(dr_stored_moment_put(r->json, &moment, err));
     }
     json_t *unlinked = json_object_get(extra, "set_null");
     if (unlinked != NULL) {

@@ -12,6 +12,7 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/outline.h"
 #include "sql/text/sqltext.h"
+#include "sql/text/stored_moment.h"
 
 enum { BLOCK_BYTES = 4096 };
 
@@ -201,8 +202,9 @@ static json_t *describe(struct family_model *m, const json_t *job, json_t *undo_
         (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
         tree.lines, "rehearsed_rows", (json_int_t)dr_json_get_count(undo_check, "rehearsed"),
         "promise", undo_check, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names",
-        tree.names, "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
-        json_object_get(job, "moment"), "changing", changing_json(m), "optional", tree.optional);
+        tree.names, "shape", family_model_shape(m), "may_miss_links", m->may_miss_links,
+        DR_STORED_MOMENT_KEY, json_object_get(job, DR_STORED_MOMENT_KEY), "changing",
+        changing_json(m), "optional", tree.optional);
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */
@@ -214,12 +216,12 @@ static enum dr_code survey_table(const struct dr_request *r, struct dr_store *st
     if ((*out)->extra != NULL) {
         DR_TRY(dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err));
     }
-    json_t *moment = json_object_get(extra, "moment");
-    if (dr_json_get_text(moment, "where") == NULL) {
+    const struct dr_stored_moment moment = dr_stored_moment_of(extra);
+    if (moment.where == NULL) {
         return dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
                        dr_json_get_text(job, "table"));
     }
-    return dr_json_set(job, "moment", json_incref(moment), err);
+    return dr_stored_moment_put(job, &moment, err);
 }
 
 /* The other warnings of the table's survey are about a purge without children. */

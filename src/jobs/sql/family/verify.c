@@ -11,6 +11,7 @@
 #include "base/json_build.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/queue/legal_holds.h"
+#include "sql/text/stored_moment.h"
 #include "sql/walk/sight.h"
 
 enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
@@ -27,12 +28,12 @@ static void check_keys(struct family_run *r, const struct family_rows *keys)
  * no row, so that counts only if the table had rows. */
 static void check_sight(struct family_run *r, const struct family_table *t, bool had_rows)
 {
-    const json_t *moment = json_object_get(r->job, "moment");
+    const struct dr_stored_moment moment = dr_stored_moment_of(r->job);
     const bool is_chosen =
-        moment != NULL && t == family_model_table(r->model, dr_json_get_text(r->job, "table"));
+        moment.is_present && t == family_model_table(r->model, dr_json_get_text(r->job, "table"));
     if (t->described->has_row_security && (is_chosen || had_rows) && family_ok(&r->db)) {
-        r->db.x.rc =
-            dr_sql_sight_check(r->db.server, t->described, is_chosen ? moment : NULL, &r->db.err);
+        r->db.x.rc = dr_sql_sight_check(r->db.server, t->described, is_chosen ? moment.sight : NULL,
+                                        &r->db.err);
     }
 }
 

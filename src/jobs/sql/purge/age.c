@@ -111,7 +111,8 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
 
 static enum dr_code find_oldest(const struct dr_request *r, const char *where, struct dr_err *err)
 {
-    const char *zone = dr_purge_zone_of(json_object_get(r->json, "moment"));
+    const struct dr_stored_moment moment = dr_stored_moment_of(r->json);
+    const char *zone = dr_purge_zone_of(&moment);
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     struct dr_purge_spec due = {.where = where, .unmasked = dr_json_get_text(r->json, "unmasked")};
     dr_purge_spec_narrow(&due, a);
@@ -129,9 +130,8 @@ enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct d
     }
     if (r->age->newest.count ==
         0) { /* otherwise only the slices leave out the rows that are kept */
-        const json_t *moment = json_object_get(r->json, "moment");
-        return find_oldest(
-            r, dr_json_get_text(moment, p->fixed.why == NULL ? "where" : "fixed_where"), err);
+        const struct dr_stored_moment moment = dr_stored_moment_of(r->json);
+        return find_oldest(r, p->fixed.why == NULL ? moment.where : moment.fixed_where, err);
     }
     for (uint64_t n = 0; n < dr_spool_count(r->slices); n++) {
         DR_AUTO(free) char *slice = NULL;
@@ -145,10 +145,10 @@ enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
                                                const struct dr_survey *s, struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
-    const json_t *moment = json_object_get(r->json, "moment");
+    const struct dr_stored_moment moment = dr_stored_moment_of(r->json);
     struct dr_purge_spec due = {.where = dr_plan_evaluated_where(r->json),
                                 .unmasked = dr_json_get_text(r->json, "unmasked")};
-    const char *written = dr_json_get_text_or(moment, "written_where", due.where);
+    const char *written = moment.written_where != NULL ? moment.written_where : due.where;
     if (p->where == NULL || p->is_listed || s->collection_count == 0 ||
         s->collection->rows_matched == 0 || !dr_sql_may_compare_times(written)) {
         return DR_OK;
@@ -156,7 +156,7 @@ enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     dr_purge_spec_narrow(&due, a);
     struct dr_sql_placeholders found = {
-        .arena = a, .written = written, .selected = due.where, .zone = dr_purge_zone_of(moment)};
+        .arena = a, .written = written, .selected = due.where, .zone = dr_purge_zone_of(&moment)};
     DR_TRY(visit_all(&(struct visit){.request = r, .placeholders = &found}, err));
     dr_sql_placeholders_warn(&found, r->warnings);
     return DR_OK;

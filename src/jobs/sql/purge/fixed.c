@@ -13,8 +13,8 @@
 #include "sql/db/sqldb.h"
 #include "sql/select/purge_spec.h"
 #include "sql/table/guard.h"
-#include "sql/text/sqlclock.h"
 #include "sql/text/sqltext.h"
+#include "sql/text/stored_moment.h"
 #include "store/legal_hold.h"
 #include "store/mask.h"
 
@@ -62,7 +62,7 @@ json_t *dr_sql_purge_first_spec(const struct dr_request *r)
 {
     const struct dr_sql_purge *p = r->details;
     json_t *spec = json_copy(r->json);
-    (void)json_object_del(spec, "moment");
+    (void)json_object_del(spec, DR_STORED_MOMENT_KEY);
     if (p->where == NULL && (p->is_listed || r->age != NULL)) {
         dr_json_put(&spec, "where",
                     json_string(r->age != NULL ? DR_SQL_EVERY_ROW : DR_PURGE_NO_ROW));
@@ -122,8 +122,20 @@ static enum dr_code make_slices(const struct dr_request *r, struct dr_sql_select
     return dr_fail(err, DR_STOPPED, "only the rows were to be chosen");
 }
 
+/* From now on only the slices select rows, so the survey's way to find them no longer applies. */
+static void select_by_slices(struct dr_stored_moment *moment, const char *fixed_where)
+{
+    moment->fixed_where = fixed_where;
+    moment->where = DR_PURGE_NO_ROW;
+    moment->last_row = NULL;
+    moment->finding_index = NULL;
+    moment->listed_index = NULL;
+    moment->must_not_sort = false;
+}
+
 enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selection *s,
-                              json_t *moment, struct dr_collection *c, struct dr_err *err)
+                              struct dr_stored_moment *moment, struct dr_collection *c,
+                              struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
     if (p->is_listed && p->list == NULL) {
@@ -132,9 +144,9 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->warnings = r->warnings;
     s->schema = r->database;
     s->table = p->table;
-    s->where = p->where == NULL && r->age == NULL ? NULL : dr_json_get_text(moment, "where");
+    s->where = p->where == NULL && r->age == NULL ? NULL : moment->where;
     s->newest = r->age != NULL && r->age->newest.count > 0 ? &r->age->newest : NULL;
-    s->among = dr_json_get_text(moment, "written_where");
+    s->among = moment->written_where;
     s->is_few = s->newest != NULL && r->age->has_limit && c->selected == DR_EXTENT_COUNTED &&
                 !dr_sql_is_many(c->rows_matched, c->rows_total);
     s->zone = dr_purge_zone_of(moment);
@@ -154,17 +166,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     if (p->fixed.why == NULL) {
         return DR_OK;
     }
-    json_t *fixed = json_pack(
-        "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*, s:O*, s:O*}", "at_us",
-        json_object_get(moment, "at_us"), "local", json_object_get(moment, "local"), "timezone",
-        json_object_get(moment, "timezone"), "where", DR_PURGE_NO_ROW, "fixed_where", s->where,
-        "warnings", json_object_get(moment, "warnings"), "written_where",
-        json_object_get(moment, "written_where"), "sight", json_object_get(moment, "sight"),
-        "styled_zone", json_object_get(moment, "styled_zone"));
-    if (fixed == NULL || json_object_clear(moment) != 0 ||
-        json_object_update_new(moment, fixed) != 0) {
-        return dr_fail_text(err);
-    }
+    select_by_slices(moment, s->where);
     c->rows_matched = p->fixed.rows;
     c->selected = p->fixed.extent;
     if (c->is_total_estimated && c->selected != DR_EXTENT_UNKNOWN) {
@@ -177,8 +179,8 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
 }
 
 /* The request with one slice. SQLite would otherwise walk by its rowid. */
-static enum dr_code make_spec(const struct dr_request *r, json_t *moment, bool names_key,
-                              uint64_t n, char **out, struct dr_err *err)
+static enum dr_code make_spec(const struct dr_request *r, const struct dr_stored_moment *moment,
+                              bool names_key, uint64_t n, char **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = json_copy(r->json);
     json_t *key = json_array();
@@ -188,7 +190,7 @@ static enum dr_code make_spec(const struct dr_request *r, json_t *moment, bool n
         dr_json_push(&key, json_string(*name));
     }
     dr_json_put(&job, "key", key);
-    dr_json_put(&job, "moment", json_incref(moment));
+    DR_TRY(dr_stored_moment_put(job, moment, err));
     DR_TRY(dr_spool_read(r->slices, n, &slice, err));
     dr_json_put(&job, "slice", json_string(slice));
     *out = dr_json_text(job);
@@ -213,12 +215,12 @@ static enum dr_code count_unreferenced(struct dr_store *store, const struct dr_r
 }
 
 /* Adds up what `count` finds in each slice. */
-static enum dr_code count_slices(const struct dr_request *r, struct dr_store *store, json_t *moment,
-                                 bool names_key, const struct dr_collection *c,
-                                 enum dr_code (*count)(struct dr_store *store,
-                                                       const struct dr_range *range, uint64_t *out,
-                                                       struct dr_err *err),
-                                 uint64_t *sum, struct dr_err *err)
+static enum dr_code
+count_slices(const struct dr_request *r, struct dr_store *store,
+             const struct dr_stored_moment *moment, bool names_key, const struct dr_collection *c,
+             enum dr_code (*count)(struct dr_store *store, const struct dr_range *range,
+                                   uint64_t *out, struct dr_err *err),
+             uint64_t *sum, struct dr_err *err)
 {
     for (uint64_t n = 0; n < dr_spool_count(r->slices); n++) {
         DR_AUTO(free) char *spec = NULL;
@@ -236,8 +238,9 @@ static enum dr_code count_slices(const struct dr_request *r, struct dr_store *st
 }
 
 /* Replaces the survey by that of the first slice, which shows how the steps will work. */
-static enum dr_code survey_slice(const struct dr_request *r, struct dr_store *store, json_t *moment,
-                                 bool names_key, struct dr_survey **survey, struct dr_err *err)
+static enum dr_code survey_slice(const struct dr_request *r, struct dr_store *store,
+                                 const struct dr_stored_moment *moment, bool names_key,
+                                 struct dr_survey **survey, struct dr_err *err)
 {
     struct dr_survey *sliced = NULL;
     DR_AUTO(free) char *spec = NULL;
@@ -256,8 +259,8 @@ static enum dr_code survey_slice(const struct dr_request *r, struct dr_store *st
 }
 
 static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *store,
-                                   json_t *moment, bool names_key, struct dr_survey *s,
-                                   struct dr_err *err)
+                                   const struct dr_stored_moment *moment, bool names_key,
+                                   struct dr_survey *s, struct dr_err *err)
 {
     struct dr_collection *c = s->collection;
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
@@ -289,7 +292,7 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
         c->referenced = DR_EXTENT_COUNTED;
     }
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
-    dr_json_put(&extra, "moment", json_incref(moment));
+    DR_TRY(dr_stored_moment_put(extra, moment, err));
     DR_AUTO(free) char *text = dr_json_text(extra);
     s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
     return text == NULL ? dr_fail_text(err) : DR_OK;
@@ -297,7 +300,7 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
 
 /* The keys of one shard cannot stand for the table, so an expression that needs them is refused. */
 static enum dr_code examine_on_shard(const struct dr_request *r, const struct dr_sql_survey *found,
-                                     json_t *moment, struct dr_err *err)
+                                     struct dr_stored_moment *moment, struct dr_err *err)
 {
     struct dr_request shard = *r;
     struct dr_sql_purge details = *dr_sql_purge_of(r);
@@ -329,25 +332,26 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
     selection.may_move = is_update && !(*survey)->sql->is_by_key;
     DR_AUTO(json) json_t *extra = NULL;
     DR_TRY(dr_json_parse("survey", (*survey)->extra, strlen((*survey)->extra), &extra, err));
-    json_t *moment = json_object_get(extra, "moment");
-    if (json_is_object(moment) && dr_sql_purge_is_sharded(r)) {
-        DR_TRY(examine_on_shard(r, (*survey)->sql, moment, err));
-    } else if (json_is_object(moment)) {
-        DR_TRY(dr_sql_purge_fix(r, &selection, moment, (*survey)->collection, err));
+    struct dr_stored_moment moment = dr_stored_moment_of(extra);
+    if (moment.is_present && dr_sql_purge_is_sharded(r)) {
+        DR_TRY(examine_on_shard(r, (*survey)->sql, &moment, err));
+    } else if (moment.is_present) {
+        DR_TRY(dr_sql_purge_fix(r, &selection, &moment, (*survey)->collection, err));
     }
     if (dr_spool_count(r->slices) > 0) {
-        enum dr_code rc = survey_slice(r, store, moment, names_key, survey, err);
+        enum dr_code rc = survey_slice(r, store, &moment, names_key, survey, err);
         if (rc == DR_UNSUPPORTED && names_key) { /* the key's index cannot be walked */
             dr_err_clear(err);
             names_key = false;
-            rc = survey_slice(r, store, moment, names_key, survey, err);
+            rc = survey_slice(r, store, &moment, names_key, survey, err);
         }
         DR_TRY(rc);
         if (is_update && !names_key && !(*survey)->sql->is_by_key) {
             return dr_fail(err, DR_REFUSED, "%s: an update cannot follow its key", r->target);
         }
     }
-    return p->fixed.why != NULL ? describe_fixed(r, store, moment, names_key, *survey, err) : DR_OK;
+    return p->fixed.why != NULL ? describe_fixed(r, store, &moment, names_key, *survey, err)
+                                : DR_OK;
 }
 
 /* ---- the plan ---- */
@@ -358,8 +362,7 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
     const struct dr_sql_purge *p = r->details;
     DR_TRY(dr_sql_purge_find_oldest(r, s, err));
     DR_TRY(dr_sql_purge_warn_of_placeholders(r, s, err));
-    dr_warnings_add_json(r->warnings,
-                         json_object_get(json_object_get(r->json, "moment"), "warnings"));
+    dr_warnings_add_json(r->warnings, dr_stored_moment_of(r->json).warnings);
     if (p->fixed.why != NULL && p->key_count > 0) {
         dr_warn(r->warnings, DR_WARN_REMARK,
                 "fixed keys are taken in the order of the table's own key");
@@ -388,21 +391,19 @@ void dr_sql_purge_tell_selection(struct dr_plan *plan)
         dr_url_is_file(plan->request->store_url) ? "this machine's" : "the server's";
     const struct dr_sql_purge *p = plan->request->details;
     const struct dr_sql_fixed *f = &p->fixed;
-    const json_t *moment = json_object_get(plan->request->json, "moment");
+    const struct dr_stored_moment moment = dr_stored_moment_of(plan->request->json);
     const char *named = dr_json_get_text(plan->request->json, "where_timezone");
-    const char *evaluated = dr_json_get_text(moment, plan->request->age != NULL ? "written_where"
-                                                     : f->why != NULL           ? "fixed_where"
-                                                                                : "where");
+    const char *selecting = f->why != NULL ? moment.fixed_where : moment.where;
+    const char *evaluated = plan->request->age != NULL ? moment.written_where : selecting;
     if (p->where != NULL) {
         dr_plan_add_scope(plan, "where", "%s", p->where);
     }
     if (p->where != NULL && evaluated != NULL) {
-        dr_plan_add_scope(plan, "time zone", "%s (%s)",
-                          named != NULL ? named : dr_json_get_text(moment, "timezone"),
+        dr_plan_add_scope(plan, "time zone", "%s (%s)", named != NULL ? named : moment.timezone,
                           named != NULL ? "named by the job" : owner);
         dr_plan_add_scope(plan, "selected at",
                           "%s by %s clock; rows that fall due later belong to the next run",
-                          dr_json_get_text(moment, "local"), owner);
+                          moment.local, owner);
         if (strcmp(evaluated, p->where) != 0) {
             dr_plan_add_scope(plan, "evaluated as", "%s", evaluated);
         }

@@ -6,6 +6,7 @@
 #include "sql/age/age.h"
 #include "sql/dest/dest.h"
 #include "sql/select/select.h"
+#include "sql/text/stored_moment.h"
 #include "sql/walk/survey.h"
 
 enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
@@ -75,7 +76,8 @@ enum dr_code dr_sql_purge_first_survey(const struct dr_request *r, struct dr_sto
 /* After that survey, fixes the keys if necessary. It then fills r->slices, and changes `moment` and
  * the count in `c`. The caller says in `s` what else the purge changes. */
 enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selection *s,
-                              json_t *moment, struct dr_collection *c, struct dr_err *err);
+                              struct dr_stored_moment *moment, struct dr_collection *c,
+                              struct dr_err *err);
 /* The same for a table by itself. May replace the survey. */
 enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_store *store,
                                        struct dr_survey **survey, struct dr_err *err);

@@ -32,7 +32,7 @@ static const char *expression_of(const struct dr_plan *p)
     if (p->request->age == NULL) {
         return purge_of(p)->where;
     }
-    return dr_json_get_text(json_object_get(p->request->json, "moment"), "where");
+    return dr_stored_moment_of(p->request->json).where;
 }
 
 static bool expression_mentions(const struct dr_plan *p, const char *column)

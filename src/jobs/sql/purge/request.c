@@ -397,7 +397,7 @@ static void accept_internal_keys(struct dr_jr *jr)
     const json_t *ignored = NULL;
     int64_t clock_us = 0;
     (void)dr_jr_any(jr, "last_key", false, &ignored);
-    (void)dr_jr_any(jr, "moment", false, &ignored);                  /* every survey replaces it */
+    (void)dr_jr_any(jr, DR_STORED_MOMENT_KEY, false, &ignored);      /* every survey replaces it */
     (void)dr_jr_i64(jr, "clock_us", false, 1, INT64_MAX, &clock_us); /* from sql.run */
 }
 
@@ -459,7 +459,7 @@ enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
 static enum dr_code store_survey_facts(struct dr_request *r, const struct dr_survey *s,
                                        struct dr_err *err)
 {
-    static const char *const keys[] = {"key", "last_key", "moment"};
+    static const char *const keys[] = {"key", "last_key", DR_STORED_MOMENT_KEY};
     const char *text = s->extra == NULL ? "{}" : s->extra;
     DR_AUTO(json) json_t *extra = NULL;
     DR_TRY(dr_json_parse("survey", text, strlen(text), &extra, err));
@@ -480,11 +480,12 @@ static enum dr_code store_history_table(struct dr_request *r, struct dr_err *err
         DR_TRY(dr_json_set(r->json, "dest_database", json_string(move->dest.schema), err));
         DR_TRY(dr_json_set(r->json, "dest_table", json_string(move->dest.table), err));
     }
-    json_t *moment = json_object_get(r->json, "moment");
-    if (move->identity != NULL && moment != NULL) {
-        DR_TRY(dr_json_set(moment, "dest_identity", json_string(move->identity), err));
+    if (move->identity == NULL) {
+        return DR_OK;
     }
-    return DR_OK;
+    struct dr_stored_moment moment = dr_stored_moment_of(r->json);
+    moment.dest_identity = move->identity;
+    return dr_stored_moment_put(r->json, &moment, err);
 }
 
 enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,

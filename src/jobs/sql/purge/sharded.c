@@ -17,7 +17,7 @@ enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request
     static const char *const refused[] = {"database", "dest",     "drop_partitions", "keys",
                                           "mode",     "replicas", "analyze",         "last_key"};
     DR_AUTO(json) json_t *map = NULL;
-    const bool is_stored = json_object_get(jr->object, "moment") != NULL;
+    const bool is_stored = json_object_get(jr->object, DR_STORED_MOMENT_KEY) != NULL;
     if (!dr_sql_purge_is_sharded(r) || is_stored ||
         dr_sharded_map(dr_sql_purge_of(r)->table, &map, NULL) != DR_OK) {
         return DR_OK; /* the survey says what is wrong */

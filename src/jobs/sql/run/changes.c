@@ -13,7 +13,7 @@
 static json_t *job_of(const struct dr_request *r, const json_t *step)
 {
     json_t *job = json_copy(r->json);
-    (void)json_object_del(job, "moment");
+    (void)json_object_del(job, DR_STORED_MOMENT_KEY);
     (void)json_object_update(job, json_object_get(step, "keys"));
     (void)json_object_set(job, "sql", json_object_get(step, "sql"));
     return job;

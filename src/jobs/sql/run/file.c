@@ -519,13 +519,13 @@ enum dr_code run_fix_clock(struct run *run, struct dr_err *err)
 /* The request's "moment" is encrypted with the archives, as the values may come from rows. */
 static enum dr_code store_moment(const struct run *run, struct dr_err *err)
 {
-    json_t *values = json_copy(run->values);
+    DR_AUTO(json) json_t *values = json_copy(run->values);
     DR_JSON_MEMBERS (key, unused, run->late_keys) {
         (void)json_object_del(values, key);
     }
-    return dr_json_set(
-        run->request->json, "moment",
-        json_pack("{s:I, s:o}", "at_us", (json_int_t)run->clock_us, "values", values), err);
+    const struct dr_stored_moment moment = {
+        .is_present = true, .at_us = run->clock_us, .values = values};
+    return dr_stored_moment_put(run->request->json, &moment, err);
 }
 
 /* The second pass. It also leaves refusals in the request's causes. */

@@ -219,7 +219,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 {
     (void)dr_jr_string(jr, "store", true, &(const char *){NULL});
     (void)dr_jr_string(jr, "sql", true, &(const char *){NULL});
-    (void)dr_jr_any(jr, "moment", false, &(const json_t *){NULL}); /* every plan replaces it */
+    (void)dr_jr_any(jr, DR_STORED_MOMENT_KEY, false,
+                    &(const json_t *){NULL}); /* every plan replaces it */
     /* A file gives these to its children. */
     (void)dr_jr_string(jr, "set_earlier", false, &(const char *){NULL});
     (void)dr_jr_i64(jr, "clock_us", false, 1, INT64_MAX, &(int64_t){0});

@@ -9,6 +9,7 @@
 #include "sql/db/script.h"
 #include "sql/parse/parse.h"
 #include "sql/text/sqltext.h"
+#include "sql/text/stored_moment.h"
 
 /* A step of the runner's own has its type under this key. Any other step is a DELETE or UPDATE. */
 #define RUN_STEP_KEY "runbook"
@@ -136,7 +137,7 @@ struct run_turn {
     const struct dr_step_env *env;
     struct dr_lease *lease;
     const json_t *command;
-    const json_t *moment; /* {"at_us", "values"}; NULL if release 0.5 has stored the file */
+    struct dr_stored_moment moment; /* not present if release 0.5 has stored the file */
     enum dr_dialect dialect;
     struct dr_arena *arena; /* lasts for the turn */
 };

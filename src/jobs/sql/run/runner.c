@@ -36,10 +36,10 @@ static enum dr_code read_moment(const struct dr_step_env *env, json_t **out, str
     const char *request = NULL;
     DR_TRY(env->request(env->arg, &request, err));
     const struct dr_json_span moment =
-        dr_json_scan_member((struct dr_json_span){request, strlen(request)}, "moment");
-    return moment.at == NULL
-               ? DR_OK
-               : dr_json_parse_upto("moment", moment.at, moment.len, moment.len, out, err);
+        dr_json_scan_member((struct dr_json_span){request, strlen(request)}, DR_STORED_MOMENT_KEY);
+    return moment.at == NULL ? DR_OK
+                             : dr_json_parse_upto(DR_STORED_MOMENT_KEY, moment.at, moment.len,
+                                                  moment.len, out, err);
 }
 
 static enum dr_code run_child(const struct run_turn *turn, struct dr_step_report *report,
@@ -52,8 +52,8 @@ static enum dr_code run_child(const struct run_turn *turn, struct dr_step_report
     if (values != NULL) {
         run_fill_job(job, turn->dialect, values, turn->arena);
     }
-    if (turn->moment != NULL) {
-        DR_TRY(dr_json_set(job, "clock_us", dr_json_share(turn->moment, "at_us"), err));
+    if (turn->moment.is_present) {
+        DR_TRY(dr_json_set(job, "clock_us", json_integer(turn->moment.at_us), err));
     }
     DR_AUTO(free) char *completed = dr_json_text_in_order(turn->command);
     char *stored = lease->query;
@@ -86,8 +86,13 @@ static enum dr_code run_batch(void *context, const struct dr_step_env *env, stru
     DR_TRY(dr_json_parse_upto("step", lease->query, bytes, bytes, &command, err));
     DR_TRY(read_moment(env, &moment, err));
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
-    const struct run_turn turn = {
-        context, env, lease, command, moment, run_dialect_of(lease->store_url), arena};
+    const struct run_turn turn = {.context = context,
+                                  .env = env,
+                                  .lease = lease,
+                                  .command = command,
+                                  .moment = dr_stored_moment_from_json(moment),
+                                  .dialect = run_dialect_of(lease->store_url),
+                                  .arena = arena};
     if (dr_child_is_step(lease)) {
         return run_child(&turn, report, err);
     }

@@ -69,7 +69,7 @@ enum dr_code run_load_values(const struct run_turn *turn, const json_t *uses, js
         return DR_OK;
     }
     DR_TRY(load_computed(turn, out, err));
-    (void)json_object_update(*out, json_object_get(turn->moment, "values"));
+    (void)json_object_update(*out, turn->moment.values);
     DR_JSON_MEMBERS (name, key, uses) {
         if (dr_json_get_text(*out, json_string_value(key)) == NULL) {
             return dr_fail(err, DR_CONFLICT,
@@ -121,8 +121,8 @@ enum dr_code run_turn_session(const struct run_turn *turn, struct run_session *o
                               struct dr_err *err)
 {
     return run_session_open(turn->lease->store_url, dr_step_guards(turn->env),
-                            json_object_get(turn->command, "settings"),
-                            dr_json_get_integer(turn->moment, "at_us"), turn->arena, out, err);
+                            json_object_get(turn->command, "settings"), turn->moment.at_us,
+                            turn->arena, out, err);
 }
 
 /* ---- the steps ---- */

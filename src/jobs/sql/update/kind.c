@@ -139,10 +139,11 @@ static bool draws_numbers(const struct dr_sql_set *s)
     return false;
 }
 
-static void predict(const struct dr_request *r, const struct dr_sql_set *s, const json_t *moment)
+static void predict(const struct dr_request *r, const struct dr_sql_set *s,
+                    const struct dr_stored_moment *moment)
 {
     struct sql_update *u = r->details;
-    const char *where = dr_json_get_string(moment, u->purge.fixed.why ? "fixed_where" : "where");
+    const char *where = dr_or_empty(u->purge.fixed.why ? moment->fixed_where : moment->where);
     if ((dr_request_is_routine(r) || r->run_time_s > 0) &&
         (!u->may_stop_matching || (s->builds_up && !dr_sql_set_ends_match(s, where)))) {
         dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
@@ -157,7 +158,7 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s, cons
     const bool is_untried = u->survey.is_reader || dr_sql_table_fires(s->table, DR_SQL_ON_UPDATE);
     if (is_untried && !r->is_policy && !r->is_rehearsed && !u->purge.fixed.has_values &&
         (u->purge.fixed.rows == 0 || dr_spool_read(r->slices, 0, &slice, NULL) == DR_OK)) {
-        where = dr_json_get_string(moment, "where");
+        where = dr_or_empty(moment->where);
         const char *zone = dr_purge_zone_of(moment);
         DR_AUTO(json) json_t *rows = dr_sql_set_show(s, slice ? slice : where, zone);
         DR_AUTO(free) char *text = dr_json_text_in_order(rows);
@@ -182,8 +183,8 @@ static enum dr_code choose_kept(const struct dr_request *r, const struct dr_sql_
 }
 
 /* Runs before the survey of the rows, and again with its moment. */
-static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db, const json_t *moment,
-                              struct dr_err *err)
+static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db,
+                              const struct dr_stored_moment *moment, struct dr_err *err)
 {
     struct sql_update *u = r->details;
     DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
@@ -205,7 +206,8 @@ static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db, c
     return dr_json_set(r->json, "assignments", json_string(s.text), err);
 }
 
-static enum dr_code visit(const struct dr_request *r, const json_t *moment, struct dr_err *err)
+static enum dr_code visit(const struct dr_request *r, const struct dr_stored_moment *moment,
+                          struct dr_err *err)
 {
     struct dr_sqldb *db = NULL;
     DR_TRY(dr_request_connect(r, &db, err));
@@ -240,7 +242,8 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
                         !update_takes_all_by_mistake(r, s, &u->survey.masks);
     r->why_alone = r->is_policy ? NULL : "another update could change its rows a second time";
     DR_TRY(dr_sql_purge_resolve(r, s, err));
-    return visit(r, json_object_get(r->json, "moment"), err);
+    const struct dr_stored_moment moment = dr_stored_moment_of(r->json);
+    return visit(r, moment.is_present ? &moment : NULL, err);
 }
 
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
