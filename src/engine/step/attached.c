@@ -11,6 +11,7 @@
 #include "base/array.h"
 #include "base/backoff.h"
 #include "base/fault.h"
+#include "base/json_scan.h"
 #include "base/words.h"
 #include "data/document.h"
 #include "engine/legal/legal_hold.h"
@@ -18,7 +19,6 @@
 
 enum { FINISH_MS = 30000, FINISH_REST_MS = 500 };
 
-static const char orphans_of[] = "erase the orphans of ";
 static const char awaits_undo[] = "it waits until the archived items have been put back";
 
 struct group {
@@ -43,6 +43,22 @@ struct dr_range dr_step_frame_range(const struct dr_step_run *run)
         range.spec = NULL;
     }
     return range;
+}
+
+/* Adds "owners": true to a frame's schema, which is a JSON object with members. Released versions
+ * look for exactly this text at the start, so it is not written through a JSON tree. */
+static const char *mark_as_owners(const char *schema, struct dr_arena *a)
+{
+    return dr_arena_printf(a, "{\"owners\":true,%s", schema + 1);
+}
+
+bool dr_step_has_owners(const struct dr_batch *frame)
+{
+    if (frame->schema == NULL) {
+        return false;
+    }
+    const struct dr_json_span schema = {frame->schema, strlen(frame->schema)};
+    return dr_json_span_is(dr_json_scan_member(schema, "owners"), "true");
 }
 
 static enum dr_code add_keys(struct dr_batch *to, const struct dr_batch *from, struct dr_err *err)
@@ -79,9 +95,24 @@ enum dr_code dr_step_erase_orphans(struct dr_store *store, const struct dr_range
 
 /* ---- after a stop ---- */
 
-bool dr_step_is_orphans_cleanup(const struct dr_cleanup *c)
+/* The stored form of the cleanup: these words and the owners' collection. The record has no column
+ * for its kind, and released versions would send any other command to the store, so the words must
+ * never change. Only the next two functions know them. */
+static const char stored_orphans_prefix[] = "erase the orphans of ";
+
+static const char *encode_orphans_cleanup(const char *owners, struct dr_arena *a)
 {
-    return dr_starts_with(c->command, orphans_of);
+    return dr_arena_printf(a, "%s%s", stored_orphans_prefix, owners);
+}
+
+bool dr_step_decode_orphans_cleanup(const struct dr_cleanup *record, struct dr_orphans_cleanup *out)
+{
+    if (!dr_starts_with(record->command, stored_orphans_prefix)) {
+        return false;
+    }
+    out->record = record;
+    out->owners = record->command + strlen(stored_orphans_prefix);
+    return true;
 }
 
 /* Items come back before their owners, so they look like orphans for a moment. */
@@ -93,15 +124,14 @@ static bool is_coming_back(const struct dr_op *op)
 
 /* A rollback or restore can begin meanwhile, and may have seen the items in place. */
 static enum dr_code clean_frame(struct dr_queue *q, struct dr_store *store,
-                                const struct dr_cleanup *c, const struct dr_batch *frame,
+                                const struct dr_orphans_cleanup *c, const struct dr_batch *frame,
                                 struct dr_err *err)
 {
-    struct dr_range range = {.collection = c->command + strlen(orphans_of),
-                             .node = c->node,
-                             .spec = DR_DOCUMENT_WITH_ATTACHED};
+    struct dr_range range = {
+        .collection = c->owners, .node = c->record->node, .spec = DR_DOCUMENT_WITH_ATTACHED};
     struct dr_op op;
     DR_TRY(dr_step_erase_orphans(store, &range, frame, err));
-    DR_TRY(dr_queue_op(q, c->op_id, &op, err));
+    DR_TRY(dr_queue_op(q, c->record->op_id, &op, err));
     if (!is_coming_back(&op)) {
         return DR_OK;
     }
@@ -113,15 +143,15 @@ static enum dr_code clean_frame(struct dr_queue *q, struct dr_store *store,
 }
 
 enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op,
-                                      struct dr_store *store, const struct dr_cleanup *c,
+                                      struct dr_store *store, const struct dr_orphans_cleanup *c,
                                       struct dr_err *err)
 {
     struct dr_archive_location location = dr_registry_location(q, op);
     struct dr_archive_reader *reader = NULL;
     DR_AUTO(batch) struct dr_batch *frame = NULL;
-    location.step_id = c->step_id;
+    location.step_id = c->record->step_id;
     enum dr_code rc = is_coming_back(op) ? dr_fail(err, DR_BUSY, "%s", awaits_undo)
-                                         : dr_legal_hold_apply(q, c->store_url, store, err);
+                                         : dr_legal_hold_apply(q, c->record->store_url, store, err);
     if (rc == DR_OK && (rc = dr_batch_create(&frame, err)) == DR_OK) {
         rc = dr_archive_read_open(&location, &(struct dr_archive_known){0}, &reader, err);
     }
@@ -141,8 +171,7 @@ static enum dr_code record_cleanup(struct dr_step_run *run, struct dr_err *err)
     if (run->has_cleanup || !run->spec.with_archive || run->env->queue == NULL) {
         return DR_OK;
     }
-    const char *command =
-        dr_arena_printf(run->arena, "%s%s", orphans_of, run->spec.range.collection);
+    const char *command = encode_orphans_cleanup(run->spec.range.collection, run->arena);
     run->has_cleanup = true;
     return dr_queue_add_cleanup(run->env->queue, run->lease, command, err);
 }
@@ -197,7 +226,7 @@ static enum dr_code secure(struct group *g, struct dr_budget budget, struct dr_s
     budget.looked_max = 0;
     struct dr_batch owners = *g->run->env->batch;
     if (owners.schema != NULL) {
-        owners.schema = dr_arena_printf(owners.arena, DR_STEP_OWNERS "%s", owners.schema + 1);
+        owners.schema = mark_as_owners(owners.schema, owners.arena);
     }
     DR_TRY(secure_frame(g, &owners, err));
     while (!g->read->is_end) {

@@ -13,7 +13,8 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
     struct dr_address_plan plan;
     struct dr_session s = {0};
     struct dr_op op = {0};
-    const bool is_for_orphans = dr_step_is_orphans_cleanup(c);
+    struct dr_orphans_cleanup orphans = {0};
+    const bool is_for_orphans = dr_step_decode_orphans_cleanup(c, &orphans);
     DR_TRY(is_for_orphans ? dr_queue_op(q, c->op_id, &op, err) : DR_OK);
     if (is_for_orphans && op.status != DR_O_STOPPED) {
         return DR_OK;
@@ -37,7 +38,7 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
     } else if (rc == DR_OK && dr_plan_is_reclaim_command(c->command)) {
         rc = dr_step_clean_up_reclaim(c->store_url, c->command, err);
     } else if (rc == DR_OK) {
-        rc = is_for_orphans ? dr_step_clean_up_orphans(q, &op, s.store, c, err)
+        rc = is_for_orphans ? dr_step_clean_up_orphans(q, &op, s.store, &orphans, err)
                             : dr_session_command(&s, c->node, c->command, err);
     }
     dr_session_close(&s);

@@ -39,7 +39,14 @@ DR_MUST enum dr_code dr_step_recount(const struct dr_step_env *env, struct dr_le
 
 /* A step whose batches take two deletes records a cleanup, since it may be stopped between them.
  * That erases the archived items of its last batch whose owners are gone. */
-bool dr_step_is_orphans_cleanup(const struct dr_cleanup *c);
+struct dr_orphans_cleanup {
+    const struct dr_cleanup *record;
+    const char *owners; /* their collection; points into the record */
+};
+/* Decodes the record's command. False if it is another kind of cleanup. */
+bool dr_step_decode_orphans_cleanup(const struct dr_cleanup *record,
+                                    struct dr_orphans_cleanup *out);
 DR_MUST enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op,
-                                              struct dr_store *store, const struct dr_cleanup *c,
+                                              struct dr_store *store,
+                                              const struct dr_orphans_cleanup *c,
                                               struct dr_err *err);

@@ -238,6 +238,8 @@ DR_MUST enum dr_code dr_step_erase_orphans(struct dr_store *store, const struct 
                                            const struct dr_batch *frame, struct dr_err *err);
 /* The step's range, with the collection of the frame in the batch. Valid as long as that. */
 struct dr_range dr_step_frame_range(const struct dr_step_run *run);
+/* Whether the frame's schema says that its items have attached ones in the frames after it. */
+bool dr_step_has_owners(const struct dr_batch *frame);
 
 /* --- move.c: a range that goes to a history table --- */
 
@@ -351,9 +353,6 @@ DR_MUST enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64
 bool dr_step_is_partial(const struct dr_step_run *run);
 
 /* --- unrestorable.c --- */
-
-/* Begins the schema of a frame whose attached items are in the frames after it. */
-#define DR_STEP_OWNERS "{\"owners\":true,"
 
 /* The key of the item's owner, or its own. Empty if it has none. */
 void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_str *out);

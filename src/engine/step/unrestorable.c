@@ -127,11 +127,6 @@ static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, struct d
     return rc;
 }
 
-static bool has_owners(const struct dr_batch *b)
-{
-    return b->schema != NULL && dr_starts_with(b->schema, DR_STEP_OWNERS);
-}
-
 /* The batch has the owners of frame `n`. If somebody else has erased some, their attached items may
  * never have reached the archive. An owner that drover surely erased comes back as it was. */
 static enum dr_code mark_incomplete(struct dr_step_run *run, uint64_t n, uint64_t upto,
@@ -140,7 +135,7 @@ static enum dr_code mark_incomplete(struct dr_step_run *run, uint64_t n, uint64_
     const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
     const struct dr_document_ops *ops = dr_document_ops(NULL);
     const struct dr_batch *b = run->env->batch;
-    if (ops == NULL || frame.deleted + frame.stayed == frame.count || !has_owners(b)) {
+    if (ops == NULL || frame.deleted + frame.stayed == frame.count || !dr_step_has_owners(b)) {
         return DR_OK;
     }
     DR_AUTO(set) struct dr_set counts = {0};
@@ -183,7 +178,8 @@ enum dr_code dr_step_find_unrestorable(struct dr_step_run *run, uint64_t n, stru
     DR_AUTO(set) struct dr_set parted = {0};
     for (is_attached = true; is_attached && run->unrestorable_from > 0;) {
         DR_TRY(load_member(run, --run->unrestorable_from, &is_attached, err));
-        if (is_attached || run->unrestorable_from + 1 < upto || has_owners(run->env->batch)) {
+        if (is_attached || run->unrestorable_from + 1 < upto ||
+            dr_step_has_owners(run->env->batch)) {
             DR_TRY(try_frame(run, run->unrestorable_from, is_attached, &parted, err));
         }
     }
