@@ -3,8 +3,6 @@
 # labels: long
 """A final erasure leaves no trace in drover's files, and no older archive brings the person back."""
 import contextlib
-import glob
-import itertools
 import json
 import os
 import shutil
@@ -14,6 +12,7 @@ import paths  # noqa: F401
 from sql_site import Site
 import daemons_site
 import redis_site
+from erasure_shop import ANN, QUOTED_ANN, SHOP, Shop, forum, ids, later, numbers, open_site, part_with, places
 from lost_folder import lose
 from secrecy import MARK, Vault, unpacked
 import snapshot
@@ -21,89 +20,9 @@ from s3_client import why_no_bucket
 from harness import (BLOCKED, DROVER, INPUT, IS_LONG, KILLED, NOT_FOUND, REFUSED, UNHEALTHY, case, cases, run_cases,
                      run_drover, until)
 
-ANN = f"ann.o'{MARK}@example.com"
-numbers = itertools.count()
-TABLES = ("users", "orders", "items", "invoices", "letters")
-# Ann is user 7, with the orders 1 and 2. Everything of hers that is not a number has the mark.
-SHOP = f"""
-    CREATE TABLE users (id INTEGER PRIMARY KEY, email VARCHAR(80) UNIQUE, name VARCHAR(80));
-    CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT REFERENCES users (id), year INT, note VARCHAR(80));
-    CREATE TABLE items (id INTEGER PRIMARY KEY, order_id INT REFERENCES orders (id), what VARCHAR(80));
-    CREATE TABLE invoices (id INTEGER PRIMARY KEY, user_id INT, name VARCHAR(80));
-    CREATE TABLE letters (email VARCHAR(80) PRIMARY KEY, year INT);
-    CREATE INDEX orders_user ON orders (user_id);
-    CREATE INDEX items_order ON items (order_id);
-    INSERT INTO users VALUES (7, '{ANN.replace("'", "''")}', '{MARK}'), (70, 'bob@example.com', 'Bob');
-    INSERT INTO orders VALUES (1, 7, 2019, '{MARK}'), (2, 7, 2024, '{MARK}'), (3, 70, 2019, 'b'), (4, 70, 2024, 'b');
-    INSERT INTO items VALUES (1, 1, '{MARK}'), (2, 1, '{MARK}'), (3, 2, '{MARK}'), (4, 3, 'b'), (5, 4, 'b');
-    INSERT INTO invoices VALUES (1, 7, '{MARK}'), (2, 70, 'Bob');
-    INSERT INTO letters SELECT email, 2019 FROM users;"""
-
-
-def places(url):
-    return {"users": {"store": url, "find": {"email": "email"}},
-            "invoices": {"store": url, "find": {"user_id": "users.id"}, "action": "mask",
-                         "mask": {"name": {"text": "erased"}}},
-            "letters": {"store": url, "find": {"email": "email"}}}
-
-
-def later(days):
-    library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-    assert library, "libfaketime is not installed"
-    return {"LD_PRELOAD": library[0], "FAKETIME": f"+{days}d", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"}
-
-
-class Shop:
-    """An SQLite file, a map, and a data folder that also gets drover's log and notifications."""
-
-    def __init__(self, site, has_key=False, sql=SHOP, find=places):
-        self.db = Site("sqlite", f"{site.folder}-{next(numbers)}")
-        self.db.sql(sql)
-        self.vault = Vault(DROVER, f"{self.db.folder}-vault", has_key=has_key)
-        self.map, self.sent = self.vault.folder / "map.json", self.vault.data / "sent"
-        self.map.write_text(json.dumps({"identities": ["email"], "places": find(self.db.url)}))
-        self.vault.data.mkdir(exist_ok=True)
-        hook = self.vault.folder / "hook"
-        hook.write_text(f"#!/bin/sh\n(cat; echo) >>{self.sent}\n")
-        hook.chmod(0o755)
-        (self.vault.data / "drover.json").write_text(json.dumps(
-            {"notify": {"command": str(hook)}, "log_level": "debug", "log_file": str(self.vault.data / "log")}))
-
-    def json(self, *words, **more):
-        return json.loads(self.vault.run(*words, "--json", **more).stdout or "null")
-
-    def erase(self, *options, who=ANN, **more):
-        return self.json("subject", "erase", "--map", self.map, f"email={who}", "--yes", *options, **more)["id"]
-
-    def purge(self, table, where, *options):
-        return self.json("sql", "purge", "--url", self.db.url, "--table", table, "--where", where, "--allow-scan",
-                         "--whole-table", "--yes", *options)["id"]
-
-    def replay(self, *options, **more):
-        return self.json("subject", "replay", "--map", self.map, "--yes", *options, **more)
-
-    def states(self, *identity, **more):
-        return [one["state"] for one in self.json("subject", "list", *identity, **more)["erasures"]]
-
-    def events(self):
-        sent = [json.loads(line) for line in self.sent.read_text().splitlines() if line]
-        return [(one["event"], one["operation"]["id"]) for one in sent]
-
-    def contents(self, tables=TABLES):
-        return [f"{table} {row}" for table in tables for row in self.db.rows(table)]
-
-    def marked(self):
-        return [row for row in self.contents() if MARK in row]
-
-
-def open_site(kind, folder):
-    if kind == "sqlite":
-        return Site(kind, os.path.join(folder, kind))
-    return daemons_site.Site(DROVER, folder)
-
 
 @case("sqlite")
-def a_lost_erasure_is_an_issue_until_a_person_has_seen_it(site):
+def a_lost_erasure_blocks_archives_until_a_person_confirms_the_recovery(site):
     shop = Shop(site)
     shop.purge("letters", "year < 2020")
     queue = shop.vault.data / "queue.db"
@@ -111,12 +30,12 @@ def a_lost_erasure_is_an_issue_until_a_person_has_seen_it(site):
     shop.erase()
     queue.write_bytes(backup)
     for command in "rollback", "restore":
-        shop.json(command, 1, "--yes", code=3)
-    shop.json("archive", "show", 1, code=3)
+        shop.json(command, 1, "--yes", code=REFUSED)
+    shop.json("archive", "show", 1, code=REFUSED)
     for _ in 1, 2:
-        assert '"lost_erasures": 1' in json.dumps(shop.json("health", code=13))
+        assert '"lost_erasures": 1' in json.dumps(shop.json("health", code=UNHEALTHY))
     assert "restored_state" in json.dumps(shop.json("health", "--recover")["needs_a_person"])
-    shop.json("rollback", 1, "--yes", code=3)
+    shop.json("rollback", 1, "--yes", code=REFUSED)
     shop.json("health", "--recover", "--yes")
     assert shop.json("health")["checks"]["restored_state"]["count"] == 0
     shop.json("rollback", 1, "--yes")
@@ -125,27 +44,37 @@ def a_lost_erasure_is_an_issue_until_a_person_has_seen_it(site):
 # ---- no trace ----
 
 @case("sqlite")
-def an_erasure_leaves_no_trace_and_becomes_final_on_time(site):
+def an_erasure_leaves_no_trace_at_any_stage_of_its_life(site):
     for has_key in False, True:
         shop = Shop(site, has_key)
         options = ("--idempotency-key", f"erase-{ANN}", "--archive-days", 3)
+
+        # Done: it is found by the person's address, but no file has that address.
         op = shop.erase(*options)
         assert not shop.marked() and not shop.vault.leaks(), shop.vault.leaks()
         assert shop.states() == shop.states(f"email={ANN.upper()}") == ["done"]
         assert shop.states("email=bob@example.com") == []
         assert ('"open"' in (shop.vault.data / f"archive/op-{op}/key").read_text()) != has_key
+
+        # Before its time, the archives stay.
         for number in op, op + 1:
             shop.json("archive", "expire", number, "--yes", code=REFUSED)
         shop.json("subject", "finalize", op, code=REFUSED)  # not confirmed
         assert shop.json("subject", "finalize", "--due", **later(2)) == {"erasures": []}
+
+        # Due: the health check warns, and either kind of clean-up makes it final.
         assert "unfinalized_erasures" in {one["type"] for one in shop.json("health", **later(4))["warnings"]}
         shop.json(*(("cleanup",) if has_key else ("archive", "expire", "--due")), **later(4))
         assert shop.states(f"email={ANN}") == ["final"]
         assert not list(shop.vault.data.glob("archive/*")) and not shop.vault.leaks()
+
+        # Final: it can be neither undone nor repeated.
         for number in op, op + 1:
             shop.json("rollback", number, "--yes", code=REFUSED)
         assert shop.erase(*options, **later(4)) == op
         assert shop.events() == [("erasure_done", op), ("erasure_final", op)]
+
+        # Its record outlasts the operation.
         shop.json("cleanup", **later(100))
         assert shop.json("status") == [] and shop.states(f"email={ANN}") == ["final"]
 
@@ -176,7 +105,7 @@ def a_blocked_rollback_keeps_its_list_secret_and_its_key(site):
 
 
 @case("sqlite")
-def a_kill_while_it_becomes_final_is_made_good(site):
+def a_finalization_that_was_killed_is_finished_by_the_next(site):
     shop = Shop(site)
     op = shop.erase()
     for fault in "erasure.closing", "erasure.key_destroyed@2", "erasure.removed":
@@ -189,17 +118,28 @@ def a_kill_while_it_becomes_final_is_made_good(site):
     shop.json("subject", "finalize", op + 1, code=NOT_FOUND)
 
 
-@case("sqlite")
-def an_unfinished_or_held_erasure_does_not_become_final(site):
-    shop = Shop(site)
-    before = shop.contents()
-    shop.vault.run("subject", "erase", "--map", shop.map, f"email={ANN}", "--yes", "--archive-days", 1,
+def interrupt_erasure(shop, who, *options):
+    shop.vault.run("subject", "erase", "--map", shop.map, f"email={who}", "--yes", *options,
                    fault="child.stored@2=kill", code=KILLED)
+
+
+@case("sqlite")
+def an_unfinished_erasure_does_not_become_final(site):
+    shop = Shop(site)
+    interrupt_erasure(shop, ANN, "--archive-days", 1)
     shop.json("subject", "finalize", 1, "--yes", code=REFUSED)
     shop.json("archive", "expire", "--due", **later(40))
     late, = shop.json("subject", "list", **later(40))["erasures"]
     assert late["state"] == "open" and late["overdue"] and late["waits_because"]
     assert "overdue_erasures" in {one["type"] for one in shop.json("health", code=UNHEALTHY, **later(40))["issues"]}
+
+
+@case("sqlite")
+def a_held_erasure_does_not_become_final(site):
+    shop = Shop(site)
+    before = shop.contents()
+    interrupt_erasure(shop, ANN, "--archive-days", 1)
+    shop.json("archive", "expire", "--due", **later(40))  # must not cost the rollback below anything
     shop.json("run", 1)
     shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "users", "--where", "id > 0",
               "--reason", "court")
@@ -218,8 +158,7 @@ def earlier_attempts_go_with_the_erasure_that_becomes_final(site):
     shop.json("rollback", undone, "--yes")
     stopped = []
     for who in "bob@example.com", ANN:
-        shop.vault.run("subject", "erase", "--map", shop.map, f"email={who}", "--yes", fault="child.stored@2=kill",
-                       code=KILLED)
+        interrupt_erasure(shop, who)
         stopped.append(shop.json("subject", "list")["erasures"][0]["operation"])
         shop.json("stop", stopped[-1])
     op = shop.erase()
@@ -228,7 +167,7 @@ def earlier_attempts_go_with_the_erasure_that_becomes_final(site):
     shop.json("archive", "expire", stopped[0], "--yes")
     assert shop.states()[2] == "given up" and [path.name for path in shop.vault.data.glob("archive/*")] == ["op-1"]
     assert shop.replay()["nothing_due"]
-    certificate = json.loads((shop.vault.data / f"certificates/op-{op}.json").read_text())
+    certificate = shop.certificate(op)
     assert certificate["final_on"] < certificate["due_on"]
     assert certificate["older_archives"] > 0 and certificate["older_archives_until"] > certificate["final_on"]
 
@@ -236,10 +175,9 @@ def earlier_attempts_go_with_the_erasure_that_becomes_final(site):
 @case("sqlite")
 def an_older_job_forgets_the_name_with_its_archive(site):
     shop = Shop(site)
-    quoted = ANN.replace("'", "''")
-    old = shop.purge("letters", f"email IN ('{quoted}', 'bob@example.com')", "--note", f"for {ANN}")
-    family = shop.purge("orders", f"user_id IN (SELECT id FROM users WHERE email = '{quoted}')", "--with-children")
-    shop.json("subject", "finalize", shop.erase(), "--yes")
+    old = shop.purge("letters", f"email IN ('{QUOTED_ANN}', 'bob@example.com')", "--note", f"for {ANN}")
+    family = shop.purge("orders", f"user_id IN (SELECT id FROM users WHERE email = '{QUOTED_ANN}')", "--with-children")
+    shop.erase_finally()
     assert shop.json("rollback", old, "--yes")["items"]["left_out"] == 1
     shop.json("rollback", family, "--yes", code=REFUSED)  # it had nobody else, so it is gone
     (shop.vault.data / "log").unlink()
@@ -264,7 +202,9 @@ def older_archives_do_not_bring_the_person_back(site):
     masked = shop.json("sql", "mask", "--url", shop.db.url, "--table", "invoices", "--where", "id > 0", "--allow-scan",
                        "--whole-table", "--mask", "name=text:old", "--yes")["id"]
     letters = shop.purge("letters", "year < 2020")
-    shop.json("subject", "finalize", shop.erase(), "--yes")
+    shop.erase_finally()
+
+    # No command that reads an archive shows her.
     for name in items, shop.vault.data / f"archive/op-{items}", masked, letters:
         shown = shop.json("archive", "show", name)
         assert len(shown["rows"]) == 1 and MARK not in json.dumps(shown) and gap_codes(shown) == {"erased"}, shown
@@ -272,11 +212,15 @@ def older_archives_do_not_bring_the_person_back(site):
     for path in (), (shop.vault.data,):
         found = shop.json("archive", "find", *path, "--table", "items", "--key", 1)
         assert found["found"] == [] and gap_codes(found) == {"erased"}
+
+    # A restore leaves her out, and so does its plan.
     job = shop.vault.folder / "job.json"
     job.write_text(json.dumps({"kind": "archive.restore", "operation": items}))
     assert len(shop.json("plan", job, "--sample", 5)["sample"]["rows"]) == 1
     counts = shop.json("archive", "restore", items, "--key", 1, "--yes")["items"]
     assert (counts["done"], counts["left_out"]) == (0, 1)
+
+    # So does each rollback, also a repeated one.
     assert shop.json("rollback", orders, "--dry-run")["items"]["left_out"] == 1
     for op, left_out in (letters, 1), (masked, 1), (orders, 1), (items, 2), (items, 2):
         counts = shop.json("rollback", op, "--yes")["items"]
@@ -289,10 +233,14 @@ def a_repeated_rollback_undoes_neither_an_erasure_nor_a_later_purge(site):
     shop = Shop(site)
     letters = shop.purge("letters", "year < 2020")
     shop.json("rollback", letters, "--yes")
+
+    # Even --undo-later does not undo an erasure.
     erasure = shop.erase()
     erased = shop.contents()
     shop.json("rollback", letters, "--yes", "--undo-later")
     assert shop.contents() == erased
+
+    # The erasure's own rollback undoes a later purge only with that option.
     shop.json("rollback", erasure, "--yes")
     marked = shop.marked()
     shop.purge("letters", "year > 0")
@@ -319,11 +267,17 @@ def a_person_who_is_only_in_archives_stays_there(site):
 
 
 @case("sqlite")
+def find_creates_no_data_folder(site):
+    shop = Shop(site)
+    shutil.rmtree(shop.vault.data)
+    assert shop.json("subject", "find", "--map", shop.map, f"email={ANN}")["found"] == 1
+    assert not shop.vault.data.exists()
+
+
+@case("sqlite")
 def find_and_export_use_archives_as_the_plan_does(site):
     shop = Shop(site)
     words = ("--map", shop.map, f"email={ANN}")
-    shutil.rmtree(shop.vault.data)
-    assert shop.json("subject", "find", *words)["found"] == 1 and not shop.vault.data.exists()
     shop.purge("users", "id = 7", "--with-children")
     for answer in (shop.json("subject", "erase", *words, "--dry-run")["layout"], shop.json("subject", "find", *words),
                    shop.json("subject", "export", *words)):
@@ -341,12 +295,12 @@ def a_person_whom_no_store_has_is_recorded_too(site):
 
 
 @case("sqlite")
-def strangers_come_back(site):
+def the_same_address_in_another_database_or_a_newer_row_comes_back(site):
     shop, other = Shop(site), Shop(site)
     other.vault = shop.vault
     elsewhere = other.purge("users", "id > 0", "--with-children")
     shop.erase()
-    shop.db.sql(f"INSERT INTO users VALUES (7, '{ANN.replace(chr(39), chr(39) * 2)}', 'new customer');")
+    shop.db.sql(f"INSERT INTO users VALUES (7, '{QUOTED_ANN}', 'new customer');")
     newer = shop.purge("users", "id = 7", "--with-children")
     for op, rows in (elsewhere, 11), (newer, 1):
         counts = shop.json("rollback", op, "--yes")["items"]
@@ -418,39 +372,6 @@ def redis_keys_stay_away_and_are_replayed(site):
 
 # ---- other people in older archives ----
 
-FORUM = """
-    CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT, phone TEXT, avatar TEXT, guest INT);
-    CREATE TABLE files (id INTEGER PRIMARY KEY, name TEXT);
-    CREATE TABLE thumbs (id INTEGER PRIMARY KEY, file INT);
-    CREATE TABLE carts (id INTEGER PRIMARY KEY, guest INT);
-    CREATE TABLE calls (id INTEGER PRIMARY KEY, phone TEXT);
-    CREATE TABLE posts (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users,
-                        edited_by INT REFERENCES users, body TEXT);
-    CREATE TABLE comments (id INTEGER PRIMARY KEY, post_id INT NOT NULL REFERENCES posts,
-                           user_id INT NOT NULL REFERENCES users, body TEXT);
-    CREATE TABLE messages (id INTEGER PRIMARY KEY, sender INT, recipient INT, body TEXT);
-    CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, email TEXT);
-    CREATE TABLE parcels (id INTEGER PRIMARY KEY, of_order INT);
-    INSERT INTO users VALUES (1, 'ann@x', '555', 'default', 0), (2, 'bob@x', '555', 'default', 5);
-    INSERT INTO files VALUES (1, 'default'); INSERT INTO thumbs VALUES (1, 1);
-    INSERT INTO carts VALUES (1, 0); INSERT INTO calls VALUES (1, '555');"""
-
-
-def forum(site, rows="", **more):
-    finds = {"users": [{"email": "email"}, {"phone": "phone"}], "files": {"name": "users.avatar"},
-             "thumbs": {"file": "files.id"}, "carts": {"guest": "users.guest"}, "calls": {"phone": "phone"},
-             "messages": [{"sender": "users.id"}, {"recipient": "users.id"}],
-             "orders": [{"user_id": "users.id"}, {"email": "email"}], "parcels": {"of_order": "orders.id"}}
-    shop = Shop(site, sql=FORUM + rows)
-    shop.map.write_text(json.dumps({"identities": ["email", "phone"], "places": {
-        name: {"store": shop.db.url, "find": find, **more.get(name, {})} for name, find in finds.items()}}))
-    return shop
-
-
-def ids(shop, table):
-    return [int(one) for one in shop.db.rows(table, columns="id")]
-
-
 @case("sqlite")
 def a_shared_value_withholds_nothing(site):
     for purged in None, "id = 1", "id = 2", "id > 0":
@@ -458,7 +379,7 @@ def a_shared_value_withholds_nothing(site):
         older = [shop.purge(table, "id > 0") for table in ("files", "carts", "calls")]
         if purged:
             users = shop.purge("users", purged, "--with-children")
-        shop.json("subject", "finalize", shop.erase(who="ann@x"), "--yes")
+        shop.erase_finally(who="ann@x")
         assert ids(shop, "thumbs") == [1], purged
         assert [shop.json("rollback", op, "--yes")["items"]["undone"] for op in older] == [1, 1, 1], purged
         if purged in ("id = 2", "id > 0"):
@@ -475,7 +396,7 @@ def a_row_with_another_owner_comes_back_or_is_listed(site):
             INSERT INTO orders VALUES (1, 2, 'ann@x'), (2, NULL, 'ann@x'), (3, 1, 'bob@x');
             INSERT INTO parcels VALUES (1, 1), (2, 2), (3, 3);""", messages={"shared": shared} if shared else {})
         comments, messages, orders = (shop.purge(table, "id > 0") for table in ("comments", "messages", "orders"))
-        shop.json("subject", "finalize", shop.erase(who="ann@x"), "--yes")
+        shop.erase_finally(who="ann@x")
         for op in comments, messages, orders:
             shop.json("rollback", op, "--yes")
         assert [ids(shop, table) for table in ("parcels", "orders", "messages", "comments")] == [[1], [1], back, []]
@@ -489,7 +410,7 @@ def a_row_with_another_owner_comes_back_or_is_listed(site):
 def a_child_with_another_owner_is_listed_when_its_parent_is_left_out(site):
     shop = forum(site, "INSERT INTO posts VALUES (1, 1, NULL, 'a'); INSERT INTO comments VALUES (1, 1, 2, 'by Bob');")
     posts = shop.purge("posts", "id > 0", "--with-children")
-    shop.json("subject", "finalize", shop.erase(who="ann@x"), "--yes")
+    shop.erase_finally(who="ann@x")
     assert shop.json("rollback", posts, "--yes")["items"]["left_out"] == 2
     assert "comments 1" in shop.vault.run("report", posts).stdout
     assert len(shop.json("archive", "show", posts, "--table", "comments")["rows"]) == 1
@@ -519,7 +440,7 @@ def an_export_does_not_follow_the_archived_row_of_another(site):
 def a_final_erasure_leaves_the_undo_of_another(site):
     shop = forum(site, "INSERT INTO orders VALUES (1, 2, 'ann@x'); INSERT INTO parcels VALUES (1, 1);")
     bob = shop.erase(who="bob@x")
-    shop.json("subject", "finalize", shop.erase(who="ann@x"), "--yes")
+    shop.erase_finally(who="ann@x")
     shop.json("rollback", bob, "--yes")
     assert [ids(shop, table) for table in ("users", "orders", "parcels")] == [[2], [1], [1]]
 
@@ -532,7 +453,7 @@ def what_is_shared_with_an_erased_person_stays_while_she_can_come_back(site):
         ann = shop.erase(who="ann@x")
         if is_final:
             shop.json("subject", "finalize", ann, "--yes")
-        shop.json("subject", "finalize", shop.erase(who="bob@x"), "--yes")
+        shop.erase_finally(who="bob@x")
         if not is_final:
             shop.json("rollback", ann, "--yes")
         for table in "users", "messages", "files", "thumbs", "calls":
@@ -551,10 +472,6 @@ def the_undo_of_a_mask_brings_no_mention_back(site):
 
 # ---- after a restore ----
 
-def part_with(shop, table, key):
-    return shop.json("archive", "find", "--table", table, "--key", key)["found"][0]["operation"]
-
-
 @case("sqlite")
 def a_restored_person_of_a_list_is_no_longer_erased(site):
     shop = Shop(site)
@@ -565,7 +482,7 @@ def a_restored_person_of_a_list_is_no_longer_erased(site):
     shop.json("archive", "restore", users, "--table", "users", "--key", 7, "--into", "copy", "--yes")
     shop.json("archive", "restore", part_with(shop, "letters", ANN), "--key", ANN, "--yes")
     shop.json("archive", "restore", users, "--table", "users", "--key", 70, "--yes")
-    facts = json.loads((shop.vault.data / f"certificates/op-{op}.json").read_text())
+    facts = shop.certificate(op)
     assert not facts["verified"] and len(facts["restores"]) == 3 and MARK not in json.dumps(facts)
     assert (shop.states(f"email={ANN}"), shop.states("email=bob@example.com")) == (["done"], [])
     shop.json("subject", "finalize", op, "--yes")
@@ -625,18 +542,23 @@ def a_replay_erases_again_from_the_hashes_alone(site):
     shop = Shop(site)
     backup = shutil.copy(shop.db.folder, shop.vault.folder / "backup.db")
     old = shop.purge("items", "id IN (1, 4)")
-    shop.json("subject", "finalize", shop.erase(), "--yes")
+    shop.erase_finally()
     assert shop.replay()["nothing_due"]
+
+    # The backup of the records has no address.
     saved = shop.vault.folder / "erased.json"
     assert shop.json("subject", "backup", saved) == {"erasures": 1} and MARK not in saved.read_text()
     assert shop.json("subject", "import", saved) == {"erasures": 0}
 
+    # In a new data folder, the imported records still filter older archives.
     lost = lose(shop.vault.data)
     shop.vault.data.mkdir()
     shop.json("subject", "import", shop.map, code=INPUT)
     assert [shop.json("subject", "import", saved)["erasures"] for _ in range(2)] == [1, 0]
     shop.json("archive", "import", lost)
     assert shop.json("rollback", old, "--yes")["items"]["left_out"] == 1
+
+    # They also erase her from a restored database.
     erased = shop.contents()
     shutil.copy(backup, shop.db.folder)
     assert shop.replay("--since", "2100-01-01")["nothing_due"]
@@ -648,10 +570,9 @@ def a_replay_erases_again_from_the_hashes_alone(site):
 def a_replay_spares_new_customers(site):
     shop = Shop(site)
     shop.erase()
-    quoted = ANN.replace("'", "''")
-    shop.db.sql(f"""INSERT INTO users VALUES (7, 'same-id@example.com', 'a'), (8, '{quoted}', 'same address');
+    shop.db.sql(f"""INSERT INTO users VALUES (7, 'same-id@example.com', 'a'), (8, '{QUOTED_ANN}', 'same address');
         INSERT INTO orders VALUES (1, 7, 2026, 'a'); INSERT INTO invoices VALUES (3, 7, 'a');
-        INSERT INTO letters VALUES ('{quoted}', 2026);""")
+        INSERT INTO letters VALUES ('{QUOTED_ANN}', 2026);""")
     before = shop.contents()
     assert shop.replay()["nothing_due"] and shop.contents() == before
 
@@ -682,15 +603,19 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     old = machine.drover("sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes")["id"]
     machine.drover("legal-hold", "add", "case", "--map", the_map, f"email={ANN}", "--note", "x")
     machine.drover("legal-hold", "release", "case")
-    op = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
 
     def leaks():
         tables = site.ask("SELECT tablename FROM pg_tables WHERE schemaname = 'drover_state'")
         texts = [str(site.ask(f"SELECT t::text FROM {name} t")).encode() for name, in tables]
         texts += [path.read_bytes() for path in site.folder.glob("machine-*/**/*") if path.is_file()]
         return [text for text in texts for data in unpacked(text) if pattern.search(data)]
+
+    # Only the archive has the address.
+    op = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
     assert not leaks()
     assert MARK in json.dumps(machine.drover("archive", "show", op + 1))
+
+    # It is due, but the leader waits for the outside task. Then it also removes the address from the audit log.
     site.ask(f"UPDATE operations SET archive_until = ended_at WHERE id = {op}")
     site.ask(f"UPDATE audit SET what = 'asked by ' || $${ANN}$$ WHERE op_id = {op}")
     machine.start()
@@ -700,6 +625,8 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     until(lambda: not leaks())
     machine.stop()
     assert not leaks() and MARK not in machine.log.read_text()
+
+    # Nothing brings her back.
     machine.drover("rollback", op, "--yes", code=REFUSED)
     assert machine.drover("rollback", old, "--yes")["items"]["left_out"] == 1
     machine.drover("archive", "show", f"{machine.env['DROVER_ARCHIVE']}/op-{op + 1}", code=NOT_FOUND)

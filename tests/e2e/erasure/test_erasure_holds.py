@@ -6,12 +6,10 @@ import os
 import sys
 
 import paths  # noqa: F401
-from test_erasure_final import ids, later, open_site
-from test_erasure_identity import ORDERS, erase, open_shop, roll_back
+from erasure_people import ORDERS, erase, open_shop, roll_back
+from erasure_shop import ids, later, open_site
 from client_lib import Folder
-from harness import DROVER, KILLED, NOT_FOUND, REFUSED, UNHEALTHY, ask, ask_json, case, cases, run_cases, until
-
-cases.clear()  # those of the imported suites
+from harness import DROVER, KILLED, NOT_FOUND, REFUSED, UNHEALTHY, ask, ask_json, case, run_cases, until
 
 NOTES = ORDERS + "INSERT INTO notes VALUES (1, 1), (3, 3), (4, 3);"
 

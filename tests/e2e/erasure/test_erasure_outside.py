@@ -7,11 +7,9 @@ import sys
 import threading
 
 import paths  # noqa: F401
-from test_erasure_final import ANN, Shop, later, open_site
-from harness import BLOCKED, INPUT, KILLED, REFUSED, UNHEALTHY, ask, ask_json, case, cases, run_cases, serving, until
+from erasure_shop import ANN, Shop, later, open_site
+from harness import BLOCKED, INPUT, KILLED, REFUSED, UNHEALTHY, ask, ask_json, case, run_cases, serving, until
 from secrecy import MARK
-
-cases.clear()  # those of the imported suite
 
 SQL = f"""
     CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT, payer TEXT);

@@ -7,11 +7,9 @@ import sqlite3
 import sys
 
 import paths  # noqa: F401
-from test_erasure_final import Shop, later, open_site
-from harness import (BLOCKED, INPUT, KILLED, NOT_FOUND, REFUSED, UNHEALTHY, USAGE, ask, ask_json, case, cases,
+from erasure_shop import Shop, later, open_site
+from harness import (BLOCKED, INPUT, KILLED, NOT_FOUND, REFUSED, UNHEALTHY, USAGE, ask, ask_json, case,
                      run_cases, serving)
-
-cases.clear()  # those of the imported suite
 
 ANN, BOB = "ann@example.com", "bob@example.com"
 SQL = f"""
