@@ -30,6 +30,7 @@ def erase(n):
 
 
 def about(lines, *customers):
+    """The lines of a dump that have something of these customers."""
     return [line for line in lines if any(mark(n) in line for n in customers)]
 
 
@@ -42,6 +43,7 @@ def counts(found):
 
 
 def traces(shop, n):
+    """The files of the data folder that have something of customer n, in any spelling."""
     pattern = re.compile(b"|".join(map(re.escape, spellings(mark(n)))))
     return [path.name for path in shop.data.rglob("*")
             if path.is_file() and any(pattern.search(data) for data in unpacked(path.read_bytes()))]
@@ -51,12 +53,32 @@ def write_map(shop, places, identities="[id]"):
     (shop.data / "subject-map.yaml").write_text(f"identities: {identities}\nplaces:\n{places}")
 
 
-@case
-def kills_and_an_outage_leave_no_trace_and_the_rollback_undoes_all(shop):
-    before = shop.dump()
+def put_points(shop, payloads, collection="embeddings", **more):
+    shop.qdrant.call("PUT", f"/collections/{collection}/points?wait=true", {"points": [
+        {"id": n, "vector": [1.0, 1.0], "payload": payload} for n, payload in payloads.items()], **more})
+
+
+def first_points(shop):
+    return sorted(n for _, n in shop.qdrant.points("embeddings") if n < 9)
+
+
+def point_alias(shop, alias, collection):
+    shop.qdrant.call("POST", "/collections/aliases",
+                     {"actions": [{"create_alias": {"alias_name": alias, "collection_name": collection}}]})
+
+
+def purge_old_points(shop, collection):
+    shop.run("qdrant", "purge", "--url", shop.qdrant.url, "--collection", collection, "--yes",
+             "--filter", '{"must": [{"key": "old", "match": {"value": true}}]}')
+
+
+def erase_despite_trouble(shop):
+    """Erases customer 4 through four kills, an outage and late writes. Returns what drover has said."""
     shop.run(*erase(4), "--note", "request 17", code=KILLED, fault="child.planned=kill")
     said = shop.messages
     shop.run("run", "1", code=KILLED, fault="erase.before=kill")
+
+    # While Redis is down, the other stores go on, but nothing goes that leads to a key in Redis.
     shop.redis("SAVE")
     shop.redis.kill()
     try:
@@ -69,24 +91,38 @@ def kills_and_an_outage_leave_no_trace_and_the_rollback_undoes_all(shop):
         shop.redis.start()
     process.communicate(timeout=300)
     assert process.returncode == KILLED
+
+    # The application writes to stores that are already done.
     shop.redis("SET", "session:4:late", mark(4))
     shop.documents.insert("shop", "carts", [{"_id": "late", "owner": {"id": 4, "name": mark(4)}}])
     shop.run("run", "1", code=KILLED, fault="subject.certified=kill")
-    said += shop.run("run", "1") + shop.messages + (shop.folder / "log").read_text()
+    return said + shop.run("run", "1") + shop.messages + (shop.folder / "log").read_text()
 
+
+@case
+def an_erasure_that_met_kills_and_an_outage_ends_like_any_other(shop):
+    before = shop.dump()
+    said = erase_despite_trouble(shop)
+
+    # Only her data has gone.
     after = shop.dump()
     assert not about(after, 4)
     assert about(after, 42, 44) == about(before, 42, 44)
     assert len(about(after, 14)) == len(about(before, 14))  # whom customer 4 had invited
     assert [line for line in before if "cust" not in line and line not in after] == []
+
+    # The certificate counts each item once.
     facts = certificate(shop)
     assert [facts[key] for key in ("deleted", "masked", "kept", "references_cleared")] == [31, 6, 4, 1]
     assert facts["verified"]
     assert {row["store"]: row["deleted"] for row in facts["stores"]} == {
         "shop": 13, "docs": 4, "cache": 8, "s3://uploads": 3, "search": 3}
     assert {"place": "consents", "action": "keep", "reason": "proof of consent"} in facts["reasons"]
+
+    # Nothing that drover has said or kept names her.
     assert mark(4) not in said + shop.run("audit") + shop.run("status", "--json") and not traces(shop, 4)
 
+    # The rollback undoes all of it.
     shop.run("rollback", "1", "--yes")
     assert [line for line in shop.dump() if "late" not in line] == before
     assert not (shop.data / "certificates/op-1.json").exists()
@@ -158,6 +194,9 @@ def find_and_export_show_one_person(shop):
     assert {stat.S_IMODE(path.stat().st_mode) for path in folder.iterdir()} == {0o600}
     shop.run("subject", "export", f"email={email(42)}", "--output", folder, code=INPUT)
 
+
+@case
+def an_export_leaves_out_what_the_map_excludes(shop):
     write_map(shop, """
       carts: {store: docs, database: shop, find: {owner.id: id}, not_exported: owner.name}
       profile: {store: cache, keys: "user:{id}", not_exported: name}
@@ -267,19 +306,37 @@ def odd_values_select_nothing_else(shop):
     assert certificate(shop)["people_found"] == 3
     for value, code in (("4:0", REFUSED), ("..", REFUSED), ("4/", REFUSED), ('{"$ne":null}', REFUSED), (" ", INPUT)):
         shop.run("subject", "erase", f"id={value}", "--yes", code=code)
+
+
+@case
+def an_operator_of_mongodb_is_not_read_as_an_integer(shop):
     write_map(shop, "  carts: {store: docs, database: shop, find: {owner.id: {from: id, as: integer}}}")
     assert counts(shop.json("subject", "find", 'id={"$ne":null}', "id=4")) == {"carts": 2}
 
 
-@case
-def a_collation_finds_nobody_else_and_a_stranger_gets_a_record(shop):
+def create_leads(shop):
+    """Their collection ignores case and accents."""
     shop.documents.run("shop", {"create": "leads", "collation": {"locale": "en", "strength": 1}})
     shop.documents.insert("shop", "leads", [{"_id": n, "name": name} for n, name in enumerate(("jose", "José"))])
     write_map(shop, "  leads: {store: docs, database: shop, find: {name: id}}")
+
+
+@case
+def a_person_whom_no_store_has_gets_a_certificate(shop):
+    create_leads(shop)
     shop.run("subject", "erase", "id=nobody", "--yes")
     assert [certificate(shop)[key] for key in ("people_found", "deleted", "verified")] == [0, 0, True]
+
+
+@case
+def a_collation_finds_nobody_else(shop):
+    create_leads(shop)
     shop.run("subject", "erase", "id=jose", "--yes")
     assert [lead["name"] for lead in shop.documents.find("shop", "leads")] == ["José"]
+
+
+@case
+def a_binary_uuid_is_found_by_its_text(shop):
     shop.documents.insert("shop", "devices", [{"_id": Bin(4, bytes([n]) * 16), "name": "jose"} for n in (1, 2)])
     write_map(shop, """
       devices: {store: docs, database: shop, find: {_id: id}}
@@ -312,25 +369,15 @@ def items_of_two_people_stay_without_a_table_of_people(shop):
     pairs = {1: (4, 4), 2: (4, 14), 3: (14, 4), 4: (0, 4), 5: (14, 14)}
     shop.documents.insert("shop", "users", [{"_id": 4}, {"_id": 14}])
     shop.documents.insert("shop", "calls", [{"_id": n, "a": a, "b": b} for n, (a, b) in pairs.items()])
-    shop.qdrant.call("PUT", "/collections/embeddings/points?wait=true", {"points": [
-        {"id": n, "vector": [1.0, 1.0], "payload": {"a": a, "b": b}} for n, (a, b) in pairs.items()]})
+    put_points(shop, {n: {"a": a, "b": b} for n, (a, b) in pairs.items()})
     write_map(shop, """
       users: {store: docs, database: shop, find: {_id: user_id}}
       calls: {store: docs, database: shop, find: [{a: users._id}, {b: users._id}]}
       embeddings: {store: search, find: [{a: user_id}, {b: user_id}]}""", "[user_id]")
     shop.run("subject", "erase", "user_id=4", "--yes")
     assert [call["_id"] for call in shop.documents.find("shop", "calls")] == [2, 3, 5]
-    assert sorted(point["id"] for point in shop.qdrant.points("embeddings").values() if point["id"] < 9) == [2, 3, 5]
+    assert first_points(shop) == [2, 3, 5]
     assert (certificate(shop)["shared"], certificate(shop)["others"]) == (4, 1)
-
-
-def put_points(shop, payloads, collection="embeddings", **more):
-    shop.qdrant.call("PUT", f"/collections/{collection}/points?wait=true", {"points": [
-        {"id": n, "vector": [1.0, 1.0], "payload": payload} for n, payload in payloads.items()], **more})
-
-
-def first_points(shop):
-    return sorted(n for _, n in shop.qdrant.points("embeddings") if n < 9)
 
 
 @case
@@ -340,8 +387,7 @@ def a_path_leads_through_the_lists_of_a_point(shop):
               5: {"a": [{"m": {"u": "bob"}}], "old": True}, 6: {"a": [{"m": ann}], "old": True}}
     put_points(shop, points)
     write_map(shop, "  embeddings: {store: search, find: {a.m.u: id}}")
-    shop.run("qdrant", "purge", "--url", shop.qdrant.url, "--collection", "embeddings", "--yes",
-             "--filter", '{"must": [{"key": "old", "match": {"value": true}}]}')
+    purge_old_points(shop, "embeddings")
     assert counts(shop.json("subject", "find", "id=ann")) == {"embeddings": 4}
     shop.run("subject", "erase", "id=ann", "--yes")
     assert first_points(shop) == [] and certificate(shop, 2)["verified"]
@@ -386,25 +432,21 @@ def one_id_under_two_shard_keys_is_two_points(shop):
 
 @case
 def an_erased_person_does_not_return_under_another_name(shop):
-    def point_alias(collection):
-        shop.qdrant.call("POST", "/collections/aliases",
-                         {"actions": [{"create_alias": {"alias_name": "named", "collection_name": collection}}]})
     shop.qdrant.call("PUT", "/collections/rebuilt", {"vectors": {"size": 2, "distance": "Dot"}})
     for purged, mapped, moved, back in (("embeddings", "named", "embeddings", [2]),
                                         ("named", "embeddings", "embeddings", [2]),
                                         ("embeddings", "rebuilt", "embeddings", [1, 2]),
                                         ("named", "rebuilt", "rebuilt", [2])):
         shop.new_data_folder()
-        point_alias("embeddings")
+        point_alias(shop, "named", "embeddings")
         put_points(shop, {1: {"u": "ann", "old": True}, 2: {"u": "bob", "old": True}})
         put_points(shop, {9: {"u": "ann"}}, mapped)
         write_map(shop, "  %s: {store: search, find: {u: id}}" % mapped)
-        shop.run("qdrant", "purge", "--url", shop.qdrant.url, "--collection", purged, "--yes",
-                 "--filter", '{"must": [{"key": "old", "match": {"value": true}}]}')
+        purge_old_points(shop, purged)
         shop.run("subject", "erase", "id=ann", "--yes")
         shop.run("subject", "finalize", "2", "--yes")
         assert ("ann" in shop.run("archive", "export", "1")) == (mapped == "rebuilt")
-        point_alias(moved)
+        point_alias(shop, "named", moved)
         shop.run("rollback", "1", "--yes")
         assert sorted(n for _, n in shop.qdrant.points(moved) if n < 9) == back, (purged, mapped)
     shop.qdrant.call("DELETE", "/collections/rebuilt")
@@ -416,7 +458,7 @@ def an_erased_person_does_not_return_under_the_name_from_before_a_reshard(shop):
     shop.qdrant.call("PUT", "/collections/notes", {"vectors": {"size": 2, "distance": "Dot"}})
     put_points(shop, {1: {"u": "ann", "old": True}, 2: {"u": "bob", "old": True}, 3: {"u": "ann"}}, "notes")
     write_map(shop, "  notes_live: {store: search, find: {u: id}}")
-    shop.run("qdrant", "purge", *target, "--filter", '{"must": [{"key": "old", "match": {"value": true}}]}')
+    purge_old_points(shop, "notes")
     shop.run("qdrant", "reshard", *target, "--alias", "notes_live", "--shards", "2", "--writes-stopped", "--hold", "0")
     shop.run("subject", "erase", "id=ann", "--yes")
     shop.run("subject", "finalize", "3", "--yes")
@@ -442,8 +484,7 @@ def a_new_field_of_a_masked_document_needs_a_review_although_the_sample_lacks_it
 
 @case
 def the_other_copy_of_a_reshard_is_not_certified(shop):
-    shop.qdrant.call("POST", "/collections/aliases",
-                     {"actions": [{"create_alias": {"alias_name": "live", "collection_name": "embeddings"}}]})
+    point_alias(shop, "live", "embeddings")
     write_map(shop, "  live: {store: search, find: {user_id: id}}")
     shop.run("qdrant", "reshard", "--url", shop.qdrant.url, "--collection", "live", "--shard-number", "5", "--yes",
              code=PAUSED)
@@ -457,8 +498,7 @@ def the_other_copy_of_a_reshard_is_not_certified(shop):
 
 @case
 def a_retired_collection_is_erased_only_beside_the_live_one(shop):
-    shop.qdrant.call("POST", "/collections/aliases",
-                     {"actions": [{"create_alias": {"alias_name": "used", "collection_name": "embeddings"}}]})
+    point_alias(shop, "used", "embeddings")
     old, live = (f"  {name}: {{store: search, find: {{user_id: id}}}}\n" for name in ("embeddings", "used"))
     write_map(shop, old)
     shop.run("subject", "erase", "id=14", "--yes", code=KILLED, fault="child.planned=kill")
@@ -518,22 +558,21 @@ def what_another_lookup_finds_for_somebody_else_stays_in_every_store(shop):
     assert not certificate(shop)["verified"]
 
 
-@case
-def only_the_matching_elements_are_masked_and_reported(shop):
-    def thread(key, *erased):
-        def text(n, value):
-            return None if n in erased else value
-        return {"_id": key, "likes": [text(n, n) for n in (14, 4)], "posts": [
-            {"by": n, "says": text(n, mark(n)), "replies": [
-                {"email": text(k, email(k).upper()), "says": text(k, mark(k))} for k in (4, 14)]} for n in (4, 14)]}
+def thread(key, *erased):
+    """A document with likes, posts and replies of the customers 4 and 14, as it is after these were erased."""
+    def text(n, value):
+        return None if n in erased else value
+    return {"_id": key, "likes": [text(n, n) for n in (14, 4)], "posts": [
+        {"by": n, "says": text(n, mark(n)), "replies": [
+            {"email": text(k, email(k).upper()), "says": text(k, mark(k))} for k in (4, 14)]} for n in (4, 14)]}
 
-    def stored(key):
-        return next(one for one in shop.documents.find("shop", "threads") if one["_id"] == key)
+
+def create_threads(shop):
+    """Two threads, a profile and a point, with a map whose places are elements of their lists."""
     shop.documents.insert("shop", "threads", [thread(1), thread(2)])
     shop.documents.insert("shop", "profiles", [{"_id": 1, "emails": [{"address": email(4)}, {"address": "a@work"}],
                                                 "name": "Ann"}])
-    shop.qdrant.call("PUT", "/collections/embeddings/points?wait=true", {"points": [
-        {"id": 1, "vector": [1.0, 1.0], "payload": {"notes": [{"by": n, "says": f"note-{n}"} for n in (4, 14)]}}]})
+    put_points(shop, {1: {"notes": [{"by": n, "says": f"note-{n}"} for n in (4, 14)]}})
     at = "store: docs, database: shop, collection: threads"
     write_map(shop, f"""
       posts: {{{at}, elements: posts, find: {{posts.by: id}}, mask: {{posts.says: null}}}}
@@ -544,19 +583,40 @@ def only_the_matching_elements_are_masked_and_reported(shop):
       profiles: {{store: docs, database: shop, find: {{emails.address: email}}, mask: {{emails.address: null}}}}
       embeddings: {{store: search, elements: notes, find: {{notes.by: id}}, action: keep, reason: test}}""",
               "[id, email]")
+
+
+@case
+def only_the_matching_elements_are_exported(shop):
+    create_threads(shop)
     report = shop.run("subject", "export", "id=4", f"email={email(4)}")
     assert "note-4" in report and "note-14" not in report and mark(14) not in report, report
+
+
+@case
+def only_the_matching_elements_are_masked(shop):
+    def stored(key):
+        return next(one for one in shop.documents.find("shop", "threads") if one["_id"] == key)
+
+    create_threads(shop)
     shop.run("mongodb", "purge", "--url", "docs", "--database", "shop", "--collection", "threads", "--filter",
              '{"_id": 2}', "--yes")
+
+    # By the erasure.
     assert shop.json(*erase(4), "id=4")["verdict"]["verified"], certificate(shop, 2)
     assert stored(1) == thread(1, 4)
     assert shop.documents.find("shop", "profiles") == [{"_id": 1, "emails": [{"address": None}] * 2, "name": None}]
     assert shop.json("subject", "replay", "--yes")["nothing_due"]
+
+    # In a document that an older archive gives back.
     shop.run("rollback", "1", "--yes")
     assert stored(2) == thread(2, 4), stored(2)
+
+    # The rollback of one erasure leaves the elements of another masked.
     shop.run(*erase(14), "id=14")
     shop.run("rollback", "2", "--yes")
     assert stored(1) == thread(1, 14), stored(1)
+
+    # By a replay.
     shop.documents.insert("shop", "threads", [thread(3)])
     shop.run("subject", "replay", "--yes")
     assert stored(3) == thread(3, 14)
@@ -585,6 +645,8 @@ def a_hold_on_a_person_covers_every_store_until_its_release(shop):
 
     (shop.data / "subject-map.yaml").write_text(
         MAP + '  receipts: {store: "s3://uploads", keys: "receipts/{orders.id}"}')
+
+    # The hold covers what is written after it, against purges and against the erasure.
     order(1)
     shop.run("legal-hold", "add", "case", f"email={email(4)}", "--note", "x")
     order(2)
@@ -597,8 +659,12 @@ def a_hold_on_a_person_covers_every_store_until_its_release(shop):
     held = str(shop.json(*erase(4))["id"])
     shop.run("s3", "purge", "--url", "s3://uploads", "--prefix", "users/4", "--yes")
     assert shop.dump() == before
+
+    # It does not cover other people.
     shop.run(*erase(44))
     assert not about(shop.dump(), 44)
+
+    # After the release, the erasure can be finished.
     shop.run("legal-hold", "release", "case")
     rest = shop.json("subject", "replay", "--finish", held, "--yes")["id"]
     after = shop.dump()

@@ -41,22 +41,25 @@ class SubjectSite(Site):
         return json.loads(pathlib.Path(self.data, "certificates/op-1.json").read_text())
 
     def erase_and_undo(self, words, expected):
-        """`expected` has the ids that stay in each table."""
+        """`expected` has the ids that stay in each table. Returns the certificate, and removes the data folder."""
         before = {table: self.rows(table) for table in expected}
         self.subject("erase", *words, "--yes")
         assert {table: " ".join(self.rows(table, columns="id")) for table in expected} == expected
         facts = self.certificate()
-        expected_back = json.loads(self.drover("rollback", "1", "--dry-run", "--json"))["items"]["undone"]
+        expected_back = self.preview_rollback()["items"]["undone"]
         self.drover("rollback", "1", "--yes")
         assert self.items()["undone"] == expected_back
         assert {table: self.rows(table) for table in expected} == before
         shutil.rmtree(self.data)
         return facts
 
+    def preview_rollback(self, code=0):
+        return json.loads(self.drover("rollback", "1", "--dry-run", "--json", code=code))
+
     def roll_back_as_foreseen(self, code=0):
-        """Returns the counts, which the dry run must have too."""
+        """Returns [undone, conflicts, misfits, left_out], which the dry run must have too."""
         names = "undone", "conflicts", "misfits", "left_out"
-        preview = json.loads(self.drover("rollback", "1", "--dry-run", "--json", code=code))["items"]
+        preview = self.preview_rollback(code)["items"]
         self.drover("rollback", "1", "--yes", code=code)
         items = self.items()
         assert [items[name] for name in names] == [preview[name] for name in names], (items, preview)
@@ -66,6 +69,12 @@ class SubjectSite(Site):
 def refers(column, table, rule=""):
     return f"FOREIGN KEY ({column}) REFERENCES {table} (id) {rule}"
 
+
+def warned_of(preview):
+    return " ".join(one.get("warning", "") for one in preview["differences"])
+
+
+# ---- the rollback of an erasure ----
 
 @case("postgres", "mariadb", long=SERVERS)
 def a_dry_rollback_expects_the_parents_of_other_parts(s):
@@ -83,36 +92,12 @@ def a_dry_rollback_expects_the_parents_of_other_parts(s):
     s.erase_and_undo(["email=a@x"], {"golfers": "2", "cards": "2", "stamps": "2", "seats": ""})
     s.subject("erase", "email=a@x", "--yes")
     s.sql("DELETE FROM clubs WHERE id = 1;")
-    preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
+    preview = s.preview_rollback(code=BLOCKED)
     assert (preview["items"]["undone"], preview["items"]["misfits"]) == (3, 1), preview
     s.sql("DELETE FROM clubs WHERE id = 2;")
-    preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
+    preview = s.preview_rollback(code=BLOCKED)
     assert "cards" in warned_of(preview), preview
     assert s.kind == "postgres" or preview["items"]["misfits"] == 3, preview  # it names only the first key that fails
-
-
-@case("postgres", "mariadb", long=SERVERS)
-def a_held_person_outlasts_purges_and_erasures_until_the_release(s):
-    s.sql(f"""CREATE TABLE divers (id int PRIMARY KEY, email varchar(40));
-        CREATE TABLE dives (id int PRIMARY KEY, diver int NOT NULL, {refers("diver", "divers", "ON DELETE CASCADE")});
-        CREATE TABLE depths (id int PRIMARY KEY, dive int NOT NULL, {refers("dive", "dives")});
-        INSERT INTO divers VALUES (1, 'a@x'), (2, 'b@x'), (3, 'c@x'); INSERT INTO dives SELECT id, id FROM divers;""")
-    s.write_map("\n  divers: {store: db, find: {email: email}}", "[email]")
-    s.drover("legal-hold", "add", "case", "email=a@x", "--map", str(s.map), "--note", "x")
-    s.sql("INSERT INTO dives VALUES (4, 1); INSERT INTO depths SELECT id, id FROM dives;")
-    s.subject("erase", "email=a@x", "email=b@x", "--yes")
-    purge = "sql", "purge", "--url", s.url, "--where", "id > 0", "--whole-table", "--yes", "--table"
-    s.drover(*purge, "depths")
-    s.drover(*purge, "divers", "--with-children")
-    tables = "divers", "dives", "depths"
-    assert [s.rows(table, columns="id") for table in tables] == [["1"], ["1", "4"], ["1", "4"]]
-    s.drover("legal-hold", "release", "case")
-    s.subject("replay", "--finish", "1", "--yes")
-    assert not any(s.rows(table) for table in tables)
-
-
-def warned_of(preview):
-    return " ".join(one.get("warning", "") for one in preview["differences"])
 
 
 @case("postgres", "mariadb", long=SERVERS)
@@ -129,9 +114,9 @@ def a_dry_rollback_tries_references_that_were_cleared_or_masked(s):
       fares: {store: db, find: {rider: riders.id}, mask: {rider: null}}""", "[email]")
     s.erase_and_undo(["email=a@x"], {"riders": "2", "mopeds": "2 3", "fares": "1 2"})
     s.subject("erase", "email=a@x", "--yes")
-    assert "fares" in warned_of(json.loads(s.drover("rollback", "1", "--dry-run", "--json")))
+    assert "fares" in warned_of(s.preview_rollback())
     s.sql("ALTER TABLE mopeds ADD CHECK (id <> 3 OR follows IS NULL);")
-    preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
+    preview = s.preview_rollback(code=BLOCKED)
     s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert preview["items"]["misfits"] == s.items()["misfits"] == 1, preview
 
@@ -157,14 +142,20 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
     tables = "huts", "nights", "leases", "rents", "dues"
     before = [s.rows(table) for table in tables]
     s.subject("erase", "email=a@x", "--yes")
+
+    # Strangers have the keys of a hut and a lease.
     s.sql("INSERT INTO huts VALUES (1, 'stranger'); INSERT INTO leases VALUES (1, 'stranger');")
     assert s.roll_back_as_foreseen() == [6, 5, 0, 0]
     assert s.rows("nights", "hut = 1") == s.rows("rents", "lease = 1") == []
     assert "5 items" in json.loads(s.drover("subject", "list", "--json"))["erasures"][0]["caveat"]
     assert "5 items" in s.drover("subject", "finalize", "1", code=REFUSED)
+
+    # The keys are free again, but a stranger has the street of the hut.
     s.sql("DELETE FROM leases WHERE id = 1;")
     s.sql("UPDATE huts SET id = 3, street = 'one' WHERE id = 1;")
     assert s.roll_back_as_foreseen() == [9, 2, 0, 0]
+
+    # Nothing is in the way.
     s.sql("DELETE FROM huts WHERE id <> 2;")
     assert s.roll_back_as_foreseen() == [11, 0, 0, 0]
     assert [s.rows(table) for table in tables] == before
@@ -176,7 +167,6 @@ LOAF_LINKS = {"crumbs": "loaf", "seeds": "crumb", "dockets": "loaf", "wrappers":
 
 def erase_a_baker(s):
     """Each table of LOAF_LINKS is a part of its own, and its rows 1 and 2 belong to the loaves 1 and 2."""
-    start_over(s)
     s.sql(f"""
         CREATE TABLE bakers (id int PRIMARY KEY, email varchar(40));
         CREATE TABLE loaves (id int PRIMARY KEY, baker int, code varchar(9) UNIQUE, {refers("baker", "bakers")});
@@ -210,6 +200,7 @@ def a_rollback_gives_a_stranger_nothing_by_any_kind_of_link(s):
             ("INSERT INTO loaves VALUES (1, 2, 'new');", "DELETE FROM loaves WHERE baker = 2;", 0),
             ("INSERT INTO loaves VALUES (3, 2, 'one');", "DELETE FROM loaves WHERE baker = 2;", 0),
             ("ALTER TABLE loaves RENAME TO breads;", "ALTER TABLE breads RENAME TO loaves;", BLOCKED)):
+        start_over(s)
         before = erase_a_baker(s)
         s.sql(change)
         for _ in range(2):
@@ -220,6 +211,10 @@ def a_rollback_gives_a_stranger_nothing_by_any_kind_of_link(s):
         s.sql(remedy)
         assert s.roll_back_as_foreseen() == [13, 0, 0, 0]
         assert [s.rows(table) for table in ("loaves", *LOAF_LINKS)] == before
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_rollback_gives_the_next_owner_of_the_persons_id_nothing(s):
     erase_a_baker(s)
     s.sql("INSERT INTO bakers VALUES (1, 'c@x');")
     assert s.roll_back_as_foreseen()[3] == 10
@@ -296,6 +291,8 @@ def a_mask_that_writes_no_reference_is_undone_without_its_parent(s):
     assert s.rows("quotes", "payee IS NULL", columns="name") == ["Ann"]
 
 
+# ---- what an erasure finds ----
+
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def equal_means_equal_in_every_collation(s):
     loose = " COLLATE NOCASE" if s.kind == "sqlite" else ""
@@ -347,23 +344,60 @@ def other_people_stay_and_parents_go_after_their_children(s):
     s.erase_and_undo(["id=2"], {"homes": "1 2", "people": "1 3"})  # a shared home
 
 
-@case("sqlite", "postgres", long=ALL)
-def invoices_stay_if_a_mask_lets_go_or_their_user_is_masked(s):
+def create_buyers(s):
+    """Ann and Bob each have a bill and a token."""
     s.sql(f"""CREATE TABLE buyers (id int PRIMARY KEY, email varchar(60) NOT NULL UNIQUE);
         CREATE TABLE bills (id int PRIMARY KEY, buyer int, name varchar(20), {refers("buyer", "buyers")});
         CREATE TABLE tokens (id int PRIMARY KEY, buyer int NOT NULL, {refers("buyer", "buyers")});
         INSERT INTO buyers VALUES (1, 'ann@x'), (2, 'bob@x'); INSERT INTO bills VALUES (1, 1, 'Ann'), (2, 2, 'Bob');
         INSERT INTO tokens VALUES (1, 1), (2, 2);""")
-    buyers = "\n  buyers:\n    store: db\n    find: {email: email}\n    "
+
+
+BUYERS = "\n  buyers:\n    store: db\n    find: {email: email}\n    "
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_child_that_stays_must_be_able_to_lose_its_parent(s):
+    create_buyers(s)
     for children in ("bills: {action: keep, reason: tax}", "bills: {mask: {name: null}}",
                      "tokens: {mask: {buyer: null}}"):
-        s.write_map(f"{buyers}children:\n      {children}")
+        s.write_map(f"{BUYERS}children:\n      {children}")
         assert ":8:" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
-    s.write_map(f"{buyers}mask: {{email: hash}}\n    children: {{tokens: delete}}")
+
+
+@case("sqlite", "postgres", long=ALL)
+def the_children_of_a_masked_person_stay_unless_the_map_deletes_them(s):
+    create_buyers(s)
+    s.write_map(f"{BUYERS}mask: {{email: hash}}\n    children: {{tokens: delete}}")
     facts = s.erase_and_undo(["email=ann@x"], {"buyers": "1 2", "bills": "1 2", "tokens": "2"})
     assert [facts[key] for key in ("deleted", "masked", "kept")] == [1, 1, 1]
-    s.write_map(f"{buyers}\n  bills: {{store: db, find: {{buyer: buyers.id}}, mask: {{buyer: null, name: null}}}}")
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_child_stays_if_its_mask_clears_the_reference(s):
+    create_buyers(s)
+    s.write_map(f"{BUYERS}\n  bills: {{store: db, find: {{buyer: buyers.id}}, mask: {{buyer: null, name: null}}}}")
     s.erase_and_undo(["email=ann@x"], {"buyers": "2", "bills": "1 2", "tokens": "2"})
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def a_held_person_outlasts_purges_and_erasures_until_the_release(s):
+    s.sql(f"""CREATE TABLE divers (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE dives (id int PRIMARY KEY, diver int NOT NULL, {refers("diver", "divers", "ON DELETE CASCADE")});
+        CREATE TABLE depths (id int PRIMARY KEY, dive int NOT NULL, {refers("dive", "dives")});
+        INSERT INTO divers VALUES (1, 'a@x'), (2, 'b@x'), (3, 'c@x'); INSERT INTO dives SELECT id, id FROM divers;""")
+    s.write_map("\n  divers: {store: db, find: {email: email}}", "[email]")
+    s.drover("legal-hold", "add", "case", "email=a@x", "--map", str(s.map), "--note", "x")
+    s.sql("INSERT INTO dives VALUES (4, 1); INSERT INTO depths SELECT id, id FROM dives;")
+    s.subject("erase", "email=a@x", "email=b@x", "--yes")
+    purge = "sql", "purge", "--url", s.url, "--where", "id > 0", "--whole-table", "--yes", "--table"
+    s.drover(*purge, "depths")
+    s.drover(*purge, "divers", "--with-children")
+    tables = "divers", "dives", "depths"
+    assert [s.rows(table, columns="id") for table in tables] == [["1"], ["1", "4"], ["1", "4"]]
+    s.drover("legal-hold", "release", "case")
+    s.subject("replay", "--finish", "1", "--yes")
+    assert not any(s.rows(table) for table in tables)
 
 
 @case("sqlite", long=ALL)
@@ -404,6 +438,8 @@ def values_come_from_arrays_json_and_pairs_in_any_type(s):
                      {"accounts": "1", '"Other".files': "3", "devices": " b", "keys": "2", "notes": "3 4"})
 
 
+# ---- rows of other people ----
+
 def shared(found):
     return {place["place"]: place["shared"] for place in found["places"] if place["shared"]}
 
@@ -420,40 +456,45 @@ FORUM = f"""CREATE TABLE users (id int PRIMARY KEY, email varchar(40), invited_b
     INSERT INTO users VALUES (1, 'ann@x', NULL), (2, 'bob@x', 1), (3, 'cy@x', NULL), (4, 'di@x', NULL);
     INSERT INTO topics VALUES (1, 1, 2, 'of ann'), (2, 2, 1, 'of bob');
     INSERT INTO replies VALUES (1, 1, 1, 'of ann'), (2, 2, 1, 'of ann'); INSERT INTO follows VALUES (1, 3, 1);"""
-
-
-def drop(s, tables):
-    s.sql("".join(f"DROP TABLE {table};" for table in tables.split()))
+USERS = "\n  users:\n    store: db\n    find: {email: email}\n    "
+# Bob replies to Ann's topic, and Ann writes to Di.
+ROWS_OF_OTHERS = "INSERT INTO replies VALUES (3, 1, 2, 'of bob'); INSERT INTO letters VALUES (1, 1, 4, 'to di');"
 
 
 @case("sqlite", "postgres", long=ALL)
-def a_mention_is_cleared_and_rows_of_others_need_a_decision(s):
+def a_row_that_only_mentions_the_person_stays(s):
     s.sql(FORUM)
-    users = "\n  users:\n    store: db\n    find: {email: email}\n    "
-    s.write_map(users + "children: {topics: delete, replies: delete}")
+    s.write_map(USERS + "children: {topics: delete, replies: delete}")
     assert "of bob" not in s.subject("export", "email=ann@x")
     assert json.loads(s.subject("erase", "email=ann@x", "--dry-run", "--json", "--quiet"))["layout"]["others"] == 2
     s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "topics": "2", "replies": "", "follows": ""})
 
-    s.sql("INSERT INTO replies VALUES (3, 1, 2, 'of bob'); INSERT INTO letters VALUES (1, 1, 4, 'to di');")
+
+@case("sqlite", "postgres", long=ALL)
+def rows_of_others_go_only_if_the_map_says_so(s):
+    s.sql(FORUM + ROWS_OF_OTHERS)
+    s.write_map(USERS + "children: {topics: delete, replies: delete}")
     assert shared(s.find("email=ann@x")) == {"letters": 1}
     report = s.subject("export", "email=ann@x")
     assert "of bob" not in report and "to di" not in report
     assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
-    s.write_map(users + "shared: erase")
+    s.write_map(USERS + "shared: erase")
     report = s.subject("export", "email=ann@x")
     assert "of bob" not in report and "to di" in report
     s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "topics": "2", "replies": "", "letters": ""})
 
-    s.write_map(users + "shared: erase\n    children: {letters: {owners: receiver}}")
+
+@case("sqlite", "postgres", long=ALL)
+def owners_in_the_map_decide_whose_a_row_is(s):
+    s.sql(FORUM + ROWS_OF_OTHERS)
+    s.write_map(USERS + "shared: erase\n    children: {letters: {owners: receiver}}")
     assert "owners" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)  # a mention that cannot be NULL
     s.sql("UPDATE letters SET receiver = 1;")
     s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "letters": ""})
-    s.write_map(users + "owners: invited_by\n    children: {replies: {shared: erase}}")
+    s.write_map(USERS + "owners: invited_by\n    children: {replies: {shared: erase}}")
     assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
-    s.write_map(users + "owners: invited_by\n    shared: erase")
+    s.write_map(USERS + "owners: invited_by\n    shared: erase")
     s.erase_and_undo(["email=ann@x"], {"users": "3 4", "topics": ""})
-    drop(s, "letters follows replies topics users")
 
 
 @case("sqlite", "mariadb", long=ALL)
@@ -504,8 +545,8 @@ def what_others_share_stays_until_the_map_decides(s):
     s.erase_and_undo(["id=1"], {"images": "cy"})
 
 
-@case("sqlite", long=ALL)
-def a_line_is_one_person_and_gets_the_identities_of_their_row(s):
+def create_members(s):
+    """The members 2 and 3 share an address, and 4 has none."""
     s.sql("""CREATE TABLE members (id int PRIMARY KEY, email varchar(40));
         CREATE TABLE mails (id int PRIMARY KEY, email varchar(40));
         INSERT INTO members VALUES (1, 'ann@m'), (2, 'family@m'), (3, 'family@m'), (4, NULL);
@@ -513,12 +554,22 @@ def a_line_is_one_person_and_gets_the_identities_of_their_row(s):
     s.write_map("""
       members: {store: db, find: [{email: email}, {id: id}]}
       mails: {store: db, find: {email: {from: email, ignore_case: true}}}""")
+
+
+@case("sqlite", long=ALL)
+def a_request_that_finds_two_people_is_refused(s):
+    create_members(s)
     for words in (["email=family@m"], ["email=ann@m", "id=2"]):
         for verb in ("find", "export"):
             s.subject(verb, *words, code=REFUSED)
         s.subject("erase", *words, "--yes", code=REFUSED)
     found = s.find("email=family@m", "email=ann@m")
     assert (found["refused"], found["found"], found["not_found"]) == ([1], 1, [])
+
+
+@case("sqlite", long=ALL)
+def a_person_gets_the_identities_of_their_row_unless_others_share_them(s):
+    create_members(s)
     assert s.erase_and_undo(["id=1"], {"members": "2 3 4", "mails": "2"})["verified"]
     assert s.erase_and_undo(["id=4"], {"members": "1 2 3"})["verified"]
     assert not s.erase_and_undo(["id=2"], {"members": "1 3 4", "mails": "1 2"})["verified"]
@@ -563,6 +614,8 @@ def no_second_way_leads_to_somebody_elses_row(s):
     s.subject("erase", "email=b@g", "--yes", code=REFUSED)
 
 
+# ---- older archives ----
+
 def purge(s, table, where, *options):
     s.drover("sql", "purge", "--url", s.url, "--table", table, "--where", where, "--allow-scan", "--yes", *options)
 
@@ -583,18 +636,30 @@ def an_older_archive_gives_a_mention_back_as_null_and_outlasts_the_erasure(s):
     assert s.rows("cases", "assigned_to IS NULL", "id") == ["1", "2", "3"] and len(s.rows("cases")) == 5
 
 
-@case("sqlite")
-def a_repeated_request_changes_nothing_and_archives_lead_to_live_rows(s):
+def create_students(s):
     s.sql("""CREATE TABLE students_old (id int PRIMARY KEY, email text);
         CREATE TABLE marks (id int PRIMARY KEY, of_id int);
         INSERT INTO students_old VALUES (1, 'a@s'), (2, 'b@s'), (3, 'c@s'); INSERT INTO marks VALUES (1, 1), (2, 2);""")
     s.write_map("""
       pupils: {store: db, table: students_old, find: [{email: email}, {id: id}]}
       marks: {store: db, find: {of_id: pupils.id}}""")
+
+
+@case("sqlite")
+def a_repeated_request_changes_nothing(s):
+    create_students(s)
     for _ in range(2):
         s.subject("erase", "email=a@s", "--yes")
     s.drover("rollback", "1", "--yes")
     assert (len(s.rows("students_old")), len(s.rows("marks"))) == (3, 2)
+
+
+@case("sqlite")
+def an_archived_person_leads_to_their_live_rows(s):
+    create_students(s)
+    for _ in range(2):  # earlier requests, of which the first is undone, must not change the result
+        s.subject("erase", "email=a@s", "--yes")
+    s.drover("rollback", "1", "--yes")
     purge(s, "students_old", "id < 3")
     s.sql("INSERT INTO students_old VALUES (2, 'new@s');")
     s.subject("erase", "email=a@s", "email=b@s", "--yes")
@@ -647,6 +712,8 @@ def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
         assert shown == ([0, 1] if is_theirs else [1, 2]), (way, created, shown)
 
 
+# ---- maps and lists of people ----
+
 @case("sqlite")
 def a_wrong_map_is_refused_with_its_line(s):
     s.sql("CREATE TABLE t (id int PRIMARY KEY, email text); CREATE TABLE u (id int PRIMARY KEY);")
@@ -667,10 +734,14 @@ def a_wrong_map_is_refused_with_its_line(s):
     assert not pathlib.Path(s.data, "certificates").exists()
 
 
-@case("sqlite")
-def a_list_is_read_as_saved_and_no_message_shows_a_value(s):
+def create_listed(s):
     s.sql("CREATE TABLE listed (id int PRIMARY KEY, email text); INSERT INTO listed VALUES (1, 'a@x'), (2, 'b@x');")
     s.write_map("\n  listed: {store: db, find: [{email: email}, {id: id}]}")
+
+
+@case("sqlite")
+def a_list_is_read_as_a_spreadsheet_saves_it(s):
+    create_listed(s)
     people = pathlib.Path(s.data + ".csv")
     for text, words in (("email\na@x\n\nb@x\nemail\n", ()), (" a@x \r\nb@x", ("--identity", "email")),
                         ("Email Address\na@x\nb@x\n", ()),
@@ -678,10 +749,21 @@ def a_list_is_read_as_saved_and_no_message_shows_a_value(s):
         people.write_text(text)
         found = s.find("--people-from", str(people), *words)
         assert (found["people"], found["found"]) == (2, 2), text
+
+
+@case("sqlite")
+def the_message_for_a_wrong_list_shows_no_value(s):
+    create_listed(s)
+    people = pathlib.Path(s.data + ".csv")
     for text in ("", "email\n", "secret@x\n", "id,email\n1,secret@x,y\n", "id\n1.2E+15\n", "id\n1.0\n",
                  'email\n"secret@x\n', "id,x\n,1\n"):
         people.write_text(text)
         assert "secret" not in s.subject("find", "--people-from", str(people), code=INPUT), text
+
+
+@case("sqlite")
+def the_message_for_a_wrong_request_shows_no_value(s):
+    create_listed(s)
     for words, code in (((), USAGE), (("secret@x",), USAGE), (("phone=secret",), INPUT), (("email=",), INPUT),
                         (("email=secret@x", "--note", "for Secret@x"), INPUT)):
         assert "secret" not in s.subject("erase", *words, "--yes", code=code).lower(), words
