@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: core quick tsan threads=src/engine/queue/db/committer.c */
-/* The promises of queue/ about putting, leasing and finishing. */
+/* The promises of queue/ about putting, leasing and finishing. test_queue_order.c has the order
+ * of leasing. */
 #include <sys/resource.h>
 
 #include "base/sanitizer.h"
@@ -10,10 +11,8 @@
 
 /* --- putting ---------------------------------------------------------------------------------- */
 
-static void what_was_put_reads_back_whole(void **state)
+static int64_t put_detailed_plan(struct rig *r)
 {
-    (void)state;
-    struct rig *r = make_rig();
     r->put.priority = 7;
     r->put.archive_days = 30;
     r->put.summary_json = "{\"steps\":2}";
@@ -21,8 +20,14 @@ static void what_was_put_reads_back_whole(void **state)
     add(r, "s2", 2)->wait_for = 1;
     r->step[1].kind = DR_STEP_VERIFY;
     r->step[0].rollback_wait_for = 2;
-    int64_t id = put(r);
-    struct dr_op op = op_of(r, id);
+    return put(r);
+}
+
+static void an_operation_reads_back_as_it_was_put(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_op op = op_of(r, put_detailed_plan(r));
     assert_has(op.group, "tenant.drop-acme-");
     assert_string_equal(op.kind, "tenant.drop");
     assert_string_equal(op.target, "acme");
@@ -36,6 +41,14 @@ static void what_was_put_reads_back_whole(void **state)
     assert_int_equal(op.items_estimated, 10); /* only what erases */
     assert_int_equal(op.stage, 1);
     assert_true(op.created_at > 0 && op.started_at == 0 && op.ended_at == 0);
+    free_rig(r);
+}
+
+static void a_step_reads_back_as_it_was_put(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    int64_t id = put_detailed_plan(r);
     struct dr_step s = step_of(r, id, 2);
     assert_int_equal(s.op_id, id);
     assert_int_equal(s.kind, DR_STEP_VERIFY);
@@ -43,6 +56,14 @@ static void what_was_put_reads_back_whole(void **state)
     assert_int_equal(step_of(r, id, 1).rollback_wait_for_id, s.id);
     assert_int_equal(step_of(r, id, 1).priority, 3);
     assert_string_equal(s.node, "s2");
+    free_rig(r);
+}
+
+static void the_texts_read_back_as_they_were_put(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    int64_t id = put_detailed_plan(r);
     char *request = NULL;
     char *summary = NULL;
     char *tuning = NULL;
@@ -52,6 +73,16 @@ static void what_was_put_reads_back_whole(void **state)
     assert_null(tuning);
     dr_free(request);
     dr_free(summary);
+    free_rig(r);
+}
+
+static void an_operation_that_was_not_put_is_not_found(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    int64_t id = put_detailed_plan(r);
+    struct dr_op op;
+    char *request = NULL;
     assert_int_equal(dr_queue_texts(r->q, id + 1, &request, NULL, NULL, &r->err), DR_NOT_FOUND);
     assert_int_equal(dr_queue_op(r->q, id + 1, &op, &r->err), DR_NOT_FOUND);
     free_rig(r);
@@ -243,6 +274,16 @@ static void the_view_of_steps_has_the_required_columns(void **state)
                    " b.rollback_query='the undo' AND a.status='processed' AND b.status='created'"
                    " AND a.duration=5 AND a.operation_group LIKE 'tenant.drop-acme-%'"),
         1);
+    free_rig(r);
+}
+
+static void the_view_of_steps_names_every_status(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    add_many(r, 2, "s1", 1);
+    r->step[1].wait_for = 1;
+    (void)put(r);
     for (int s = 0; s < DR_S_COUNT; s++) {
         char sql[160];
         (void)snprintf(sql, sizeof sql, "UPDATE steps SET status=%d WHERE wait_for_id<>0", s);
@@ -256,227 +297,9 @@ static void the_view_of_steps_has_the_required_columns(void **state)
     free_rig(r);
 }
 
-/* --- the order of leasing --------------------------------------------------------------------- */
-
-static void operations_go_by_priority_then_age_and_steps_by_priority_then_id(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    add_many(r, 3, "s1", 1);
-    r->step[2].priority = 5;
-    int64_t old = put(r);
-    add_many(r, 1, "s1", 1);
-    int64_t young = put(r);
-    r->put.priority = 9;
-    add_many(r, 1, "s1", 1);
-    int64_t urgent = put(r);
-    r->put.priority = -1;
-    add_many(r, 1, "s1", 1);
-    int64_t idle = put(r);
-    run_step(r, urgent, 1, DR_OUT_DONE);
-    run_step(r, old, 3, DR_OUT_DONE);
-    run_step(r, old, 1, DR_OUT_DONE);
-    OK(r, dr_queue_tune(r->q, idle, "{}", 3, "bob@host", &r->err));
-    run_step(r, idle, 1, DR_OUT_DONE);
-    run_step(r, old, 2, DR_OUT_DONE);
-    run_step(r, young, 1, DR_OUT_DONE);
-    expect_no_lease(r);
-    free_rig(r);
-}
-
-static void a_stage_opens_when_all_lower_ones_are_processed(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    struct dr_lease a;
-    struct dr_lease b;
-    add(r, "s2", 4)->priority = 99;
-    add_many(r, 2, "s1", 1);
-    int64_t id = put(r);
-    assert_int_equal(op_of(r, id).stage, 1);
-    assert_int_equal(step_of(r, id, 1).waits_for_stage, 1);
-    lease_step(r, id, 2, &a);
-    lease_step(r, id, 3, &b);
-    expect_no_lease(r);
-    finish(r, &a, DR_OUT_DONE);
-    expect_no_lease(r);
-    finish(r, &b, DR_OUT_RETRY); /* waiting keeps the stage open too */
-    expect_no_lease(r);
-    assert_int_equal(sweep_late(r), 1);
-    run_step(r, id, 3, DR_OUT_DONE);
-    assert_int_equal(op_of(r, id).stage, 4);
-    assert_string_equal(step_of(r, id, 1).waits_because, "");
-    assert_int_equal(step_of(r, id, 1).waits_for_stage, -1);
-    run_step(r, id, 1, DR_OUT_DONE);
-    expect_op(r, id, DR_O_DONE);
-    free_rig(r);
-}
-
-static void a_step_waits_for_the_one_it_names(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    struct dr_lease l;
-    add_many(r, 4, "s1", 1);
-    r->step[1].wait_for = 1;
-    r->step[2].wait_for = 1;
-    r->step[3].wait_for = 3;
-    int64_t id = put(r);
-    lease_step(r, id, 1, &l);
-    expect_no_lease(r);
-    assert_int_equal(step_of(r, id, 2).waits_for_step, step_of(r, id, 1).id);
-    expect_step(r, id, 1, DR_S_LEASED);
-    finish(r, &l, DR_OUT_RELEASE);
-    run_step(r, id, 1, DR_OUT_DONE);
-    run_step(r, id, 2, DR_OUT_DONE);
-    lease_step(r, id, 3, &l);
-    expect_no_lease(r);
-    finish(r, &l, DR_OUT_DONE);
-    run_step(r, id, 4, DR_OUT_DONE);
-    free_rig(r);
-}
-
-static void a_node_takes_no_more_steps_than_its_limit(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    struct dr_lease a;
-    struct dr_lease b;
-    struct dr_lease c;
-    r->rules.per_node_default = 1;
-    add_many(r, 3, "s1", 1);
-    add_many(r, 3, "s2", 1);
-    int64_t first = put(r);
-    add_many(r, 2, "s1", 1);
-    int64_t second = put(r);
-    lease_step(r, first, 1, &a);
-    lease_step(r, first, 4, &b);
-    expect_no_lease(r); /* the second operation uses the same node of the same store */
-    r->put.store_url = "sqlite:/other";
-    add_many(r, 1, "s1", 1);
-    int64_t elsewhere = put(r);
-    lease_step(r, elsewhere, 1, &c);
-    finish(r, &c, DR_OUT_DONE);
-    finish(r, &a, DR_OUT_RELEASE);
-    OK(r, dr_queue_tune(r->q, first, "{\"per_node\":2}", 0, "bob@host", &r->err));
-    lease_step(r, first, 1, &a);
-    lease_step(r, first, 2, &c);
-    finish(r, &b, DR_OUT_DONE);
-    lease_step(r, first, 5, &b);
-    finish(r, &a, DR_OUT_DONE);
-    finish(r, &b, DR_OUT_DONE);
-    finish(r, &c, DR_OUT_DONE);
-    assert_int_equal(run_all(r), 4);
-    expect_op(r, second, DR_O_DONE);
-    free_rig(r);
-}
-
-static void per_node_of_the_tuning_at_put_counts(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    struct dr_lease l[3];
-    r->rules.per_node_default = 1;
-    r->put.tuning_json = "{\"per_node\":2}";
-    add_many(r, 4, "s1", 1);
-    int64_t id = put(r);
-    lease_step(r, id, 1, &l[0]);
-    lease_step(r, id, 2, &l[1]);
-    expect_no_lease(r);
-    finish(r, &l[0], DR_OUT_DONE);
-    finish(r, &l[1], DR_OUT_DONE);
-    /* Several tiny steps in one call count once. */
-    r->rules.per_node_default = 1;
-    OK(r, dr_queue_tune(r->q, id, "{\"per_node\":1}", 0, "bob@host", &r->err));
-    uint32_t count = 0;
-    OK(r, dr_queue_lease(r->q, &r->rules, l, 3, &count, &r->err));
-    assert_int_equal(count, 2);
-    finish(r, &l[0], DR_OUT_DONE);
-    finish(r, &l[1], DR_OUT_DONE);
-    expect_op(r, id, DR_O_DONE);
-    free_rig(r);
-}
-
-static void lanes_limit_the_steps_of_an_operation_over_all_nodes(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    struct dr_lease a;
-    struct dr_lease b;
-    r->put.tuning_json = "{\"per_node\":2,\"lanes\":1}";
-    add_many(r, 2, "s1", 1);
-    add_many(r, 2, "s2", 1);
-    int64_t id = put(r);
-    lease_step(r, id, 1, &a);
-    expect_no_lease(r); /* s2 is free, but the operation has its one step */
-    r->put.tuning_json = NULL;
-    add_many(r, 1, "s2", 1);
-    int64_t other = put(r);
-    lease_step(r, other, 1, &b); /* the limit is not the node's */
-    finish(r, &b, DR_OUT_DONE);
-    finish(r, &a, DR_OUT_RELEASE);
-    lease_step(r, id, 1, &a);
-    expect_no_lease(r);
-    OK(r, dr_queue_tune(r->q, id, "{\"per_node\":2,\"lanes\":2}", 0, "bob@host", &r->err));
-    lease_step(r, id, 2, &b);
-    expect_no_lease(r);
-    finish(r, &a, DR_OUT_DONE);
-    finish(r, &b, DR_OUT_DONE);
-    /* One call that may take several steps gets no more either. */
-    struct dr_lease l[3];
-    uint32_t count = 0;
-    OK(r, dr_queue_tune(r->q, id, "{\"per_node\":2,\"lanes\":1}", 0, "bob@host", &r->err));
-    OK(r, dr_queue_lease(r->q, &r->rules, l, 3, &count, &r->err));
-    assert_int_equal(count, 1);
-    finish(r, &l[0], DR_OUT_DONE);
-    OK(r, dr_queue_tune(r->q, id, "{\"per_node\":2}", 0, "bob@host", &r->err));
-    assert_int_equal(run_all(r), 1);
-    expect_op(r, id, DR_O_DONE);
-    free_rig(r);
-}
-
-static bool start_only_on(void *arg, int64_t op_id, const char *store_url, const char *node)
-{
-    assert_true(op_id > 0);
-    assert_string_equal(store_url, "sqlite:/data");
-    return strcmp(node, arg) == 0;
-}
-
-static void the_owner_may_hold_back_a_node(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    char node[] = "s2";
-    r->rules.may_start = start_only_on;
-    r->rules.may_start_arg = node;
-    add_many(r, 2, "s1", 1);
-    add_many(r, 1, "s2", 1);
-    int64_t id = put(r);
-    run_step(r, id, 3, DR_OUT_DONE);
-    expect_no_lease(r);
-    node[1] = '1';
-    assert_int_equal(run_all(r), 2);
-    free_rig(r);
-}
-
-static void many_blocked_operations_do_not_starve_the_next(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    for (int i = 0; i < 70; i++) {
-        add(r, "s1", 1);
-        add(r, "s1", 2);
-        int64_t id = put(r);
-        run_step(r, id, 1, DR_OUT_QUARANTINE);
-    }
-    add_many(r, 1, "s1", 1);
-    run_step(r, put(r), 1, DR_OUT_DONE);
-    free_rig(r);
-}
-
 /* --- leases and their ends -------------------------------------------------------------------- */
 
-static void a_lease_carries_everything_and_a_save_comes_back(void **state)
+static void a_lease_has_all_that_its_worker_needs(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
@@ -497,13 +320,32 @@ static void a_lease_carries_everything_and_a_save_comes_back(void **state)
     assert_true(l.until > dr_mono_now());
     assert_true(op_of(r, id).started_at > 0);
     assert_string_equal(step_of(r, id, 1).lease_owner, "host:1:1");
-    l.checkpoint = (struct dr_checkpoint){.done = 4,
-                                          .archive_bytes = 99,
-                                          .archive_frames = 3,
-                                          .pass = 2,
-                                          .cursor = dr_memdup("a\0b", 3),
-                                          .cursor_len = 3};
-    OK(r, dr_queue_save(r->q, &l, LEASE_MS, true, &r->err));
+    finish(r, &l, DR_OUT_DONE);
+    free_rig(r);
+}
+
+/* Puts one step, leases it and saves its first progress. Returns the operation. */
+static int64_t lease_and_save(struct rig *r, struct dr_lease *l)
+{
+    add_many(r, 1, "s1", 1);
+    int64_t id = put(r);
+    lease_step(r, id, 1, l);
+    l->checkpoint = (struct dr_checkpoint){.done = 4,
+                                           .archive_bytes = 99,
+                                           .archive_frames = 3,
+                                           .pass = 2,
+                                           .cursor = dr_memdup("a\0b", 3),
+                                           .cursor_len = 3};
+    OK(r, dr_queue_save(r->q, l, LEASE_MS, true, &r->err));
+    return id;
+}
+
+static void saved_progress_shows_in_the_operation_and_its_segments(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_lease l;
+    int64_t id = lease_and_save(r, &l);
     assert_int_equal(op_of(r, id).items_done, 4);
     assert_true(op_of(r, id).progress_at > 0);
     struct dr_queue_segment segment = {0};
@@ -511,6 +353,16 @@ static void a_lease_carries_everything_and_a_save_comes_back(void **state)
     OK(r, dr_queue_segments(r->q, id, l.step_id - 1, &segment, 1, &segments, &r->err));
     assert_int_equal(segment.bytes, 99);
     assert_int_equal(segment.frames, 3);
+    finish(r, &l, DR_OUT_DONE);
+    free_rig(r);
+}
+
+static void the_next_lease_goes_on_from_the_last_save(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_lease l;
+    int64_t id = lease_and_save(r, &l);
     l.checkpoint.done = 6;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, false, &r->err));
     OK(r, dr_queue_flush(r->q, &r->err));
@@ -723,15 +575,14 @@ static void an_operation_says_when_it_started_and_ended(void **state)
     free_rig(r);
 }
 
-static void operations_list_newest_first_and_steps_by_status(void **state)
+static void operations_are_listed_newest_first(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
     int64_t id[3];
     struct dr_op *op = calloc(3, sizeof *op);
-    struct dr_step *s = calloc(4, sizeof *s);
     uint32_t count = 0;
-    assert_true(op != NULL && s != NULL);
+    assert_non_null(op);
     for (int i = 0; i < 3; i++) {
         add_many(r, 4, "s1", 1);
         id[i] = put(r);
@@ -742,19 +593,33 @@ static void operations_list_newest_first_and_steps_by_status(void **state)
     OK(r, dr_queue_ops(r->q, id[1], op, 3, &count, &r->err));
     assert_int_equal(count, 1);
     assert_int_equal(op[0].id, id[0]);
-    run_step(r, id[0], 1, DR_OUT_DONE);
-    run_step(r, id[0], 2, DR_OUT_QUARANTINE);
-    run_step(r, id[0], 3, DR_OUT_RETRY);
+    free(op);
+    free_rig(r);
+}
+
+static void steps_are_listed_by_status(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_step *s = calloc(4, sizeof *s);
+    uint32_t count = 0;
+    assert_non_null(s);
+    add_many(r, 4, "s1", 1);
+    int64_t id = put(r);
+    add_many(r, 4, "s1", 1);
+    (void)put(r); /* its steps must not be listed */
+    run_step(r, id, 1, DR_OUT_DONE);
+    run_step(r, id, 2, DR_OUT_QUARANTINE);
+    run_step(r, id, 3, DR_OUT_RETRY);
     for (int status = 0; status <= DR_S_COUNT; status++) {
-        OK(r, dr_queue_steps(r->q, id[0], (enum dr_step_status)status, 0, s, 4, &count, &r->err));
+        OK(r, dr_queue_steps(r->q, id, (enum dr_step_status)status, 0, s, 4, &count, &r->err));
         bool is_there = status == DR_S_PROCESSED || status == DR_S_FAILED ||
                         status == DR_S_WAITING || status == DR_S_CREATED;
         assert_int_equal(count, status == DR_S_COUNT ? 4 : is_there);
         assert_true(count != 1 || (int)s[0].status == status);
     }
-    OK(r, dr_queue_steps(r->q, id[0], DR_S_COUNT, s[1].id, s, 4, &count, &r->err));
+    OK(r, dr_queue_steps(r->q, id, DR_S_COUNT, s[1].id, s, 4, &count, &r->err));
     assert_int_equal(count, 2);
-    free(op);
     free(s);
     free_rig(r);
 }
@@ -763,21 +628,19 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hundred_thousand_steps_are_put_in_flat_memory),
-        cmocka_unit_test(what_was_put_reads_back_whole),
+        cmocka_unit_test(an_operation_reads_back_as_it_was_put),
+        cmocka_unit_test(a_step_reads_back_as_it_was_put),
+        cmocka_unit_test(the_texts_read_back_as_they_were_put),
+        cmocka_unit_test(an_operation_that_was_not_put_is_not_found),
         cmocka_unit_test(a_plan_that_breaks_off_leaves_nothing),
         cmocka_unit_test(plans_that_cannot_work_are_refused_whole),
         cmocka_unit_test(an_irreversible_plan_may_lack_undo_and_cannot_roll_back),
         cmocka_unit_test(the_same_key_gives_the_same_operation),
         cmocka_unit_test(the_view_of_steps_has_the_required_columns),
-        cmocka_unit_test(operations_go_by_priority_then_age_and_steps_by_priority_then_id),
-        cmocka_unit_test(a_stage_opens_when_all_lower_ones_are_processed),
-        cmocka_unit_test(a_step_waits_for_the_one_it_names),
-        cmocka_unit_test(a_node_takes_no_more_steps_than_its_limit),
-        cmocka_unit_test(per_node_of_the_tuning_at_put_counts),
-        cmocka_unit_test(lanes_limit_the_steps_of_an_operation_over_all_nodes),
-        cmocka_unit_test(the_owner_may_hold_back_a_node),
-        cmocka_unit_test(many_blocked_operations_do_not_starve_the_next),
-        cmocka_unit_test(a_lease_carries_everything_and_a_save_comes_back),
+        cmocka_unit_test(the_view_of_steps_names_every_status),
+        cmocka_unit_test(a_lease_has_all_that_its_worker_needs),
+        cmocka_unit_test(saved_progress_shows_in_the_operation_and_its_segments),
+        cmocka_unit_test(the_next_lease_goes_on_from_the_last_save),
         cmocka_unit_test(a_retry_waits_for_its_time_and_counts_the_try),
         cmocka_unit_test(an_unknown_outcome_is_probed_before_anything_else_at_its_time),
         cmocka_unit_test(an_old_token_changes_nothing),
@@ -785,7 +648,8 @@ int main(void)
         cmocka_unit_test(a_save_prolongs_the_lease),
         cmocka_unit_test(a_new_owner_does_not_trust_the_leases_of_the_old),
         cmocka_unit_test(an_operation_says_when_it_started_and_ended),
-        cmocka_unit_test(operations_list_newest_first_and_steps_by_status),
+        cmocka_unit_test(operations_are_listed_newest_first),
+        cmocka_unit_test(steps_are_listed_by_status),
     };
     return cmocka_run_group_tests_name("queue", tests, NULL, NULL);
 }

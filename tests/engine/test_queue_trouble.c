@@ -85,7 +85,7 @@ static void a_queue_that_a_newer_version_upgrades_gives_no_more_steps(void **sta
     free_rig(r);
 }
 
-static void an_older_queue_is_brought_up_and_its_work_goes_on(void **state)
+static void an_older_queue_is_upgraded_and_its_work_goes_on(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
@@ -203,6 +203,17 @@ static pid_t start_owner(struct rig *r)
     return pid;
 }
 
+static void the_owner_knows_that_it_owns_the_folder(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    char holder[256] = "";
+    assert_true(dr_queue_is_owned(r->q, holder, sizeof holder));
+    assert_string_equal(holder, "this process");
+    OK(r, dr_queue_own(r->q, &r->err)); /* twice is fine */
+    free_rig(r);
+}
+
 static void there_is_one_owner_and_its_death_frees_the_folder(void **state)
 {
     (void)state;
@@ -211,13 +222,13 @@ static void there_is_one_owner_and_its_death_frees_the_folder(void **state)
     char part[32];
     add_many(r, 2, "s1", 1);
     int64_t id = put(r);
-    assert_true(dr_queue_is_owned(r->q, holder, sizeof holder));
-    assert_string_equal(holder, "this process");
-    OK(r, dr_queue_own(r->q, &r->err)); /* twice is fine */
+    OK(r, dr_queue_own(r->q, &r->err)); /* owned twice, and still freed by one close */
     dr_queue_close(r->q);
     r->q = NULL;
     pid_t pid = start_owner(r);
     (void)snprintf(part, sizeof part, "pid %ld on ", (long)pid);
+
+    /* While the owner lives, another process is told who that is. */
     OK(r, dr_queue_open(r->dir, true, &r->q, &r->err));
     assert_true(dr_queue_is_owned(r->q, holder, sizeof holder));
     assert_has(holder, part);
@@ -227,6 +238,8 @@ static void there_is_one_owner_and_its_death_frees_the_folder(void **state)
     expect_step(r, id, 1, DR_S_LEASED); /* reading works, and so does steering */
     desired_state(r, id, DR_DESIRED_PAUSE);
     desired_state(r, id, DR_DESIRED_RUN);
+
+    /* After its death, the next owner takes its lease back. */
     assert_int_equal(kill(pid, SIGKILL), 0);
     assert_int_equal(waitpid(pid, NULL, 0), pid);
     assert_false(dr_queue_is_owned(r->q, holder, sizeof holder));
@@ -250,6 +263,8 @@ static void a_posted_failure_shows_at_the_next_call(void **state)
     int64_t id = put(r);
     lease_step(r, id, 1, &a);
     lease_step(r, id, 2, &b);
+
+    /* A posted save fails. The flush says so, and so does the next call with that lease. */
     a.checkpoint.done = 5;
     dr_fault_arm("queue.commit.before=full");
     OK(r, dr_queue_save(r->q, &a, LEASE_MS, false, &r->err));
@@ -262,11 +277,15 @@ static void a_posted_failure_shows_at_the_next_call(void **state)
     assert_int_equal(dr_queue_finish(r->q, &a, &f, true, &r->err), DR_FULL);
     expect_step(r, id, 1, DR_S_LEASED);
     OK(r, dr_queue_renew(r->q, &a, LEASE_MS, &r->err));
+
+    /* The same for a posted finish. */
     dr_fault_arm("queue.commit.before=error");
     OK(r, dr_queue_finish(r->q, &a, &f, false, &r->err));
     assert_int_equal(dr_queue_flush(r->q, &r->err), DR_IO);
     dr_fault_arm(NULL);
     assert_int_equal(dr_queue_renew(r->q, &a, LEASE_MS, &r->err), DR_IO);
+
+    /* Neither failure has cost a lease or its progress. */
     finish(r, &a, DR_OUT_DONE);
     finish(r, &b, DR_OUT_DONE);
     expect_op(r, id, DR_O_DONE);
@@ -312,7 +331,7 @@ static void *put_and_fail(void *arg)
 }
 
 /* While the first commit is held up the others gather behind it into one group. */
-static void one_that_fails_takes_nobody_of_its_group_along(void **state)
+static void a_failed_write_does_not_fail_the_others_of_its_commit(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
@@ -343,43 +362,44 @@ static void one_that_fails_takes_nobody_of_its_group_along(void **state)
     free_rig(r);
 }
 
-/* A whole life: put, lease, save, finish, stop, run, roll back. Gives the first failure. */
+enum { LIFE_ROUNDS = 6 };
+
+/* Saves, renews and finishes the lease of this round. Saves and finishes take turns in being
+ * posted. Round 4 also asks for a rollback. */
+static enum dr_code use_lease(struct rig *r, struct dr_lease *l, int round, struct dr_err *err)
+{
+    static const enum dr_outcome outcomes[LIFE_ROUNDS] = {DR_OUT_DONE, DR_OUT_RETRY, DR_OUT_UNKNOWN,
+                                                          DR_OUT_DONE, DR_OUT_DONE,  DR_OUT_DONE};
+    const struct dr_finish f = {.outcome = outcomes[round]};
+    if (round == 4) {
+        DR_TRY(dr_queue_set_desired_state(r->q, l->op_id, DR_DESIRED_ROLLBACK, "bob", "why", err));
+    }
+    l->checkpoint.done = 2;
+    DR_TRY(dr_queue_save(r->q, l, LEASE_MS, round % 2 == 0, err));
+    DR_TRY(dr_queue_renew(r->q, l, LEASE_MS, err));
+    return dr_queue_finish(r->q, l, &f, round % 2 == 1, err);
+}
+
+/* A whole life: put, lease, save, finish, roll back. Returns the first failure. */
 static enum dr_code live(struct rig *r, int64_t *op, struct dr_err *err)
 {
-    struct dr_lease l = {0};
-    struct dr_finish f = {.outcome = DR_OUT_DONE};
-    uint32_t count = 0;
-    uint64_t moved = 0;
     r->at = 0;
-    enum dr_code rc = dr_queue_put(r->q, &r->put, next_step, r, op, err);
-    for (int i = 0; rc == DR_OK && i < 6; i++) {
-        f.outcome = i == 1 ? DR_OUT_RETRY : i == 2 ? DR_OUT_UNKNOWN : DR_OUT_DONE;
-        rc = dr_queue_lease(r->q, &r->rules, &l, 1, &count, err);
-        if (rc != DR_OK || count == 0) {
+    DR_TRY(dr_queue_put(r->q, &r->put, next_step, r, op, err));
+    for (int round = 0; round < LIFE_ROUNDS; round++) {
+        struct dr_lease l = {0};
+        uint32_t count = 0;
+        uint64_t moved = 0;
+        DR_TRY(dr_queue_lease(r->q, &r->rules, &l, 1, &count, err));
+        if (count == 0) {
             break;
         }
-        if (i == 4) {
-            rc = dr_queue_set_desired_state(r->q, *op, DR_DESIRED_ROLLBACK, "bob", "why", err);
-        }
-        l.checkpoint.done = 2;
-        if (rc == DR_OK) {
-            rc = dr_queue_save(r->q, &l, LEASE_MS, i % 2 == 0, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_queue_renew(r->q, &l, LEASE_MS, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_queue_finish(r->q, &l, &f, i % 2 == 1, err);
-        }
+        const enum dr_code used = use_lease(r, &l, round, err);
         dr_lease_fini(&l);
-        if (rc == DR_OK) {
-            rc = dr_queue_flush(r->q, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_queue_sweep(r->q, &moved, err);
-        }
+        DR_TRY(used);
+        DR_TRY(dr_queue_flush(r->q, err));
+        DR_TRY(dr_queue_sweep(r->q, &moved, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* After any failure: the queue opens, what was put is whole, and it can be brought to an end. */
@@ -527,6 +547,16 @@ static void *work(void *arg)
     return NULL;
 }
 
+/* A refusal is right only when all steps are done. */
+static void pause_and_resume_often(struct rig *r, struct dr_queue *other, int64_t id)
+{
+    for (int i = 0; i < 20; i++) {
+        enum dr_desired_state w = i % 2 == 0 ? DR_DESIRED_PAUSE : DR_DESIRED_RUN;
+        enum dr_code rc = dr_queue_set_desired_state(other, id, w, "bob", "", &r->err);
+        assert_true(rc == DR_OK || (rc == DR_REFUSED && op_of(r, id).status == DR_O_DONE));
+    }
+}
+
 static void eight_threads_do_every_step_exactly_once(void **state)
 {
     (void)state;
@@ -544,12 +574,7 @@ static void eight_threads_do_every_step_exactly_once(void **state)
     for (int i = 0; i < THREADS; i++) {
         assert_int_equal(pthread_create(&c->thread[i], NULL, work, c), 0);
     }
-    /* Meanwhile a second handle steers. Running again is refused only when all is done. */
-    for (int i = 0; i < 20; i++) {
-        enum dr_desired_state w = i % 2 == 0 ? DR_DESIRED_PAUSE : DR_DESIRED_RUN;
-        enum dr_code rc = dr_queue_set_desired_state(other, id, w, "bob", "", &c->r->err);
-        assert_true(rc == DR_OK || (rc == DR_REFUSED && op_of(c->r, id).status == DR_O_DONE));
-    }
+    pause_and_resume_often(c->r, other, id);
     for (int i = 0; i < THREADS; i++) {
         assert_int_equal(pthread_join(c->thread[i], NULL), 0);
     }
@@ -636,10 +661,11 @@ static void any_bytes_come_back_as_they_were(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_owner_knows_that_it_owns_the_folder),
         cmocka_unit_test(there_is_one_owner_and_its_death_frees_the_folder),
         cmocka_unit_test(a_newer_queue_is_refused_and_left_alone),
         cmocka_unit_test(a_queue_that_a_newer_version_upgrades_gives_no_more_steps),
-        cmocka_unit_test(an_older_queue_is_brought_up_and_its_work_goes_on),
+        cmocka_unit_test(an_older_queue_is_upgraded_and_its_work_goes_on),
         cmocka_unit_test(a_foreign_database_is_refused_and_left_alone),
         cmocka_unit_test(a_file_of_garbage_is_refused_and_left_alone),
         cmocka_unit_test(a_missing_folder_is_made_only_when_it_may_be_missing),
@@ -649,7 +675,7 @@ int main(void)
         cmocka_unit_test(a_lease_has_the_whole_url_of_its_store),
         cmocka_unit_test(a_posted_failure_shows_at_the_next_call),
         cmocka_unit_test(closing_writes_what_was_posted),
-        cmocka_unit_test(one_that_fails_takes_nobody_of_its_group_along),
+        cmocka_unit_test(a_failed_write_does_not_fail_the_others_of_its_commit),
         cmocka_unit_test(eight_threads_do_every_step_exactly_once),
         cmocka_unit_test(handles_put_side_by_side_without_mixing_steps),
         cmocka_unit_test(any_bytes_come_back_as_they_were),

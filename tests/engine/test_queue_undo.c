@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: core quick */
-/* The promises of queue/ about wishes, rollback and quarantine. */
+/* The promises of queue/ about desired states, rollback and quarantine. */
 #include "engine/queue_help.h"
 
 #include "engine/queue/outcome.h"
 
-/* --- every wish in every state ---------------------------------------------------------------- */
+/* --- every desired state in every status------------------------------------------------------ */
 
 struct scene {
     struct rig *r;
@@ -96,7 +96,8 @@ static void make_undo_blocked(struct scene *s)
     run_step(s->r, s->op, 1, DR_OUT_DONE);
 }
 
-/* What each wish leads to: a status, or "!" for a refusal, and the command that it must name. */
+/* What each desired state leads to: a status, or "!" for a refusal, and the command that it must
+ * name. */
 static const struct row {
     void (*make)(struct scene *s);
     const char *status, *run, *pause, *stop, *rollback;
@@ -145,7 +146,7 @@ static void check_one_desired_state(const struct row *row, enum dr_desired_state
     free_rig(s.r);
 }
 
-static void every_wish_in_every_state_moves_or_says_why_not(void **state)
+static void every_desired_state_is_followed_or_refused_with_advice(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -154,10 +155,25 @@ static void every_wish_in_every_state_moves_or_says_why_not(void **state)
         check_one_desired_state(&rows[i], DR_DESIRED_STOP, rows[i].stop);
         check_one_desired_state(&rows[i], DR_DESIRED_ROLLBACK, rows[i].rollback);
     }
+}
+
+static void an_unknown_operation_cannot_be_steered(void **state)
+{
+    (void)state;
     struct rig *r = make_rig();
     assert_int_equal(dr_queue_set_desired_state(r->q, 5, DR_DESIRED_RUN, "bob", "", &r->err),
                      DR_NOT_FOUND);
     assert_has(r->err.msg, "5");
+    bool can = true;
+    OK(r, dr_queue_can_move(r->q, 5, &can, &r->err));
+    assert_false(can);
+    free_rig(r);
+}
+
+static void an_approval_cannot_be_taken_back(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
     assert_int_equal(
@@ -165,9 +181,6 @@ static void every_wish_in_every_state_moves_or_says_why_not(void **state)
         DR_INTERNAL);
     assert_int_equal(op_of(r, id).desired_state, DR_DESIRED_RUN);
     assert_int_equal(run_all(r), 1);
-    bool can = true;
-    OK(r, dr_queue_can_move(r->q, 5, &can, &r->err));
-    assert_false(can);
     expect_idle(r, true);
     free_rig(r);
 }
@@ -253,10 +266,15 @@ static void a_lease_lost_while_stopping_is_cancelled_and_probed_when_run_again(v
     assert_true(s.held.needs_probe);
     finish(s.r, &s.held, DR_OUT_DONE);
     free_rig(s.r);
-    s = (struct scene){.r = make_rig()};
+}
+
+static void a_step_whose_process_dies_while_stopping_is_cancelled(void **state)
+{
+    (void)state;
+    struct scene s = {.r = make_rig()};
     make_stopping(&s);
     dr_lease_fini(&s.held);
-    reopen_queue(s.r); /* the same when the whole process is gone */
+    reopen_queue(s.r);
     expect_step(s.r, s.op, 1, DR_S_CANCELLED);
     expect_op(s.r, s.op, DR_O_STOPPED);
     free_rig(s.r);
@@ -331,7 +349,7 @@ static void undo_waits_for_the_step_it_names(void **state)
     free_rig(r);
 }
 
-static void nothing_is_undone_beneath_a_step_that_still_runs_forward(void **state)
+static void no_stage_is_undone_while_a_later_one_still_runs_forward(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
@@ -349,9 +367,17 @@ static void nothing_is_undone_beneath_a_step_that_still_runs_forward(void **stat
     run_step(r, id, 2, DR_OUT_DONE);
     run_step(r, id, 1, DR_OUT_DONE);
     expect_op(r, id, DR_O_ROLLED_BACK);
+    free_rig(r);
+}
+
+static void undo_waits_for_the_step_it_names_while_that_still_runs_forward(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_lease l;
     add_many(r, 2, "s1", 1);
     r->step[0].rollback_wait_for = 2;
-    id = put(r);
+    int64_t id = put(r);
     run_step(r, id, 1, DR_OUT_DONE);
     lease_step(r, id, 2, &l);
     desired_state(r, id, DR_DESIRED_ROLLBACK);
@@ -404,10 +430,26 @@ static void a_stopped_operation_rolls_back_what_it_did(void **state)
     free_rig(s.r);
 }
 
-static void a_step_held_when_rollback_is_wished_is_undone_whatever_its_outcome(void **state)
+/* A lease ends with an enum dr_outcome from its worker, or in one of these ways. */
+enum { LEASE_RUNS_OUT = DR_OUT_QUARANTINE + 1, PROCESS_DIES, ENDING_COUNT };
+
+static void end_held_lease(struct scene *s, int ending)
+{
+    if (ending == LEASE_RUNS_OUT) {
+        dr_lease_fini(&s->held);
+        assert_int_equal(sweep_late(s->r), 1);
+    } else if (ending == PROCESS_DIES) {
+        dr_lease_fini(&s->held);
+        reopen_queue(s->r);
+    } else {
+        finish(s->r, &s->held, (enum dr_outcome)ending);
+    }
+}
+
+static void a_step_held_when_a_rollback_begins_is_undone_whatever_its_outcome(void **state)
 {
     (void)state;
-    for (int o = DR_OUT_DONE; o <= DR_OUT_QUARANTINE + 2; o++) {
+    for (int ending = DR_OUT_DONE; ending < ENDING_COUNT; ending++) {
         struct scene s = {.r = make_rig()};
         struct dr_lease l;
         make_queued(&s);
@@ -419,17 +461,10 @@ static void a_step_held_when_rollback_is_wished_is_undone_whatever_its_outcome(v
         expect_step(s.r, s.op, 2, DR_S_CANCELLED);
         expect_op(s.r, s.op, DR_O_ROLLING_BACK);
         s.held.checkpoint.done = 3;
-        if (o <= DR_OUT_QUARANTINE) {
-            finish(s.r, &s.held, (enum dr_outcome)o);
-        } else { /* its time runs out; its process dies */
+        if (ending >= LEASE_RUNS_OUT) { /* no finish will store the progress */
             OK(s.r, dr_queue_save(s.r->q, &s.held, LEASE_MS, true, &s.r->err));
-            dr_lease_fini(&s.held);
-            if (o == DR_OUT_QUARANTINE + 1) {
-                assert_int_equal(sweep_late(s.r), 1);
-            } else {
-                reopen_queue(s.r);
-            }
         }
+        end_held_lease(&s, ending);
         expect_step(s.r, s.op, 1, DR_S_UNDOING);
         expect_counts_agree(s.r);
         lease_step(s.r, s.op, 1, &l);
@@ -446,7 +481,7 @@ static void a_step_held_when_rollback_is_wished_is_undone_whatever_its_outcome(v
 static void a_rollback_paused_with_a_step_still_running_forward_forgets_nothing(void **state)
 {
     (void)state;
-    for (int o = DR_OUT_DONE; o <= DR_OUT_QUARANTINE + 2; o++) {
+    for (int ending = DR_OUT_DONE; ending < ENDING_COUNT; ending++) {
         struct scene s = {.r = make_rig()};
         struct dr_lease l;
         make_queued(&s);
@@ -456,16 +491,7 @@ static void a_rollback_paused_with_a_step_still_running_forward_forgets_nothing(
         lease_step(s.r, s.op, 1, &l);
         finish(s.r, &l, DR_OUT_DONE);
         desired_state(s.r, s.op, DR_DESIRED_PAUSE);
-        if (o <= DR_OUT_QUARANTINE) {
-            finish(s.r, &s.held, (enum dr_outcome)o);
-        } else {
-            dr_lease_fini(&s.held);
-            if (o == DR_OUT_QUARANTINE + 1) {
-                assert_int_equal(sweep_late(s.r), 1);
-            } else {
-                reopen_queue(s.r);
-            }
-        }
+        end_held_lease(&s, ending);
         expect_op(s.r, s.op, DR_O_PAUSED);
         assert_int_equal(op_of(s.r, s.op).ended_at, 0);
         desired_state(s.r, s.op, DR_DESIRED_RUN);
@@ -477,10 +503,9 @@ static void a_rollback_paused_with_a_step_still_running_forward_forgets_nothing(
     }
 }
 
-static void undo_keeps_its_progress_and_sums_are_exact(void **state)
+/* Two steps have erased ten items each, and the undo of the second was released half way. */
+static int64_t undo_in_part(struct rig *r)
 {
-    (void)state;
-    struct rig *r = make_rig();
     struct dr_lease l;
     add_many(r, 2, "s1", 1);
     int64_t id = put(r);
@@ -496,12 +521,31 @@ static void undo_keeps_its_progress_and_sums_are_exact(void **state)
     l.checkpoint.undo_position = 3;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, true, &r->err));
     finish(r, &l, DR_OUT_RELEASE);
+    return id;
+}
+
+static void undo_keeps_its_progress(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_lease l;
+    int64_t id = undo_in_part(r);
     expect_step(r, id, 2, DR_S_UNDOING);
     lease_step(r, id, 2, &l);
     assert_int_equal(l.checkpoint.undone, 4);
     assert_int_equal(l.checkpoint.conflicts, 1);
     assert_int_equal(l.checkpoint.undo_position, 3);
-    finish(r, &l, DR_OUT_RETRY);
+    finish(r, &l, DR_OUT_DONE);
+    free_rig(r);
+}
+
+static void the_sums_of_an_undo_are_exact_after_retries(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_lease l;
+    int64_t id = undo_in_part(r);
+    run_step(r, id, 2, DR_OUT_RETRY);
     run_step(r, id, 1, DR_OUT_UNKNOWN);
     assert_int_equal(sweep_late(r), 1);
     lease_step(r, id, 1, &l); /* unknown goes first */
@@ -541,21 +585,27 @@ static void an_undo_cut_off_by_a_crash_goes_on_as_undo(void **state)
 
 /* --- quarantine ------------------------------------------------------------------------------- */
 
-static void a_quarantined_step_blocks_what_needs_it_and_says_so(void **state)
+/* Steps 1 and 4 are in quarantine, and 3 is done. Step 2 waits for 1, and 5 for their stage. */
+static int64_t quarantine_two_steps(struct rig *r)
 {
-    (void)state;
-    struct rig *r = make_rig();
-    uint64_t count = 9;
     add_many(r, 4, "s1", 1);
     r->step[1].wait_for = 1;
     add(r, "s1", 4);
     int64_t id = put(r);
     run_step(r, id, 1, DR_OUT_QUARANTINE);
-    assert_string_equal(step_of(r, id, 1).last_error, "it broke");
     expect_op(r, id, DR_O_RUNNING); /* the others go on */
     run_step(r, id, 3, DR_OUT_DONE);
     run_step(r, id, 4, DR_OUT_UNKNOWN);
     run_step(r, id, 4, DR_OUT_QUARANTINE);
+    return id;
+}
+
+static void a_quarantined_step_blocks_what_needs_it_and_says_so(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    int64_t id = quarantine_two_steps(r);
+    assert_string_equal(step_of(r, id, 1).last_error, "it broke");
     assert_int_equal(step_of(r, id, 4).tries, 1);
     expect_no_lease(r);
     expect_op(r, id, DR_O_BLOCKED);
@@ -566,8 +616,17 @@ static void a_quarantined_step_blocks_what_needs_it_and_says_so(void **state)
     assert_int_equal(step_of(r, id, 5).waits_for_stage, 1);
     assert_has(step_of(r, id, 2).waits_because, "quarantine");
     assert_has(step_of(r, id, 5).waits_because, "quarantine");
+    free_rig(r);
+}
+
+static void a_retry_takes_one_step_or_all_out_of_quarantine(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    uint64_t count = 9;
+    int64_t id = quarantine_two_steps(r);
     OK(r, dr_queue_retry(r->q, id, step_of(r, id, 3).id, NULL, "bob@host", &count, &r->err));
-    assert_int_equal(count, 0); /* that one is well */
+    assert_int_equal(count, 0); /* it is not in quarantine */
     OK(r, dr_queue_retry(r->q, id, step_of(r, id, 4).id, NULL, "bob@host", &count, &r->err));
     assert_int_equal(count, 1);
     assert_int_equal(step_of(r, id, 4).tries, 0); /* a person has looked: it starts anew */
@@ -581,7 +640,7 @@ static void a_quarantined_step_blocks_what_needs_it_and_says_so(void **state)
     free_rig(r);
 }
 
-static void redriving_a_stopped_operation_does_not_make_it_done(void **state)
+static void a_retry_does_not_make_a_stopped_operation_done(void **state)
 {
     (void)state;
     struct scene s = {.r = make_rig()};
@@ -600,28 +659,34 @@ static void redriving_a_stopped_operation_does_not_make_it_done(void **state)
 }
 
 /* A table is renamed, held, dropped: until the drop begins the rename can be undone. */
-static void an_irreversible_plan_can_be_undone_until_a_step_without_undo_begins(void **state)
+static int64_t put_rename_and_drop(struct rig *r)
 {
-    (void)state;
-    struct rig *r = make_rig();
     r->put.is_irreversible = true;
     add(r, "s1", 1)->rollback_query = "ALTER TABLE held RENAME TO t";
     add(r, "s1", 2)->rollback_query = NULL;
-    int64_t id = put(r);
+    return put(r);
+}
+
+static void an_irreversible_plan_can_be_undone_before_its_step_without_undo(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    int64_t id = put_rename_and_drop(r);
     refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "irreversible"); /* nothing was done */
     run_step(r, id, 1, DR_OUT_DONE);
     desired_state(r, id, DR_DESIRED_ROLLBACK);
     assert_int_equal(run_all(r), 1);
     assert_string_equal(dr_op_status_name(op_of(r, id).status), "rolled back");
     free_rig(r);
+}
 
-    r = make_rig();
-    r->put.is_irreversible = true;
-    add(r, "s1", 1)->rollback_query = "ALTER TABLE held RENAME TO t";
-    add(r, "s1", 2)->rollback_query = NULL;
-    id = put(r);
-    run_step(r, id, 1, DR_OUT_DONE);
+static void a_plan_cannot_be_undone_once_a_step_without_undo_is_leased(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
     struct dr_lease l;
+    int64_t id = put_rename_and_drop(r);
+    run_step(r, id, 1, DR_OUT_DONE);
     lease_step(r, id, 2, &l);
     refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "irreversible"); /* it may be done by now */
     finish(r, &l, DR_OUT_DONE);
@@ -632,23 +697,30 @@ static void an_irreversible_plan_can_be_undone_until_a_step_without_undo_begins(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_irreversible_plan_can_be_undone_until_a_step_without_undo_begins),
-        cmocka_unit_test(every_wish_in_every_state_moves_or_says_why_not),
+        cmocka_unit_test(an_irreversible_plan_can_be_undone_before_its_step_without_undo),
+        cmocka_unit_test(a_plan_cannot_be_undone_once_a_step_without_undo_is_leased),
+        cmocka_unit_test(every_desired_state_is_followed_or_refused_with_advice),
+        cmocka_unit_test(an_unknown_operation_cannot_be_steered),
+        cmocka_unit_test(an_approval_cannot_be_taken_back),
         cmocka_unit_test(a_paused_operation_leases_nothing_until_it_runs_again),
         cmocka_unit_test(the_last_step_done_while_pausing_ends_the_operation),
         cmocka_unit_test(a_step_held_while_stopping_ends_as_its_outcome_says),
         cmocka_unit_test(a_lease_lost_while_stopping_is_cancelled_and_probed_when_run_again),
+        cmocka_unit_test(a_step_whose_process_dies_while_stopping_is_cancelled),
         cmocka_unit_test(undo_goes_backwards_by_stage_and_id),
         cmocka_unit_test(undo_waits_for_the_step_it_names),
-        cmocka_unit_test(nothing_is_undone_beneath_a_step_that_still_runs_forward),
+        cmocka_unit_test(no_stage_is_undone_while_a_later_one_still_runs_forward),
+        cmocka_unit_test(undo_waits_for_the_step_it_names_while_that_still_runs_forward),
         cmocka_unit_test(only_what_was_touched_is_undone),
         cmocka_unit_test(a_stopped_operation_rolls_back_what_it_did),
-        cmocka_unit_test(a_step_held_when_rollback_is_wished_is_undone_whatever_its_outcome),
+        cmocka_unit_test(a_step_held_when_a_rollback_begins_is_undone_whatever_its_outcome),
         cmocka_unit_test(a_rollback_paused_with_a_step_still_running_forward_forgets_nothing),
-        cmocka_unit_test(undo_keeps_its_progress_and_sums_are_exact),
+        cmocka_unit_test(undo_keeps_its_progress),
+        cmocka_unit_test(the_sums_of_an_undo_are_exact_after_retries),
         cmocka_unit_test(an_undo_cut_off_by_a_crash_goes_on_as_undo),
         cmocka_unit_test(a_quarantined_step_blocks_what_needs_it_and_says_so),
-        cmocka_unit_test(redriving_a_stopped_operation_does_not_make_it_done),
+        cmocka_unit_test(a_retry_takes_one_step_or_all_out_of_quarantine),
+        cmocka_unit_test(a_retry_does_not_make_a_stopped_operation_done),
     };
     return cmocka_run_group_tests_name("queue_undo", tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # labels: long whole-build builds=test_queue_rounds builds=test_queue_trouble builds=test_queue_sim builds=test_queue
-# labels: builds=test_queue_keep builds=test_queue_rollback builds=test_queue_undo
+# labels: builds=test_queue_order builds=test_queue_keep builds=test_queue_rollback builds=test_queue_undo
 """The queue in PostgreSQL: its unit tests, lost commits, standbys, refusals, and `drover state migrate`.
 
 test_shared_state.py BUILD [--long] [NAME...]. The kinds name the state's server.
@@ -128,7 +128,7 @@ def history_costs_no_more_requests_and_hides_no_damage(site):
 
 @case("postgres", long=(POOL,))
 def the_unit_tests_of_the_queue_pass(site):
-    names = "_rounds _trouble _sim".split() + ["", "_keep", "_rollback", "_undo"] * IS_LONG
+    names = "_rounds _trouble _sim".split() + ["", "_order", "_keep", "_rollback", "_undo"] * IS_LONG
     for name in names:
         done = subprocess.run([f"{BUILD}/test_queue{name}"], capture_output=True, text=True, check=False,
                               env=dict(os.environ, DROVER_TEST_STATE=site.state.url,
