@@ -4,12 +4,7 @@
  * their messages, failures their statuses; tokens, gzip, limits and an orderly end. */
 #include "api/api_help.h"
 
-#include <grpc/byte_buffer.h>
-#include <grpc/byte_buffer_reader.h>
 #include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
-#include <grpc/slice.h>
-#include <grpc/support/time.h>
 
 #include <api_proto/collections.pb-c.h>
 #include <api_proto/drover_sharding.pb-c.h>
@@ -17,15 +12,8 @@
 #include <api_proto/qdrant.pb-c.h>
 
 #include "api/fake_cluster.h"
+#include "api/grpc_client.h"
 #include "api/grpc_private.h"
-#include "support/names.h"
-
-/* TSan cannot see that a call orders this thread and the server's. */
-static void meet_fake(void)
-{
-    (void)pthread_mutex_lock(&fake.mutex);
-    (void)pthread_mutex_unlock(&fake.mutex);
-}
 
 static struct bench *start(bool with_tokens)
 {
@@ -47,168 +35,11 @@ static void end(struct bench *b)
     fake_reset();
 }
 
-/* --- a client ------------------------------------------------------------------------------------
- */
-
-struct result {
-    int status;
-    char text[512];
-    uint8_t *data; /* free() */
-    size_t bytes;
-};
-
-static const char *authority; /* sent in place of the server's address; NULL: that address */
-
-static grpc_channel *open_channel(const struct bench *b, bool is_gzip)
-{
-    char target[64];
-    grpc_arg arg = {.type = GRPC_ARG_INTEGER, .key = "grpc.default_compression_algorithm"};
-    arg.value.integer = GRPC_COMPRESS_GZIP;
-    const grpc_channel_args args = {.num_args = is_gzip ? 1 : 0, .args = &arg};
-    (void)snprintf(target, sizeof target, "127.0.0.1:%u", (unsigned)dr_api_grpc_port(b->api));
-    grpc_channel_credentials *plain = grpc_insecure_credentials_create();
-    grpc_channel *channel = grpc_channel_create(target, plain, &args);
-    grpc_channel_credentials_release(plain);
-    return channel;
-}
-
-static void take_answer(grpc_byte_buffer *answer, struct result *r)
-{
-    grpc_byte_buffer_reader reader;
-    if (answer == NULL) {
-        return;
-    }
-    assert_int_equal(grpc_byte_buffer_reader_init(&reader, answer), 1);
-    grpc_slice all = grpc_byte_buffer_reader_readall(&reader);
-    r->bytes = GRPC_SLICE_LENGTH(all);
-    r->data = malloc(r->bytes + 1);
-    assert_non_null(r->data);
-    memcpy(r->data, GRPC_SLICE_START_PTR(all), r->bytes);
-    grpc_slice_unref(all);
-    grpc_byte_buffer_reader_destroy(&reader);
-    grpc_byte_buffer_destroy(answer);
-}
-
-/* One call with raw bytes; data NULL sends no message at all. */
-static struct result send_bytes(const struct bench *b, const char *path, const char *token,
-                                const uint8_t *data, size_t bytes, bool is_gzip)
-{
-    struct result r = {0};
-    grpc_op op[6];
-    size_t count = 0;
-    grpc_status_code status = GRPC_STATUS_UNKNOWN;
-    grpc_byte_buffer *answer = NULL;
-    grpc_metadata_array head;
-    grpc_metadata_array tail;
-    grpc_metadata key = {.key = grpc_slice_from_static_string("api-key")};
-    grpc_completion_queue *queue = grpc_completion_queue_create_for_next(NULL);
-    grpc_channel *channel = open_channel(b, is_gzip);
-    grpc_slice method = grpc_slice_from_copied_string(path);
-    gpr_timespec until =
-        gpr_time_add(gpr_now(GPR_CLOCK_REALTIME), gpr_time_from_seconds(20, GPR_TIMESPAN));
-    const grpc_slice host = grpc_slice_from_static_string(authority != NULL ? authority : "");
-    grpc_call *call =
-        grpc_channel_create_call(channel, NULL, GRPC_PROPAGATE_DEFAULTS, queue, method,
-                                 authority != NULL ? &host : NULL, until, NULL);
-    grpc_slice body = grpc_slice_from_copied_buffer((const char *)data, data != NULL ? bytes : 0);
-    grpc_byte_buffer *message = grpc_raw_byte_buffer_create(&body, 1);
-    grpc_slice details = grpc_empty_slice();
-    grpc_slice_unref(body);
-    grpc_metadata_array_init(&head);
-    grpc_metadata_array_init(&tail);
-    memset(op, 0, sizeof op);
-    key.value = grpc_slice_from_copied_string(token != NULL ? token : "");
-    op[count].op = GRPC_OP_SEND_INITIAL_METADATA;
-    op[count].data.send_initial_metadata.count = token != NULL ? 1 : 0;
-    op[count++].data.send_initial_metadata.metadata = &key;
-    if (data != NULL) {
-        op[count].op = GRPC_OP_SEND_MESSAGE;
-        op[count++].data.send_message.send_message = message;
-    }
-    op[count++].op = GRPC_OP_SEND_CLOSE_FROM_CLIENT;
-    op[count].op = GRPC_OP_RECV_INITIAL_METADATA;
-    op[count++].data.recv_initial_metadata.recv_initial_metadata = &head;
-    op[count].op = GRPC_OP_RECV_MESSAGE;
-    op[count++].data.recv_message.recv_message = &answer;
-    op[count].op = GRPC_OP_RECV_STATUS_ON_CLIENT;
-    op[count].data.recv_status_on_client.trailing_metadata = &tail;
-    op[count].data.recv_status_on_client.status = &status;
-    op[count++].data.recv_status_on_client.status_details = &details;
-    meet_fake();
-    assert_int_equal(grpc_call_start_batch(call, op, count, &r, NULL), GRPC_CALL_OK);
-    grpc_event e = grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_REALTIME), NULL);
-    meet_fake();
-    assert_true(e.tag == &r);
-    take_answer(answer, &r);
-    r.status = (int)status;
-    size_t length = GRPC_SLICE_LENGTH(details);
-    length = length < sizeof r.text ? length : sizeof r.text - 1;
-    memcpy(r.text, GRPC_SLICE_START_PTR(details), length);
-    grpc_slice_unref(details);
-    grpc_slice_unref(key.value);
-    grpc_slice_unref(method);
-    grpc_metadata_array_destroy(&head);
-    grpc_metadata_array_destroy(&tail);
-    grpc_byte_buffer_destroy(message);
-    grpc_call_unref(call);
-    grpc_channel_destroy(channel);
-    grpc_completion_queue_shutdown(queue);
-    while (grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_REALTIME), NULL).type !=
-           GRPC_QUEUE_SHUTDOWN) {
-    }
-    grpc_completion_queue_destroy(queue);
-    return r;
-}
-
-static struct result send_message(const struct bench *b, const char *path, const char *token,
-                                  const ProtobufCMessage *m, bool is_gzip)
-{
-    size_t bytes = protobuf_c_message_get_packed_size(m);
-    uint8_t *data = malloc(bytes + 1);
-    assert_non_null(data);
-    assert_int_equal(protobuf_c_message_pack(m, data), bytes);
-    struct result r = send_bytes(b, path, token, data, bytes, is_gzip);
-    free(data);
-    return r;
-}
-
-/* A call that must succeed; the answer is for protobuf_c_message_free_unpacked. */
-static ProtobufCMessage *good(const struct bench *b, const char *path, const ProtobufCMessage *m,
-                              const ProtobufCMessageDescriptor *answer)
-{
-    struct result r = send_message(b, path, NULL, m, false);
-    if (r.status != 0) {
-        print_error("%s: %d %s\n", path, r.status, r.text);
-    }
-    assert_int_equal(r.status, 0);
-    ProtobufCMessage *out = protobuf_c_message_unpack(answer, NULL, r.bytes, r.data);
-    assert_non_null(out);
-    free(r.data);
-    return out;
-}
-
-static void bad(const struct bench *b, const char *path, const char *token,
-                const ProtobufCMessage *m, int status, const char *text)
-{
-    struct result r = send_message(b, path, token, m, false);
-    if (r.status != status || !text_begins(r.text, text)) {
-        print_error("%s: wanted %d %s, got %d %s\n", path, status, text, r.status, r.text);
-        fail();
-    }
-    free(r.data);
-}
-
 static char c_name[] = "c";
 
-static void release(void *m)
-{
-    protobuf_c_message_free_unpacked(m, NULL);
-}
+/* --- collections ------------------------------------------------------------------------------ */
 
-/* --- collections ---------------------------------------------------------------------------------
- */
-
-static void a_collection_is_created_with_what_was_said(void **state)
+static void a_collection_is_created_with_the_settings_of_its_message(void **state)
 {
     struct bench *b = start(false);
     Qdrant__CreateCollection m = QDRANT__CREATE_COLLECTION__INIT;
@@ -239,17 +70,19 @@ static void a_collection_is_created_with_what_was_said(void **state)
                 "{\"shard_number\":3,\"sharding_method\":\"custom\",\"vectors\":{\"distance\":"
                 "\"Cosine\",\"size\":4}}");
     assert_int_equal(fake.timeout_ms, 5000);
+
+    /* The same checks as in REST. */
     m.shard_number = 0;
-    bad(b, "/qdrant.Collections/Create", NULL, &m.base, 3,
+    bad(b, "/qdrant.Collections/Create", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Validation error in body: [shard_number: value 0");
     m.shard_number = 1;
     m.collection_name = NULL;
-    bad(b, "/qdrant.Collections/Create", NULL, &m.base, 3,
+    bad(b, "/qdrant.Collections/Create", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Validation error in body: [collection_name");
     end(b);
 }
 
-static void information_comes_back_in_messages(void **state)
+static void the_settings_of_a_collection_come_back(void **state)
 {
     struct bench *b = start(false);
     Qdrant__GetCollectionInfoRequest m = QDRANT__GET_COLLECTION_INFO_REQUEST__INIT;
@@ -271,7 +104,13 @@ static void information_comes_back_in_messages(void **state)
     assert_int_equal(p->vectors_config->params->size, 4);
     assert_int_equal(p->vectors_config->params->distance, QDRANT__DISTANCE__Dot);
     release(r);
+    end(b);
+}
 
+static void the_shards_of_a_collection_come_back(void **state)
+{
+    (void)state;
+    struct bench *b = start(false);
     Qdrant__CollectionClusterInfoRequest info = QDRANT__COLLECTION_CLUSTER_INFO_REQUEST__INIT;
     info.collection_name = c_name;
     fake_answers(
@@ -289,7 +128,13 @@ static void information_comes_back_in_messages(void **state)
     assert_int_equal(s->remote_shards[0]->state, QDRANT__REPLICA_STATE__ReshardingScaleDown);
     assert_true(s->shard_transfers[0]->sync);
     release(s);
+    end(b);
+}
 
+static void shard_keys_come_back_with_their_types(void **state)
+{
+    (void)state;
+    struct bench *b = start(false);
     Qdrant__ListShardKeysRequest keys = QDRANT__LIST_SHARD_KEYS_REQUEST__INIT;
     keys.collection_name = c_name;
     fake_answers("{\"shard_keys\":[{\"key\":\"12\"},{\"key\":12}]}");
@@ -303,7 +148,7 @@ static void information_comes_back_in_messages(void **state)
     end(b);
 }
 
-static void shard_keys_and_cluster_operations_are_asked_for(void **state)
+static void only_a_valid_shard_key_reaches_the_cluster(void **state)
 {
     struct bench *b = start(false);
     Qdrant__ShardKey key = QDRANT__SHARD_KEY__INIT;
@@ -312,7 +157,7 @@ static void shard_keys_and_cluster_operations_are_asked_for(void **state)
     uint64_t placement[] = {1, 2};
     (void)state;
     m.collection_name = c_name;
-    bad(b, "/qdrant.Collections/CreateShardKey", NULL, &m.base, 3,
+    bad(b, "/qdrant.Collections/CreateShardKey", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Validation error in body: [request: empty request]");
     key.key_case = QDRANT__SHARD_KEY__KEY_NUMBER;
     key.number = 7;
@@ -328,9 +173,15 @@ static void shard_keys_and_cluster_operations_are_asked_for(void **state)
                 "{\"initial_state\":\"Partial\",\"placement\":[1,2],\"shard_key\":7}");
 
     key.number = UINT64_MAX; /* not the keyword of these digits, either */
-    bad(b, "/qdrant.Collections/CreateShardKey", NULL, &m.base, 3,
+    bad(b, "/qdrant.Collections/CreateShardKey", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Format error in body: shard_key");
+    end(b);
+}
 
+static void the_move_of_a_shard_reaches_the_cluster(void **state)
+{
+    (void)state;
+    struct bench *b = start(false);
     Qdrant__MoveShard move = QDRANT__MOVE_SHARD__INIT;
     Qdrant__UpdateCollectionClusterSetupRequest u =
         QDRANT__UPDATE_COLLECTION_CLUSTER_SETUP_REQUEST__INIT;
@@ -357,12 +208,14 @@ static void the_promotion_has_a_call_of_its_own(void **state)
     m.collection_name = c_name;
     fake_answers("{\"promoted\":true,\"default_shard_key\":\"default\",\"shards\":3,"
                  "\"shard_number_means\":\"shards per key\"}");
-    bad(b, "/drover.Sharding/PromoteToCustomSharding", OPERATOR, &m.base, 7, "Forbidden: ");
-    bad(b, "/drover.Sharding/PromoteToCustomSharding", NULL, &m.base, 16, "*api-key");
+    bad(b, "/drover.Sharding/PromoteToCustomSharding", OPERATOR, &m.base,
+        GRPC_STATUS_PERMISSION_DENIED, "Forbidden: ");
+    bad(b, "/drover.Sharding/PromoteToCustomSharding", NULL, &m.base, GRPC_STATUS_UNAUTHENTICATED,
+        "*api-key");
     assert_int_equal(fake.calls, 0);
     struct result r =
         send_message(b, "/drover.Sharding/PromoteToCustomSharding", ADMIN, &m.base, false);
-    assert_int_equal(r.status, 0);
+    assert_int_equal(r.status, GRPC_STATUS_OK);
     assert_fake("dr_cluster_promote", "c", "{}");
     assert_string_equal(fake.who, "grpc:admin-4");
     Drover__PromoteToCustomShardingResponse *p = (void *)protobuf_c_message_unpack(
@@ -375,53 +228,82 @@ static void the_promotion_has_a_call_of_its_own(void **state)
     end(b);
 }
 
-/* --- points --------------------------------------------------------------------------------------
- */
+/* --- points ----------------------------------------------------------------------------------- */
 
-static void points_and_payloads_survive_the_way_in(void **state)
+/* A point with the largest id, the vector [0.5, -1] and the payload {"f": ["té"]}. */
+struct sample_point {
+    Qdrant__PointStruct point;
+    Qdrant__PointId id;
+    float data[2];
+    Qdrant__DenseVector dense;
+    Qdrant__Vector vector;
+    Qdrant__Vectors vectors;
+    Qdrant__Value leaf, *leaves[1], list_value;
+    Qdrant__ListValue list;
+    Qdrant__PointStruct__PayloadEntry entry, *entries[1];
+};
+
+static void add_vector(struct sample_point *p)
 {
-    static char keyword[] = "k";
+    p->data[0] = 0.5f;
+    p->data[1] = -1;
+    qdrant__dense_vector__init(&p->dense);
+    p->dense.n_data = 2;
+    p->dense.data = p->data;
+    qdrant__vector__init(&p->vector);
+    p->vector.vector_case = QDRANT__VECTOR__VECTOR_DENSE;
+    p->vector.dense = &p->dense;
+    qdrant__vectors__init(&p->vectors);
+    p->vectors.vectors_options_case = QDRANT__VECTORS__VECTORS_OPTIONS_VECTOR;
+    p->vectors.vector = &p->vector;
+    p->point.vectors = &p->vectors;
+}
+
+static void add_payload(struct sample_point *p)
+{
     static char field[] = "f";
     static char text[] = "t\xC3\xA9";
+    qdrant__value__init(&p->leaf);
+    p->leaf.kind_case = QDRANT__VALUE__KIND_STRING_VALUE;
+    p->leaf.string_value = text;
+    p->leaves[0] = &p->leaf;
+    qdrant__list_value__init(&p->list);
+    p->list.n_values = 1;
+    p->list.values = p->leaves;
+    qdrant__value__init(&p->list_value);
+    p->list_value.kind_case = QDRANT__VALUE__KIND_LIST_VALUE;
+    p->list_value.list_value = &p->list;
+    qdrant__point_struct__payload_entry__init(&p->entry);
+    p->entry.key = field;
+    p->entry.value = &p->list_value;
+    p->entries[0] = &p->entry;
+    p->point.n_payload = 1;
+    p->point.payload = p->entries;
+}
+
+static void sample_point_init(struct sample_point *p)
+{
+    qdrant__point_struct__init(&p->point);
+    qdrant__point_id__init(&p->id);
+    p->id.point_id_options_case = QDRANT__POINT_ID__POINT_ID_OPTIONS_NUM;
+    p->id.num = UINT64_MAX;
+    p->point.id = &p->id;
+    add_vector(p);
+    add_payload(p);
+}
+
+static void a_point_reaches_the_cluster_whole(void **state)
+{
+    (void)state;
+    static char keyword[] = "k";
     struct bench *b = start(false);
-    float data[] = {0.5f, -1};
-    Qdrant__DenseVector dense = QDRANT__DENSE_VECTOR__INIT;
-    Qdrant__Vector vector = QDRANT__VECTOR__INIT;
-    Qdrant__Vectors vectors = QDRANT__VECTORS__INIT;
-    Qdrant__Value leaf = QDRANT__VALUE__INIT;
-    Qdrant__Value list_value = QDRANT__VALUE__INIT;
-    Qdrant__ListValue list = QDRANT__LIST_VALUE__INIT;
-    Qdrant__PointStruct__PayloadEntry entry = QDRANT__POINT_STRUCT__PAYLOAD_ENTRY__INIT;
-    Qdrant__PointId id = QDRANT__POINT_ID__INIT;
-    Qdrant__PointStruct point = QDRANT__POINT_STRUCT__INIT;
+    struct sample_point sample;
+    Qdrant__PointStruct *points[] = {&sample.point};
     Qdrant__ShardKey key = QDRANT__SHARD_KEY__INIT;
+    Qdrant__ShardKey *keys[] = {&key};
     Qdrant__ShardKeySelector selector = QDRANT__SHARD_KEY_SELECTOR__INIT;
     Qdrant__UpsertPoints m = QDRANT__UPSERT_POINTS__INIT;
-    Qdrant__Value *leaves[] = {&leaf};
-    Qdrant__PointStruct__PayloadEntry *entries[] = {&entry};
-    Qdrant__PointStruct *points[] = {&point};
-    Qdrant__ShardKey *keys[] = {&key};
-    (void)state;
-    dense.n_data = 2;
-    dense.data = data;
-    vector.vector_case = QDRANT__VECTOR__VECTOR_DENSE;
-    vector.dense = &dense;
-    vectors.vectors_options_case = QDRANT__VECTORS__VECTORS_OPTIONS_VECTOR;
-    vectors.vector = &vector;
-    leaf.kind_case = QDRANT__VALUE__KIND_STRING_VALUE;
-    leaf.string_value = text;
-    list.n_values = 1;
-    list.values = leaves;
-    list_value.kind_case = QDRANT__VALUE__KIND_LIST_VALUE;
-    list_value.list_value = &list;
-    entry.key = field;
-    entry.value = &list_value;
-    id.point_id_options_case = QDRANT__POINT_ID__POINT_ID_OPTIONS_NUM;
-    id.num = UINT64_MAX;
-    point.id = &id;
-    point.n_payload = 1;
-    point.payload = entries;
-    point.vectors = &vectors;
+    sample_point_init(&sample);
     key.key_case = QDRANT__SHARD_KEY__KEY_KEYWORD;
     key.keyword = keyword;
     selector.n_shard_keys = 1;
@@ -439,8 +321,23 @@ static void points_and_payloads_survive_the_way_in(void **state)
     assert_fake("dr_points_upsert", "c",
                 "{\"points\":[{\"id\":\"18446744073709551615\",\"payload\":{\"f\":[\"t\xC3\xA9\"]},"
                 "\"vector\":[0.5,-1.0]}],\"shard_key\":[\"k\"]}");
-    data[0] = (float)(0.0 / 0.0);
-    bad(b, "/qdrant.Points/Upsert", NULL, &m.base, 3, "Format error in body: ");
+    end(b);
+}
+
+static void a_vector_that_is_not_a_number_is_refused(void **state)
+{
+    (void)state;
+    struct bench *b = start(false);
+    struct sample_point sample;
+    Qdrant__PointStruct *points[] = {&sample.point};
+    Qdrant__UpsertPoints m = QDRANT__UPSERT_POINTS__INIT;
+    sample_point_init(&sample);
+    sample.data[0] = (float)(0.0 / 0.0);
+    m.collection_name = c_name;
+    m.n_points = 1;
+    m.points = points;
+    bad(b, "/qdrant.Points/Upsert", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
+        "Format error in body: ");
     end(b);
 }
 
@@ -479,7 +376,13 @@ static void points_come_back_whole(void **state)
     assert_string_equal(named->key, "v");
     assert_int_equal(named->value->sparse->indices[0], 1);
     release(r);
+    end(b);
+}
 
+static void a_scroll_has_a_next_offset_until_its_last_page(void **state)
+{
+    (void)state;
+    struct bench *b = start(false);
     Qdrant__ScrollPoints scroll = QDRANT__SCROLL_POINTS__INIT;
     scroll.collection_name = c_name;
     scroll.has_limit = 1;
@@ -495,7 +398,13 @@ static void points_come_back_whole(void **state)
                      &qdrant__scroll_response__descriptor);
     assert_null(s->next_page_offset);
     release(s);
+    end(b);
+}
 
+static void the_count_of_points_comes_back(void **state)
+{
+    (void)state;
+    struct bench *b = start(false);
     Qdrant__CountPoints count = QDRANT__COUNT_POINTS__INIT;
     count.collection_name = c_name;
     fake_answers("{\"count\":42}");
@@ -506,7 +415,7 @@ static void points_come_back_whole(void **state)
     end(b);
 }
 
-static void filters_are_refused_and_never_ignored(void **state)
+static void points_are_deleted_by_id_but_never_by_a_filter(void **state)
 {
     uint8_t condition[] = {0x0a, 0x00};
     ProtobufCBinaryData must = {.len = sizeof condition, .data = condition};
@@ -524,9 +433,10 @@ static void filters_are_refused_and_never_ignored(void **state)
     selector.filter = &filter;
     filter.n_must = 1;
     filter.must = &must;
-    bad(b, "/qdrant.Points/Delete", NULL, &m.base, 3, "Validation error in body: [filter");
+    bad(b, "/qdrant.Points/Delete", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
+        "Validation error in body: [filter");
     filter.n_must = 0; /* it would select everything */
-    bad(b, "/qdrant.Points/Delete", NULL, &m.base, 3, "");
+    bad(b, "/qdrant.Points/Delete", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT, "");
     assert_int_equal(fake.calls, 0);
     id.point_id_options_case = QDRANT__POINT_ID__POINT_ID_OPTIONS_NUM;
     id.num = 3;
@@ -541,18 +451,23 @@ static void filters_are_refused_and_never_ignored(void **state)
     end(b);
 }
 
-/* --- the door ------------------------------------------------------------------------------------
- */
+/* --- the door --------------------------------------------------------------------------------- */
 
-static void classes_become_their_codes(void **state)
+static void each_class_of_failure_has_its_status(void **state)
 {
     static const struct {
         enum dr_cluster_class class;
         int status;
     } codes[] = {
-        {DR_CLASS_BAD_INPUT, 3}, {DR_CLASS_BAD_REQUEST, 3}, {DR_CLASS_EXISTS, 6},
-        {DR_CLASS_NOT_FOUND, 5}, {DR_CLASS_FORBIDDEN, 7},   {DR_CLASS_STANDALONE, 12},
-        {DR_CLASS_TIMEOUT, 4},   {DR_CLASS_SERVICE, 13},    {DR_CLASS_UNAVAILABLE, 14},
+        {DR_CLASS_BAD_INPUT, GRPC_STATUS_INVALID_ARGUMENT},
+        {DR_CLASS_BAD_REQUEST, GRPC_STATUS_INVALID_ARGUMENT},
+        {DR_CLASS_EXISTS, GRPC_STATUS_ALREADY_EXISTS},
+        {DR_CLASS_NOT_FOUND, GRPC_STATUS_NOT_FOUND},
+        {DR_CLASS_FORBIDDEN, GRPC_STATUS_PERMISSION_DENIED},
+        {DR_CLASS_STANDALONE, GRPC_STATUS_UNIMPLEMENTED},
+        {DR_CLASS_TIMEOUT, GRPC_STATUS_DEADLINE_EXCEEDED},
+        {DR_CLASS_SERVICE, GRPC_STATUS_INTERNAL},
+        {DR_CLASS_UNAVAILABLE, GRPC_STATUS_UNAVAILABLE},
     };
     struct bench *b = start(false);
     Qdrant__ListCollectionsRequest m = QDRANT__LIST_COLLECTIONS_REQUEST__INIT;
@@ -561,24 +476,34 @@ static void classes_become_their_codes(void **state)
         fake_fails(codes[i].class, "the reason");
         bad(b, "/qdrant.Collections/List", NULL, &m.base, codes[i].status, "the reason");
     }
-    bad(b, "/qdrant.Collections/Nothing", NULL, &m.base, 12, "*/qdrant.Collections/Nothing");
+    bad(b, "/qdrant.Collections/Nothing", NULL, &m.base, GRPC_STATUS_UNIMPLEMENTED,
+        "*/qdrant.Collections/Nothing");
     end(b);
 }
 
-static void tokens_are_asked_for_and_the_health_check_is_open(void **state)
+static void a_call_needs_a_token_with_its_role(void **state)
 {
     struct bench *b = start(true);
     Qdrant__ListCollectionsRequest m = QDRANT__LIST_COLLECTIONS_REQUEST__INIT;
-    Qdrant__HealthCheckRequest health = QDRANT__HEALTH_CHECK_REQUEST__INIT;
     (void)state;
-    bad(b, "/qdrant.Collections/List", NULL, &m.base, 16, "");
-    bad(b, "/qdrant.Collections/List", "wrong-0123456789abcdef", &m.base, 16, "");
-    bad(b, "/qdrant.Collections/Delete", READER, &m.base, 7, "Forbidden: ");
+    bad(b, "/qdrant.Collections/List", NULL, &m.base, GRPC_STATUS_UNAUTHENTICATED, "");
+    bad(b, "/qdrant.Collections/List", "wrong-0123456789abcdef", &m.base,
+        GRPC_STATUS_UNAUTHENTICATED, "");
+    bad(b, "/qdrant.Collections/Delete", READER, &m.base, GRPC_STATUS_PERMISSION_DENIED,
+        "Forbidden: ");
     assert_int_equal(fake.calls, 0);
     fake_answers("{\"collections\":[]}");
     struct result r = send_message(b, "/qdrant.Collections/List", READER, &m.base, false);
-    assert_int_equal(r.status, 0);
+    assert_int_equal(r.status, GRPC_STATUS_OK);
     free(r.data);
+    end(b);
+}
+
+static void the_health_check_needs_no_token(void **state)
+{
+    (void)state;
+    struct bench *b = start(true);
+    Qdrant__HealthCheckRequest health = QDRANT__HEALTH_CHECK_REQUEST__INIT;
     Qdrant__HealthCheckReply *h = (void *)good(b, "/qdrant.Qdrant/HealthCheck", &health.base,
                                                &qdrant__health_check_reply__descriptor);
     assert_string_equal(h->title, "drover");
@@ -602,14 +527,22 @@ static void assert_names_no_place(const ProtobufCMessageDescriptor *m, unsigned 
     }
 }
 
-static void every_call_needs_its_role_and_takes_no_place(void **state)
+static void no_call_takes_a_url_or_a_path(void **state)
+{
+    (void)state;
+    const struct dr_grpc_method *m;
+    for (size_t i = 0; (m = dr_grpc_method_at(i)) != NULL; i++) {
+        assert_names_no_place(m->request, 0);
+    }
+}
+
+static void every_call_needs_its_role(void **state)
 {
     static const char *const tokens[] = {NULL, READER, OPERATOR};
     struct bench *b = start(true);
     const struct dr_grpc_method *m;
     (void)state;
     for (size_t i = 0; (m = dr_grpc_method_at(i)) != NULL; i++) {
-        assert_names_no_place(m->request, 0);
         assert_true(m->role <= DR_ROLE_ADMIN && (m->role != DR_ROLE_NONE || m->verb == NULL));
         for (unsigned role = DR_ROLE_NONE; role < m->role && role < DR_ROLE_ADMIN; role++) {
             struct result r = send_bytes(b, m->path, tokens[role], (const uint8_t *)"", 0, false);
@@ -666,24 +599,31 @@ static void gzip_messages_are_inflated(void **state)
     m.ids = ids;
     fake_answers("[]");
     struct result r = send_message(b, "/qdrant.Points/Get", NULL, &m.base, true);
-    assert_int_equal(r.status, 0);
+    assert_int_equal(r.status, GRPC_STATUS_OK);
     free(r.data);
     assert_int_equal(json_array_size(json_object_get(fake.body, "ids")), IDS);
     free(ids);
     end(b);
 }
 
-static void rubbish_and_deep_messages_are_refused(void **state)
+static void a_malformed_or_missing_message_is_refused(void **state)
 {
-    enum { LEVELS = 20000 };
     static const uint8_t rubbish[] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
     struct bench *b = start(false);
     (void)state;
     struct result r =
         send_bytes(b, "/qdrant.Collections/List", NULL, rubbish, sizeof rubbish, false);
-    assert_int_equal(r.status, 3);
+    assert_int_equal(r.status, GRPC_STATUS_INVALID_ARGUMENT);
     r = send_bytes(b, "/qdrant.Collections/List", NULL, NULL, 0, false);
-    assert_int_equal(r.status, 3);
+    assert_int_equal(r.status, GRPC_STATUS_INVALID_ARGUMENT);
+    assert_int_equal(fake.calls, 0);
+    end(b);
+}
+
+static void a_deeply_nested_message_is_out_of_bounds(void **state)
+{
+    (void)state;
+    enum { LEVELS = 20000 };
     /* A list in a list in a list, 20,000 deep, built from the inside out, in a point's payload. */
     size_t room = (size_t)LEVELS * 12;
     uint8_t *data = malloc(room);
@@ -705,11 +645,9 @@ static void rubbish_and_deep_messages_are_refused(void **state)
     }
     assert_false(dr_pb_is_bounded(&qdrant__value__descriptor, data + at, room - at));
     free(data);
-    assert_int_equal(fake.calls, 0);
-    end(b);
 }
 
-static void a_second_server_at_the_same_port_and_open_addresses_are_refused(void **state)
+static void a_port_that_is_taken_is_refused(void **state)
 {
     struct dr_err err = {0};
     char taken[32];
@@ -721,6 +659,16 @@ static void a_second_server_at_the_same_port_and_open_addresses_are_refused(void
     other.grpc_listen = taken;
     assert_int_equal(dr_api_start(&other, NULL, &api, &err), DR_IO);
     assert_null(api);
+    end(b);
+}
+
+static void an_open_address_without_tokens_is_refused(void **state)
+{
+    (void)state;
+    struct dr_err err = {0};
+    struct bench *b = start(false);
+    struct dr_serve other = b->serve;
+    struct dr_api *api = NULL;
     other.grpc_listen = "0.0.0.0:0";
     assert_int_equal(dr_api_start(&other, NULL, &api, &err), DR_REFUSED);
     assert_non_null(strstr(err.msg, "--grpc-listen"));
@@ -756,7 +704,7 @@ static void many_at_once_are_all_answered(void **state)
     }
     for (int i = 0; i < ASKERS; i++) {
         assert_int_equal(pthread_join(thread[i], NULL), 0);
-        assert_int_equal(asker[i].status, 0);
+        assert_int_equal(asker[i].status, GRPC_STATUS_OK);
     }
     assert_int_equal(fake.calls, ASKERS);
     end(b);
@@ -779,20 +727,30 @@ static int tear_down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_collection_is_created_with_what_was_said),
-        cmocka_unit_test(information_comes_back_in_messages),
-        cmocka_unit_test(shard_keys_and_cluster_operations_are_asked_for),
+        cmocka_unit_test(a_collection_is_created_with_the_settings_of_its_message),
+        cmocka_unit_test(the_settings_of_a_collection_come_back),
+        cmocka_unit_test(the_shards_of_a_collection_come_back),
+        cmocka_unit_test(shard_keys_come_back_with_their_types),
+        cmocka_unit_test(only_a_valid_shard_key_reaches_the_cluster),
+        cmocka_unit_test(the_move_of_a_shard_reaches_the_cluster),
         cmocka_unit_test(the_promotion_has_a_call_of_its_own),
-        cmocka_unit_test(points_and_payloads_survive_the_way_in),
+        cmocka_unit_test(a_point_reaches_the_cluster_whole),
+        cmocka_unit_test(a_vector_that_is_not_a_number_is_refused),
         cmocka_unit_test(points_come_back_whole),
-        cmocka_unit_test(filters_are_refused_and_never_ignored),
-        cmocka_unit_test(classes_become_their_codes),
-        cmocka_unit_test(tokens_are_asked_for_and_the_health_check_is_open),
-        cmocka_unit_test(every_call_needs_its_role_and_takes_no_place),
+        cmocka_unit_test(a_scroll_has_a_next_offset_until_its_last_page),
+        cmocka_unit_test(the_count_of_points_comes_back),
+        cmocka_unit_test(points_are_deleted_by_id_but_never_by_a_filter),
+        cmocka_unit_test(each_class_of_failure_has_its_status),
+        cmocka_unit_test(a_call_needs_a_token_with_its_role),
+        cmocka_unit_test(the_health_check_needs_no_token),
+        cmocka_unit_test(no_call_takes_a_url_or_a_path),
+        cmocka_unit_test(every_call_needs_its_role),
         cmocka_unit_test(without_tokens_only_own_names_are_answered),
         cmocka_unit_test(gzip_messages_are_inflated),
-        cmocka_unit_test(rubbish_and_deep_messages_are_refused),
-        cmocka_unit_test(a_second_server_at_the_same_port_and_open_addresses_are_refused),
+        cmocka_unit_test(a_malformed_or_missing_message_is_refused),
+        cmocka_unit_test(a_deeply_nested_message_is_out_of_bounds),
+        cmocka_unit_test(a_port_that_is_taken_is_refused),
+        cmocka_unit_test(an_open_address_without_tokens_is_refused),
         cmocka_unit_test(many_at_once_are_all_answered),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
