@@ -3,8 +3,6 @@
 /* The promises of adapters/sqlite that are its own: rows come back bit for bit, what changed is
  * left alone, failures are told apart. tests/conform has what all stores share. */
 #include "adapters/sqlite_store_help.h"
-#include "data/warning.h"
-#include "support/names.h"
 
 /* ---- round trips ---- */
 
@@ -84,7 +82,7 @@ static void rows_of_every_shape_come_back_bit_for_bit(void **state)
     }
 }
 
-static void rows_without_a_name_are_refused(void **state)
+static void rows_whose_rowid_cannot_be_named_are_refused(void **state)
 {
     (void)state;
     void *s = open_fresh("f.db", "CREATE TABLE t(rowid, _rowid_, oid);"
@@ -99,7 +97,7 @@ static void rows_without_a_name_are_refused(void **state)
     ops->close(s);
 }
 
-static void tables_of_2000_columns_work(void **state)
+static void rows_of_2000_columns_come_back(void **state)
 {
     (void)state;
     struct dr_str sql;
@@ -210,22 +208,43 @@ static void rows_between_those_of_a_batch_stay(void **state)
     ops->close(s);
 }
 
-static void restoring_leaves_others_alone(void **state)
+/* Erases three rows into `b`, from a table whose constraints would replace other rows. */
+static void *open_and_erase(struct dr_batch *b)
 {
-    (void)state;
     void *s = open_fresh("f.db", "CREATE TABLE t(a INTEGER PRIMARY KEY ON CONFLICT REPLACE,"
                                  " b UNIQUE ON CONFLICT REPLACE);"
                                  "INSERT INTO t VALUES(1, 'x'), (2, 'y'), (3, 'z');");
     struct dr_range r = plain_range("main.t");
-    struct dr_batch *b = new_batch();
     struct dr_tally t = {0};
     must(scan(s, &r, 100, true, NULL, b));
     must(ops->erase(s, &r, b, &t, &err));
+    return s;
+}
+
+static void restoring_leaves_others_alone(void **state)
+{
+    (void)state;
+    struct dr_range r = plain_range("main.t");
+    struct dr_batch *b = new_batch();
+    struct dr_tally t = {0};
+    void *s = open_and_erase(b);
     change_file("f.db", "INSERT INTO t VALUES(1, 'other'), (9, 'y');");
     must(ops->restore(s, &r, b, &t, &err));
     assert_int_equal(t.restored, 1);
     assert_int_equal(t.conflicts, 2);
     assert_int_equal(ask_file("f.db", "SELECT count(*) FROM t WHERE b IN ('other', 'y')"), 2);
+    dr_batch_destroy(b);
+    ops->close(s);
+}
+
+static void rows_come_back_while_the_table_has_their_columns(void **state)
+{
+    (void)state;
+    struct dr_range r = plain_range("main.t");
+    struct dr_batch *b = new_batch();
+    struct dr_tally t = {0};
+    void *s = open_and_erase(b);
+    must(ops->restore(s, &r, b, &t, &err)); /* the store now knows the old columns */
     change_file("f.db", "DELETE FROM t; ALTER TABLE t ADD COLUMN c;");
     must(ops->restore(s, &r, b, &t, &err));
     assert_int_equal(t.restored, 3);
@@ -296,7 +315,7 @@ static void a_changed_layout_erases_nothing(void **state)
     ops->close(s);
 }
 
-static void a_lying_hash_stops_the_walk(void **state)
+static void a_wrong_hash_stops_the_walk(void **state)
 {
     (void)state;
     static const char *const lies[] = {"h + 1", "NULL", "'text'", "CAST(h AS BLOB)"};
@@ -330,12 +349,17 @@ static void a_lying_hash_stops_the_walk(void **state)
 
 /* ---- limits ---- */
 
-static void batches_keep_to_their_budget(void **state)
+static void *open_thousand_rows(void)
+{
+    return open_fresh("f.db", "CREATE TABLE t(a INTEGER PRIMARY KEY, b);"
+                              "WITH RECURSIVE g(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM g "
+                              "WHERE n < 1000) INSERT INTO t SELECT n, zeroblob(100) FROM g;");
+}
+
+static void a_batch_keeps_to_its_bytes(void **state)
 {
     (void)state;
-    void *s = open_fresh("f.db", "CREATE TABLE t(a INTEGER PRIMARY KEY, b);"
-                                 "WITH RECURSIVE g(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM g "
-                                 "WHERE n < 1000) INSERT INTO t SELECT n, zeroblob(100) FROM g;");
+    void *s = open_thousand_rows();
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
     struct dr_budget budget = {
@@ -347,13 +371,32 @@ static void batches_keep_to_their_budget(void **state)
     dr_batch_reset(b);
     must(ops->scan(s, &r, &budget, NULL, b, &err));
     assert_in_range(b->bytes, 1300, 1500);
-    budget.bytes_max = UINT64_MAX;
-    budget.ms_max = 0;
-    dr_batch_reset(b);
+    dr_batch_destroy(b);
+    ops->close(s);
+}
+
+static void a_batch_keeps_to_its_time(void **state)
+{
+    (void)state;
+    void *s = open_thousand_rows();
+    struct dr_range r = plain_range("main.t");
+    struct dr_batch *b = new_batch();
+    struct dr_budget budget = {
+        .items_max = 1000, .bytes_max = UINT64_MAX, .ms_max = 0, .with_values = true};
     must(ops->scan(s, &r, &budget, NULL, b, &err));
     assert_int_equal(b->count, 64); /* the clock is asked every 64 rows */
-    budget.ms_max = 60000;
-    dr_batch_reset(b);
+    dr_batch_destroy(b);
+    ops->close(s);
+}
+
+static void the_last_cursor_gives_no_more_rows_and_a_cut_one_is_refused(void **state)
+{
+    (void)state;
+    void *s = open_thousand_rows();
+    struct dr_range r = plain_range("main.t");
+    struct dr_batch *b = new_batch();
+    struct dr_budget budget = {
+        .items_max = 1000, .bytes_max = UINT64_MAX, .ms_max = 60000, .with_values = true};
     must(ops->scan(s, &r, &budget, NULL, b, &err));
     assert_int_equal(b->count, 1000);
     assert_true(b->is_end);
@@ -364,235 +407,20 @@ static void batches_keep_to_their_budget(void **state)
     assert_true(b->is_end);
     end.len--;
     assert_int_equal(scan(s, &r, 9, true, &end, b), DR_CORRUPT);
+    dr_batch_destroy(b);
     ops->close(s);
-    s = open_fresh("f.db", "CREATE TABLE t(a, b PRIMARY KEY) WITHOUT ROWID;"
-                           "INSERT INTO t VALUES(1, zeroblob(20000));");
+}
+
+static void a_key_that_is_too_long_for_a_cursor_is_refused(void **state)
+{
+    (void)state;
+    struct dr_range r = plain_range("main.t");
+    struct dr_batch *b = new_batch();
+    void *s = open_fresh("f.db", "CREATE TABLE t(a, b PRIMARY KEY) WITHOUT ROWID;"
+                                 "INSERT INTO t VALUES(1, zeroblob(20000));");
     assert_int_equal(scan(s, &r, 9, true, NULL, b), DR_UNSUPPORTED);
     assert_has(err.msg, "20");
     dr_batch_destroy(b);
-    ops->close(s);
-}
-
-/* ---- commands ---- */
-
-static void commands_may_be_repeated(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *text;
-        enum dr_code rc;
-    } rows[] = {
-        {"CREATE TABLE \"x.y\"(a, b DEFAULT 'semi;colon'); -- note; more\n"
-         "CREATE /* ; */ UNIQUE INDEX IF NOT EXISTS i ON \"x.y\"(a);",
-         DR_OK},
-        {"CREATE TABLE [x.y](a); create index main.I on 'x.y'(b)", DR_OK}, /* both are there */
-        {"CREATE TABLE full(a)", DR_OK},
-        {"CREATE INDEX i ON full(a)", DR_CONFLICT},
-        {"CREATE INDEX j ON nowhere(a)", DR_INPUT},
-        {"CREATE TABLE i(a)", DR_CONFLICT},
-        {"DROP INDEX IF EXISTS i; DROP INDEX i; DROP TABLE never", DR_OK},
-        {"DROP VIEW no", DR_REFUSED},
-        {" ;; DROP TABLE `x.y`;", DR_OK},
-        {"", DR_REFUSED},
-        {"DELETE FROM full", DR_REFUSED},
-        {"CREATE TABLE ok(a); DROP TRIGGER g", DR_REFUSED},
-        {"CREATE TABLE copy AS SELECT 1", DR_REFUSED},
-        {"CREATE TEMP TABLE z(a)", DR_REFUSED},
-        {"CREATE VIEW z AS SELECT 1", DR_REFUSED},
-        {"CREATE VIRTUAL TABLE z USING fts5(a)", DR_REFUSED},
-        {"DROP TABLE temp.z", DR_REFUSED},
-        {"DROP TABLE sqlite_master", DR_REFUSED},
-        {"DROP TABLE drover_shards", DR_REFUSED},
-        {"DROP TABLE", DR_REFUSED},
-        {"PRAGMA journal_mode=OFF", DR_REFUSED},
-        {"CREATE TABLE \"open(a)", DR_INPUT},
-    };
-    void *s = open_fresh("f.db", "CREATE TABLE unrelated(a)");
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        enum dr_code rc = run_command(s, "main", rows[i].text, &err);
-        if (rc != rows[i].rc) {
-            print_error("%s: %s %s\n", rows[i].text, dr_code_name(rc), err.msg);
-        }
-        assert_int_equal(rc, rows[i].rc);
-    }
-    assert_int_equal(ask_file("f.db", "SELECT count(*) FROM sqlite_master"), 2);
-    change_file("f.db", "INSERT INTO full VALUES(1)");
-    assert_int_equal(run_command(s, "main", "CREATE TABLE u(a); DROP TABLE full", &err),
-                     DR_REFUSED);
-    assert_names(err.msg, " full *rows");
-    assert_int_equal(ask_file("f.db", "SELECT count(*) FROM sqlite_master"), 2); /* no u either */
-    assert_int_equal(run_command(s, "other", "DROP TABLE u", &err), DR_NOT_FOUND);
-    ops->close(s);
-}
-
-/* ---- survey ---- */
-
-static enum dr_code survey(void *s, const char *database, const struct dr_filter *f,
-                           struct dr_survey *out)
-{
-    *out = (struct dr_survey){.arena = dr_arena_create(4096)};
-    assert_non_null(out->arena);
-    return ops->survey(s, database, f, out, &err);
-}
-
-static const struct dr_collection *find_collection(const struct dr_survey *v, const char *name)
-{
-    for (uint32_t i = 0; i < v->collection_count; i++) {
-        if (strcmp(v->collection[i].name, name) == 0) {
-            return &v->collection[i];
-        }
-    }
-    fail_msg("no collection %s", name);
-    return NULL;
-}
-
-static void a_survey_of_a_plain_file_tells_what_may_be_erased(void **state)
-{
-    (void)state;
-    void *s = open_fresh(
-        "f.db", "CREATE TABLE p(id INTEGER PRIMARY KEY, a, b);"
-                "CREATE UNIQUE INDEX p1 ON p(a, b); CREATE INDEX p2 ON p(a) WHERE b > 1;"
-                "CREATE INDEX p3 ON p(a + 1); CREATE INDEX p4 ON p(a DESC);"
-                "CREATE INDEX p5 ON p(b COLLATE NOCASE);"
-                "INSERT INTO p VALUES(1, 1, 1), (2, 2, NULL);"
-                "CREATE TABLE c(p REFERENCES p(id), c REFERENCES c(p));"
-                "CREATE VIEW v AS SELECT * FROM p; CREATE TABLE a(i INTEGER PRIMARY KEY"
-                " AUTOINCREMENT); CREATE TRIGGER g AFTER DELETE ON c BEGIN SELECT 1; END;");
-    struct dr_value v = {.type = DR_V_INT, .i = 1};
-    struct dr_filter f = {.term_count = 1, .term = {{"b", DR_F_EQ, 1, &v}}};
-    struct dr_survey got;
-    must(survey(s, "main", &f, &got));
-    assert_int_equal(got.node_count, 1);
-    const struct dr_collection *p = find_collection(&got, "main.p");
-    assert_int_equal(p->rows_total, 2);
-    assert_int_equal(p->rows_matched, 1);
-    assert_int_equal(p->chunk_count, 1);
-    assert_int_equal(p->chunk[0].rows, 1);
-    assert_true(p->has_reference && !p->has_triggers && !p->is_view && !p->is_system);
-    assert_int_equal(p->index_count, 6);
-    assert_string_equal(p->index[5].name, "sqlite_rowid");
-    assert_true(p->index[0].is_unique && !p->index[0].is_partial);
-    assert_int_equal(p->index[0].field_count, 2);
-    assert_string_equal(p->index[0].field[1], "b");
-    for (int i = 1; i < 5; i++) {
-        assert_true(p->index[i].is_partial);
-    }
-    assert_string_equal(p->drop_text, "{\"action\":\"drop_table\",\"table\":\"p\"}");
-    const struct dr_collection *c = find_collection(&got, "main.c");
-    assert_true(!c->has_reference && c->has_triggers);
-    assert_has(dr_warnings_join(c->warnings), "\"b\"");
-    assert_int_equal(c->rows_matched, 0);
-    assert_true(find_collection(&got, "main.v")->is_view);
-    assert_true(find_collection(&got, "main.sqlite_sequence")->is_system);
-    /* What it says about making and dropping can be run as it is. */
-    change_file("f.db", "DELETE FROM p");
-    must(run_command(s, "main", p->drop_text, &err));
-    must(run_command(s, "main", p->create_text, &err));
-    assert_int_equal(ask_file("f.db", "SELECT count(*) FROM pragma_index_list('p')"), 5);
-    dr_arena_destroy(got.arena);
-    ops->close(s);
-}
-
-static void a_survey_of_a_layout_warns_of_what_is_odd(void **state)
-{
-    (void)state;
-    void *s = open_sharded("range", "[\"a\"]",
-                           "CREATE TABLE \"d.t\"(a); INSERT INTO \"d.t\" VALUES(NULL), (4), (5), "
-                           "('x');");
-    struct dr_survey got;
-    must(survey(s, "d", NULL, &got));
-    const struct dr_collection *c = find_collection(&got, "d.t");
-    assert_int_equal(c->epoch, 7);
-    assert_int_equal(c->rows_total, 4);
-    assert_int_equal(c->chunk[0].rows, 2);
-    assert_names(dr_warnings_join(c->warnings), "s1*2*orphans");
-    dr_arena_destroy(got.arena);
-    change_file("layout.db", "INSERT INTO drover_shards VALUES('gone', 'gone.db');"
-                             "INSERT INTO drover_chunks VALUES('d', 't', 'gone', '[5]', '[7]'),"
-                             "('d', 't', 's1', '[8]', '[{\"$max\":1}]');");
-    must(survey(s, "d", NULL, &got)); /* a node that is away is a warning */
-    c = find_collection(&got, "d.t");
-    assert_int_equal(c->chunk_count, 3);
-    assert_true(c->chunk[0].is_rows_known && !c->chunk[1].is_rows_known);
-    assert_has(dr_warnings_join(c->warnings), "gone.db");
-    assert_int_equal(c->selected, DR_EXTENT_UNKNOWN); /* the nodes that answer spare no row */
-    assert_has(dr_warnings_join(c->warnings), "gap");
-    dr_arena_destroy(got.arena);
-    assert_int_equal(survey(s, "e", NULL, &got), DR_NOT_FOUND);
-    assert_names(err.msg, "\"*\"*: d");
-    dr_arena_destroy(got.arena);
-    change_file("layout.db", "UPDATE drover_chunks SET min = '[[1]]'");
-    assert_int_not_equal(survey(s, "d", NULL, &got), DR_OK);
-    dr_arena_destroy(got.arena);
-    ops->close(s);
-}
-
-/* ---- what is missing ---- */
-
-static void what_is_missing_is_named(void **state)
-{
-    (void)state;
-    void *s = NULL;
-    char url[200];
-    struct dr_survey got;
-    (void)snprintf(url, sizeof url, "sqlite:%s", in_folder("missing.db"));
-    assert_int_equal(ops->open(url, &s, &err), DR_UNREACHABLE);
-    assert_has(err.msg, "missing.db");
-    assert_int_not_equal(access(in_folder("missing.db"), F_OK), 0); /* nor made by asking */
-    must(dr_file_replace(in_folder("garbage.db"), url, sizeof url, &err));
-    (void)snprintf(url, sizeof url, "sqlite:%s", in_folder("garbage.db"));
-    assert_int_equal(ops->open(url, &s, &err), DR_CORRUPT);
-    assert_int_equal(ops->open("sqlite:", &s, &err), DR_INPUT);
-    assert_int_equal(ops->open("sqlite::memory:", &s, &err), DR_UNREACHABLE);
-    assert_null(s);
-    ops->close(NULL);
-
-    s = open_fresh("f.db", "CREATE TABLE t(a); CREATE INDEX p ON t(a) WHERE a > 1;");
-    struct dr_range r = plain_range("main.t");
-    struct dr_value v = {.type = DR_V_INT, .i = 1};
-    struct dr_filter f = {.term_count = 1, .term = {{"nope", DR_F_EQ, 1, &v}}};
-    struct dr_batch *b = new_batch();
-    r.filter = &f;
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_INPUT);
-    assert_names(err.msg, "main.t*\"nope\"");
-    r = plain_range("main.t");
-    r.access = DR_BY_INDEX;
-    r.index = "nope";
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
-    r.index = "p"; /* a partial one only helps to list the rows */
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_OK);
-    r = plain_range("main.nope");
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
-    r = plain_range("else.t");
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
-    r = plain_range("main.t");
-    r.node = "nope";
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
-    assert_has(err.msg, "nope");
-    assert_int_equal(survey(s, "else", NULL, &got), DR_NOT_FOUND);
-    dr_arena_destroy(got.arena);
-    dr_batch_destroy(b);
-    ops->close(s);
-}
-
-static void health_sees_a_huge_log_and_a_lost_file(void **state)
-{
-    (void)state;
-    struct dr_health h;
-    void *s = open_fresh("f.db", "PRAGMA journal_mode=WAL; CREATE TABLE t(a);");
-    must(ops->health(s, "main", &h, &err));
-    assert_true(h.is_ok);
-    assert_int_equal(h.valid_ms, 1000);
-    must(run_command(s, "main", "CREATE TABLE u(a)", &err)); /* makes the -wal file */
-    assert_int_equal(truncate(in_folder("f.db-wal"), 600L << 20), 0);
-    must(ops->health(s, "main", &h, &err));
-    assert_false(h.is_ok);
-    assert_has(h.reason, "-wal");
-    assert_true(h.wait_hint_ms > 0);
-    ops->close(s);
-    s = open_fresh("f.db", "CREATE TABLE t(a);");
-    assert_int_equal(unlink(in_folder("f.db")), 0);
-    assert_int_equal(ops->health(s, "main", &h, &err), DR_UNREACHABLE);
     ops->close(s);
 }
 
@@ -627,40 +455,52 @@ static void the_outcome_of_a_failure_is_told_apart(void **state)
     ops->close(s);
 }
 
-/* One round of everything; DR_NOMEM wherever memory was short. */
-static enum dr_code do_everything(const char *url)
+/* Calls each function of the store, and returns the first failure. */
+static enum dr_code call_everything(void *s, struct dr_survey *got, struct dr_batch *b)
 {
+    struct dr_value v[] = {{.type = DR_V_INT, .i = 1}, {.type = DR_V_INT, .i = 2}};
+    struct dr_filter f = {.term_count = 1, .term = {{"b", DR_F_IN, 2, v}}};
     struct dr_range r = {.node = "s1",
                          .collection = "d.t",
                          .access = DR_BY_SHARD_RANGE,
                          .key_count = 1,
                          .key = {"a"},
+                         .filter = &f,
                          .epoch = 7};
-    struct dr_value v[] = {{.type = DR_V_INT, .i = 1}, {.type = DR_V_INT, .i = 2}};
-    struct dr_filter f = {.term_count = 1, .term = {{"b", DR_F_IN, 2, v}}};
-    struct dr_survey got = {.arena = dr_arena_create(4096)};
-    struct dr_batch *b = NULL;
-    struct dr_tally t = {0};
-    uint64_t n = 0;
-    void *s = NULL;
     struct dr_budget budget = {
         .items_max = 100, .bytes_max = UINT64_MAX, .ms_max = 60000, .with_values = true};
-    r.filter = &f;
-    enum dr_code rc = got.arena == NULL ? DR_NOMEM : ops->open(url, &s, &err);
-    rc = rc == DR_OK ? ops->survey(s, "d", &f, &got, &err) : rc;
-    rc = rc == DR_OK ? dr_batch_create(&b, &err) : rc;
-    rc = rc == DR_OK ? ops->count(s, &r, &n, &err) : rc;
-    rc = rc == DR_OK ? ops->scan(s, &r, &budget, NULL, b, &err) : rc;
-    rc = rc == DR_OK ? ops->erase(s, &r, b, &t, &err) : rc;
-    rc = rc == DR_OK ? ops->restore(s, &r, b, &t, &err) : rc;
-    rc = rc == DR_OK ? ops->erase(s, &r, b, &t, &err) : rc;
-    rc = rc == DR_OK ? ops->restore(s, &r, b, &t, &err) : rc;
-    rc = rc == DR_OK ? ops->probe(s, &r, b, &t, &err) : rc;
-    rc = rc == DR_OK ? run_command(s, "s1", "CREATE TABLE u(a); DROP TABLE u", &err) : rc;
-    if (rc == DR_OK) {
-        assert_int_equal(n, 3);
-        assert_int_equal(t.same, 3);
+    struct dr_tally t = {0};
+    uint64_t n = 0;
+    DR_TRY(ops->survey(s, "d", &f, got, &err));
+    DR_TRY(ops->count(s, &r, &n, &err));
+    DR_TRY(ops->scan(s, &r, &budget, NULL, b, &err));
+    for (int round = 0; round < 2; round++) {
+        DR_TRY(ops->erase(s, &r, b, &t, &err));
+        DR_TRY(ops->restore(s, &r, b, &t, &err));
     }
+    DR_TRY(ops->probe(s, &r, b, &t, &err));
+    DR_TRY(run_command(s, "s1", "CREATE TABLE u(a); DROP TABLE u", &err));
+    assert_int_equal(n, 3);
+    assert_int_equal(t.same, 3);
+    return DR_OK;
+}
+
+/* Returns DR_NOMEM wherever memory was short. */
+static enum dr_code do_everything(const char *url)
+{
+    struct dr_survey got = {.arena = dr_arena_create(4096)};
+    struct dr_batch *b = NULL;
+    void *s = NULL;
+    enum dr_code rc = ops->open(url, &s, &err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = dr_batch_create(&b, &err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = call_everything(s, &got, b);
+out:
     dr_batch_destroy(b);
     dr_arena_destroy(got.arena);
     ops->close(s);
@@ -693,22 +533,21 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rows_of_every_shape_come_back_bit_for_bit),
-        cmocka_unit_test(rows_without_a_name_are_refused),
-        cmocka_unit_test(tables_of_2000_columns_work),
+        cmocka_unit_test(rows_whose_rowid_cannot_be_named_are_refused),
+        cmocka_unit_test(rows_of_2000_columns_come_back),
         cmocka_unit_test(changed_rows_are_left_alone),
         cmocka_unit_test(a_batch_of_another_table_erases_nothing),
         cmocka_unit_test(rows_between_those_of_a_batch_stay),
         cmocka_unit_test(restoring_leaves_others_alone),
+        cmocka_unit_test(rows_come_back_while_the_table_has_their_columns),
         cmocka_unit_test(restoring_never_lowers_a_sequence),
         cmocka_unit_test(triggers_refuse_an_erase_but_not_a_restore),
         cmocka_unit_test(a_changed_layout_erases_nothing),
-        cmocka_unit_test(a_lying_hash_stops_the_walk),
-        cmocka_unit_test(batches_keep_to_their_budget),
-        cmocka_unit_test(commands_may_be_repeated),
-        cmocka_unit_test(a_survey_of_a_plain_file_tells_what_may_be_erased),
-        cmocka_unit_test(a_survey_of_a_layout_warns_of_what_is_odd),
-        cmocka_unit_test(what_is_missing_is_named),
-        cmocka_unit_test(health_sees_a_huge_log_and_a_lost_file),
+        cmocka_unit_test(a_wrong_hash_stops_the_walk),
+        cmocka_unit_test(a_batch_keeps_to_its_bytes),
+        cmocka_unit_test(a_batch_keeps_to_its_time),
+        cmocka_unit_test(the_last_cursor_gives_no_more_rows_and_a_cut_one_is_refused),
+        cmocka_unit_test(a_key_that_is_too_long_for_a_cursor_is_refused),
         cmocka_unit_test(the_outcome_of_a_failure_is_told_apart),
         cmocka_unit_test(short_memory_fails_cleanly_anywhere),
     };

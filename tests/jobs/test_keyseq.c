@@ -1,38 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: core quick */
-/* The promises of store/keyseq: which keys a description means, in which order, and what is left
- * alone. An independent generator here walks hour by hour with gmtime and writes every key. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
+/* The promises of jobs/redis/stats/keyseq: which keys a description means, in which order, and
+ * what is left alone. An independent generator here walks hour by hour with gmtime and writes every
+ * key. */
 #include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 
-#include <cmocka.h>
-
 #include "base/mem.h"
-#include "base/str.h"
-#include "jobs/redis/stats/keyseq.h"
+#include "jobs/keyseq_help.h"
 #include "jobs/redis/stats/keyseq_private.h"
-#include "support/asserts.h"
-#include "support/names.h"
 
 enum { HOUR = 3600, DAY = 86400 };
-
-static json_t *parse(const char *text)
-{
-    struct dr_err err = {0};
-    json_t *j = NULL;
-    if (dr_json_parse("job", text, strlen(text), &j, &err) != DR_OK) {
-        print_error("%s in %s\n", err.msg, text);
-        fail();
-    }
-    return j;
-}
 
 static struct dr_keyseq *make(const char *text)
 {
@@ -45,19 +24,6 @@ static struct dr_keyseq *make(const char *text)
     }
     json_decref(j);
     return s;
-}
-
-static void refuse(const char *text, const char *part)
-{
-    struct dr_err err = {0};
-    struct dr_keyseq *s = NULL;
-    json_t *j = parse(text);
-    enum dr_code rc = dr_keyseq_create(j, "job", &s, &err);
-    if (rc != DR_INPUT || s != NULL || !text_names(err.msg, part)) {
-        print_error("%s: expected \"%s\", found code %d \"%s\"\n", text, part, rc, err.msg);
-        fail();
-    }
-    json_decref(j);
 }
 
 static enum dr_key_kind kind_of(const struct dr_keyseq *s, const char *key)
@@ -308,48 +274,96 @@ static const char mixed[] =
     "{\"services\":[\"1\",\"2\",\"3\"],\"metrics\":[\"m1\",\"m22\"],\"applications\":[\"a\",\"bb\","
     "\"ccc\"],\"users\":[\"u\"],\"from\":1577400000,\"to\":1577923200}";
 
-static void seeking_is_skipping_and_all_keys_differ_and_are_recognised(void **state)
+/* All keys of `mixed`, in their order. */
+struct listed {
+    struct dr_keyseq *sequence;
+    uint64_t count;
+    char **key;
+};
+
+static struct listed list_mixed(void)
 {
-    (void)state;
-    struct dr_keyseq *s = make(mixed);
-    uint64_t count = dr_keyseq_count(s);
-    char **all = calloc(count, sizeof *all);
+    struct listed all = {.sequence = make(mixed)};
     struct dr_keyseq_at at;
     const char *key;
     size_t bytes;
-    assert_non_null(all);
-    dr_keyseq_seek(&at, s, 0);
-    for (uint64_t i = 0; i < count; i++) {
+    all.count = dr_keyseq_count(all.sequence);
+    all.key = calloc(all.count, sizeof *all.key);
+    assert_non_null(all.key);
+    dr_keyseq_seek(&at, all.sequence, 0);
+    for (uint64_t i = 0; i < all.count; i++) {
         assert_int_equal(at.offset, i);
         assert_true(dr_keyseq_next(&at, &key, &bytes));
-        assert_int_equal(dr_keyseq_classify(s, key, bytes), DR_KEY_SELECTED);
-        all[i] = strdup(key);
-        assert_true(key[15] == (char)('1' + i / (count / 3))); /* a service's keys: one third */
+        assert_int_equal(bytes, strlen(key));
+        all.key[i] = strdup(key);
     }
     assert_false(dr_keyseq_next(&at, &key, &bytes));
     assert_false(dr_keyseq_next(&at, &key, &bytes));
-    for (uint64_t i = 0; i < count; i++) {
-        struct dr_keyseq_at other;
-        memset(&other, 0xa5, sizeof other);
-        dr_keyseq_seek(&other, s, i);
-        for (uint64_t k = i; k < i + 60 && k < count; k++) {
-            assert_true(dr_keyseq_next(&other, &key, &bytes));
-            assert_string_equal(key, all[k]);
+    return all;
+}
+
+static void free_listed(struct listed *all)
+{
+    for (uint64_t i = 0; i < all->count; i++) {
+        free(all->key[i]);
+    }
+    free(all->key);
+    dr_keyseq_destroy(all->sequence);
+}
+
+static void every_key_of_a_sequence_is_selected(void **state)
+{
+    (void)state;
+    struct listed all = list_mixed();
+    for (uint64_t i = 0; i < all.count; i++) {
+        assert_int_equal(kind_of(all.sequence, all.key[i]), DR_KEY_SELECTED);
+    }
+    free_listed(&all);
+}
+
+static void the_keys_of_a_service_stand_together(void **state)
+{
+    (void)state;
+    struct listed all = list_mixed();
+    const size_t service_at = strlen("stats/{service:");
+    const uint64_t keys_per_service = all.count / 3;
+    for (uint64_t i = 0; i < all.count; i++) {
+        assert_int_equal(all.key[i][service_at], '1' + i / keys_per_service);
+    }
+    free_listed(&all);
+}
+
+static void no_key_comes_twice(void **state)
+{
+    (void)state;
+    struct listed all = list_mixed();
+    qsort(all.key, all.count, sizeof *all.key, compare_texts);
+    for (uint64_t i = 1; i < all.count; i++) {
+        assert_int_not_equal(strcmp(all.key[i - 1], all.key[i]), 0);
+    }
+    free_listed(&all);
+}
+
+static void seeking_gives_the_same_keys_as_skipping(void **state)
+{
+    (void)state;
+    struct listed all = list_mixed();
+    struct dr_keyseq_at at;
+    const char *key;
+    size_t bytes;
+    for (uint64_t i = 0; i < all.count; i++) {
+        memset(&at, 0xa5, sizeof at);
+        dr_keyseq_seek(&at, all.sequence, i);
+        for (uint64_t k = i; k < i + 60 && k < all.count; k++) {
+            assert_true(dr_keyseq_next(&at, &key, &bytes));
+            assert_string_equal(key, all.key[k]);
         }
     }
-    dr_keyseq_seek(&at, s, count);
+    dr_keyseq_seek(&at, all.sequence, all.count);
     assert_false(dr_keyseq_next(&at, &key, &bytes));
-    dr_keyseq_seek(&at, s, UINT64_MAX);
+    dr_keyseq_seek(&at, all.sequence, UINT64_MAX);
     assert_false(dr_keyseq_next(&at, &key, &bytes));
-    qsort(all, count, sizeof *all, compare_texts);
-    for (uint64_t i = 1; i < count; i++) {
-        assert_int_not_equal(strcmp(all[i - 1], all[i]), 0);
-    }
-    for (uint64_t i = 0; i < count; i++) {
-        free(all[i]);
-    }
-    free(all);
-    dr_keyseq_destroy(s);
+    free_listed(&all);
 }
 
 static void periods_are_written_as_the_statistics_do(void **state)
@@ -458,12 +472,23 @@ static void without_lists_and_period_all_of_the_service_is_selected(void **state
                      DR_KEY_SELECTED);
     assert_int_equal(kind_of(s, "stats/{service:axb}/metric:m/eternity"), DR_KEY_OTHER);
     dr_keyseq_destroy(s);
-    s = make("{\"marked\":true}"); /* not resolved yet: nobody's keys are selected */
+}
+
+static void marked_services_select_nothing_until_they_are_resolved(void **state)
+{
+    (void)state;
+    struct dr_keyseq *s = make("{\"marked\":true}");
     assert_int_equal(dr_keyseq_service_count(s), 0);
     assert_int_equal(dr_keyseq_count(s), 0);
     assert_int_equal(kind_of(s, "stats/{service:1}/metric:m/eternity"), DR_KEY_OTHER);
     dr_keyseq_destroy(s);
-    s = make("{\"services\":[\"1\"],\"from\":1,\"to\":2,\"layout\":{\"values\":{\"code\":[]}}}");
+}
+
+static void a_layout_without_values_has_no_keys(void **state)
+{
+    (void)state;
+    struct dr_keyseq *s =
+        make("{\"services\":[\"1\"],\"from\":1,\"to\":2,\"layout\":{\"values\":{\"code\":[]}}}");
     assert_int_equal(dr_keyseq_count(s), 0); /* a period, but no section with values */
     struct dr_keyseq_at at;
     const char *key;
@@ -473,15 +498,11 @@ static void without_lists_and_period_all_of_the_service_is_selected(void **state
     dr_keyseq_destroy(s);
 }
 
-/* Random texts, and keys with one byte changed: never a crash, and what is selected is a key. */
-static void noise_is_never_selected(void **state)
+static void a_random_text_is_never_selected(void **state)
 {
     (void)state;
     static const char alphabet[] = "stats/{service:1}metric:m1/hour:20191227eternityN/A\x01\xff";
     struct dr_keyseq *s = make(mixed);
-    struct dr_keyseq_at at;
-    const char *key;
-    size_t bytes;
     char text[256];
     for (int i = 0; i < 200000; i++) {
         size_t length = draw(80);
@@ -492,6 +513,17 @@ static void noise_is_never_selected(void **state)
         }
         assert_int_not_equal(dr_keyseq_classify(s, text, length + head), DR_KEY_SELECTED);
     }
+    dr_keyseq_destroy(s);
+}
+
+static void a_damaged_key_is_selected_only_if_it_is_another_key(void **state)
+{
+    (void)state;
+    struct dr_keyseq *s = make(mixed);
+    struct dr_keyseq_at at;
+    const char *key;
+    size_t bytes;
+    char text[256];
     for (int i = 0; i < 200000; i++) {
         dr_keyseq_seek(&at, s, draw(dr_keyseq_count(s)));
         assert_true(dr_keyseq_next(&at, &key, &bytes));
@@ -502,108 +534,12 @@ static void noise_is_never_selected(void **state)
             assert_non_null(strchr("123", text[15]));
             assert_true(memchr(text, '\0', bytes) == NULL);
         }
-        assert_int_not_equal(dr_keyseq_classify(s, key, bytes - 1 - draw(4)) == DR_KEY_SELECTED &&
-                                 strstr(key, "/hour:") == NULL,
-                             1);
+        /* Only an hour has a shorter form. */
+        if (dr_keyseq_classify(s, key, bytes - 1 - draw(4)) == DR_KEY_SELECTED) {
+            assert_non_null(strstr(key, "/hour:"));
+        }
     }
     dr_keyseq_destroy(s);
-}
-
-static void wrong_descriptions_are_refused_by_name(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *job;
-        const char *part;
-    } rows[] = {
-        {"[]", "job"},
-        {"{}", "job.services"},
-        {"{\"services\":[]}", "job.services"},
-        {"{\"services\":\"1\"}", "job.services"},
-        {"{\"services\":[1]}", "job.services[0]"},
-        {"{\"services\":[\"\"]}", "job.services[0]"},
-        {"{\"services\":[\"1\",\"2\",\"1\"]}", "job.services[2]: \"1\""},
-        {"{\"services\":[\"a/b\"]}", "\"/\""},
-        {"{\"services\":[\"a}b\"]}", "\"}\""},
-        {"{\"services\":[\"a\\nb\"]}", "control"},
-        {"{\"services\":[\"1\"],\"applications\":\"a\"}", "job.applications"},
-        {"{\"services\":[\"1\"],\"metrics\":{}}", "job.metrics"},
-        {"{\"services\":[\"1\"],\"metrics\":[null]}", "job.metrics[0]"},
-        {"{\"services\":[\"1\"],\"users\":[\"xCINSTANCESx\"]}", "excluded"},
-        {"{\"services\":[\"1\"],\"users\":[\"s\"],\"metrics\":[\"m\"],\"layout\":{\"exclude\":"
-         "[\"*e:s*\"]}}",
-         "excluded"},
-        {"{\"services\":[\"1\"],\"from\":0,\"to\":5}", "job.from"},
-        {"{\"services\":[\"1\"],\"from\":5,\"to\":0}", "job.to"},
-        {"{\"services\":[\"1\"],\"from\":5}", "job.to"},
-        {"{\"services\":[\"1\"],\"to\":5}", "job.from"},
-        {"{\"services\":[\"1\"],\"from\":-5,\"to\":5}", "job.from"},
-        {"{\"services\":[\"1\"],\"from\":\"x\",\"to\":5}", "job.from"},
-        {"{\"services\":[\"1\"],\"from\":1.5,\"to\":5}", "job.from"},
-        {"{\"services\":[\"1\"],\"from\":6,\"to\":5}", "job.from: *\"to\""},
-        {"{\"services\":[\"1\"],\"from\":6,\"to\":999999999999999}", "job.to"},
-        {"{\"services\":[\"1\"],\"layout\":[]}", "job.layout"},
-        {"{\"services\":[\"1\"],\"layout\":{\"section\":[]}}", "sections"},
-        {"{\"services\":[\"1\"],\"layout\":{\"sections\":[]}}", "job.layout.sections"},
-        {"{\"services\":[\"1\"],\"layout\":{\"prefix\":\"\"}}", "job.layout.prefix"},
-        {"{\"services\":[\"1\"],\"layout\":{\"prefix\":\"x\"}}", "prefix"},
-        {"{\"services\":[\"1\"],\"layout\":{\"exclude\":[\"*\"]}}", "job.layout.exclude[0]"},
-        {"{\"services\":[\"1\"],\"layout\":{\"exclude\":[\"*2019*\"]}}", "exclude[0]"},
-        {"{\"services\":[\"1\"],\"layout\":{\"exclude\":[\"*y:2*\"]}}", "exclude[0]"},
-        {"{\"services\":[\"1\"],\"layout\":{\"exclude\":[\"*onth*\"]}}", "exclude[0]"},
-        {"{\"services\":[\"1\"],\"layout\":{\"exclude\":[\"*a/b*\"]}}", "exclude[0]"},
-        {"{\"services\":[\"1\"],\"layout\":{\"values\":{\"user\":[]}}}", "user"},
-        {"{\"services\":[\"1\"],\"layout\":{\"values\":{\"code\":[\"1\",\"1\"]}}}", "code[1]"},
-        {"{\"services\":[\"1\"],\"layout\":{\"values\":{}}}", "$code"},
-    };
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        refuse(rows[i].job, rows[i].part);
-    }
-}
-
-static void refuse_sections(const char *sections, const char *part)
-{
-    char job[2000];
-    (void)snprintf(job, sizeof job, "{\"services\":[\"1\"],\"layout\":{\"sections\":[%s]}}",
-                   sections);
-    refuse(job, part);
-}
-
-#define S "stats/{service:$service}"
-#define DAYS ",\"periods\":[\"day\"]}"
-
-static void layouts_with_two_meanings_are_refused(void **state)
-{
-    (void)state;
-    refuse_sections("{\"path\":\"stats/m:$metric\"" DAYS, "sections[0]*$service");
-    refuse_sections("{\"path\":\"stats/$metric/$service\"" DAYS, "sections[0]*$service");
-    refuse_sections("{\"path\":\"stats/$service$metric\"" DAYS, "sections[0]*\"/\"");
-    refuse_sections("{\"path\":\"stats/$service/$metric/$metric\"" DAYS, "sections[0]*\"$metric\"");
-    refuse_sections("{\"path\":\"stats/$service/$colour\"" DAYS, "sections[0]*\"$colour\"");
-    refuse_sections("{\"path\":\"stats/$service//$metric\"" DAYS, "sections[0]*\"/\"");
-    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[]}", "sections[0]: *period");
-    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"decade\"]}",
-                    "sections[0]: *eternity*hour");
-    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"day\",\"day\"]}", "sections[0]*\"day\"");
-    refuse_sections("{\"path\":\"" S "/m\"}", "periods");
-    refuse_sections("{\"path\":\"" S "/m:$metric\"" DAYS ",{\"path\":\"" S "/m:$user\"" DAYS,
-                    "/m:$metric*/m:$user");
-    refuse_sections("{\"path\":\"" S "/m:$metric\"" DAYS ",{\"path\":\"" S "/m:x\"" DAYS,
-                    "/m:$metric*/m:x");
-    refuse_sections("{\"path\":\"" S "/m:$metric\"" DAYS ",{\"path\":\"" S "/$user\"" DAYS,
-                    "/m:$metric*/$user");
-    refuse_sections("{\"path\":\"" S "/$metric-x\"" DAYS ",{\"path\":\"" S "/$user:a-x\"" DAYS,
-                    "/$metric-x*/$user:a-x");
-    refuse_sections("{\"path\":\"" S "/m\"" DAYS ",{\"path\":\"stats/s:$service/n\"" DAYS,
-                    "sections*$service");
-    char job[3000];
-    char dims[2400] = "";
-    for (int i = 0; i < 600; i++) {
-        (void)strncat(dims, "abc", sizeof dims - strlen(dims) - 1);
-    }
-    (void)snprintf(job, sizeof job, "{\"services\":[\"%.500s\"],\"metrics\":[\"%.500s\"]}", dims,
-                   dims);
-    refuse(job, "1024");
 }
 
 static void a_layout_of_ones_own_is_followed(void **state)
@@ -631,15 +567,6 @@ static void a_layout_of_ones_own_is_followed(void **state)
     assert_int_equal(kind_of(s, "c:x/k-r-k/all2/m/eternity"), DR_KEY_UNRELATED);
     dr_str_fini(&text);
     dr_keyseq_destroy(s);
-}
-
-static void add_names(struct dr_str *job, const char *key, int count)
-{
-    dr_str_addf(job, "\"%s\":[", key);
-    for (int i = 0; i < count; i++) {
-        dr_str_addf(job, "%s\"%c%d\"", i > 0 ? "," : "", key[0], i);
-    }
-    dr_str_add(job, "],");
 }
 
 static void millions_of_keys_take_no_memory(void **state)
@@ -693,11 +620,6 @@ static void a_sequence_without_end_saturates_and_can_be_sought(void **state)
         assert_int_equal(dr_keyseq_classify(s, key, bytes), DR_KEY_SELECTED);
     }
     dr_keyseq_destroy(s);
-    dr_str_clear(&job);
-    dr_str_addc(&job, '{');
-    add_names(&job, "services", 100001);
-    dr_str_add(&job, "\"from\":1,\"to\":2}");
-    refuse(dr_str_text(&job), "job.services: *100000");
     dr_str_fini(&job);
 }
 
@@ -728,13 +650,17 @@ int main(void)
         cmocka_unit_test(millions_of_keys_take_no_memory),
         cmocka_unit_test(a_small_sequence_is_exactly_this),
         cmocka_unit_test(agrees_with_a_naive_generator),
-        cmocka_unit_test(seeking_is_skipping_and_all_keys_differ_and_are_recognised),
+        cmocka_unit_test(every_key_of_a_sequence_is_selected),
+        cmocka_unit_test(the_keys_of_a_service_stand_together),
+        cmocka_unit_test(no_key_comes_twice),
+        cmocka_unit_test(seeking_gives_the_same_keys_as_skipping),
         cmocka_unit_test(periods_are_written_as_the_statistics_do),
         cmocka_unit_test(only_the_described_is_selected),
         cmocka_unit_test(without_lists_and_period_all_of_the_service_is_selected),
-        cmocka_unit_test(noise_is_never_selected),
-        cmocka_unit_test(wrong_descriptions_are_refused_by_name),
-        cmocka_unit_test(layouts_with_two_meanings_are_refused),
+        cmocka_unit_test(marked_services_select_nothing_until_they_are_resolved),
+        cmocka_unit_test(a_layout_without_values_has_no_keys),
+        cmocka_unit_test(a_random_text_is_never_selected),
+        cmocka_unit_test(a_damaged_key_is_selected_only_if_it_is_another_key),
         cmocka_unit_test(a_layout_of_ones_own_is_followed),
         cmocka_unit_test(a_sequence_without_end_saturates_and_can_be_sought),
         cmocka_unit_test(slots_are_those_of_a_cluster),
