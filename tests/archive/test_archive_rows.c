@@ -310,9 +310,9 @@ static void a_position_continues_a_selection(void **state)
                                         "],'links':[" LINK("items", "orders") "," LINK(            \
                                             "orders", "users") "," LINK("users", "orders") "]}"
 
-static void a_purge_with_children_gives_its_last_run_by_table(void **state)
+/* Two runs of a purge of users. The first has only user 9. */
+static void open_family(void)
 {
-    (void)state;
     put_with(FAMILY(SECTION(2, 1, "")), "[[9]]", "D", "{'after':{'first':0}}");
     put_with(FAMILY(SECTION(2, 1, ",'reset':{}") "," SECTION(1, 1, "") "," SECTION(
                  0, 2, "") "," SECTION(2, 1, "")),
@@ -322,11 +322,25 @@ static void a_purge_with_children_gives_its_last_run_by_table(void **state)
              "{'after':{'first':1}}");
     save_manifest("{'job':{'table':'users'}}", (struct dr_archive_object){0});
     open_rows();
+}
+
+static void a_purge_with_children_gives_its_last_run_by_table(void **state)
+{
+    (void)state;
+    open_family();
     assert_string_equal(all(), "20 30 31 1 3?");
     assert_ptr_equal(dr_rows_table_at(rows, 0), table("users"));
     assert_ptr_equal(dr_rows_table_at(rows, 1), table("orders"));
     assert_true(table("users")->is_root && !table("orders")->is_root);
-    assert_int_equal(count("users") * 100 + count("orders") * 10 + count("items"), 212);
+    assert_int_equal(count("users"), 2);
+    assert_int_equal(count("orders"), 1);
+    assert_int_equal(count("items"), 2);
+}
+
+static void a_key_is_of_the_root_table_unless_the_query_names_another(void **state)
+{
+    (void)state;
+    open_family();
     assert_string_equal(with_key("1"), "1");
     assert_string_equal(with_key("30"), "");
     const char *key = "30";
@@ -357,14 +371,18 @@ static void a_changed_table_has_every_column(void **state)
     assert_string_equal(with_key("2"), "2");
 }
 
-static void a_narrowed_column_keeps_room_for_its_old_values(void **state)
+static void a_narrowed_float_keeps_its_old_type(void **state)
 {
     (void)state;
     put(TYPED("mysql", "double", "float"), "[[1,0.1]]", "D");
     put(TYPED("mysql", "float", "float"), "[[2,0.5]]", "D");
     open_rows();
     assert_string_equal(table("t")->shape.column[1].type, "double");
-    start_over();
+}
+
+static void a_narrowed_integer_keeps_its_old_values(void **state)
+{
+    (void)state;
     put(TYPED("mysql", "bigint unsigned", "integer"), "[[1,'18446744073709551615']]", "D");
     put(TYPED("mysql", "int", "integer"), "[[2,-1]]", "D");
     open_rows();
@@ -395,7 +413,8 @@ static void one_name_in_two_schemas_is_two_tables(void **state)
     }
     open_rows();
     assert_string_equal(table("a.t")->shown, "a.t");
-    assert_int_equal(count("a.t") * 10 + count("B.T"), 21);
+    assert_int_equal(count("a.t"), 2);
+    assert_int_equal(count("B.T"), 1);
     assert_int_equal(dr_rows_find_table(rows, "t", &found, &err), DR_INPUT);
     assert_int_equal(dr_rows_find_table(rows, "u", &found, &err), DR_NOT_FOUND);
     assert_names(err.msg, "b.t");
@@ -721,8 +740,10 @@ int main(void)
         ON_ROWS(a_reader_keeps_the_frames_that_it_found),
         ON_ROWS(a_position_continues_a_selection),
         ON_ROWS(a_purge_with_children_gives_its_last_run_by_table),
+        ON_ROWS(a_key_is_of_the_root_table_unless_the_query_names_another),
         ON_ROWS(a_changed_table_has_every_column),
-        ON_ROWS(a_narrowed_column_keeps_room_for_its_old_values),
+        ON_ROWS(a_narrowed_float_keeps_its_old_type),
+        ON_ROWS(a_narrowed_integer_keeps_its_old_values),
         ON_ROWS(rows_from_before_a_key_was_added_are_found_by_it),
         ON_ROWS(one_name_in_two_schemas_is_two_tables),
         ON_ROWS(values_are_compared_as_their_column_types),

@@ -684,13 +684,15 @@ static void a_collection_with_rows_is_not_dropped(void **state)
 
 /* ---- short memory ---- */
 
-static void short_memory_is_said_and_changes_nothing(void **state)
+static void short_memory_is_an_error_and_changes_nothing(void **state)
 {
     struct conform *c = *state;
     struct dr_budget budget = conform_budget(20, true);
     struct dr_range range = conform_range(c, C_ORDERS, 0);
     struct dr_tally tally;
     uint64_t n = 0;
+
+    /* Each allocation of a scan fails in turn. */
     enum dr_code rc = DR_NOMEM;
     for (n = 1; rc != DR_OK && n < ALLOCATIONS_MAX; n++) {
         (void)dr_mem_fail_at(n);
@@ -700,6 +702,8 @@ static void short_memory_is_said_and_changes_nothing(void **state)
     }
     assert_int_equal(rc, DR_OK);
     assert_true(n > 2); /* the loop has met at least one failure */
+
+    /* Then of an erase, which removes no row until it succeeds. */
     uint64_t count = c->batch->count;
     rc = DR_NOMEM;
     for (n = 1; rc != DR_OK && n < ALLOCATIONS_MAX; n++) {
@@ -711,6 +715,8 @@ static void short_memory_is_said_and_changes_nothing(void **state)
     }
     assert_int_equal(rc, DR_OK);
     assert_int_equal(tally.erased, count);
+
+    /* Then of a restore, which may have put some rows back before it failed. */
     rc = DR_NOMEM;
     for (n = 1; rc != DR_OK && n < ALLOCATIONS_MAX; n++) {
         (void)dr_mem_fail_at(n);
@@ -753,6 +759,6 @@ const struct CMUnitTest conform_changing[] = {
     PROMISE_WITHOUT_ITEMS("commands", an_unknown_command_is_refused),
     PROMISE_IF("drops recreation", an_empty_collection_is_dropped_and_made_again),
     PROMISE_IF("drops", a_collection_with_rows_is_not_dropped),
-    PROMISE_IF("memory-errors", short_memory_is_said_and_changes_nothing),
+    PROMISE_IF("memory-errors", short_memory_is_an_error_and_changes_nothing),
 };
 const size_t conform_changing_count = sizeof conform_changing / sizeof conform_changing[0];

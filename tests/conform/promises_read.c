@@ -42,7 +42,7 @@ static void survey_lists_exactly_the_collections_in_order(void **state)
     }
 }
 
-static void survey_tells_the_layout(void **state)
+static void survey_gives_the_shard_key_and_the_chunks(void **state)
 {
     struct conform *c = *state;
     FOR_EACH_COLLECTION(c, of)
@@ -199,7 +199,7 @@ static void epoch_is_the_surveyed_one_until_the_layout_changes(void **state)
     }
 }
 
-static void health_of_each_node_has_a_term(void **state)
+static void health_of_each_node_says_how_long_it_is_valid(void **state)
 {
     struct conform *c = *state;
     struct dr_health health;
@@ -469,7 +469,7 @@ static void an_empty_range_ends_at_once(void **state)
     assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
 }
 
-static void lying_hashes_are_never_skipped(void **state)
+static void a_wrong_hash_of_another_chunk_stops_the_walk(void **state)
 {
     struct conform *c = *state;
     struct dr_budget budget = conform_budget(10, true);
@@ -490,7 +490,7 @@ static void lying_hashes_are_never_skipped(void **state)
     free(at);
 }
 
-static void a_lie_within_the_chunk_is_found_too(void **state)
+static void a_wrong_hash_within_the_chunk_stops_the_walk(void **state)
 {
     struct conform *c = *state;
     struct dr_budget budget = conform_budget(1000, false);
@@ -752,14 +752,14 @@ static void filters_count_alike_in_a_survey(void **state)
 
 const struct CMUnitTest conform_reading[] = {
     PROMISE(survey_lists_exactly_the_collections_in_order),
-    PROMISE(survey_tells_the_layout),
+    PROMISE(survey_gives_the_shard_key_and_the_chunks),
     PROMISE(survey_counts_each_chunk),
     PROMISE_IF("totals", survey_counts_all_rows),
     PROMISE_IF("filters", survey_counts_what_the_filter_selects),
     PROMISE_WITHOUT_ITEMS("", survey_is_the_same_twice),
     PROMISE_IF("filters", survey_of_an_unknown_database_has_no_collections),
     PROMISE(epoch_is_the_surveyed_one_until_the_layout_changes),
-    PROMISE_WITHOUT_ITEMS("", health_of_each_node_has_a_term),
+    PROMISE_WITHOUT_ITEMS("", health_of_each_node_says_how_long_it_is_valid),
     PROMISE_IF("brakes", health_of_an_unwell_node_says_why_and_how_long_to_wait),
     PROMISE_IF("nodes", unknown_nodes_are_refused),
     PROMISE_IF("collections", missing_collections_are_not_found),
@@ -774,8 +774,8 @@ const struct CMUnitTest conform_reading[] = {
     PROMISE_IF("chunks missing-hashes", a_row_without_a_stored_hash_is_not_skipped_quietly),
     PROMISE_IF("checked-cursors", a_damaged_position_is_refused),
     PROMISE_IF("exact-cursors", a_resumed_walk_repeats_no_row),
-    PROMISE_IF("chunks hashes", lying_hashes_are_never_skipped),
-    PROMISE_IF("chunks hashes", a_lie_within_the_chunk_is_found_too),
+    PROMISE_IF("chunks hashes", a_wrong_hash_of_another_chunk_stops_the_walk),
+    PROMISE_IF("chunks hashes", a_wrong_hash_within_the_chunk_stops_the_walk),
     PROMISE_IF("filters mixed-types", filters_select_exactly_what_they_say),
     PROMISE_IF("filters", filters_count_alike_in_a_survey),
 };
