@@ -94,17 +94,27 @@ def test_drawn_schemas_end_as_worked_out_and_come_back(site):
             raise AssertionError(f"SEED={seed}") from error
 
 
+def fault_prefixes(site):
+    """How the names of the fault points begin that are tried on this site."""
+    if IS_LONG:
+        return ""
+    return ("family.committed", "archive.put.synced") if site.server else ("family", "archive")
+
+
 @case("sqlite", "mariadb", "pgbouncer-transaction", long=ALL + POOLS)
 def test_kills_at_fault_points_change_nothing(site):
     schema = Schema("cycle").load(site)
     options = [*schema.options, "--batch-max", "40"]
+
+    # An undisturbed purge and rollback show which fault points they pass.
     logs = [pathlib.Path(site.folder, name) for name in ("forward", "back")]
     site.purge(*options, DROVER_FAULT_LOG=str(logs[0]))
     site.drover(*ROLLBACK, DROVER_FAULT_LOG=str(logs[1]))
     forward, back = (set(log.read_text().split()) for log in logs)
     assert {"family.committed", "archive.put.synced"} <= forward & back
-    wanted = "" if IS_LONG else ("family.committed", "archive.put.synced") if site.server else ("family", "archive")
-    for point in sorted(p for p in forward | back if p.startswith(wanted)):
+
+    # Each direction is killed at each of them, and goes on.
+    for point in sorted(p for p in forward | back if p.startswith(fault_prefixes(site))):
         site.forget()
         is_put = point.startswith("archive.put")  # its first two passings write the keys
         if point in forward:
@@ -115,6 +125,8 @@ def test_kills_at_fault_points_change_nothing(site):
             nth = 2 if point.startswith("family") else 1  # the rows need at least two batches
             site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT=f"{point}@{nth}=kill")
         roll_back(site, schema.before)
+
+    # A killed purge can also be rolled back without going on.
     site.forget()
     site.purge(*options, code=KILLED, DROVER_FAULT="archive.put.synced@4=kill")
     roll_back(site, schema.before)
@@ -387,16 +399,24 @@ def test_hidden_foreign_keys_never_cascade(site):
                  "CREATE TABLE `se-cret`.b (i int REFERENCES drover.items (id) ON DELETE CASCADE);"
                  "INSERT INTO `se-cret`.a VALUES (1); INSERT INTO `se-cret`.b VALUES (1)")
     before = site.content()
+
+    # With PROCESS, drover sees the keys and names their tables.
     assert "se-cret." in site.purge(*LEFT, code=DENIED)
+
+    # Without it, a hidden key that cascades refuses the purge.
     site.as_root("REVOKE PROCESS ON *.* FROM drover")
     if site.kind == "mysql":  # it lists its foreign keys to every user
         assert "se-cret." in site.purge(*LEFT, code=DENIED)
         return same(site.content(), before)
     assert "PROCESS" in site.purge(*LEFT, code=REFUSED)
+
+    # One that restricts blocks it.
     site.as_root("DROP TABLE `se-cret`.b")
     assert "PROCESS" in site.purge(*LEFT, "--dry-run")
     site.purge(*LEFT, code=BLOCKED)
     same(site.content(), before)
+
+    # With no hidden key, the purge does not need PROCESS.
     site.as_root("DROP TABLE `se-cret`.a")
     site.forget()
     site.purge(*LEFT)
@@ -515,6 +535,8 @@ def test_late_orphans_go_at_every_level_and_no_new_row_inherits_them(site):
     relations = [f"--relation={r}" for r in ("orders.u=users", "items.o=orders", "tags.i=items", "claims.i=items")]
     site.purge(*LEFT, *relations, "--keep", "claims", "--batch-max", "5", "--drift", "1000", code=KILLED,
                DROVER_FAULT="family.committed=kill")
+
+    # Children of deleted orders arrive, and order 3 gets a new owner.
     site.insert("items", [(1, 1), (2, 2), (3, 3), (4, 4), (5, 5), (9, 99)])
     site.insert("tags", [[1]] * 7)  # more than a batch
     site.sql("INSERT INTO orders VALUES (3, 2); INSERT INTO claims VALUES (4)")
@@ -522,6 +544,8 @@ def test_late_orphans_go_at_every_level_and_no_new_row_inherits_them(site):
     site.drover(*GO_ON, code=BLOCKED)
     same((site.numbers("SELECT id FROM items"), site.numbers("SELECT i FROM tags")), ([2, 3, 4, 9], []))
     assert dict(deleted=14, orphans=1, verified=False).items() <= site.report()["certificate"].items()
+
+    # The rollback gives the new owner of order 5 no item.
     site.sql("INSERT INTO orders VALUES (5, 2)")
     site.drover(*ROLLBACK)
     same((site.numbers("SELECT id FROM items"), site.numbers("SELECT i FROM tags")), ([1, 2, 3, 4, 9], [1] * 7))
@@ -559,8 +583,17 @@ def test_the_expression_has_its_zone_and_late_orphans_go(site):
     same(os.listdir(f"{site.data}/archive"), [])
 
 
+def check_set_default(site):
+    site.sql("CREATE TABLE posts (id int PRIMARY KEY, u int DEFAULT 2 REFERENCES users ON DELETE SET DEFAULT);"
+             "INSERT INTO posts VALUES (1, 1), (2, 4)")
+    before = site.content()
+    site.purge(*LEFT, "--batch-max", "15")
+    same(site.numbers("SELECT u FROM posts"), [2, 4])
+    roll_back(site, before)
+
+
 @case("postgres")
-def test_schemas_partitions_and_defaults(site):
+def test_a_partitioned_child_in_another_schema_gets_an_index_and_comes_back(site):
     create_shop(site, 4)
     site.sql("CREATE SCHEMA other; CREATE TABLE other.log (u int REFERENCES users) PARTITION BY LIST (u);"
              "CREATE TABLE other.a PARTITION OF other.log FOR VALUES IN (1);"
@@ -573,22 +606,13 @@ def test_schemas_partitions_and_defaults(site):
 
 
 @case("sqlite")
-def test_defaults(site):
+def test_a_reference_that_is_set_to_its_default_comes_back(site):
     create_shop(site, 4)
     check_set_default(site)
 
 
-def check_set_default(site):
-    site.sql("CREATE TABLE posts (id int PRIMARY KEY, u int DEFAULT 2 REFERENCES users ON DELETE SET DEFAULT);"
-             "INSERT INTO posts VALUES (1, 1), (2, 4)")
-    before = site.content()
-    site.purge(*LEFT, "--batch-max", "15")
-    same(site.numbers("SELECT u FROM posts"), [2, 4])
-    roll_back(site, before)
-
-
 @case("sqlite")
-def test_it_runs_again_after_a_partial_rollback(site):
+def test_a_purge_runs_again_after_a_partial_rollback(site):
     schema = Schema("cycle").load(site)
     site.purge(*schema.options)
     site.drover(*ROLLBACK, "--to", "1")
@@ -600,24 +624,60 @@ def test_it_runs_again_after_a_partial_rollback(site):
 
 
 @case("sqlite")
-def test_guards(site):
+def test_a_plan_advises_the_index_that_a_child_lacks(site):
     create_shop(site, 4)
     site.sql("DROP INDEX items_parent")
     assert 'CREATE INDEX "items_parent" ON "items" ("parent")' in site.purge(*LEFT, "--dry-run")
-    site.purge(*LEFT, "--max-items", "39", code=REFUSED)
+
+
+@case("sqlite")
+def test_wrong_options_are_refused(site):
+    create_shop(site, 4)
     site.purge(*LEFT, "--keep", "invoces", code=NOT_FOUND)
     site.purge(*LEFT, "--relation", "items.nothing=users", code=NOT_FOUND)
     site.purge(*LEFT[:-1], "--keep", "orders", code=USAGE)
+
+
+@case("sqlite")
+def test_a_selection_of_too_many_rows_is_refused(site):
+    create_shop(site, 4)
+    site.sql("DROP INDEX items_parent")  # children count also without an index
+    site.purge(*LEFT, "--max-items", "39", code=REFUSED)
     site.purge("--table", "users", "--where", "id > 0", "--with-children", code=REFUSED)
-    site.sql("CREATE TABLE desks (id int PRIMARY KEY, u int UNIQUE REFERENCES users ON DELETE SET NULL);"
-             "CREATE TABLE chairs (u int REFERENCES desks (u) ON UPDATE CASCADE)")
+
+
+DESKS = "CREATE TABLE desks (id int PRIMARY KEY, u int UNIQUE REFERENCES users ON DELETE SET NULL);"
+TRIGGER_ON_ITEMS = "CREATE TRIGGER t AFTER DELETE ON items BEGIN SELECT 1; END"
+
+
+@case("sqlite")
+def test_a_cleared_reference_that_would_cascade_is_refused(site):
+    create_shop(site, 4)
+    site.sql(DESKS + "CREATE TABLE chairs (u int REFERENCES desks (u) ON UPDATE CASCADE)")
     site.purge(*LEFT, code=REFUSED)
-    site.sql("DROP TABLE chairs")
+
+
+@case("sqlite")
+def test_a_protected_child_is_refused(site):
+    create_shop(site, 4)
+    site.purge(*LEFT, "--dry-run")
+    pathlib.Path(site.data).mkdir(mode=0o700, exist_ok=True)
     pathlib.Path(site.data, "drover.json").write_text('{"protect": ["items"]}')
     site.purge(*LEFT, code=REFUSED)
-    site.forget()
-    site.db.query("CREATE TRIGGER t AFTER DELETE ON items BEGIN SELECT 1; END")
+
+
+@case("sqlite")
+def test_a_childs_trigger_must_be_allowed(site):
+    create_shop(site, 4)
+    site.db.query(TRIGGER_ON_ITEMS)
     site.purge(*LEFT, code=REFUSED)
+
+
+@case("sqlite")
+def test_a_child_that_arrives_after_the_plan_does_not_pass_the_limit(site):
+    create_shop(site, 4)
+    site.sql(DESKS + "DROP INDEX items_parent")
+    site.db.query(TRIGGER_ON_ITEMS)
     interrupt(site, *LEFT, "--allow-triggers", "--max-items", "40")
     site.insert("sessions", [(99, 1, "one too many")])
     site.drover(*GO_ON, code=EARLY)
@@ -642,18 +702,25 @@ def plan_of_user(site, user, *options):
                                  "--dry-run", "--json"))
 
 
+def warned_of(plan):
+    """The columns that each warning about a nullable key names."""
+    return [re.findall(r"\w+\.\w+", line["text"]) for line in plan["scope"]
+            if line["label"] == "warning" and "subject erase" in line["text"]]
+
+
 @case("sqlite", long=("sqlite", "postgres"))
 def test_rows_that_go_by_a_nullable_key_get_one_warning(site):
-    def warned_of(plan):
-        return [re.findall(r"\w+\.\w+", line["text"]) for line in plan["scope"]
-                if line["label"] == "warning" and "subject erase" in line["text"]]
-
     create_wiki(site)
     same(warned_of(plan_of_user(site, 1)), [["pages.latest"]])
     same(warned_of(plan_of_user(site, 2)), [["pages.owner"]])
     same(warned_of(plan_of_user(site, 3)), [])
     same(warned_of(plan_of_user(site, 1, "--keep", "pages")), [])
     same(warned_of(plan_of_user(site, 1, "--relation", "pages.latest=revisions")), [])
+
+
+@case("sqlite", long=("sqlite", "postgres"))
+def test_a_relation_that_sets_null_keeps_the_rows_without_a_warning(site):
+    create_wiki(site)
     job = pathlib.Path(site.folder, "job.json")
     job.write_text(json.dumps({"kind": "sql.purge-family", "store": site.url, "table": "users", "where": "id = 1",
                                "relations": [dict(table="pages", column="latest", of="revisions",
@@ -676,7 +743,7 @@ def test_a_table_that_two_keys_reach_is_counted_once_and_under_the_key_with_rows
 
 
 @case("sqlite")
-def test_over_http_with_certificate(site):
+def test_a_daemon_serves_the_certificate_that_it_has_saved(site):
     create_shop(site, 4)
     with serving("--data", site.data, "--no-catalog") as daemon:
         site.purge(*LEFT, "--server", daemon.url, "--note", "<script>")

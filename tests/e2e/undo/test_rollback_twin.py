@@ -395,12 +395,20 @@ def test_a_parent_is_not_mended_over_a_gap_or_the_applications_value(site):
     site.sql("DELETE FROM c WHERE id = 5; UPDATE p SET n = 70 WHERE id = 2")
     site.drover("rollback", "1", "--yes")
     assert site.numbers("SELECT n FROM p WHERE id = 2") == [70]
+
+
+@case("sqlite", "postgres", long=ALL)
+def test_a_restored_parent_keeps_a_value_that_the_application_has_cleared(site):
     make_posts(site, None, "a = NULL")
     purge_posts(site)
     site.drover("restore", "1", "--key", "2", "--yes")
     site.sql("UPDATE p SET a = NULL WHERE id = 2")
     site.drover("rollback", "1", "--yes")
     assert site.numbers("SELECT id FROM p WHERE a IS NULL") == [2]
+
+
+@case("sqlite", "postgres", long=ALL)
+def test_a_new_parent_with_the_same_key_gets_neither_values_nor_children(site):
     make_posts(site, None, "n = n - 1")
     purge_posts(site, "2")
     site.sql("INSERT INTO p (id, a, n) VALUES (1, 99, 1)")
@@ -628,6 +636,7 @@ def test_triggers_and_generated_columns_see_the_zone_of_the_server(site):
         return [sorted(map(tuple, site.db.query(f"SELECT {columns} FROM {table}")), key=str) for table in tables]
 
     def check(run, *words, counts, derives=True):
+        """Runs and undoes a job. `counts` are the daily counts after it. With `derives`, no row's day may change."""
         before, days = look(), look("id, day", "tc")
         run("--where", "id < 2", "--allow-triggers", "--allow-scan", "--table", *words)
         assert [int(n) for n, in site.db.query("SELECT n FROM days ORDER BY day")] == counts, words
