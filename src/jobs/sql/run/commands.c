@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands of psql, mysql and the sqlite3 shell. Planning thread. */
+/* The commands of psql, mysql and the sqlite3 shell. A command is followed if it is in `commands`,
+ * passed over if it only changes what the client prints, and otherwise refused. Planning thread. */
 #include <string.h>
 
 #include "base/words.h"
@@ -22,42 +23,73 @@ static const char *const display_commands[DR_SQL_DIALECTS] = {
 
 /* ---- psql's arguments ---- */
 
+/* What a backslash and this letter mean, or '\0' if that is not known. */
+static char unescape(char letter)
+{
+    switch (letter) {
+    case 'n':
+        return '\n';
+    case 't':
+        return '\t';
+    case '\\':
+    case '\'':
+        return letter;
+    default:
+        return '\0';
+    }
+}
+
 /* Appends what stands between the quotes at `at`, and returns what follows them. NULL for an escape
  * that is not known, or a quote that is not closed. */
 static const char *add_unquoted(const char *at, struct dr_str *out)
 {
-    static const char letters[] = "nt\\'", meanings[] = "\n\t\\'";
     for (at++; *at != '\0'; at++) {
-        if (*at == '\'' && *++at != '\'') {
-            return at;
+        char c = *at;
+        if (c == '\'') {
+            at++;
+            if (*at != '\'') { /* two quotes stand for one */
+                return at;
+            }
+        } else if (c == '\\') {
+            at++;
+            c = unescape(*at);
+            if (c == '\0') {
+                return NULL;
+            }
         }
-        if (*at != '\\') {
-            dr_str_addc(out, *at);
-            continue;
-        }
-        const char *letter = *++at == '\0' ? NULL : strchr(letters, *at);
-        if (letter == NULL) {
-            return NULL;
-        }
-        dr_str_addc(out, meanings[letter - letters]);
+        dr_str_addc(out, c);
     }
     return NULL;
 }
 
-/* The length of the variable that may begin at the colon. */
+/* The length of :NAME, :'NAME' or :"NAME" at the colon; 1 if no name follows it. */
 static size_t variable_bytes(const char *at)
 {
-    const char *close = at[1] == '\'' || at[1] == '"' ? strchr(at + 2, at[1]) : NULL;
-    size_t bytes = 1;
-    if (close != NULL) {
-        return (size_t)(close + 1 - at);
+    if (at[1] == '\'' || at[1] == '"') {
+        const char *close = strchr(at + 2, at[1]);
+        if (close != NULL) {
+            return (size_t)(close + 1 - at);
+        }
     }
+    size_t bytes = 1;
     while (dr_sql_is_name_byte(at[bytes])) {
         bytes++;
     }
     return bytes;
 }
 
+/* The length of a text in double quotes, which psql keeps with its quotes; 1 for anything else. */
+static size_t verbatim_bytes(const char *at)
+{
+    if (*at != '"') {
+        return 1;
+    }
+    const char *close = strchr(at + 1, '"');
+    return close != NULL ? (size_t)(close + 1 - at) : 1;
+}
+
+/* Appends the value of a variable, or `mention` itself if it has none. Refuses a variable that a
+ * step computes. */
 static enum dr_code add_variable(struct run_file *f, const char *mention, struct dr_str *out,
                                  struct dr_err *err)
 {
@@ -72,35 +104,39 @@ static enum dr_code add_variable(struct run_file *f, const char *mention, struct
     return DR_OK;
 }
 
-/* Joins the arguments as \set does. */
+/* Appends the arguments at `at`, joined as \set joins them: without the blanks between them, and
+ * with the values of variables. */
 static enum dr_code read_value(struct run_file *f, const char *at, struct dr_str *out,
                                struct dr_err *err)
 {
-    while (at != NULL && *at != '\0' && *at != '`') {
-        const char *close = *at == '"' ? strchr(at + 1, '"') : NULL;
-        size_t bytes = close != NULL ? (size_t)(close + 1 - at) : 1;
+    while (*at != '\0') {
+        if (*at == '`') {
+            return dr_fail(err, DR_INPUT, "drover does not run shell commands; write the value");
+        }
         if (*at == '\'') {
             at = add_unquoted(at, out);
-            continue;
-        }
-        if (*at == ':') {
-            bytes = variable_bytes(at);
-            DR_TRY(add_variable(f, dr_arena_printf(f->arena, "%.*s", (int)bytes, at), out, err));
-        } else if (strchr(BLANKS, *at) == NULL) {
+            if (at == NULL) {
+                return dr_fail(err, DR_INPUT, "the value has an open quote or an unusual escape");
+            }
+        } else if (*at == ':') {
+            const size_t bytes = variable_bytes(at);
+            const char *mention = dr_arena_printf(f->arena, "%.*s", (int)bytes, at);
+            DR_TRY(add_variable(f, mention, out, err));
+            at += bytes;
+        } else if (strchr(BLANKS, *at) != NULL) {
+            at++;
+        } else {
+            const size_t bytes = verbatim_bytes(at);
             dr_str_addn(out, at, bytes);
+            at += bytes;
         }
-        at += bytes;
-    }
-    if (at == NULL || *at == '`') {
-        return dr_fail(err, DR_INPUT,
-                       at == NULL ? "the value has an open quote or an unusual escape"
-                                  : "drover does not run shell commands; write the value");
     }
     return DR_OK;
 }
 
 /* ---- commands ---- */
 
+/* Defines a variable. Two of psql's own also set f->stops_on_error or f->transaction.is_implied. */
 static enum dr_code set_variable(struct run_file *f, const char *arguments, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
@@ -120,19 +156,25 @@ static enum dr_code set_variable(struct run_file *f, const char *arguments, stru
 
 static enum dr_code unset_variable(struct run_file *f, const char *arguments, struct dr_err *err)
 {
-    f->stops_on_error &= strcmp(arguments, "ON_ERROR_STOP") != 0;
+    if (strcmp(arguments, "ON_ERROR_STOP") == 0) {
+        f->stops_on_error = false;
+    }
     (void)json_object_del(f->variables, arguments);
     return DR_OK;
 }
 
+/* Appends a step that prints the arguments. A text with an apostrophe, as in `it's done`, is not
+ * searched for variables. */
 static enum dr_code echo(struct run_file *f, const char *arguments, struct dr_err *err)
 {
-    json_t *step = NULL;
     const bool has_stray_quote = arguments[0] != '\'' && strchr(arguments, '\'') != NULL;
-    DR_TRY(run_add_own_step(f, "echo", has_stray_quote ? "" : arguments, &step, err));
+    const char *searched = has_stray_quote ? "" : arguments;
+    json_t *step = NULL;
+    DR_TRY(run_add_own_step(f, "echo", searched, &step, err));
     return dr_json_set(step, "sql", json_string(arguments), err);
 }
 
+/* Ends the reading of the file, with a warning if entries are left. */
 static enum dr_code quit(struct run_file *f, const char *arguments, struct dr_err *err)
 {
     f->is_ended = true;
@@ -149,11 +191,13 @@ static enum dr_code bail(struct run_file *f, const char *arguments, struct dr_er
     return DR_OK;
 }
 
-/* A new connection has none of the old one's settings. */
+/* Accepts only the URL's own database, outside a transaction. Removes the file's time zone and
+ * search path, because a new connection would not have them. */
 static enum dr_code connect_again(struct run_file *f, const char *arguments, struct dr_err *err)
 {
-    if (!dr_is_same_text(arguments, f->run->x.info->database) || f->transaction.begun_at != 0 ||
-        f->transaction.changed_at != 0) {
+    const bool is_same_database = dr_is_same_text(arguments, f->run->x.info->database);
+    const bool awaits_commit = f->transaction.begun_at != 0 || f->transaction.changed_at != 0;
+    if (!is_same_database || awaits_commit) {
         return dr_fail(err, DR_INPUT,
                        "a file runs on the database of its URL; remove the line, or split the "
                        "file there");
@@ -182,14 +226,21 @@ static const struct {
     {DR_SQL_SQLITE, ".quit .exit", quit},
 };
 
+/* Case matters only after a backslash: \c and \C are different commands. */
+static bool is_among(const char *name, const char *names)
+{
+    if (name[0] == '\\') {
+        return dr_is_listed(name, names);
+    }
+    return dr_sql_is_word(name, names);
+}
+
 enum dr_code run_read_command(struct run_file *f, struct dr_err *err)
 {
     const char *text = f->entry->text;
     const size_t bytes = strcspn(text, BLANKS);
     const char *name = dr_arena_printf(f->arena, "%.*s", (int)bytes, text);
     const char *arguments = text + bytes + strspn(text + bytes, BLANKS);
-    bool (*const is_among)(const char *, const char *) =
-        *name == '\\' ? dr_is_listed : dr_sql_is_word;
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         if (commands[i].dialect == f->dialect && is_among(name, commands[i].names)) {
             return commands[i].read(f, arguments, err);

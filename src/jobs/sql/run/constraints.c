@@ -1,11 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a table's constraints mean for the current change of a file. Planning thread. */
+/* What a table's constraints mean for the current change of a file. Planning thread.
+ *
+ * A file may turn foreign keys off, but drover always respects them. So a change is refused if such
+ * a key concerns it.
+ *
+ * A change is previewed before the earlier ones have run, so a constraint that rejects it now may
+ * accept it then. The preview is certain only for rows that no earlier change touches, and only if
+ * no constraint looks at other rows. run_untouched_rows gives the condition for those rows. */
 #include <string.h>
 
 #include "data/consent.h"
 #include "jobs/sql/run/run_private.h"
 #include "sql/table/table.h"
 
+/* `set` is the job's list of "COLUMN = VALUE", or NULL for a DELETE. */
 static bool sets_column(const json_t *set, const char *column)
 {
     DR_JSON_EACH (assignment, set) {
@@ -18,37 +26,62 @@ static bool sets_column(const json_t *set, const char *column)
     return false;
 }
 
+static bool sets_any_column(const json_t *set, const char *const *column, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (sets_column(set, column[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether the job deletes rows that a foreign key refers to, or sets a column of one. */
 static bool meets_foreign_key(const struct dr_sql_table *t, const json_t *set)
 {
-    bool meets = set == NULL && t->child_count > 0;
-    for (uint32_t i = 0; i < t->child_count + t->foreign_key_count; i++) {
-        const bool is_parent = i < t->child_count;
-        const struct dr_sql_foreign_key *k =
-            is_parent ? &t->child[i] : &t->foreign_key[i - t->child_count];
-        for (uint32_t c = 0; c < k->columns.count; c++) {
-            meets |= sets_column(set, is_parent ? k->parent_column[c] : k->child_column[c]);
+    const bool is_delete = set == NULL;
+    if (is_delete) {
+        return t->child_count > 0;
+    }
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        if (sets_any_column(set, k->parent_column, k->columns.count)) {
+            return true;
         }
     }
-    return meets;
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->foreign_key[i];
+        if (sets_any_column(set, k->child_column, k->columns.count)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reads the description of the job's table from the server. The caller destroys it. */
+static enum dr_code read_table(struct run *run, const json_t *job, struct dr_sql_table **out,
+                               struct dr_err *err)
+{
+    return dr_sql_table_read(run->x.db, dr_json_get_text(job, "database"),
+                             dr_json_get_text(job, "table"), DR_SQL_FOR_GUARDS, out, err);
 }
 
 enum dr_code run_check_ignored_keys(struct run *run, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     const json_t *job = json_object_get(run->current, "job");
-    const int line =
-        (int)dr_json_get_integer(json_object_get(run->current, "settings"), "ignores_keys");
+    const json_t *settings = json_object_get(run->current, "settings");
+    const int line = (int)dr_json_get_integer(settings, "ignores_keys");
     if (line == 0 || job == NULL || !dr_sql_ok(&run->x)) {
         return DR_OK;
     }
-    /* A DELETE is refused if it would leave children, so the keys make no difference to any other.
-     */
-    if (dr_json_has_text(job, "kind", "sql.purge") && err->consent != DR_CONSENT_CHILDREN) {
+    /* The keys matter to a DELETE only if its preview has refused it for leaving children. */
+    const bool is_delete = dr_json_has_text(job, "kind", "sql.purge");
+    const bool leaves_children = err->consent == DR_CONSENT_CHILDREN;
+    if (is_delete && !leaves_children) {
         return DR_OK;
     }
-    DR_TRY(dr_sql_table_read(run->x.db, dr_json_get_text(job, "database"),
-                             dr_json_get_text(job, "table"), DR_SQL_FOR_GUARDS, &t, err));
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_TRY(read_table(run, job, &t, err));
     if (!meets_foreign_key(t, json_object_get(job, "set"))) {
         return DR_OK;
     }
@@ -60,35 +93,67 @@ enum dr_code run_check_ignored_keys(struct run *run, struct dr_err *err)
                    line, t->name);
 }
 
+/* A unique index does, and so may one that backs an exclusion constraint of PostgreSQL. */
+static bool may_reject_rows(const struct dr_sql_table *t, const struct dr_sql_index *k)
+{
+    if (k->is_unique) {
+        return true;
+    }
+    return t->dialect == DR_SQL_POSTGRES && strcmp(k->method, "btree") != 0 &&
+           strcmp(k->method, "gin") != 0;
+}
+
+/* An expression, a predicate or a generated column may depend on any column. */
+static bool may_change_index(const struct dr_sql_table *t, const struct dr_sql_index *k,
+                             const json_t *set)
+{
+    for (uint32_t i = 0; i < k->part_count; i++) {
+        const int at = k->part[i].column;
+        const bool is_computed = at < 0 || t->column[at].is_generated;
+        if (is_computed || k->predicate != NULL || sets_column(set, t->column[at].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether an index could reject the new values because of another row. */
 static bool meets_unique_index(const struct dr_sql_table *t, const json_t *set)
 {
-    bool meets = false;
     for (const struct dr_sql_index *k = t->index; k < t->index + t->index_count; k++) {
-        const bool may_exclude = t->dialect == DR_SQL_POSTGRES && strcmp(k->method, "btree") != 0 &&
-                                 strcmp(k->method, "gin") != 0;
-        for (uint32_t i = 0; (k->is_unique || may_exclude) && i < k->part_count; i++) {
-            const int at = k->part[i].column;
-            meets |= at < 0 || k->predicate != NULL || t->column[at].is_generated ||
-                     sets_column(set, t->column[at].name);
+        if (may_reject_rows(t, k) && may_change_index(t, k, set)) {
+            return true;
         }
     }
-    return meets;
+    return false;
 }
 
+/* A job with "kept" computes its rows and values by a query. */
 static bool has_subquery(const json_t *job)
 {
-    bool has = json_object_get(job, "kept") != NULL ||
-               dr_sql_has_name(dr_json_get_string(job, "where"), "select");
-    DR_JSON_EACH (assignment, json_object_get(job, "set")) {
-        has |= dr_sql_has_name(json_string_value(assignment), "select");
+    if (json_object_get(job, "kept") != NULL ||
+        dr_sql_has_name(dr_json_get_string(job, "where"), "select")) {
+        return true;
     }
-    return has;
+    DR_JSON_EACH (assignment, json_object_get(job, "set")) {
+        if (dr_sql_has_name(json_string_value(assignment), "select")) {
+            return true;
+        }
+    }
+    return false;
 }
 
-static bool is_late(const struct run *run, const json_t *step)
+/* Whether the step uses a variable whose value is known only when the file runs. */
+static bool uses_late_value(const struct run *run, const json_t *step)
 {
-    return run_uses_late_value(run, json_object_get(json_object_get(step, "keys"), "uses"));
+    const json_t *uses = json_object_get(json_object_get(step, "keys"), "uses");
+    return run_uses_late_value(run, uses);
+}
+
+static bool has_same_table(const json_t *job, const json_t *other)
+{
+    return dr_json_has_text(job, "table", dr_json_get_text(other, "table")) &&
+           dr_json_has_text(job, "database", dr_json_get_text(other, "database"));
 }
 
 /* Appends " AND (CONDITION) IS NOT TRUE" for each earlier change of the job's table. False if the
@@ -101,12 +166,11 @@ static bool exclude_earlier(const struct run *run, const json_t *job, struct dr_
         if (step == run->current) {
             break;
         }
-        if (!dr_json_has_text(earlier, "table", dr_json_get_text(job, "table")) ||
-            !dr_json_has_text(earlier, "database", dr_json_get_text(job, "database"))) {
+        if (!has_same_table(earlier, job)) {
             continue;
         }
-        if (has_subquery(earlier) || is_late(run, step) ||
-            !json_equal(json_object_get(step, "settings"), settings)) {
+        const bool has_same_settings = json_equal(json_object_get(step, "settings"), settings);
+        if (has_subquery(earlier) || uses_late_value(run, step) || !has_same_settings) {
             return false;
         }
         dr_str_addf(out, " AND (%s) IS NOT TRUE", dr_json_get_string(earlier, "where"));
@@ -116,17 +180,25 @@ static bool exclude_earlier(const struct run *run, const json_t *job, struct dr_
 
 const char *run_untouched_rows(struct run *run, const json_t *job)
 {
-    DR_AUTO(str) struct dr_str others = {0};
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     const json_t *set = json_object_get(job, "set");
     const bool has_side_effects =
         run->request->allow_triggers || dr_json_get_flag(run->request->json, "with_children");
-    if (set == NULL || has_side_effects || has_subquery(job) || is_late(run, run->current) ||
-        !exclude_earlier(run, job, &others) ||
-        dr_sql_table_read(run->x.db, dr_json_get_text(job, "database"),
-                          dr_json_get_text(job, "table"), DR_SQL_FOR_GUARDS, &t,
-                          &(struct dr_err){0}) != DR_OK ||
-        meets_unique_index(t, set) || meets_foreign_key(t, set)) {
+    if (set == NULL || has_side_effects) {
+        return NULL;
+    }
+    if (has_subquery(job) || uses_late_value(run, run->current)) {
+        return NULL;
+    }
+    DR_AUTO(str) struct dr_str others = {0};
+    if (!exclude_earlier(run, job, &others)) {
+        return NULL;
+    }
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    struct dr_err ignored = {0};
+    if (read_table(run, job, &t, &ignored) != DR_OK) {
+        return NULL;
+    }
+    if (meets_unique_index(t, set) || meets_foreign_key(t, set)) {
         return NULL;
     }
     return dr_sql_format(&run->x, "(%s)%s", dr_json_get_string(job, "where"), dr_str_text(&others));

@@ -56,14 +56,28 @@ void run_change_setting(struct run_file *f, const char *key, json_t *value, bool
 
 /* ---- transaction.c ---- */
 
+/* After a BEGIN, or while autocommit is off. */
+bool run_is_in_transaction(const struct run_file *f);
+
+/* These readers update f->transaction, and add no step. The end of a transaction also drops the
+ * settings of SET LOCAL, and closes f->session. The first two add a warning to the request. */
 enum dr_code run_read_begin(struct run_file *f, struct dr_err *err);
 enum dr_code run_read_commit(struct run_file *f, struct dr_err *err);
+/* Refuses ROLLBACK TO, and a ROLLBACK that would undo a change. The second still ends the
+ * transaction. On PostgreSQL, the settings go back to those at the BEGIN. */
 enum dr_code run_read_rollback(struct run_file *f, struct dr_err *err);
-enum dr_code run_read_savepoint(struct run_file *f, struct dr_err *err); /* and RELEASE */
-enum dr_code run_read_lock(struct run_file *f, struct dr_err *err);      /* and UNLOCK */
+/* Also for RELEASE. In SQLite, a savepoint outside a transaction begins one, until its RELEASE. */
+enum dr_code run_read_savepoint(struct run_file *f, struct dr_err *err);
+/* Also for UNLOCK. MySQL's LOCK ends the transaction. */
+enum dr_code run_read_lock(struct run_file *f, struct dr_err *err);
+/* Follows only READ ONLY and READ WRITE. */
 enum dr_code run_read_set_transaction(struct run_file *f, struct dr_err *err);
+
+/* For a DELETE or UPDATE. Sets f->transaction.changed_at if it is the first that awaits a COMMIT.
+ * Refuses it in a transaction that is READ ONLY. */
 enum dr_code run_note_change(struct run_file *f, struct dr_err *err);
-/* Fails if the client would roll something back at the end of the file, and sets *line_out then. */
+/* Fails if the client would roll something back at the end of the file. Sets *line_out to the line
+ * at fault, or to 0. */
 enum dr_code run_check_committed(const struct run_file *f, int *line_out, struct dr_err *err);
 
 /* ---- settings.c, settings_postgres.c, settings_mysql.c, settings_sqlite.c ---- */
@@ -72,18 +86,26 @@ enum dr_code run_check_committed(const struct run_file *f, int *line_out, struct
 #define RUN_OWN_LIMIT "drover keeps its batches short, so only checks get this time limit"
 #define RUN_ONLY_DISPLAY "it changes only what the client prints"
 
-enum dr_code run_read_postgres_set(struct run_file *f, struct dr_err *err); /* RESET, DISCARD */
-bool run_is_set_config(const struct dr_syntax *s); /* the first handles such a SELECT too */
+/* Whether it is SELECT [pg_catalog.]set_config('NAME', 'VALUE', true or false). */
+bool run_is_set_config(const struct dr_syntax *s);
+/* For SET, RESET, DISCARD and such a SELECT. Stores the time zone, the search path and the time
+ * limit in the file's settings. Passes another setting over, or refuses it. May block. */
+enum dr_code run_read_postgres_set(struct run_file *f, struct dr_err *err);
 enum dr_code run_read_mysql_set(struct run_file *f, struct dr_err *err);
 enum dr_code run_use_database(struct run_file *f, const char *name, struct dr_err *err);
+/* A PRAGMA that only reads goes to run_read_query, and one for upkeep to run_read_maintenance.
+ * foreign_keys changes the file's settings. Any other is passed over or refused. */
 enum dr_code run_read_pragma(struct run_file *f, struct dr_err *err);
+/* Passes the line over if `name` is UTF-8 or the whole file is ASCII, and otherwise refuses it. */
 enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_err *err);
-enum dr_code run_refuse_setting(const char *name, struct dr_err *err);
+enum dr_code run_refuse_setting(const char *name, struct dr_err *err); /* always DR_INPUT */
 /* The statement with the database of a USE before each name that lacks one. */
 enum dr_code run_qualify(struct run_file *f, const char **out, struct dr_err *err);
 
 /* ---- commands.c ---- */
 
+/* For a command of the client, such as \set or .print. It may change the file's variables and
+ * settings, add a step that prints, or end the file. Refuses a command that it does not know. */
 enum dr_code run_read_command(struct run_file *f, struct dr_err *err);
 
 /* ---- queries.c ---- */
@@ -94,6 +116,7 @@ enum dr_code run_read_assignment(struct run_file *f, const char *sql, struct dr_
 
 /* ---- maintenance.c ---- */
 
+/* Appends a step for run_maintain, or passes the line over if it would block the application. */
 enum dr_code run_read_maintenance(struct run_file *f, struct dr_err *err);
 
 /* ---- variables.c ---- */

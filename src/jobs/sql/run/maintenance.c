@@ -7,6 +7,7 @@
 /* SQLite's ANALYZE holds the write lock, so it looks at only so many rows of each index. */
 enum { ANALYZED_ROWS = 1000 };
 
+/* Looks after the first token, and also inside parentheses, as in VACUUM (FULL). */
 static bool has_word(const struct dr_syntax *s, const char *words)
 {
     for (long i = 1; i < s->count; i++) {
@@ -22,18 +23,25 @@ static bool blocks_nobody(const struct dr_syntax *s)
     if (dr_syntax_is(s, 0, "vacuum")) {
         return s->dialect == DR_SQL_POSTGRES && !has_word(s, "full");
     }
-    return dr_syntax_is(s, 0, "analyze analyse") ||
-           (dr_syntax_is(s, 0, "pragma") && !dr_sql_has_name(s->token[0].at, "incremental_vacuum"));
+    if (dr_syntax_is(s, 0, "pragma")) {
+        return !dr_sql_has_name(s->token[0].at, "incremental_vacuum");
+    }
+    return dr_syntax_is(s, 0, "analyze analyse");
+}
+
+/* MySQL's ANALYZE can also stand before a change, which it then runs. */
+static bool has_table_keyword(const struct dr_syntax *s)
+{
+    const long at = dr_syntax_is(s, 1, "local no_write_to_binlog") ? 2 : 1;
+    return dr_syntax_is(s, at, "table tables");
 }
 
 enum dr_code run_read_maintenance(struct run_file *f, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
-    json_t *step = NULL;
-    const long table = 1 + dr_syntax_is(s, 1, "local no_write_to_binlog");
-    const bool is_mysql = f->dialect == DR_SQL_MARIADB;
-    if (has_word(s, "delete select set into") ||
-        (is_mysql && !dr_syntax_is(s, table, "table tables"))) {
+    const bool has_other_statement = has_word(s, "delete select set into");
+    const bool lacks_table = f->dialect == DR_SQL_MARIADB && !has_table_keyword(s);
+    if (has_other_statement || lacks_table) {
         return dr_fail(err, DR_INPUT,
                        "only the %s of tables can be run; remove the line, or check for a missing "
                        "semicolon",
@@ -44,20 +52,27 @@ enum dr_code run_read_maintenance(struct run_file *f, struct dr_err *err)
                                 "--reclaim");
     }
     const char *sql = dr_syntax_text(s, 0, s->count);
+    json_t *step = NULL;
     DR_TRY(run_add_own_step(f, "maintain", sql, &step, err));
     return dr_json_set(step, "about", json_string(sql), err);
 }
 
-/* MySQL reports a failure as a row: table, operation, type, message. */
+/* The columns of the rows with which MySQL answers. */
+enum { REPORT_TABLE, REPORT_OPERATION, REPORT_TYPE, REPORT_MESSAGE, REPORT_COLUMNS };
+
+/* A failure stays in `x`, also one that MySQL reports only as a row. */
 static void run_statement(struct dr_sql_script *x, const char *sql)
 {
     if (x->dialect == DR_SQL_SQLITE) {
         (void)dr_sql_number(x, "PRAGMA analysis_limit = %d", ANALYZED_ROWS);
     }
     const struct dr_sql_rows rows = dr_sql_query(x, "%s", sql);
-    for (size_t i = 0; i < rows.count && rows.columns == 4; i++) {
-        if (dr_sql_is(&rows.at[i][2].value, "error")) {
-            (void)dr_sql_fail(x, DR_INPUT, "%s", dr_sql_cell(&rows, i, 3));
+    if (rows.columns != REPORT_COLUMNS) {
+        return;
+    }
+    for (size_t i = 0; i < rows.count; i++) {
+        if (dr_sql_is(&rows.at[i][REPORT_TYPE].value, "error")) {
+            (void)dr_sql_fail(x, DR_INPUT, "%s", dr_sql_cell(&rows, i, REPORT_MESSAGE));
         }
     }
 }

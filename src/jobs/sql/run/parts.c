@@ -14,10 +14,13 @@
 #include "engine/request/slices.h"
 #include "jobs/sql/run/run_private.h"
 
-enum { SLOT_SHIFT = 32 }; /* a slot's first slice has its counts, and the others follow */
+/* Each later part has a slot: the parent's slices from number slot << SLOT_SHIFT on. The first is
+ * {"slices", "rows"}, and the part's own slices follow. The first part has no slot. */
+enum { SLOT_SHIFT = 32 };
 
 /* ---- planning ---- */
 
+/* Appends a copy of the statement's step whose "keys" also have `part` under `key`. */
 static void add_step(json_t *steps, const json_t *statement, const char *key, json_t *part)
 {
     json_t *step = json_copy((json_t *)statement);
@@ -27,13 +30,14 @@ static void add_step(json_t *steps, const json_t *statement, const char *key, js
     (void)json_array_append_new(steps, step);
 }
 
-/* Both steps of a part share one object, to which its preview adds "number". */
+/* Appends a step that makes the slices of each part but the first, and then a step that runs each
+ * part. Both steps of a part share one object, to which its preview adds "number". */
 static void add_parts(json_t *steps, const json_t *statement, size_t count)
 {
     DR_AUTO(json) json_t *parts = json_pack("[{s:i}]", "rank", 0);
     for (size_t rank = 1; rank < count; rank++) {
-        json_t *part = json_pack("{s:I, s:I}", "rank", (json_int_t)rank, "slot",
-                                 (json_int_t)json_array_size(steps) + 1);
+        const size_t slot = json_array_size(steps) + 1; /* unique in the file, and never 0 */
+        json_t *part = json_pack("{s:I, s:I}", "rank", (json_int_t)rank, "slot", (json_int_t)slot);
         (void)json_array_append_new(parts, part);
         add_step(steps, statement, RUN_AHEAD_KEY, part);
     }
@@ -53,6 +57,18 @@ bool run_is_ahead(const json_t *step)
     return json_object_get(json_object_get(step, "keys"), RUN_AHEAD_KEY) != NULL;
 }
 
+/* How many tables the step changes; 0 for a step of the runner's own. */
+static size_t count_parts(const struct run *run, const json_t *step)
+{
+    if (json_object_get(step, RUN_STEP_KEY) != NULL) {
+        return 0;
+    }
+    DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(DR_ERR_BYTES);
+    struct dr_sql_run_reader reader = run->reader;
+    reader.arena = scratch;
+    return dr_sql_run_count_parts(&reader, dr_json_get_string(step, "sql"));
+}
+
 void run_expand_parts(struct run *run)
 {
     if (run_part_of(run->request->json) != NULL) { /* the child of one part */
@@ -60,12 +76,7 @@ void run_expand_parts(struct run *run)
     }
     json_t *steps = json_array();
     DR_JSON_EACH (step, run->steps) {
-        DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(DR_ERR_BYTES);
-        struct dr_sql_run_reader reader = run->reader;
-        reader.arena = scratch;
-        const bool is_change = json_object_get(step, RUN_STEP_KEY) == NULL;
-        const size_t count =
-            is_change ? dr_sql_run_count_parts(&reader, dr_json_get_string(step, "sql")) : 0;
+        const size_t count = count_parts(run, step);
         if (count > 1) {
             add_parts(steps, step, count);
         } else {
@@ -83,32 +94,43 @@ static uint64_t first_slice(const json_t *part)
     return dr_json_get_count(part, "slot") << SLOT_SHIFT;
 }
 
-/* Plans the child as far as its slices. */
-static enum dr_code make_slices(const struct run_turn *turn, const json_t *part,
-                                struct dr_context *context, struct dr_step_report *report,
-                                struct dr_err *err)
+/* Stores the slices in the part's slot in the queue, and then their counts. */
+static enum dr_code save_slices(const struct run_turn *turn, const json_t *part,
+                                const struct dr_early_slices *early, struct dr_err *err)
 {
-    struct dr_early_slices *early = context->early_slices;
-    enum dr_code rc = dr_child_batch(context, turn->env, turn->lease, report, NULL, err);
-    if (!early->is_made) {
-        return rc != DR_OK ? rc : dr_fail(err, DR_INTERNAL, "the part has fixed no rows");
-    }
-    dr_err_clear(err);
+    struct dr_queue *queue = turn->env->queue;
     DR_AUTO(free)
     char *counts = dr_asprintf("{\"slices\":%" PRIu64 ",\"rows\":%" PRIu64 "}",
                                dr_spool_count(early->slices), early->rows);
-    DR_TRY(dr_encryption_put_slices(turn->env->queue, turn->lease, first_slice(part) + 1,
-                                    early->slices, err));
+    DR_TRY(dr_encryption_put_slices(queue, turn->lease, first_slice(part) + 1, early->slices, err));
+
     struct dr_spool *head = dr_spool_create();
-    rc = dr_spool_add(head, counts, err);
+    enum dr_code rc = dr_spool_add(head, counts, err);
     if (rc == DR_OK) {
-        rc = dr_encryption_put_slices(turn->env->queue, turn->lease, first_slice(part), head, err);
+        rc = dr_encryption_put_slices(queue, turn->lease, first_slice(part), head, err);
     }
     dr_spool_destroy(head);
+    return rc;
+}
+
+/* Plans the child as far as its slices, saves them, and sets report->is_done. The survey fills
+ * context->early_slices and then fails on purpose, so no child is stored. */
+static enum dr_code make_slices(const struct run_turn *turn, const json_t *part,
+                                const struct dr_context *context, struct dr_step_report *report,
+                                struct dr_err *err)
+{
+    const enum dr_code planned = dr_child_batch(context, turn->env, turn->lease, report, NULL, err);
+    if (!context->early_slices->is_made) {
+        DR_TRY(planned);
+        return dr_fail(err, DR_INTERNAL, "the part has fixed no rows");
+    }
+    dr_err_clear(err);
+    const enum dr_code rc = save_slices(turn, part, context->early_slices, err);
     report->is_done = rc == DR_OK;
     return rc;
 }
 
+/* Fills `early` with what save_slices has stored. */
 static enum dr_code load_slices(const struct run_turn *turn, const json_t *part,
                                 struct dr_early_slices *early, struct dr_err *err)
 {
@@ -127,11 +149,21 @@ static enum dr_code load_slices(const struct run_turn *turn, const json_t *part,
     return DR_OK;
 }
 
+/* Loads the part's slices into context->early_slices, and runs a batch of its child with them. */
+static enum dr_code run_with_slices(const struct run_turn *turn, const json_t *part,
+                                    const struct dr_context *context, struct dr_step_report *report,
+                                    struct dr_err *err)
+{
+    DR_TRY(load_slices(turn, part, context->early_slices, err));
+    return dr_child_batch(context, turn->env, turn->lease, report, NULL, err);
+}
+
 static enum dr_code run_part(const struct run_turn *turn, const json_t *job,
                              struct dr_step_report *report, struct dr_err *err)
 {
     const json_t *part = run_part_of(job);
-    if (first_slice(part) == 0) {
+    const bool has_slot = first_slice(part) != 0;
+    if (!has_slot) { /* a whole statement, or the first part of one */
         return dr_child_batch(turn->context, turn->env, turn->lease, report, NULL, err);
     }
     struct dr_early_slices early = {.slices = dr_spool_create()};
@@ -141,16 +173,14 @@ static enum dr_code run_part(const struct run_turn *turn, const json_t *job,
     if (json_object_get(job, RUN_AHEAD_KEY) != NULL) {
         rc = make_slices(turn, part, &context, report, err);
     } else {
-        rc = load_slices(turn, part, &early, err);
-        if (rc == DR_OK) {
-            rc = dr_child_batch(&context, turn->env, turn->lease, report, NULL, err);
-        }
+        rc = run_with_slices(turn, part, &context, report, err);
     }
     dr_spool_destroy(early.slices);
     return rc;
 }
 
-static enum dr_code tell_unchanged(const struct run_turn *turn, struct dr_err *err)
+/* Stores a warning for the operation if the step's child has changed fewer rows than it chose. */
+static enum dr_code warn_of_unchanged_rows(const struct run_turn *turn, struct dr_err *err)
 {
     const struct dr_lease *l = turn->lease;
     DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
@@ -170,6 +200,9 @@ enum dr_code run_child_batch(const struct run_turn *turn, const json_t *job,
                              struct dr_step_report *report, struct dr_err *err)
 {
     DR_TRY(run_part(turn, job, report, err));
-    const bool has_ended = report->is_done && json_object_get(job, RUN_PART_KEY) != NULL;
-    return has_ended ? tell_unchanged(turn, err) : DR_OK;
+    const bool is_part = json_object_get(job, RUN_PART_KEY) != NULL;
+    if (is_part && report->is_done) {
+        return warn_of_unchanged_rows(turn, err);
+    }
+    return DR_OK;
 }

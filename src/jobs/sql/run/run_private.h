@@ -83,12 +83,15 @@ enum dr_code run_session_open(const char *url, const struct dr_sqldb_guards *gua
                               struct run_session *out, struct dr_err *err);
 void run_session_close(struct run_session *s); /* accepts a closed one */
 #define dr_auto_run_session run_session_close
-/* Around statements that must not write. A limit of 0 leaves only that of the URL. */
+/* Around statements that must not write. A limit of 0 leaves only that of the URL. Except on
+ * PostgreSQL, the limit outlasts the end, and SQLite stays read-only. The end rolls back, and
+ * returns the session's first failure. */
 void run_session_begin(struct run_session *s, int64_t limit_ms);
 enum dr_code run_session_end(struct run_session *s);
 /* Sets MySQL's variables from {NAME: LITERAL}. Does nothing on other servers. */
 void run_session_set_variables(struct run_session *s, const json_t *values);
-/* The query with the file's moment in place of the clock. Call it outside a transaction. */
+/* The query with the file's moment in place of the clock. Call it outside a transaction. May ask
+ * the server. A failure stays in the session. */
 const char *run_session_fix_clock(struct run_session *s, const char *query);
 
 /* ---- evaluate.c; `values` is {NAME: TEXT}, and errors go to the session ---- */
@@ -113,11 +116,12 @@ json_t *run_child_job(const struct dr_request *r, const json_t *step);
 
 /* ---- constraints.c ---- */
 
-/* Refuses run->current if the file has turned off a foreign key that concerns it. That replaces any
- * error in `err`. */
+/* Refuses run->current if the file has turned off a foreign key that concerns it. Call it with the
+ * preview's error, if any, still in `err`. A refusal replaces that error, and clears
+ * run->previewed. May ask the server. */
 enum dr_code run_check_ignored_keys(struct run *run, struct dr_err *err);
 /* A condition for those rows of the job whose update is valid or not whatever earlier statements
- * do. NULL if that cannot be told. */
+ * do, in the arena of run->x. NULL for a DELETE, or if that cannot be told. May ask the server. */
 const char *run_untouched_rows(struct run *run, const json_t *job);
 
 /* ---- job.c ---- */
@@ -162,11 +166,15 @@ enum dr_code run_echo(const struct run_turn *turn, struct dr_err *err);
 /* Replaces each change of several tables in run->steps by the steps of its parts. */
 void run_expand_parts(struct run *run);
 json_t *run_part_of(const json_t *job); /* borrowed; NULL for a whole statement */
-bool run_is_ahead(const json_t *step);
-/* As dr_child_batch for the completed `job` of a step, which may be a part. */
+bool run_is_ahead(const json_t *step);  /* it only makes the slices of a part */
+/* As dr_child_batch for the completed `job` of a step, which may be a part. A step that is ahead
+ * starts no child, and stores its slices in the queue. A part that ends with fewer rows than it had
+ * chosen adds a warning to the operation. */
 enum dr_code run_child_batch(const struct run_turn *turn, const json_t *job,
                              struct dr_step_report *report, struct dr_err *err);
 
 /* ---- maintenance.c ---- */
 
+/* Runs the step's statement in a session of its own. If the statement fails, the operation only
+ * gets a warning. Fails if the session cannot be opened, or the warning not stored. Blocks. */
 enum dr_code run_maintain(const struct run_turn *turn, struct dr_err *err);

@@ -9,6 +9,7 @@
 
 enum { SECOND_US = 1000000 };
 
+/* Takes back the styles that drover's connections have, and sets the file's zone and path. */
 static void enter_postgres(struct run_session *s, const json_t *settings)
 {
     struct dr_sql_script *x = &s->x;
@@ -22,7 +23,8 @@ static void enter_postgres(struct run_session *s, const json_t *settings)
     }
 }
 
-/* This session writes nothing, so its own clock can be set. */
+/* Sends the file's settings and its clock, and sets s->reading.sql_mode. The clock can be set
+ * because this session writes no rows. */
 static void enter_mysql(struct run_session *s, const json_t *settings)
 {
     struct dr_sql_script *x = &s->x;
@@ -34,13 +36,13 @@ static void enter_mysql(struct run_session *s, const json_t *settings)
         (void)dr_sql_exec(x, "SET group_concat_max_len = %s",
                           dr_json_get_string(settings, "group_concat_max_len"));
     }
-    /* The value passes through a double, which must not round it down. */
+    const bool checks_keys = json_object_get(settings, "ignores_keys") == NULL;
+    /* The timestamp passes through a double. Its last digit, 3, keeps that from rounding down. */
     (void)dr_sql_exec(x,
                       "SET sql_mode = DEFAULT, time_zone = '%s', timestamp = %lld.%06lld3, "
                       "foreign_key_checks = %d",
                       s->clock.zone, (long long)(s->clock.at_us / SECOND_US),
-                      (long long)(s->clock.at_us % SECOND_US),
-                      json_object_get(settings, "ignores_keys") == NULL);
+                      (long long)(s->clock.at_us % SECOND_US), checks_keys);
     s->reading.sql_mode = dr_sql_string(x, "SELECT @@session.sql_mode");
 }
 
@@ -50,14 +52,15 @@ enum dr_code run_session_open(const char *url, const struct dr_sqldb_guards *gua
 {
     struct dr_sqldb *db = NULL;
     DR_TRY(dr_sqldb_open_guarded(url, guards, &db, err));
-    struct dr_sql_moment m = {db, .named_zone = dr_json_get_text(settings, "zone"),
-                              .at_us = clock_us};
+    struct dr_sql_moment m = {
+        .db = db, .named_zone = dr_json_get_text(settings, "zone"), .at_us = clock_us};
     *out = (struct run_session){.x = dr_sql_script(db, a, err)};
     out->x.is_verbatim = true;
     out->x.rc = dr_sql_moment_read_clock(&m, a, err);
     out->clock = m.clock;
-    out->reading = (struct dr_sql_reading){
-        .dialect = out->x.dialect, out->x.info->is_mysql, out->x.info->version};
+    out->reading = (struct dr_sql_reading){.dialect = out->x.dialect,
+                                           .is_mysql = out->x.info->is_mysql,
+                                           .version = out->x.info->version};
     if (dr_sql_ok(&out->x) && out->x.is_pg) {
         enter_postgres(out, settings);
     } else if (dr_sql_ok(&out->x) && out->x.dialect == DR_SQL_MARIADB) {
@@ -98,8 +101,9 @@ void run_session_begin(struct run_session *s, int64_t limit_ms)
         (void)dr_sql_command(x, "PRAGMA query_only = 1");
     } else {
         (void)dr_sql_begin(x);
-        (void)dr_sql_command(x, x->is_pg ? "SET TRANSACTION READ ONLY"
-                                         : "START TRANSACTION READ ONLY");
+        const char *read_only =
+            x->is_pg ? "SET TRANSACTION READ ONLY" : "START TRANSACTION READ ONLY";
+        (void)dr_sql_command(x, read_only);
     }
     limit_time(s, limit_ms);
 }
@@ -112,17 +116,26 @@ enum dr_code run_session_end(struct run_session *s)
 
 void run_session_set_variables(struct run_session *s, const json_t *values)
 {
-    DR_JSON_MEMBERS (name, value, s->x.dialect == DR_SQL_MARIADB ? values : NULL) {
+    if (s->x.dialect != DR_SQL_MARIADB) {
+        return;
+    }
+    DR_JSON_MEMBERS (name, value, values) {
         (void)dr_sql_exec(&s->x, "SET @%s = %s", dr_sql_literal(&s->x, name),
                           json_string_value(value));
     }
 }
 
+/* As dr_sql_clock.accepts: has the server explain the query. Its rejection is an answer, and any
+ * other failure stays in the session. */
 static enum dr_code accepts(void *session, const char *query, bool *out, struct dr_err *err)
 {
     struct dr_sql_script *x = &((struct run_session *)session)->x;
     (void)dr_sql_number(x, "EXPLAIN %s", query);
-    *out = !dr_sql_ignore_error(x, DR_INPUT) && !dr_sql_ignore_error(x, DR_NOT_FOUND);
+    const bool is_rejected = x->rc == DR_INPUT || x->rc == DR_NOT_FOUND;
+    if (is_rejected) {
+        (void)dr_sql_ignore_error(x, x->rc);
+    }
+    *out = !is_rejected;
     return x->rc;
 }
 

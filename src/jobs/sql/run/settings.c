@@ -28,13 +28,21 @@ enum dr_code run_refuse_setting(const char *name, struct dr_err *err)
                    name);
 }
 
+static bool is_ascii(const char *text)
+{
+    for (const char *at = text; *at != '\0'; at++) {
+        if ((unsigned char)*at >= 0x80) {
+            return false;
+        }
+    }
+    return true;
+}
+
 enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_err *err)
 {
-    const char *at = dr_json_get_string(f->run->request->json, "sql");
-    while (*at != '\0' && (unsigned char)*at < 0x80) {
-        at++;
-    }
-    if (*at == '\0' || dr_sql_is_word(name, "utf8 utf-8 utf8mb3 utf8mb4 unicode default")) {
+    const char *whole_file = dr_json_get_string(f->run->request->json, "sql");
+    const bool names_utf8 = dr_sql_is_word(name, "utf8 utf-8 utf8mb3 utf8mb4 unicode default");
+    if (names_utf8 || is_ascii(whole_file)) {
         return run_pass_over(f, "drover reads and sends UTF-8");
     }
     return dr_fail(err, DR_INPUT,
@@ -43,6 +51,8 @@ enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_e
                    name);
 }
 
+/* For a PRAGMA that turns something on or off. foreign_keys sets or removes "ignores_keys" in the
+ * file's settings. Any other must turn off what is off anyway. */
 static enum dr_code read_switch(struct run_file *f, const char *name, const char *value,
                                 struct dr_err *err)
 {
@@ -50,8 +60,8 @@ static enum dr_code read_switch(struct run_file *f, const char *name, const char
     const bool is_off = dr_sql_is_word(value, "off false no 0");
     if (dr_sql_is_word(name, "foreign_keys") && (is_on || is_off)) {
         if (f->transaction.begun_at == 0) { /* otherwise SQLite ignores it */
-            run_change_setting(f, "ignores_keys", is_off ? json_integer(f->entry->line) : NULL,
-                               false);
+            json_t *line = is_off ? json_integer(f->entry->line) : NULL;
+            run_change_setting(f, "ignores_keys", line, false);
         }
         return run_pass_over(f, "drover always respects foreign keys");
     }
@@ -61,24 +71,47 @@ static enum dr_code read_switch(struct run_file *f, const char *name, const char
     return run_refuse_setting(name, err);
 }
 
+struct pragma {
+    const char *name;
+    const char *value; /* without its sign; NULL if there is none */
+};
+
+/* Reads PRAGMA [SCHEMA.]NAME, which "= VALUE" or "(VALUE)" may follow. False for anything else. */
+static bool parse_pragma(const struct dr_syntax *s, struct pragma *out)
+{
+    long i = dr_syntax_is(s, 2, ".") ? 3 : 1;
+    *out = (struct pragma){.name = dr_syntax_name(s, i)};
+    i++;
+    if (!dr_syntax_is(s, i, "= (")) {
+        return i == s->count;
+    }
+    const bool has_parentheses = dr_syntax_is(s, i, "(");
+    i++;
+    if (dr_syntax_is(s, i, "- +")) {
+        i++;
+    }
+    out->value = dr_syntax_name(s, i);
+    i++;
+    if (has_parentheses) {
+        i++;
+    }
+    return i == s->count;
+}
+
 enum dr_code run_read_pragma(struct run_file *f, struct dr_err *err)
 {
-    const struct dr_syntax *s = &f->syntax;
-    const long at = dr_syntax_is(s, 2, ".") ? 3 : 1;
-    const char *name = dr_syntax_name(s, at);
-    const bool has_value = dr_syntax_is(s, at + 1, "= (");
-    const long value = at + 2 + dr_syntax_is(s, at + 2, "- +");
-    if (s->count != (has_value ? value + 1 + dr_syntax_is(s, at + 1, "(") : at + 1)) {
+    struct pragma pragma;
+    if (!parse_pragma(&f->syntax, &pragma)) {
         return dr_fail(err, DR_INPUT, "expected PRAGMA name = value, and a semicolon");
     }
-    if (dr_sql_is_word(name, "optimize incremental_vacuum")) {
+    if (dr_sql_is_word(pragma.name, "optimize incremental_vacuum")) {
         return run_read_maintenance(f, err);
     }
-    if (dr_sql_is_word(name, PRAGMAS_WITHOUT_EFFECT)) {
+    if (dr_sql_is_word(pragma.name, PRAGMAS_WITHOUT_EFFECT)) {
         return run_pass_over(f, RUN_OWN_SETTING);
     }
-    if (!has_value || dr_sql_is_word(name, PRAGMAS_THAT_READ)) {
+    if (pragma.value == NULL || dr_sql_is_word(pragma.name, PRAGMAS_THAT_READ)) {
         return run_read_query(f, err);
     }
-    return read_switch(f, name, dr_syntax_name(s, value), err);
+    return read_switch(f, pragma.name, pragma.value, err);
 }

@@ -37,18 +37,30 @@ static bool is_text(const struct dr_syntax *s, long i)
     return *dr_syntax_token(s, i).at == '\'';
 }
 
+/* The tokens of ('NAME', 'VALUE', IS_LOCAL), counted from the parenthesis. */
+enum { CONFIG_NAME = 1, CONFIG_VALUE = 3, CONFIG_IS_LOCAL = 5, CONFIG_TOKENS = 7 };
+
 bool run_is_set_config(const struct dr_syntax *s)
 {
-    const long open = s->count - 7;
-    return s->dialect == DR_SQL_POSTGRES && dr_syntax_is(s, 0, "select") &&
-           (open == 2 || (open == 4 && dr_syntax_is(s, 1, "pg_catalog"))) &&
-           dr_syntax_is_named(s, open - 1, "set_config") && is_text(s, open + 1) &&
-           is_text(s, open + 3) && dr_syntax_is(s, open + 5, "true false");
+    if (s->dialect != DR_SQL_POSTGRES || !dr_syntax_is(s, 0, "select")) {
+        return false;
+    }
+    const long open = s->count - CONFIG_TOKENS;
+    const bool is_only_call = open == 2 || (open == 4 && dr_syntax_is(s, 1, "pg_catalog"));
+    if (!is_only_call || !dr_syntax_is_named(s, open - 1, "set_config")) {
+        return false;
+    }
+    return is_text(s, open + CONFIG_NAME) && is_text(s, open + CONFIG_VALUE) &&
+           dr_syntax_is(s, open + CONFIG_IS_LOCAL, "true false");
 }
 
+/* The name of the setting that begins at token `i`, in small letters. Some have a phrase of their
+ * own, such as TIME ZONE. */
 static const char *name_at(const struct dr_syntax *s, long i)
 {
-    static const char *const phrases[][3] = {
+    static const struct {
+        const char *first, *second, *name;
+    } phrases[] = {
         {"time", "zone", "timezone"},
         {"schema", NULL, "search_path"},
         {"names", NULL, "client_encoding"},
@@ -56,20 +68,25 @@ static const char *name_at(const struct dr_syntax *s, long i)
         {"authorization", NULL, "session_authorization"},
     };
     for (size_t k = 0; k < sizeof phrases / sizeof phrases[0]; k++) {
-        if (dr_syntax_is(s, i, phrases[k][0]) &&
-            (phrases[k][1] == NULL || dr_syntax_is(s, i + 1, phrases[k][1]))) {
-            return phrases[k][2];
+        const bool has_second =
+            phrases[k].second == NULL || dr_syntax_is(s, i + 1, phrases[k].second);
+        if (dr_syntax_is(s, i, phrases[k].first) && has_second) {
+            return phrases[k].name;
         }
     }
-    const bool has_dot = dr_syntax_is(s, i + 1, ".");
-    return dr_arena_lower(s->arena, has_dot ? dr_syntax_text(s, i, i + 3) : dr_syntax_name(s, i));
+    if (dr_syntax_is(s, i + 1, ".")) { /* an extension's, such as app.tenant */
+        return dr_arena_lower(s->arena, dr_syntax_text(s, i, i + 3));
+    }
+    return dr_arena_lower(s->arena, dr_syntax_name(s, i));
 }
 
 static struct setting read_setting(const struct dr_syntax *s)
 {
     if (run_is_set_config(s)) {
-        return (struct setting){name_at(s, s->count - 6), dr_syntax_name(s, s->count - 4),
-                                .is_local = dr_syntax_is(s, s->count - 2, "true")};
+        const long open = s->count - CONFIG_TOKENS;
+        return (struct setting){.name = name_at(s, open + CONFIG_NAME),
+                                .value = dr_syntax_name(s, open + CONFIG_VALUE),
+                                .is_local = dr_syntax_is(s, open + CONFIG_IS_LOCAL, "true")};
     }
     long i = 1;
     while (dr_syntax_is(s, i, "session local")) {
@@ -77,31 +94,40 @@ static struct setting read_setting(const struct dr_syntax *s)
     }
     const bool is_default = dr_syntax_is(s, s->count - 1, "default local none") &&
                             dr_syntax_is(s, s->count - 2, "to = zone role authorization");
-    return (struct setting){name_at(s, i), dr_syntax_name(s, s->count - 1),
-                            dr_syntax_is(s, 1, "local"), is_default || !dr_syntax_is(s, 0, "set")};
+    return (struct setting){.name = name_at(s, i),
+                            .value = dr_syntax_name(s, s->count - 1),
+                            .is_local = dr_syntax_is(s, 1, "local"),
+                            .is_reset = is_default || !dr_syntax_is(s, 0, "set")};
 }
 
-/* A name if "where_timezone" reads it as the server does, and otherwise the fixed offset. */
+/* Asks for the session's zone. Gives a name if "where_timezone" reads it as the server does, and
+ * otherwise the fixed offset. */
 static json_t *read_zone(struct dr_sql_script *x)
 {
     const char *name = dr_or_empty(dr_sql_string(x, "SELECT current_setting('TimeZone')"));
-    const int offset = (int)dr_sql_number(x, "SELECT extract(timezone FROM now())::int");
-    if (isalpha((unsigned char)*name) && dr_sql_is_zone_name(name) &&
-        strncasecmp(name, "UTC", 3) != 0 && strncasecmp(name, "GMT", 3) != 0) {
+    const int offset_s = (int)dr_sql_number(x, "SELECT extract(timezone FROM now())::int");
+    const bool is_name = isalpha((unsigned char)*name) && dr_sql_is_zone_name(name);
+    const bool may_be_offset = strncasecmp(name, "UTC", 3) == 0 || strncasecmp(name, "GMT", 3) == 0;
+    if (is_name && !may_be_offset) {
         return json_string(name);
     }
-    return json_sprintf("%c%02d:%02d", offset < 0 ? '-' : '+', abs(offset) / 3600,
-                        abs(offset) / 60 % 60);
+    const int minutes = abs(offset_s) / 60;
+    return json_sprintf("%c%02d:%02d", offset_s < 0 ? '-' : '+', minutes / 60, minutes % 60);
 }
 
-/* NULL for the path that the URL gives anyway. */
+/* Asks f->session and the planning connection for their search paths. Gives that of the session, or
+ * NULL if it is the one that the URL gives anyway. */
 static json_t *read_path(struct run_file *f)
 {
     const char *path = dr_sql_string(&f->session.x, RUN_SCHEMAS_SQL);
-    return dr_is_same_text(path, dr_sql_string(&f->run->x, RUN_SCHEMAS_SQL)) ? NULL
-                                                                             : json_string(path);
+    const char *usual_path = dr_sql_string(&f->run->x, RUN_SCHEMAS_SQL);
+    if (dr_is_same_text(path, usual_path)) {
+        return NULL;
+    }
+    return json_string(path);
 }
 
+/* The key in the file's settings for a setting that is honoured; NULL for any other. */
 static const char *key_of(const char *name)
 {
     if (strcmp(name, "timezone") == 0) {
@@ -113,17 +139,23 @@ static const char *key_of(const char *name)
     return strcmp(name, "search_path") == 0 ? name : NULL;
 }
 
-/* Runs the statement. Sets *value_out for a setting that is honoured, and refuses another one that
- * it changes. */
+/* The query that shows the value of a setting. */
+static const char *query_for(struct dr_sql_script *x, const char *name)
+{
+    if (dr_is_listed(name, "role session_authorization")) {
+        return "SELECT current_user::text";
+    }
+    return dr_sql_format(x, "SELECT current_setting(%s, true)", dr_sql_literal(x, name));
+}
+
+/* Opens f->session, runs the statement there, and rolls it back. Sets *value_out, which the caller
+ * releases, for a setting that is honoured. Refuses another one if the statement changes it. */
 static enum dr_code try_setting(struct run_file *f, const char *name, json_t **value_out,
                                 struct dr_err *err)
 {
     struct dr_sql_script *x = &f->session.x;
     DR_TRY(run_file_session(f, err));
-    const char *ask =
-        dr_is_listed(name, "role session_authorization")
-            ? "SELECT current_user::text"
-            : dr_sql_format(x, "SELECT current_setting(%s, true)", dr_sql_literal(x, name));
+    const char *ask = query_for(x, name);
     run_session_begin(&f->session, 0);
     const char *before = dr_sql_string(x, "%s", ask);
     (void)dr_sql_query(x, "%s", dr_syntax_text(&f->syntax, 0, f->syntax.count));
@@ -135,25 +167,58 @@ static enum dr_code try_setting(struct run_file *f, const char *name, json_t **v
         *value_out = json_integer(
             dr_sql_number(x, "SELECT setting FROM pg_settings WHERE name = 'statement_timeout'"));
     }
-    const bool is_same = dr_is_same_text(before, dr_sql_string(x, "%s", ask));
+    const char *after = dr_sql_string(x, "%s", ask);
     DR_TRY(run_session_end(&f->session));
-    return is_same || key_of(name) != NULL ? f->run->x.rc : run_refuse_setting(name, err);
+    if (key_of(name) == NULL && !dr_is_same_text(before, after)) {
+        return run_refuse_setting(name, err);
+    }
+    return f->run->x.rc; /* read_path uses that connection */
 }
 
-static enum dr_code reset_all(struct run_file *f)
+static void reset_all(struct run_file *f)
 {
     run_change_setting(f, "zone", NULL, false);
     run_change_setting(f, "search_path", NULL, false);
     run_change_setting(f, "limit_ms", NULL, false);
+}
+
+/* Stores the value under `key` in the file's settings, or removes it for a reset. */
+static enum dr_code honour_setting(struct run_file *f, const struct setting *setting,
+                                   const char *key, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *value = NULL;
+    if (!setting->is_reset) {
+        DR_TRY(try_setting(f, setting->name, &value, err));
+    }
+    const bool is_limit = strcmp(key, "limit_ms") == 0;
+    if (!is_limit && setting->is_local && !run_is_in_transaction(f)) {
+        return dr_fail(err, DR_INPUT,
+                       "SET LOCAL has no effect outside a transaction; write SET, or add BEGIN "
+                       "and COMMIT");
+    }
+    run_change_setting(f, key, json_incref(value), setting->is_local);
+    if (is_limit) {
+        return run_pass_over(f, RUN_OWN_LIMIT);
+    }
     return DR_OK;
+}
+
+/* For a setting that is not honoured. Refuses it unless it is known to be harmless, or the server
+ * shows that it has this value already. */
+static enum dr_code pass_over_setting(struct run_file *f, const struct setting *setting,
+                                      struct dr_err *err)
+{
+    if (!setting->is_reset && !is_without_effect(setting->name)) {
+        DR_AUTO(json) json_t *unused = NULL;
+        DR_TRY(try_setting(f, setting->name, &unused, err));
+    }
+    return run_pass_over(f, RUN_OWN_SETTING);
 }
 
 enum dr_code run_read_postgres_set(struct run_file *f, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
     const struct setting setting = read_setting(s);
-    const char *key = key_of(setting.name);
-    DR_AUTO(json) json_t *value = NULL;
     if (dr_is_listed(setting.name, "transaction characteristics")) {
         return run_read_set_transaction(f, err);
     }
@@ -161,7 +226,8 @@ enum dr_code run_read_postgres_set(struct run_file *f, struct dr_err *err)
         return dr_fail(err, DR_INPUT, "the semicolon after this statement is missing");
     }
     if (setting.is_reset && strcmp(setting.name, "all") == 0) {
-        return reset_all(f);
+        reset_all(f);
+        return DR_OK;
     }
     if (strcmp(setting.name, "constraints") == 0) {
         return run_pass_over(f, "each batch is a transaction of its own");
@@ -169,20 +235,9 @@ enum dr_code run_read_postgres_set(struct run_file *f, struct dr_err *err)
     if (strcmp(setting.name, "client_encoding") == 0 && !setting.is_reset) {
         return run_read_encoding(f, setting.value, err);
     }
-    if (key == NULL && (setting.is_reset || is_without_effect(setting.name))) {
-        return run_pass_over(f, RUN_OWN_SETTING);
-    }
-    DR_TRY(setting.is_reset ? DR_OK : try_setting(f, setting.name, &value, err));
-    const bool is_limit = dr_is_same_text(key, "limit_ms");
-    const bool is_in_transaction = f->transaction.begun_at != 0 || f->transaction.is_implied;
-    if (key != NULL && !is_limit && setting.is_local && !is_in_transaction) {
-        return dr_fail(err, DR_INPUT,
-                       "SET LOCAL has no effect outside a transaction; write SET, or add BEGIN "
-                       "and COMMIT");
-    }
+    const char *key = key_of(setting.name);
     if (key == NULL) {
-        return run_pass_over(f, RUN_OWN_SETTING);
+        return pass_over_setting(f, &setting, err);
     }
-    run_change_setting(f, key, json_incref(value), setting.is_local);
-    return is_limit ? run_pass_over(f, RUN_OWN_LIMIT) : DR_OK;
+    return honour_setting(f, &setting, key, err);
 }
