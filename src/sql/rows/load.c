@@ -8,30 +8,24 @@
  *   fit -> convert -> look for existing rows -> order -> write -> read back -> results
  *
  * Both reads cost time. The first is skipped while a unique key would reject existing rows, and the
- * second where the server can only store what it was sent. */
+ * second where the server can only store what it was sent.
+ *
+ * A call is a `struct sql_run`, with a target for each table and an item for each row. The steps
+ * change the items' states, and give_results copies those to the caller's rows at the end. A step
+ * returns no code: the first failure stays in r->x, later statements do nothing, and the loops over
+ * targets end. All of it runs in the caller's transaction, on the thread of the connection. */
 #include <string.h>
 
 #include "base/json_build.h"
-#include "sql/rows/rows_private.h"
-
-enum { RETRIES_MAX = 8 };
+#include "sql/rows/load_private.h"
 
 enum purpose { TO_WRITE, TO_LOOK, TO_REMOVE, TO_MEND };
 
-/* False at the end of the targets, and after a failure. */
-static bool is_target(const struct sql_run *r, const struct sql_target *t)
-{
-    return sql_rows_ok(r) && t < r->target + r->load->part_count;
-}
-
-static enum dr_restore_mode mode_of(const struct sql_run *r)
-{
-    return r->load->restore == NULL ? DR_RESTORE_WRITE : r->load->restore->mode;
-}
-
 /* ---- preparing ---- */
 
-/* Returns whether the INSERT triggers should fire, to make up for those of the purge. */
+/* Reads the code of the table's triggers, and reports what they write. Sets t->relative, and
+ * perhaps t->needs_triggers. Returns whether the INSERT triggers should fire, to make up for those
+ * of the purge. */
 static bool study_triggers(struct sql_run *r, struct sql_target *t)
 {
     const struct sql_triggers *all = sql_rows_read_triggers(r, t->known);
@@ -40,48 +34,97 @@ static bool study_triggers(struct sql_run *r, struct sql_target *t)
     return !r->load->skips_counterparts && sql_rows_has_counterpart(all, t);
 }
 
-/* PostgreSQL has one switch for the triggers of all tables and for its own checks. Returns whether
- * that is used. Sets the targets' `fires` and `switches`. */
+/* Of all targets together. */
+struct trigger_facts {
+    bool has_triggers;
+    bool can_check_itself; /* the loader can check every constraint in place of the server */
+    bool needs_triggers;   /* to fill a column */
+    bool has_counterpart;  /* an INSERT trigger makes up for a DELETE trigger */
+};
+
+/* Before a write, this calls study_triggers for each table that has any. */
+static struct trigger_facts gather_trigger_facts(struct sql_run *r)
+{
+    struct trigger_facts facts = {.can_check_itself = true};
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        const bool gets_rows = r->is_writing && !r->load->is_history && t->obstacle == NULL;
+        if (gets_rows && t->table->trigger_count > 0) {
+            facts.has_counterpart |= study_triggers(r, t);
+        }
+        if (t->table != NULL) {
+            facts.has_triggers |= t->table->triggers != NULL;
+            facts.can_check_itself &= t->table->can_check_itself;
+            facts.needs_triggers |= t->needs_triggers;
+        }
+    }
+    return facts;
+}
+
+/* Sets t->fires, and adds the triggers that will fire to the restore's differences. */
+static void report_firing(struct sql_run *r, struct sql_target *t, bool mutes)
+{
+    const char *firing = t->table->triggers;
+    if (mutes || t->switches.count > 0) {
+        firing = sql_rows_name_firing(r, t);
+    }
+    t->fires = firing != NULL;
+    if (t->fires && sql_rows_ok(r)) {
+        const struct dr_difference d = {
+            .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
+        r->x.rc = dr_restore_differ(r->load->restore, &d, &r->err);
+    }
+}
+
+/* Decides which triggers fire, and switches none off yet. They are muted for the whole session if
+ * that is possible, or else disabled table by table if the load allows it. Those that make up for
+ * the purge's stay on, which sets r->fires_by_choice. Sets the targets' `fires`, `switches` and
+ * `disabled`. May ask the server.
+ *
+ * Returns whether PostgreSQL's switch is to be used, which also turns off its own checks. */
 static bool decide_triggers(struct sql_run *r)
 {
-    bool has_triggers = false;
-    bool can_check_itself = true;
-    bool needs_triggers = false;
-    bool has_counterpart = false;
-    for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (r->is_writing && !r->load->is_history && t->obstacle == NULL &&
-            t->table->trigger_count > 0) {
-            has_counterpart |= study_triggers(r, t);
-        }
-        has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
-        can_check_itself &= t->table == NULL || t->table->can_check_itself;
-        needs_triggers |= t->table != NULL && t->needs_triggers;
+    const struct trigger_facts facts = gather_trigger_facts(r);
+    const bool may_be_off = !facts.needs_triggers && !r->load->is_history;
+    bool can_mute = false;
+    if (facts.has_triggers && may_be_off && facts.can_check_itself) {
+        can_mute = sql_rows_can_mute(r);
     }
-    const bool may_mute = can_check_itself && !needs_triggers && !r->load->is_history;
-    bool mutes = has_triggers && may_mute && sql_rows_can_mute(r);
-    const bool may_disable = !mutes && r->is_writing && !r->load->is_history && !needs_triggers;
-    r->fires_by_choice = mutes && has_counterpart;
-    mutes = mutes && !has_counterpart;
+    const bool mutes = can_mute && !facts.has_counterpart;
+    const bool may_disable = !can_mute && may_be_off && r->is_writing;
+    r->fires_by_choice = can_mute && facts.has_counterpart;
+
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         if (t->table == NULL) {
             continue;
         }
-        if (may_disable && sql_rows_may_disable(r, t, DR_SQL_ON_INSERT) && has_counterpart) {
-            t->disabled = SQL_DISABLE_NON_WRITERS;
-            r->fires_by_choice = true;
+        if (may_disable) {
+            const bool has_switches = sql_rows_may_disable(r, t, DR_SQL_ON_INSERT);
+            if (has_switches && facts.has_counterpart) {
+                t->disabled = SQL_DISABLE_NON_WRITERS;
+                r->fires_by_choice = true;
+            }
         }
-        const bool is_any_off = mutes || t->switches.count > 0;
-        const char *firing = is_any_off ? sql_rows_name_firing(r, t) : t->table->triggers;
-        const struct dr_difference d = {
-            .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
-        t->fires = firing != NULL;
-        if (t->fires && sql_rows_ok(r)) {
-            r->x.rc = dr_restore_differ(r->load->restore, &d, &r->err);
-        }
+        report_firing(r, t, mutes);
     }
     return mutes && r->x.is_pg;
 }
 
+/* Maps each part to today's table, and reports the differences. Clears the mentions of erased
+ * people in the caller's rows. `must_lock` is as in sql_rows_know. */
+static void fit_targets(struct sql_run *r, bool must_lock)
+{
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        t->part = &r->load->part[t - r->target];
+        dr_sql_clear_mentions(t->part, r->load->restore);
+        sql_rows_fit(r, t, must_lock);
+        if (!r->is_writing && t->compared.count > 0) { /* the columns that are left will do */
+            t->obstacle = NULL;
+            t->has_dropped = false;
+        }
+    }
+}
+
+/* Sets t->item. A row that has an outcome keeps it, and an obstacle rejects all others. */
 static void make_items(struct sql_run *r, struct sql_target *t)
 {
     t->item = sql_rows_alloc(r, t->part->row_count, sizeof *t->item);
@@ -94,51 +137,49 @@ static void make_items(struct sql_run *r, struct sql_target *t)
             item->state = row->outcome == DR_ROW_REJECTED ? SQL_REJECTED : SQL_SAME;
             item->cause = row->reject.cause;
         } else if (t->obstacle != NULL) {
-            sql_rows_reject(item,
-                            t->table == NULL ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED,
-                            t->obstacle);
+            const enum dr_reject_cause cause =
+                t->table == NULL ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED;
+            sql_rows_reject(item, cause, t->obstacle);
         }
     }
 }
 
-/* Returns whether the rows can be written without looking first. */
-static bool find_keyless(struct sql_target *t)
+static bool has_null_in_key(const struct sql_target *t, const struct sql_item *item)
 {
-    bool is_plain = t->is_key_enforced && !t->fires && t->table->is_transactional;
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        if (item->value[t->key.at[k]].type == DR_V_NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sets `is_keyless` of each item. */
+static void mark_keyless(struct sql_target *t)
+{
     for (size_t i = 0; i < t->item_count; i++) {
         struct sql_item *item = &t->item[i];
-        item->is_keyless = t->key.count == 0;
-        for (uint32_t k = 0; item->state == SQL_TODO && k < t->key.count; k++) {
-            item->is_keyless = item->is_keyless || item->value[t->key.at[k]].type == DR_V_NULL;
+        item->is_keyless =
+            t->key.count == 0 || (item->state == SQL_TODO && has_null_in_key(t, item));
+    }
+}
+
+/* Whether the server would reject each row that is there already, and that would leave no trace.
+ * Call it after mark_keyless. */
+static bool can_write_unseen(const struct sql_target *t)
+{
+    if (!t->is_key_enforced || t->fires || !t->table->is_transactional) {
+        return false;
+    }
+    for (size_t i = 0; i < t->item_count; i++) {
+        if (t->item[i].is_keyless || t->item[i].row->is_held) {
+            return false;
         }
-        is_plain = is_plain && !item->is_keyless && !item->row->is_held;
     }
-    return is_plain;
+    return true;
 }
 
-static bool is_certain_pair(const struct sql_run *r, const struct sql_target *t, uint32_t pair)
-{
-    bool is_sure = sql_rows_is_plain_pair(r, &t->pair[pair]);
-    for (const struct sql_item *item = t->item; is_sure && item < t->item + t->item_count; item++) {
-        is_sure =
-            item->state != SQL_TODO || !sql_rows_may_replace(r, &t->pair[pair], &item->value[pair]);
-    }
-    return is_sure;
-}
-
-/* The server reads its own output back exactly, and nothing else can touch the row. */
-static bool is_certain(struct sql_run *r, const struct sql_target *t)
-{
-    bool is_sure = !r->checks_itself && (r->x.is_pg || sql_rows_zone_of(r, t) == NULL);
-    for (struct sql_target *other = r->target; is_target(r, other); other++) {
-        is_sure = is_sure && !other->fires && other->switches.count == 0;
-    }
-    for (uint32_t k = 0; is_sure && k < t->compared.count; k++) {
-        is_sure = is_certain_pair(r, t, t->compared.at[k]);
-    }
-    return is_sure && sql_rows_is_plain_table(r, t, DR_SQL_ON_INSERT, t->item_count);
-}
-
+/* Makes the items and converts their values, which may reject some. Sets r->packet_bytes. */
 static void prepare_items(struct sql_run *r)
 {
     r->packet_bytes = dr_sqldb_info(r->x.db)->packet_bytes;
@@ -150,218 +191,54 @@ static void prepare_items(struct sql_run *r)
     }
 }
 
+/* Links the items to their parents. Then finds those that are there already, or whose key is taken.
+ * Without `must_look`, a table is skipped if the INSERT would find that out. */
 static void look_all(struct sql_run *r, bool must_look)
 {
     if (sql_rows_ok(r)) {
         sql_rows_link(r);
     }
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle == NULL && r->load->waits_for_writers) {
+        if (t->obstacle != NULL) {
+            continue;
+        }
+        if (r->load->waits_for_writers) {
             sql_rows_await_writers(r, t);
         }
-        if (t->obstacle == NULL &&
-            (!find_keyless(t) || must_look || r->has_links || t->known->has_rows_there)) {
+        mark_keyless(t);
+        if (must_look || r->has_links || t->known->has_rows_there || !can_write_unseen(t)) {
             sql_rows_look(r, t);
         }
     }
 }
 
-/* With the server's checks off, only a lock keeps others from writing the same unique values. */
-static void prepare_constraints(struct sql_run *r, bool mutes)
-{
-    bool has_deferrable = false;
-    for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        bool must_lock = false;
-        for (uint32_t i = 0; t->obstacle == NULL && mutes && i < t->table->unique_count; i++) {
-            must_lock = must_lock || t->table->unique[i].is_deferrable;
-        }
-        if (must_lock) {
-            dr_str_addf(&r->x.text, "LOCK TABLE %s IN SHARE ROW EXCLUSIVE MODE", t->from);
-            dr_sql_send(&r->x, NULL, NULL);
-        }
-        has_deferrable =
-            has_deferrable || (t->obstacle == NULL &&
-                               (t->table->has_deferrable ||
-                                (t->table->has_deferrable_trigger && !r->load->follows_parents)));
-    }
-    if (has_deferrable) {
-        dr_sql_command(&r->x, "SET CONSTRAINTS ALL IMMEDIATE");
-    }
-    if (mutes) {
-        sql_rows_mute(r, true);
-    }
-}
+/* ---- removing and mending ---- */
 
-/* ---- writing ---- */
-
-/* Gives the provisional rejects another try. Returns how many they are. */
-static size_t reopen(struct sql_list items)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < items.count; i++) {
-        if (items.at[i]->is_provisional) {
-            items.at[i]->is_provisional = false;
-            items.at[i]->state = SQL_TODO;
-            count++;
-        }
-    }
-    return count;
-}
-
-static void take_back(struct sql_run *r, struct sql_list items)
-{
-    dr_sql_command(&r->x, "ROLLBACK TO SAVEPOINT drover_load");
-    for (size_t i = 0; i < items.count; i++) {
-        items.at[i]->state = items.at[i]->state == SQL_WRITTEN ? SQL_TODO : items.at[i]->state;
-    }
-}
-
-static size_t verify_all(struct sql_run *r, bool is_transactional)
-{
-    size_t rejected = 0;
-    r->has_repaired = false;
-    for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle == NULL && t->table->is_transactional == is_transactional) {
-            rejected += sql_rows_verify(r, t);
-        }
-    }
-    return rejected;
-}
-
-/* Every turn but a limited number of retries rejects a row for good, so this ends. A refusal may
- * have been due to a row that was repaired since, or to a parent that came later because only the
- * server's collation knows it as the parent. */
-static void write_checked(struct sql_run *r, struct sql_list items)
-{
-    const struct sql_target *t = r->target;
-    if (r->load->part_count == 1 && !t->needs_reading && !t->table->is_partitioned &&
-        !r->has_links && !r->has_text_links) {
-        (void)sql_rows_sweep(r, items); /* nothing can be wrong with a row that the server takes */
-        return;
-    }
-    dr_sql_command(&r->x, "SAVEPOINT drover_load");
-    for (unsigned retries = 0; sql_rows_ok(r);) {
-        size_t written = sql_rows_sweep(r, items);
-        if (sql_rows_inherit(r, items)) {
-            take_back(r, items);
-        } else if (verify_all(r, true) > 0) {
-            take_back(r, items);
-            (void)reopen(items);
-        } else if (written == 0 || !(r->has_repaired || r->has_text_links) ||
-                   retries++ == RETRIES_MAX || reopen(items) == 0) {
-            break;
-        }
-    }
-    if (r->x.dialect != DR_SQL_MARIADB) {
-        dr_sql_command(&r->x, "RELEASE SAVEPOINT drover_load");
-    }
-}
-
-static void write_for_good(struct sql_run *r, struct sql_list items)
-{
-    for (size_t i = 0; i < items.count; i++) {
-        struct sql_item *item = items.at[i];
-        if (item->target->fires && !item->target->is_key_enforced) {
-            sql_rows_reject(item, DR_REJECT_ALTERED,
-                            "the table has triggers, but neither a key nor transactions, so a row "
-                            "that they change could not be taken back");
-        } else if (mode_of(r) == DR_RESTORE_DRY_RUN) {
-            item->state = SQL_ASSUMED;
-        }
-    }
-    (void)sql_rows_sweep(r, items);
-    (void)verify_all(r, false);
-}
-
-static void switch_all_triggers(struct sql_run *r, bool is_on)
-{
-    for (const struct sql_target *t = r->target; is_target(r, t); t++) {
-        sql_rows_switch_triggers(r, t, is_on);
-    }
-}
-
-/* In a dry run, the rows that must not be tried count as restored. */
-static void assume_untried(struct sql_run *r)
-{
-    bool may_try = true;
-    for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        may_try &= t->obstacle != NULL || sql_rows_may_try(r, t, DR_SQL_ON_INSERT);
-    }
-    for (struct sql_target *t = r->target; !may_try && is_target(r, t); t++) {
-        const struct sql_list items = sql_rows_select(r, t, SQL_TODO);
-        for (size_t i = 0; i < items.count; i++) {
-            items.at[i]->state = SQL_ASSUMED;
-            r->loader->has_untried_rows = true;
-        }
-    }
-}
-
-static void write_all(struct sql_run *r, bool mutes)
-{
-    const bool is_dry_run = mode_of(r) == DR_RESTORE_DRY_RUN;
-    if (is_dry_run) {
-        assume_untried(r);
-    }
-    struct sql_list items = sql_rows_order(r, true);
-    if (items.count > 0) {
-        struct sql_watch *relatives = sql_rows_watch_relatives(r);
-        bool expects_parents = r->load->expects_parents;
-        for (const struct sql_target *t = r->target; is_target(r, t); t++) {
-            expects_parents |= dr_sql_lacks_parents(r->load->restore, t->table);
-        }
-        r->checks_itself =
-            mutes || (r->x.dialect == DR_SQL_MARIADB && (r->has_rings || expects_parents));
-        prepare_constraints(r, mutes);
-        for (struct sql_target *t = r->target; is_target(r, t); t++) {
-            t->needs_reading = t->obstacle == NULL && !is_certain(r, t);
-        }
-        switch_all_triggers(r, false);
-        write_checked(r, items);
-        switch_all_triggers(r, true);
-        sql_rows_repair_relatives(r, relatives);
-        sql_rows_mute(r, false);
-        for (struct sql_target *t = r->target; is_dry_run && is_target(r, t); t++) {
-            sql_rows_tell_used_numbers(r, t);
-        }
-    }
-    bool has_others = false;
-    for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle == NULL && !t->table->is_transactional) {
-            has_others = true;
-            t->needs_reading = true;
-        }
-    }
-    if (has_others) {
-        write_for_good(r, sql_rows_order(r, false));
-    }
-    const bool is_lasting = r->load->restore != NULL && mode_of(r) == DR_RESTORE_WRITE &&
-                            !r->load->is_rehearsal && !r->load->is_history;
-    for (struct sql_target *t = r->target; is_lasting && is_target(r, t); t++) {
-        sql_rows_advance_sequences(r, t);
-    }
-}
-
+/* Deletes an equal row for each item that has one. */
 static void remove_all(struct sql_run *r)
 {
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         if (t->obstacle == NULL) {
-            (void)find_keyless(t);
+            mark_keyless(t);
             sql_rows_remove(r, t);
         }
     }
 }
 
+/* A dry run could not take back an UPDATE of a table without transactions. */
 static bool can_mend(const struct sql_run *r, const struct sql_target *t)
 {
-    return t->obstacle == NULL && t->key.count > 0 &&
-           (t->table->is_transactional || mode_of(r) == DR_RESTORE_WRITE);
+    if (t->obstacle != NULL || t->key.count == 0) {
+        return false;
+    }
+    return t->table->is_transactional || mode_of(r) == DR_RESTORE_WRITE;
 }
 
-/* Rejects the held rows that mending would change. */
+/* Locks the rows that mending would change, and rejects those that are under a legal hold. */
 static void spare_held(struct sql_run *r, const struct sql_target *t)
 {
     struct sql_list items = sql_rows_select(r, t, SQL_TODO);
-    struct sql_list due = {items.at, 0};
+    struct sql_list due = {.at = items.at}; /* filtered in place */
     sql_rows_scan(r, t, items);
     for (size_t i = 0; i < items.count; i++) {
         if (items.at[i]->differs != NULL && !items.at[i]->row->is_new) {
@@ -371,19 +248,27 @@ static void spare_held(struct sql_run *r, const struct sql_target *t)
     sql_rows_reject_held(r, due);
 }
 
-/* An UPDATE may fire a trigger that changes a row which was mended before it. */
+/* Updates the rows that differ from their items, with PostgreSQL's triggers off if possible. An
+ * UPDATE may fire a trigger that changes a row which was mended before it, so there are two passes.
+ * The second rejects the items that still differ. */
 static void mend_all(struct sql_run *r)
 {
-    sql_rows_mute(r, r->x.is_pg && sql_rows_can_mute(r));
-    for (int pass = 0; pass < 2; pass++) {
+    enum { PASSES = 2 };
+    bool mutes = false;
+    if (r->x.is_pg) {
+        mutes = sql_rows_can_mute(r);
+    }
+    sql_rows_mute(r, mutes);
+    for (int pass = 1; pass <= PASSES; pass++) {
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             t->fires = true;
-            if (can_mend(r, t) && r->loader->gate.holds != NULL) {
+            if (!can_mend(r, t)) {
+                continue;
+            }
+            if (r->loader->gate.holds != NULL) {
                 spare_held(r, t);
             }
-            if (can_mend(r, t)) {
-                sql_rows_mend(r, t, pass > 0);
-            }
+            sql_rows_mend(r, t, pass == PASSES);
         }
     }
     sql_rows_mute(r, false);
@@ -391,14 +276,17 @@ static void mend_all(struct sql_run *r)
 
 /* ---- results ---- */
 
-/* Format 1 names no key, so today's stands in for it. */
+/* For dr_reject.key. Format 1 names no key, so today's stands in for it. */
 static const char *show_key(struct sql_run *r, const struct sql_item *item)
 {
     struct dr_sql_shape shape = *item->target->part->shape;
-    shape.key = shape.key.count > 0 ? shape.key : item->target->key;
+    if (shape.key.count == 0) {
+        shape.key = item->target->key;
+    }
     return dr_sql_row_key(&shape, item->row->value, r->load->arena);
 }
 
+/* For dr_reject.differs, in the load's arena. NULL unless the key was seen with other values. */
 static const char *show_differences(const struct sql_run *r, const struct sql_item *item)
 {
     const struct sql_target *t = item->target;
@@ -407,11 +295,15 @@ static const char *show_differences(const struct sql_run *r, const struct sql_it
     }
     DR_AUTO(json) json_t *names = json_array();
     for (uint32_t i = 0; i < t->pair_count; i++) {
-        if (!t->pair[i].from->is_rowid && (!t->pair[i].is_compared || item->differs[i])) {
+        const bool may_differ = !t->pair[i].is_compared || item->differs[i];
+        if (may_differ && !t->pair[i].from->is_rowid) {
             dr_json_push(&names, json_string(t->pair[i].from->name));
         }
     }
-    DR_AUTO(free) char *text = names == NULL ? NULL : dr_json_text(names);
+    if (names == NULL) {
+        return NULL;
+    }
+    DR_AUTO(free) char *text = dr_json_text(names);
     return text == NULL ? NULL : dr_arena_strdup(r->load->arena, text);
 }
 
@@ -422,153 +314,149 @@ static bool deserves_muted_try(const struct sql_run *r, const struct sql_item *i
            item->state == SQL_REJECTED && item->cause != DR_REJECT_KEY_TAKEN;
 }
 
-static bool needs_muted_try(struct sql_run *r, const struct sql_target *t)
+static bool needs_muted_try(const struct sql_run *r, const struct sql_target *t)
 {
-    bool needs = false;
     for (size_t i = 0; i < t->item_count; i++) {
-        needs |= deserves_muted_try(r, &t->item[i]);
+        if (deserves_muted_try(r, &t->item[i])) {
+            return true;
+        }
     }
-    if (needs) {
-        sql_rows_warn_of_retry(r, t);
-    }
-    return needs;
+    return false;
 }
 
-/* Identical rows without a key are counted together, so all of them stay pending for a try. */
+/* Sets the reject of the item's row. `reason` and the other texts are in the load's arena. Fails
+ * the run if the key cannot be written as JSON. */
+static void give_reject(struct sql_run *r, const struct sql_item *item, const char *reason)
+{
+    struct dr_reject *reject = &item->row->reject;
+    *reject = (struct dr_reject){.cause = item->cause,
+                                 .key = show_key(r, item),
+                                 .reason = reason,
+                                 .differs = show_differences(r, item)};
+    if (item->hold != NULL) {
+        reject->hold = dr_arena_strdup(r->load->arena, item->hold);
+    }
+    (void)sql_rows_have(r, reject->key != NULL);
+}
+
+/* Sets the outcomes of the caller's pending rows. With `tries_again`, those that get another try
+ * stay pending. So do all rows without a key, because identical ones are counted together. */
 static void give_results(struct sql_run *r, const struct sql_target *t, bool tries_again)
 {
     static const enum dr_sql_outcome outcomes[] = {
         [SQL_TODO] = DR_ROW_PENDING,     [SQL_HELD] = DR_ROW_PENDING,
         [SQL_WRITTEN] = DR_ROW_RESTORED, [SQL_ASSUMED] = DR_ROW_RESTORED,
         [SQL_SAME] = DR_ROW_SAME,        [SQL_REJECTED] = DR_ROW_REJECTED};
-    const char *reason = NULL;
+    const char *reason = NULL; /* one copy serves neighbours with the same text */
     for (size_t i = 0; sql_rows_ok(r) && i < t->item_count; i++) {
         const struct sql_item *item = &t->item[i];
-        struct dr_sql_row *row = item->row;
-        if (row->outcome != DR_ROW_PENDING ||
-            (tries_again && (item->is_keyless || deserves_muted_try(r, item)))) {
+        const bool awaits_try = tries_again && (item->is_keyless || deserves_muted_try(r, item));
+        if (item->row->outcome != DR_ROW_PENDING || awaits_try) {
             continue;
         }
-        row->outcome = outcomes[item->state];
-        if (item->state == SQL_REJECTED) {
-            if (reason == NULL || strcmp(reason, item->reason) != 0) {
-                reason = dr_arena_strdup(r->load->arena, item->reason);
-            }
-            row->reject = (struct dr_reject){item->cause, show_key(r, item), reason,
-                                             show_differences(r, item), NULL};
-            if (item->hold != NULL) {
-                row->reject.hold = dr_arena_strdup(r->load->arena, item->hold);
-            }
-            (void)sql_rows_have(r, row->reject.key != NULL);
+        item->row->outcome = outcomes[item->state];
+        if (item->state != SQL_REJECTED) {
+            continue;
         }
+        if (reason == NULL || strcmp(reason, item->reason) != 0) {
+            reason = dr_arena_strdup(r->load->arena, item->reason);
+        }
+        give_reject(r, item, reason);
     }
 }
 
-/* The position of the column; shape->column_count if there is none. */
-static uint32_t find_column(const struct dr_sql_shape *shape, const json_t *name)
+/* Gives the results of all targets, and notes in the restore what later loads must know of them.
+ * Returns whether rows are left for a try without triggers, and then adds a warning. */
+static bool finish_targets(struct sql_run *r)
 {
-    uint32_t i = 0;
-    while (i < shape->column_count && strcmp(shape->column[i].name, json_string_value(name)) != 0) {
-        i++;
-    }
-    return i;
-}
-
-static void clear_mention(const struct dr_sql_part *part, const json_t *mention)
-{
-    const json_t *columns = json_object_get(mention, "columns");
-    const json_t *clears = json_object_get(mention, "clears");
-    const uint32_t count = part->shape->column_count;
-    DR_AUTO(str) struct dr_str id = {0};
-    for (size_t n = 0; n < part->row_count; n++) {
-        struct dr_value *value = (struct dr_value *)part->row[n].value;
-        dr_str_clear(&id);
-        for (size_t i = 0; value != NULL && i < json_array_size(columns); i++) {
-            const uint32_t at = find_column(part->shape, json_array_get(columns, i));
-            dr_values_encode(value + at, at < count, &id);
-        }
-        const bool is_named = value != NULL && json_object_getn(json_object_get(mention, "values"),
-                                                                dr_str_text(&id), id.len) != NULL;
-        for (size_t i = 0; is_named && i < json_array_size(clears); i++) {
-            const uint32_t at = find_column(part->shape, json_array_get(clears, i));
-            if (at < count) {
-                value[at] = (struct dr_value){.type = DR_V_NULL};
-            }
+    bool tries_again = false;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (needs_muted_try(r, t)) {
+            sql_rows_warn_of_retry(r, t);
+            tries_again = true;
         }
     }
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        sql_rows_add_remedies(r, sql_rows_select(r, t, SQL_REJECTED), DR_SQL_ON_INSERT);
+        give_results(r, t, tries_again);
+        sql_rows_note_parents(r, t);
+        sql_rows_note_inserted(r, t);
+    }
+    return tries_again;
 }
 
-void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore)
+/* ---- one call ---- */
+
+/* Does with the items what the caller has asked for. `mutes` is from decide_triggers. */
+static void process_items(struct sql_run *r, enum purpose purpose, bool mutes)
 {
-    json_t *mentions = restore != NULL ? restore->mentions : NULL;
-    DR_JSON_MEMBERS (name, mention, mentions) {
-        const char *name_there = dr_json_get_text(mention, "into");
-        if (strcmp(dr_json_get_string(mention, "table"), part->shape->table) == 0 ||
-            (name_there != NULL && strcmp(name_there, part->shape->table) == 0)) {
-            clear_mention(part, mention);
+    switch (purpose) {
+    case TO_WRITE:
+        look_all(r, mutes);
+        if (sql_rows_ok(r)) {
+            sql_rows_write_all(r, mutes);
         }
+        break;
+    case TO_LOOK:
+        look_all(r, true);
+        break;
+    case TO_REMOVE:
+        remove_all(r);
+        break;
+    case TO_MEND:
+        mend_all(r);
+        break;
     }
 }
 
-static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
-                             enum purpose purpose, struct dr_err *err)
+/* One run. Sets *tries_again_out if it has left rows pending for a try without triggers. */
+static enum dr_code load_once(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                              enum purpose purpose, bool *tries_again_out, struct dr_err *err)
 {
-    const bool is_writing = purpose == TO_WRITE;
     struct sql_run run;
     struct sql_run *r = &run;
     sql_rows_run_init(r, loader, load);
     sql_rows_begin_call(loader);
-    r->is_writing = is_writing;
-    bool has_rows = mode_of(r) != DR_RESTORE_COMPARE;
+    r->is_writing = purpose == TO_WRITE;
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
-    if (has_rows && is_writing) {
+
+    const bool has_rows = mode_of(r) != DR_RESTORE_COMPARE;
+    if (has_rows && r->is_writing) {
         sql_rows_await_other_workers(r);
     }
-    for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        t->part = &load->part[t - r->target];
-        dr_sql_clear_mentions(t->part, load->restore);
-        sql_rows_fit(r, t, has_rows && purpose != TO_LOOK);
-        if (!is_writing && t->compared.count > 0) {
-            t->obstacle = NULL;
-            t->has_dropped = false;
-        }
-    }
-    bool mutes = decide_triggers(r);
-    bool tries_again = false;
+    const bool must_lock = has_rows && purpose != TO_LOOK;
+    fit_targets(r, must_lock);
+    const bool mutes = decide_triggers(r);
+    *tries_again_out = false;
     if (has_rows) {
         prepare_items(r);
-        if (purpose == TO_REMOVE) {
-            remove_all(r);
-        } else if (purpose == TO_MEND) {
-            mend_all(r);
-        } else {
-            look_all(r, mutes || !is_writing);
-        }
-        if (is_writing && sql_rows_ok(r)) {
-            write_all(r, mutes);
-        }
-        for (struct sql_target *t = r->target; is_target(r, t); t++) {
-            tries_again |= needs_muted_try(r, t);
-        }
-        for (struct sql_target *t = r->target; is_target(r, t); t++) {
-            sql_rows_add_remedies(r, sql_rows_select(r, t, SQL_REJECTED), DR_SQL_ON_INSERT);
-            give_results(r, t, tries_again);
-            sql_rows_note_parents(r, t);
-            sql_rows_note_inserted(r, t);
-        }
+        process_items(r, purpose, mutes);
+        *tries_again_out = finish_targets(r);
+    }
+    return sql_rows_run_fini(r, err);
+}
+
+/* If triggers that fired by choice have kept rows out, those get a second run without them. In that
+ * run no trigger fires by choice, so there is no third. */
+static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                             enum purpose purpose, struct dr_err *err)
+{
+    bool tries_again = false;
+    DR_TRY(load_once(loader, load, purpose, &tries_again, err));
+    if (!tries_again) {
+        return DR_OK;
     }
     struct dr_sql_load muted = *load;
     muted.skips_counterparts = true;
-    DR_TRY(sql_rows_run_fini(r, err));
-    return tries_again ? run_load(loader, &muted, purpose, err) : DR_OK;
+    return load_once(loader, &muted, purpose, &tries_again, err);
 }
 
 enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                          struct dr_err *err)
 {
     struct dr_sql_load own = *load;
-    if (loader->has_untried_rows && load->restore != NULL &&
-        load->restore->mode == DR_RESTORE_DRY_RUN) {
+    const bool is_dry_run = load->restore != NULL && load->restore->mode == DR_RESTORE_DRY_RUN;
+    if (is_dry_run && loader->has_untried_rows) { /* they may be the parents of these */
         own.expects_parents = true;
     }
     return run_load(loader, &own, TO_WRITE, err);

@@ -13,7 +13,8 @@ struct dr_sql_loader *dr_sql_loader_create(struct dr_sqldb *db)
     return loader;
 }
 
-static void forget(struct dr_sql_loader *loader, struct sql_known **link)
+/* Unlinks and frees *link. */
+static void drop_description(struct dr_sql_loader *loader, struct sql_known **link)
 {
     struct sql_known *k = *link;
     *link = k->next;
@@ -24,7 +25,7 @@ static void forget(struct dr_sql_loader *loader, struct sql_known **link)
 void dr_sql_loader_destroy(struct dr_sql_loader *loader)
 {
     while (loader != NULL && loader->known != NULL) {
-        forget(loader, &loader->known);
+        drop_description(loader, &loader->known);
     }
     dr_free(loader);
 }
@@ -33,16 +34,20 @@ void sql_rows_begin_call(struct dr_sql_loader *loader)
 {
     loader->call++;
     while (loader->known_count > KNOWN_MAX) {
-        forget(loader, &loader->known);
+        drop_description(loader, &loader->known);
     }
 }
 
+/* Reads the table's description from the server, and adds it to the loader. NULL after a failure,
+ * and for a missing table, which is not one. */
 static struct sql_known *describe(struct sql_run *r, const char *schema, const char *name)
 {
     struct dr_sql_table *t = NULL;
     if (sql_rows_ok(r)) {
         r->x.rc = dr_sql_table_describe(r->x.db, schema, name, &t, &r->err);
-        r->x.rc = r->x.rc == DR_NOT_FOUND ? DR_OK : r->x.rc;
+        if (r->x.rc == DR_NOT_FOUND) {
+            r->x.rc = DR_OK;
+        }
     }
     if (t == NULL) {
         return NULL;
@@ -54,19 +59,31 @@ static struct sql_known *describe(struct sql_run *r, const char *schema, const c
     return k;
 }
 
+/* The link that points to the table's description, or the NULL at the end of the list. */
+static struct sql_known **find_link(struct dr_sql_loader *loader, const char *schema,
+                                    const char *name)
+{
+    struct sql_known **link = &loader->known;
+    for (; *link != NULL; link = &(*link)->next) {
+        const struct dr_sql_table *t = (*link)->table;
+        if (strcmp(t->name, name) == 0 && strcmp(t->schema, schema) == 0) {
+            break;
+        }
+    }
+    return link;
+}
+
+/* A description is checked once in each call of the loader: it is read again unless the table's
+ * stamp shows that nothing has changed. */
 struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
                                 bool must_lock)
 {
-    struct sql_known **link = &r->loader->known;
-    struct dr_str text = {0};
-    while (*link != NULL && (strcmp((*link)->table->name, name) != 0 ||
-                             strcmp((*link)->table->schema, schema) != 0)) {
-        link = &(*link)->next;
-    }
+    struct sql_known **link = find_link(r->loader, schema, name);
     struct sql_known *k = *link;
     if (k != NULL && k->call == r->loader->call) {
         return k;
     }
+    struct dr_str text = {0};
     dr_sql_quote_table(&text, schema, name);
     const char *quoted = dr_sql_keep(&r->x, &text);
     /* Without the privilege to lock, a later statement fails and says which one is missing. */
@@ -80,10 +97,12 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
         r->x.rc = dr_sql_table_stamp(r->x.db, schema, name, &stamp, &r->err);
     }
     if (k != NULL && (stamp == 0 || stamp != k->stamp)) {
-        forget(r->loader, link);
+        drop_description(r->loader, link);
         k = NULL;
     }
-    k = k != NULL ? k : describe(r, schema, name);
+    if (k == NULL) {
+        k = describe(r, schema, name);
+    }
     if (k != NULL) {
         k->stamp = stamp;
         k->call = r->loader->call;

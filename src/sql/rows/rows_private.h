@@ -361,11 +361,13 @@ struct dr_sql_loader {
     struct dr_sql_gate gate;
 };
 
+/* Has each description checked again when it is next used, and frees some if there are many. */
 void sql_rows_begin_call(struct dr_sql_loader *loader);
 /* Today's description of the table, or NULL. `must_lock` blocks DDL until the transaction ends. */
 struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
                                 bool must_lock);
-/* Makes the scans of the target wait for transactions that have deleted its rows. */
+/* Makes the scans of the target wait for transactions that have deleted its rows. Sets r->scan_end,
+ * or else locks the table and shortens the transaction's lock_timeout. */
 void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t);
 
 /* ---- mute.c ---- */
