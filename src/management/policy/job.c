@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Makes a policy's job: finds its kind, and spells its table as that kind does. Any thread. */
+/* Makes a policy's job from its keys, and checks it. Any thread; it connects to no store.
+ *
+ * A policy need not name a kind, and may say "table" or "collection" for any store. So the kind
+ * follows from the store's URL, and the keys are renamed to those of that kind.
+ *
+ * A checked policy has two texts, which the queue stores without passwords. `text` is what the user
+ * wrote. `job` is what that means today, and a change of it counts as an edit. */
 #include <stdio.h>
 
 #include "base/json_build.h"
@@ -26,22 +32,28 @@ static bool has_any_key(const json_t *job, const char *keys)
     return false;
 }
 
+/* Of the kinds for the URL's store: the first that one of the job's keys asks for, or else the one
+ * that needs no such key. NULL if there is none. */
 static const struct dr_kind *fitting_kind(const json_t *job, const char *url)
 {
     char scheme[ENGINE_BYTES];
-    const struct dr_kind *usual = NULL;
-    const struct dr_kind *kind;
     const char *engine = dr_url_engine(url);
-    (void)snprintf(scheme, sizeof scheme, "%.*s", (int)strcspn(url, ":"), url);
-    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+    if (engine == NULL) {
+        (void)snprintf(scheme, sizeof scheme, "%.*s", (int)strcspn(url, ":"), url);
+        engine = scheme;
+    }
+    const struct dr_kind *usual = NULL;
+    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+        const struct dr_kind *kind = dr_kinds_at(i);
         const struct dr_kind_policy *fit = &kind->policy;
-        if (fit->engines == NULL || !dr_is_listed(engine != NULL ? engine : scheme, fit->engines)) {
+        if (fit->engines == NULL || !dr_is_listed(engine, fit->engines)) {
             continue;
         }
-        if (fit->keys != NULL && has_any_key(job, fit->keys)) {
+        if (fit->keys == NULL) {
+            usual = kind;
+        } else if (has_any_key(job, fit->keys)) {
             return kind;
         }
-        usual = fit->keys == NULL ? kind : usual;
     }
     return usual;
 }
@@ -51,83 +63,108 @@ static enum dr_code choose_kind(const json_t *job, const char *url, const struct
                                 struct dr_err *err)
 {
     const json_t *given = json_object_get(job, "kind");
-    if (given != NULL) {
-        *out = json_is_string(given) ? dr_kinds_find(json_string_value(given)) : NULL;
-        return *out == NULL || (*out)->policy.engines != NULL
-                   ? DR_OK
-                   : dr_fail(err, DR_INPUT, "policy.kind: a %s job cannot be a policy",
-                             (*out)->name);
-    }
-    *out = fitting_kind(job, url);
-    return *out != NULL ? DR_OK
-                        : dr_fail(err, DR_INPUT,
-                                  "policy.store: expected the name of a store, or a URL such as "
-                                  "postgres://HOST/DATABASE; for an unusual store, add \"kind\"");
-}
-
-static int spell_table(json_t *job, const char *wanted)
-{
-    static const char *const spellings[] = {"table", "collection"};
-    for (size_t i = 0; wanted != NULL && i < sizeof spellings / sizeof spellings[0]; i++) {
-        json_t *name = json_object_get(job, spellings[i]);
-        if (name != NULL && json_object_get(job, wanted) == NULL) {
-            const bool is_list = strcmp(wanted, "collections") == 0 && !json_is_array(name);
-            const int bad =
-                json_object_set_new(job, wanted, json_pack(is_list ? "[O]" : "O", name));
-            return bad | json_object_del(job, spellings[i]);
+    if (given == NULL) {
+        *out = fitting_kind(job, url);
+        if (*out == NULL) {
+            return dr_fail(err, DR_INPUT,
+                           "policy.store: expected the name of a store, or a URL such as "
+                           "postgres://HOST/DATABASE; for an unusual store, add \"kind\"");
         }
+        return DR_OK;
     }
-    return 0;
+    *out = json_is_string(given) ? dr_kinds_find(json_string_value(given)) : NULL;
+    if (*out != NULL && (*out)->policy.engines == NULL) {
+        return dr_fail(err, DR_INPUT, "policy.kind: a %s job cannot be a policy", (*out)->name);
+    }
+    return DR_OK;
 }
 
-/* Edits are compared under the key that the kind's option has. */
-static int spell_filter(json_t *job, const struct dr_kind *kind)
+/* Renames the job's "table" or "collection" to `wanted`, unless that is NULL or there already. A
+ * single name for "collections" becomes a list. */
+static enum dr_code rename_table_key(json_t *job, const char *wanted, struct dr_err *err)
+{
+    if (wanted == NULL || json_object_get(job, wanted) != NULL) {
+        return DR_OK;
+    }
+    const char *given = json_object_get(job, "table") != NULL ? "table" : "collection";
+    json_t *name = json_object_get(job, given);
+    if (name == NULL) {
+        return DR_OK;
+    }
+    const bool needs_list = strcmp(wanted, "collections") == 0 && !json_is_array(name);
+    DR_TRY(dr_json_set(job, wanted, json_pack(needs_list ? "[O]" : "O", name), err));
+    (void)json_object_del(job, given);
+    return DR_OK;
+}
+
+/* Renames the job's filter from the name that users see to the option's key, under which edits are
+ * compared. */
+static enum dr_code rename_filter_key(json_t *job, const struct dr_kind *kind, struct dr_err *err)
 {
     const struct dr_option *o = dr_kind_key_find(kind, "filter");
-    json_t *given = o != NULL && o->shown_as != NULL ? json_object_get(job, o->shown_as) : NULL;
-    return given == NULL || json_object_get(job, o->key) != NULL
-               ? 0
-               : json_object_set(job, o->key, given) || json_object_del(job, o->shown_as);
+    if (o == NULL || o->shown_as == NULL) {
+        return DR_OK;
+    }
+    json_t *given = json_object_get(job, o->shown_as);
+    if (given == NULL || json_object_get(job, o->key) != NULL) {
+        return DR_OK;
+    }
+    DR_TRY(dr_json_set(job, o->key, json_incref(given), err));
+    (void)json_object_del(job, o->shown_as);
+    return DR_OK;
 }
 
-static enum dr_code take_database(json_t *job, const char *url, struct dr_err *err)
+/* Sets the job's "database" to the path of the URL, unless the job has one or the path is empty. */
+static enum dr_code add_database(json_t *job, const char *url, struct dr_err *err)
 {
+    if (json_object_get(job, "database") != NULL) {
+        return DR_OK;
+    }
     DR_AUTO(free) char *name = NULL;
-    enum dr_code rc = json_object_get(job, "database") != NULL
-                          ? DR_OK
-                          : dr_url_decode(dr_url_split(url, true).path, &name, err);
-    if (name != NULL && name[0] != '\0' &&
-        json_object_set_new(job, "database", json_string(name)) != 0) {
+    DR_TRY(dr_url_decode(dr_url_split(url, true).path, &name, err));
+    if (name == NULL || name[0] == '\0') {
+        return DR_OK;
+    }
+    if (json_object_set_new(job, "database", json_string(name)) != 0) {
         return dr_fail(err, DR_INPUT, "policy.store: the database's name is not valid UTF-8");
     }
-    return rc;
+    return DR_OK;
 }
 
-/* `url` is that of the store, also if the policy names it. */
+/* As on the command line, unlinking one child does not ask for the deletion of the others. */
+static bool only_unlinks_children(const json_t *job)
+{
+    return json_object_get(job, "set_null") != NULL &&
+           !has_any_key(job, "kind tenant with_children");
+}
+
+/* Sets *out to a copy of `keys` without the policy's own, in the spelling of its kind. Release it
+ * also after a failure. `url` is that of the store, also if the policy names it. */
 static enum dr_code make_job(const json_t *keys, const char *url, json_t **out, struct dr_err *err)
 {
-    const struct dr_kind *kind = NULL;
-    json_t *job = *out = json_deep_copy(keys);
-    for (const char *const *key = dr_policy_own_keys; *key != NULL; key++) {
-        (void)json_object_del(job, *key);
-    }
+    json_t *job = json_deep_copy(keys);
+    *out = job;
     if (job == NULL) {
         return dr_fail_text(err);
     }
-    /* As on the command line, unlinking one child does not ask for the deletion of the others. */
-    if (json_object_get(job, "set_null") != NULL && json_object_get(job, "kind") == NULL &&
-        json_object_get(job, "tenant") == NULL && json_object_get(job, "with_children") == NULL) {
+    for (const char *const *key = dr_policy_own_keys; *key != NULL; key++) {
+        (void)json_object_del(job, *key);
+    }
+    if (only_unlinks_children(job)) {
         (void)json_object_set_new(job, "with_children", json_false());
     }
+    const struct dr_kind *kind = NULL;
     DR_TRY(choose_kind(job, url, &kind, err));
     if (kind == NULL) {
         return DR_OK;
     }
-    if (json_object_set_new(job, "kind", json_string(kind->name)) != 0 ||
-        spell_table(job, kind->policy.table_key) != 0 || spell_filter(job, kind) != 0) {
-        return dr_fail_text(err);
+    DR_TRY(dr_json_set(job, "kind", json_string(kind->name), err));
+    DR_TRY(rename_table_key(job, kind->policy.table_key, err));
+    DR_TRY(rename_filter_key(job, kind, err));
+    if (kind->policy.has_database_in_url) {
+        return add_database(job, url, err);
     }
-    return kind->policy.has_database_in_url ? take_database(job, url, err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_err *err)
@@ -152,25 +189,27 @@ enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_er
 
 /* --- checking --------------------------------------------------------------------------------- */
 
+/* Only checks the job, and keeps nothing of the result. */
 static enum dr_code parse(const struct dr_job_rules *rules, json_t *job, struct dr_err *err)
 {
     DR_AUTO(prepared) struct dr_prepared prepared = {0};
     return dr_job_parse(rules, json_incref(job), "policy", &prepared, err);
 }
 
-/* CI often has no configuration, or not its variables. A name that the configuration lacks while it
- * has others is a mistake. */
+/* Whether `value` names a store whose URL this process cannot know. CI often has no configuration,
+ * or not its variables. A name that the configuration lacks while it has others is a mistake. */
 static bool is_unknown_here(const json_t *value, const json_t *stores)
 {
-    const char *name = json_string_value(value);
+    if (!dr_named_is_name(json_string_value(value))) {
+        return false;
+    }
     const json_t *list = json_object_get(stores, "stores");
-    for (size_t i = 0; dr_named_is_name(name) && i < json_array_size(list); i++) {
-        const json_t *store = json_array_get(list, i);
+    DR_JSON_EACH (store, list) {
         if (json_equal(json_object_get(store, "name"), value)) {
             return !json_is_string(json_object_get(store, "url"));
         }
     }
-    return dr_named_is_name(name) && json_array_size(list) == 0;
+    return json_array_size(list) == 0;
 }
 
 /* How many of the policy's keys the job's kind selects by. */
@@ -178,11 +217,30 @@ static int count_fitting_keys(const json_t *keys, const json_t *job)
 {
     const char *name = dr_json_get_text(job, "kind");
     const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
-    DR_AUTO(json) json_t *shown = kind != NULL ? dr_kind_key_pick_shown(kind, keys) : NULL;
+    if (kind == NULL) {
+        return 0;
+    }
+    DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(kind, keys);
     return (int)json_object_size(shown);
 }
 
-/* The policy must be right for some kind of store. These URLs are only parsed. */
+/* Makes and parses the job as if its store were at `url`. Release *out also after a failure. */
+static enum dr_code try_store(const struct dr_policy *p, const struct dr_job_rules *rules,
+                              const char *url, json_t **out, struct dr_err *err)
+{
+    DR_TRY(make_job(p->keys, url, out, err));
+    json_t *job = *out;
+    (void)json_object_set_new(job, "store", json_string(url));
+    if (dr_named_is_name(dr_json_get_text(job, "dest"))) {
+        const int scheme_bytes = (int)strcspn(url, ":");
+        json_t *dest = json_sprintf("%.*s://other.invalid/db", scheme_bytes, url);
+        (void)json_object_set_new(job, "dest", dest);
+    }
+    return parse(rules, job, err);
+}
+
+/* Without its URL, the policy must be right for some kind of store. Sets *out to the job for the
+ * first example URL that parses. Otherwise it fails as the kind does that fits most of the keys. */
 static enum dr_code guess_job(const struct dr_policy *p, const struct dr_job_rules *rules,
                               json_t **out, struct dr_err *err)
 {
@@ -194,16 +252,10 @@ static enum dr_code guess_job(const struct dr_policy *p, const struct dr_job_rul
             continue;
         }
         struct dr_err why = {0};
-        json_t *job = NULL;
-        enum dr_code rc = make_job(p->keys, url, &job, &why);
-        (void)json_object_set_new(job, "store", json_string(url));
-        if (dr_named_is_name(dr_json_get_text(job, "dest"))) {
-            (void)json_object_set_new(
-                job, "dest", json_sprintf("%.*s://other.invalid/db", (int)strcspn(url, ":"), url));
-        }
-        if (rc == DR_OK && parse(rules, job, &why) == DR_OK) {
+        DR_AUTO(json) json_t *job = NULL;
+        if (try_store(p, rules, url, &job, &why) == DR_OK) {
             dr_err_clear(err);
-            *out = job;
+            *out = json_incref(job);
             return DR_OK;
         }
         const int count = count_fitting_keys(p->keys, job);
@@ -211,11 +263,11 @@ static enum dr_code guess_job(const struct dr_policy *p, const struct dr_job_rul
             best = count;
             *err = why;
         }
-        json_decref(job);
     }
     return err->code;
 }
 
+/* Replaces the free text under `key` by one with its passwords hidden, if it has any. */
 static enum dr_code hide_in_remark(json_t *keys, const char *key, struct dr_err *err)
 {
     char hidden[DR_URL_BYTES];
@@ -224,14 +276,16 @@ static enum dr_code hide_in_remark(json_t *keys, const char *key, struct dr_err 
         return DR_OK;
     }
     (void)dr_secret_hide(text, strlen(text), hidden, sizeof hidden);
-    return json_object_set_new(keys, key, json_string(hidden)) == 0
-               ? DR_OK
-               : dr_fail(err, DR_INPUT, "policy.%s: remove the password from it", key);
+    if (json_object_set_new(keys, key, json_string(hidden)) != 0) {
+        return dr_fail(err, DR_INPUT, "policy.%s: remove the password from it", key);
+    }
+    return DR_OK;
 }
 
-/* `kind` says which keys hold URLs. */
-static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, const char **out,
-                               struct dr_err *err)
+/* Sets *out to the JSON text of `keys` without passwords, in the arena. `kind` only says which keys
+ * hold URLs. */
+static enum dr_code make_stored_text(json_t *keys, json_t *kind, struct dr_arena *a,
+                                     const char **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *copy = json_copy(keys);
     DR_TRY(dr_json_set(copy, "kind", json_incref(kind), err));
@@ -242,8 +296,12 @@ static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, c
         (void)json_object_del(copy, "kind");
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(copy);
-    *out = text != NULL ? dr_arena_strdup(a, text) : NULL;
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    if (text == NULL) {
+        *out = NULL;
+        return dr_fail_text(err);
+    }
+    *out = dr_arena_strdup(a, text);
+    return DR_OK;
 }
 
 /* Copies the policy's own safeguards into its job. Returns whether there were any to add. */
@@ -259,7 +317,8 @@ static bool add_safeguards(json_t **job, const json_t *keys)
     return json_object_size(*job) > before;
 }
 
-/* The configuration's limit is a safeguard of the policy too. */
+/* Copies the configuration's max_items into the job's "tuning", unless that has its own. The limit
+ * is a safeguard of the policy too. */
 static void add_default_limit(json_t **job, const struct dr_job_rules *rules)
 {
     json_t *limit = json_object_get(rules->defaults, "max_items");
@@ -276,10 +335,16 @@ const char *dr_policy_complete_job(const struct dr_policy_row *row, const char *
     DR_AUTO(json) json_t *keys = dr_policy_parse_stored(row->text);
     DR_AUTO(json) json_t *current = dr_policy_parse_stored(row->job);
     DR_AUTO(json) json_t *completed = dr_policy_parse_stored(job);
-    const bool is_old = add_safeguards(&current, keys) && add_safeguards(&completed, keys);
-    DR_AUTO(free) char *text = is_old ? dr_json_text_in_order(completed) : NULL;
-    const char *kept = text != NULL ? dr_arena_strdup(a, text) : NULL;
-    return kept != NULL ? kept : job;
+    const bool is_row_old = add_safeguards(&current, keys);
+    if (!is_row_old) {
+        return job;
+    }
+    const bool has_added = add_safeguards(&completed, keys);
+    if (!has_added) {
+        return job;
+    }
+    DR_AUTO(free) char *text = dr_json_text_in_order(completed);
+    return text != NULL ? dr_arena_strdup(a, text) : job;
 }
 
 /* The job's reader does not know the policy's own keys, so it could not suggest them. */
@@ -308,11 +373,13 @@ enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules 
                           is_unknown_here(json_object_get(p->keys, "dest"), stores);
     p->job = "";
     DR_TRY(check_spelling(p->keys, err));
-    DR_TRY(is_guess ? guess_job(p, rules, &job, err) : dr_policy_job(p, &job, err));
-    if (!is_guess) {
+    if (is_guess) {
+        DR_TRY(guess_job(p, rules, &job, err));
+    } else {
+        DR_TRY(dr_policy_job(p, &job, err));
         DR_TRY(parse(rules, job, err));
     }
-    DR_TRY(store_text(p->keys, json_object_get(job, "kind"), a, &p->text, err));
+    DR_TRY(make_stored_text(p->keys, json_object_get(job, "kind"), a, &p->text, err));
     if (is_guess) {
         return DR_OK;
     }
@@ -320,5 +387,5 @@ enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules 
     DR_TRY(dr_logins_record_names(job, err));
     (void)add_safeguards(&job, p->keys);
     add_default_limit(&job, rules);
-    return store_text(job, json_object_get(job, "kind"), a, &p->job, err);
+    return make_stored_text(job, json_object_get(job, "kind"), a, &p->job, err);
 }

@@ -46,8 +46,9 @@ json_t *dr_policy_parse_stored(const char *text);
 
 /* ---- job.c ---- */
 
-/* Checks the policy's job, and sets p->text and p->job. Messages call the policy "policy". `stores`
- * is from dr_named_list. */
+/* Checks the policy's job, and sets p->text and p->job in the arena. p->job is "" if the URL of a
+ * named store is not known here. Messages call the policy "policy". `stores` is from dr_named_list.
+ */
 DR_MUST enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules *rules,
                                          const json_t *stores, struct dr_arena *a,
                                          struct dr_err *err);

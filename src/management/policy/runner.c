@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The thread that starts due runs, and the threads that plan them. It keeps each policy's next time
- * in memory, so a round in which nothing has changed costs one statement. */
+/* The thread that starts due runs, and the threads that plan them.
+ *
+ * A plan can block on its store for a long time, and its process can die. So the runner's thread
+ * never plans. It claims a run in the queue, hands it to a planner's thread, and renews the claim.
+ * A run whose holder is dead or silent is taken over, and a plan that takes too long is recorded as
+ * failed, while its thread is left to end.
+ *
+ * The runner works in rounds. It keeps each policy's next time in memory, so a round in which
+ * nothing has changed costs one statement. `i` is the index of a policy in r->set and r->slot. */
 #include <errno.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -34,14 +41,15 @@ struct planner {
     struct policy_attempt *attempt; /* NULL: the place is free */
     pthread_t thread;
     atomic_bool is_done;
-    bool is_given_up;
+    bool is_given_up; /* its run is recorded as failed, but its thread may still be blocked */
     dr_mono_ms began_at, renewed_at;
 };
 
 /* What the queue says about the policy with the same index. */
 struct slot {
     int64_t lineage;
-    dr_wall_ms due_upto, next_at;
+    dr_wall_ms due_upto; /* the due times up to here have been dealt with */
+    dr_wall_ms next_at;  /* the first one after that */
     bool is_halted;
     bool is_current; /* the queue has the same text */
 };
@@ -51,17 +59,20 @@ struct dr_policy_runner {
     struct dr_context context; /* a copy, since a command changes its own */
     pthread_t thread;
     struct dr_bell bell;
-    char machine[HOLDER_BYTES / 2], holder[HOLDER_BYTES];
+    char machine[HOLDER_BYTES / 2], holder[HOLDER_BYTES]; /* see name_holder */
     struct policy_watch watch;
     const struct dr_policy_set *set;
     struct slot *slot;
-    int64_t term, row_version;
-    uint64_t queue_version;
-    bool must_publish, must_refresh, has_claimed;
-    dr_mono_ms resync_at;
-    int loading_rounds;
+    int64_t term;           /* of the leadership in which it last published the file */
+    int64_t row_version;    /* the newest that the slots have seen */
+    uint64_t queue_version; /* at the last refresh */
+    bool must_publish;      /* the queue may lack the file's policies */
+    bool must_refresh;      /* even if the queue's version is the same */
+    bool has_claimed;       /* this round may have written to the queue */
+    dr_mono_ms resync_at;   /* when to publish again, because a row differs from the file; or 0 */
+    int loading_rounds;     /* that a follower has waited for the leader */
     struct dr_arena *arena; /* owns `open` */
-    struct dr_policy_run_list open;
+    struct dr_policy_run_list open; /* the runs that have not ended */
     struct planner planner[PLANNERS_MAX];
     pthread_mutex_t mutex; /* for these two */
     json_t *workable;      /* the ids of the operations that a command may work on */
@@ -70,6 +81,12 @@ struct dr_policy_runner {
 
 static atomic_bool has_stragglers;
 
+/* Otherwise it serves a command, which has brought its own set. */
+static bool is_daemon(const struct dr_policy_runner *r)
+{
+    return r->config.set == NULL;
+}
+
 bool dr_policy_has_stragglers(void)
 {
     return atomic_load(&has_stragglers);
@@ -77,6 +94,7 @@ bool dr_policy_has_stragglers(void)
 
 /* --- planners --------------------------------------------------------------------------------- */
 
+/* A planner's thread. Plans the run and records the outcome, and then wakes the runner. */
 static void *planner_main(void *arg)
 {
     struct planner *p = arg;
@@ -90,7 +108,8 @@ static void *planner_main(void *arg)
     return NULL;
 }
 
-/* Returns how many are still at work. */
+/* Joins the planners that are done, frees their places, and asks for a refresh. Returns how many
+ * threads are left. */
 static unsigned collect_planners(struct dr_policy_runner *r)
 {
     unsigned count = 0;
@@ -101,11 +120,15 @@ static unsigned collect_planners(struct dr_policy_runner *r)
             p->attempt = NULL;
             r->must_refresh = true;
         }
-        count += p->attempt != NULL;
+        if (p->attempt != NULL) {
+            count++;
+        }
     }
     return count;
 }
 
+/* Renews the planner's claim in the queue when that is due. After the policy's plan_time it records
+ * the run as failed instead, and sets p->is_given_up. Fails only if the queue does. */
 static enum dr_code maintain_planner(struct dr_queue *q, struct planner *p, struct dr_err *err)
 {
     char span[DR_NAME_BYTES];
@@ -132,67 +155,104 @@ static bool is_at_work(const struct planner *p)
     return p->attempt != NULL && !p->is_given_up;
 }
 
-/* NULL if all are taken, or the policy's store has its share. */
-static struct planner *free_planner(struct dr_policy_runner *r, const struct dr_policy *policy)
+static bool has_same_store(const json_t *keys, const json_t *other)
 {
-    struct planner *found = NULL;
-    unsigned count = 0;
-    for (struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
-        found = p->attempt == NULL ? p : found;
-        count += p->attempt != NULL && json_equal(json_object_get(p->attempt->policy.keys, "store"),
-                                                  json_object_get(policy->keys, "store")) != 0;
-    }
-    return count < PLANNERS_PER_STORE ? found : NULL;
+    return json_equal(json_object_get(keys, "store"), json_object_get(other, "store")) != 0;
 }
 
-static bool is_abandoned(const struct dr_policy_runner *r, const struct dr_policy_run *run)
+/* NULL if all are taken, or the policy's store has its share. */
+static struct planner *find_free_planner(struct dr_policy_runner *r, const struct dr_policy *policy)
 {
-    const size_t bytes = strlen(r->machine);
-    for (const struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
-        if (p->attempt != NULL && p->attempt->run_id == run->id) {
-            return false;
+    struct planner *found = NULL;
+    unsigned on_same_store = 0;
+    for (struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
+        if (p->attempt == NULL) {
+            found = p;
+        } else if (has_same_store(p->attempt->policy.keys, policy->keys)) {
+            on_same_store++;
         }
     }
-    if (strncmp(run->holder, r->machine, bytes) == 0) {
-        const pid_t pid = (pid_t)strtol(run->holder + bytes, NULL, 10);
-        if (pid == getpid() || (pid > 0 && kill(pid, 0) != 0 && errno == ESRCH)) {
+    return on_same_store < PLANNERS_PER_STORE ? found : NULL;
+}
+
+static bool is_planned_here(const struct dr_policy_runner *r, const struct dr_policy_run *run)
+{
+    for (const struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
+        if (p->attempt != NULL && p->attempt->run_id == run->id) {
             return true;
         }
+    }
+    return false;
+}
+
+/* For a run that no planner here has. Only a holder on this machine can be known to be gone. */
+static bool is_holder_gone(const struct dr_policy_runner *r, const struct dr_policy_run *run)
+{
+    const size_t bytes = strlen(r->machine);
+    if (strncmp(run->holder, r->machine, bytes) != 0) {
+        return false;
+    }
+    const pid_t pid = (pid_t)strtol(run->holder + bytes, NULL, 10);
+    if (pid == getpid()) {
+        return true;
+    }
+    return pid > 0 && kill(pid, 0) != 0 && errno == ESRCH; /* 0 sends no signal */
+}
+
+/* Whether nobody is working on a run that is in planning. */
+static bool is_abandoned(const struct dr_policy_runner *r, const struct dr_policy_run *run)
+{
+    if (is_planned_here(r, run)) {
+        return false;
+    }
+    if (is_holder_gone(r, run)) {
+        return true;
     }
     return llabs(dr_queue_now(r->config.queue) - run->seen_at) > SILENT_MS;
 }
 
 /* --- what the queue says ---------------------------------------------------------------------- */
 
+/* Borrows `set`, which may be NULL, and gives it empty slots. The next refresh reads all rows. */
 static void use_set(struct dr_policy_runner *r, const struct dr_policy_set *set)
 {
     dr_free(r->slot);
-    r->slot = set == NULL ? NULL : dr_calloc(set->count + 1, sizeof *r->slot);
+    r->slot = NULL;
+    if (set != NULL) {
+        r->slot = dr_calloc(set->count + 1, sizeof *r->slot);
+    }
     r->set = set;
     r->row_version = 0;
     r->resync_at = 0;
     r->must_refresh = true;
 }
 
-static void take_row(struct dr_policy_runner *r, const struct dr_policy_row *row)
+/* Copies a row of the queue to its policy's slot, and advances r->row_version. Sets r->resync_at if
+ * the row differs from the file. */
+static void update_slot(struct dr_policy_runner *r, const struct dr_policy_row *row)
 {
+    if (row->version > r->row_version) {
+        r->row_version = row->version;
+    }
     const struct dr_policy *p = dr_policy_find(r->set, row->name);
-    r->row_version = row->version > r->row_version ? row->version : r->row_version;
     if (p == NULL) {
         return;
     }
+    const bool has_same_job = p->job[0] == '\0' || strcmp(row->job, p->job) == 0;
     struct slot *s = &r->slot[p - r->set->at];
     *s = (struct slot){.lineage = row->lineage,
                        .due_upto = row->due_upto,
                        .next_at = dr_cron_next(&p->cron, p->zone, row->due_upto),
                        .is_halted = policy_is_halted(row),
-                       .is_current = !row->is_removed &&
-                                     (p->job[0] == '\0' || strcmp(row->job, p->job) == 0)};
+                       .is_current = !row->is_removed && has_same_job};
     if (!s->is_current && r->resync_at == 0) { /* usually a command has seen an edit first */
         r->resync_at = dr_mono_now() + RESYNC_MS;
     }
 }
 
+/* If the queue has changed, reads r->open and the slots again. That also writes: it suspends all
+ * policies if the state was restored, and copies the results of operations into their runs. After a
+ * failure, the next call starts over. */
 static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
 {
     struct dr_queue *q = r->config.queue;
@@ -210,7 +270,7 @@ static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
     DR_TRY(dr_policy_settle_open(q, r->arena, &r->open, err));
     DR_TRY(dr_queue_policies(q, NULL, r->row_version, r->arena, &rows, err));
     for (size_t i = 0; i < rows.count; i++) {
-        take_row(r, &rows.at[i]);
+        update_slot(r, &rows.at[i]);
     }
     r->must_refresh = false;
     return DR_OK;
@@ -218,24 +278,32 @@ static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
 
 /* --- starting --------------------------------------------------------------------------------- */
 
+struct due_move {
+    dr_wall_ms from, to;
+};
+
+/* For dr_policy_change. Nothing is stored if the policy is gone, or somebody else has moved it. */
 static enum dr_code set_due_upto(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
-    const dr_wall_ms *from_and_to = arg;
-    c->is_changed = c->policy.lineage != 0 && c->policy.due_upto == from_and_to[0];
-    c->policy.due_upto = from_and_to[1];
+    const struct due_move *move = arg;
+    c->is_changed = c->policy.lineage != 0 && c->policy.due_upto == move->from;
+    c->policy.due_upto = move->to;
     return DR_OK;
 }
 
+/* Sets the policy's due_upto in the queue without a run. The slot follows at the next refresh. */
 static enum dr_code move_due_upto(struct dr_policy_runner *r, size_t i, dr_wall_ms to,
                                   struct dr_err *err)
 {
-    dr_wall_ms from_and_to[] = {r->slot[i].due_upto, to};
+    struct due_move move = {.from = r->slot[i].due_upto, .to = to};
     int64_t no_run = 0;
     r->has_claimed = true;
-    return dr_policy_change(r->config.queue, r->set->at[i].name, &no_run, set_due_upto, from_and_to,
-                            err);
+    return dr_policy_change(r->config.queue, r->set->at[i].name, &no_run, set_due_upto, &move, err);
 }
 
+/* Claims the run in the queue, and starts the thread of the free planner `p` for it. Takes `t`.
+ * DR_OK also if there is nothing to claim. If no thread starts, the run stays claimed until a later
+ * round finds it abandoned. */
 static enum dr_code launch(struct dr_policy_runner *r, struct planner *p, struct policy_attempt *t,
                            struct dr_err *err)
 {
@@ -245,7 +313,7 @@ static enum dr_code launch(struct dr_policy_runner *r, struct planner *p, struct
         dr_policy_attempt_destroy(t);
         return rc;
     }
-    if (r->config.set != NULL) {
+    if (!is_daemon(r)) {
         (void)pthread_mutex_lock(&r->mutex);
         (void)json_array_append_new(r->progress.started, json_integer(t->run_id));
         (void)pthread_mutex_unlock(&r->mutex);
@@ -264,36 +332,47 @@ static enum dr_code launch(struct dr_policy_runner *r, struct planner *p, struct
     return DR_OK;
 }
 
-/* `open` is its run that has no operation yet, or NULL. */
+/* Launches a planner for the policy's latest due time, or for `open`: its run that has no operation
+ * yet, or NULL. Does nothing while no planner is free. A time that has had its run is skipped. */
 static enum dr_code start_policy(struct dr_policy_runner *r, size_t i,
                                  const struct dr_policy_run *open, dr_wall_ms now,
                                  struct dr_err *err)
 {
     const struct dr_policy *policy = &r->set->at[i];
     const struct slot *s = &r->slot[i];
-    struct planner *p = free_planner(r, policy);
-    bool has_run = false;
+    struct planner *p = find_free_planner(r, policy);
     if (p == NULL) {
         return DR_OK;
     }
     const dr_wall_ms due_at = dr_cron_last(&policy->cron, policy->zone, s->due_upto, now);
-    enum dr_code rc =
-        due_at == 0 ? DR_OK
-                    : dr_queue_has_policy_run(r->config.queue, s->lineage, due_at, &has_run, err);
-    if (rc != DR_OK || has_run) { /* the clock has come to this time a second time */
-        return has_run ? move_due_upto(r, i, due_at, err) : rc;
+    if (due_at != 0) {
+        bool has_run = false;
+        DR_TRY(dr_queue_has_policy_run(r->config.queue, s->lineage, due_at, &has_run, err));
+        if (has_run) { /* the clock has come to this time a second time */
+            return move_due_upto(r, i, due_at, err);
+        }
     }
     struct policy_attempt *t = dr_policy_attempt_create(policy, r->holder);
     if (t == NULL) {
         return dr_fail_text(err);
     }
     t->due_at = due_at;
-    t->abandoned_tries = open != NULL && open->status == DR_RUN_PLANNING ? open->tries : 0;
+    const bool takes_over = open != NULL && open->status == DR_RUN_PLANNING;
+    t->abandoned_tries = takes_over ? open->tries : 0;
     return launch(r, p, t, err);
 }
 
-static enum dr_code consider(struct dr_policy_runner *r, size_t i, dr_wall_ms now,
-                             struct dr_err *err)
+/* Whether the run has an operation, or a planner that is alive. */
+static bool is_under_way(const struct dr_policy_runner *r, const struct dr_policy_run *run)
+{
+    return run->op_id != 0 || (run->status == DR_RUN_PLANNING && !is_abandoned(r, run));
+}
+
+/* Starts the policy if it is due, or has a run that is queued or abandoned, unless a run is under
+ * way. A blocked run that stands in the way of a due one may be stopped. With 0 for `now`, nothing
+ * is due. */
+static enum dr_code start_if_due(struct dr_policy_runner *r, size_t i, dr_wall_ms now,
+                                 struct dr_err *err)
 {
     const struct slot *s = &r->slot[i];
     const struct dr_policy_run *open = NULL;
@@ -303,19 +382,23 @@ static enum dr_code consider(struct dr_policy_runner *r, size_t i, dr_wall_ms no
     if (now != 0 && s->due_upto > now + DR_DAY_MS) { /* the clock was far ahead */
         return move_due_upto(r, i, dr_policy_minute_before(now), err);
     }
+    const bool is_due = s->next_at <= now;
     for (const struct dr_policy_run *run = r->open.at; run < r->open.at + r->open.count; run++) {
         if (run->lineage != s->lineage || run->status == DR_RUN_WAITING) {
             continue;
         }
-        if (run->status == DR_RUN_BLOCKED && s->next_at <= now) {
+        if (run->status == DR_RUN_BLOCKED && is_due) {
             return dr_policy_end_outage(r->config.queue, run->op_id, &r->has_claimed, err);
         }
-        if (run->op_id != 0 || (run->status == DR_RUN_PLANNING && !is_abandoned(r, run))) {
+        if (is_under_way(r, run)) {
             return DR_OK;
         }
         open = run;
     }
-    return open != NULL || s->next_at <= now ? start_policy(r, i, open, now, err) : DR_OK;
+    if (open == NULL && !is_due) {
+        return DR_OK;
+    }
+    return start_policy(r, i, open, now, err);
 }
 
 static bool is_wanted(const struct dr_policy_runner *r, size_t i)
@@ -323,35 +406,47 @@ static bool is_wanted(const struct dr_policy_runner *r, size_t i)
     return r->config.name == NULL || strcmp(r->config.name, r->set->at[i].name) == 0;
 }
 
+/* Refreshes, and starts each wanted policy that is due. Stops at the first failure. */
 static enum dr_code start_due(struct dr_policy_runner *r, struct dr_err *err)
 {
-    const dr_wall_ms now = r->config.set != NULL ? r->config.due_at : dr_queue_now(r->config.queue);
+    const dr_wall_ms now = is_daemon(r) ? dr_queue_now(r->config.queue) : r->config.due_at;
     enum dr_code rc = refresh(r, err);
     for (size_t i = 0; rc == DR_OK && r->set != NULL && i < r->set->count; i++) {
-        rc = is_wanted(r, i) ? consider(r, i, now, err) : DR_OK;
+        if (is_wanted(r, i)) {
+            rc = start_if_due(r, i, now, err);
+        }
     }
-    r->must_refresh = r->must_refresh || r->has_claimed;
+    if (r->has_claimed) {
+        r->must_refresh = true;
+    }
     return rc;
 }
 
 /* --- rounds ----------------------------------------------------------------------------------- */
 
+/* The round of a daemon that leads. It first writes the file's policies to the queue if the file or
+ * the leader has changed, or a row has differed for a while. */
 static enum dr_code lead(struct dr_policy_runner *r, int64_t term, struct dr_err *err)
 {
-    if (r->must_publish || term != r->term ||
-        (r->resync_at != 0 && dr_mono_now() >= r->resync_at)) {
-        r->must_publish = true;
+    const bool is_resync_due = r->resync_at != 0 && dr_mono_now() >= r->resync_at;
+    if (r->must_publish || term != r->term || is_resync_due) {
+        r->must_publish = true; /* until it has succeeded */
         r->term = term;
         DR_TRY(dr_policy_watch_publish(&r->watch, &r->config, err));
         use_set(r, r->watch.set);
         r->must_publish = false;
     }
-    return r->set != NULL ? start_due(r, err) : DR_OK;
+    if (r->set == NULL) {
+        return DR_OK;
+    }
+    return start_due(r, err);
 }
 
+/* Every daemon reloads its file, and only the leader acts on it. */
 static enum dr_code daemon_round(struct dr_policy_runner *r, struct dr_err *err)
 {
-    if (dr_policy_watch_look(&r->watch, &r->config)) {
+    const bool has_reloaded = dr_policy_watch_look(&r->watch, &r->config);
+    if (has_reloaded) {
         r->set = NULL;
         r->must_publish = true;
     }
@@ -364,19 +459,32 @@ static enum dr_code daemon_round(struct dr_policy_runner *r, struct dr_err *err)
     return rc;
 }
 
-/* A follower waits for the leader, but not for long: the leader may have another file. */
-static void tell_loaded(struct dr_policy_runner *r)
+/* A follower waits until the leader has recorded the file, but not for long: the leader may have
+ * another one. Counts the rounds in r->loading_rounds. */
+static bool has_waited_for_leader(struct dr_policy_runner *r)
 {
     struct dr_err ignored = {0};
-    if (r->config.is_loading == NULL || !atomic_load(r->config.is_loading) ||
-        !r->watch.has_looked) {
+    bool is_recorded = false;
+    if (dr_policy_is_recorded(r->config.queue, r->watch.set, &is_recorded, &ignored) != DR_OK) {
+        return false;
+    }
+    if (is_recorded) {
+        return true;
+    }
+    r->loading_rounds++;
+    return r->loading_rounds >= LOADING_ROUNDS_MAX;
+}
+
+/* Clears *config.is_loading once the queue has the file's policies. */
+static void update_is_loading(struct dr_policy_runner *r)
+{
+    const bool is_loading = r->config.is_loading != NULL && atomic_load(r->config.is_loading);
+    if (!is_loading || !r->watch.has_looked) {
         return;
     }
     bool is_loaded = !r->must_publish || r->watch.set == NULL;
     if (!is_loaded && !dr_queue_is_leader(r->config.queue)) {
-        is_loaded =
-            dr_policy_is_recorded(r->config.queue, r->watch.set, &is_loaded, &ignored) == DR_OK &&
-            (is_loaded || ++r->loading_rounds >= LOADING_ROUNDS_MAX);
+        is_loaded = has_waited_for_leader(r);
     }
     atomic_store(r->config.is_loading, !is_loaded);
 }
@@ -385,37 +493,70 @@ static void tell_loaded(struct dr_policy_runner *r)
 static bool has_store_of(const struct dr_policy_set *set, const struct dr_policy_run *run)
 {
     DR_AUTO(json) json_t *keys = dr_policy_parse_stored(run->text);
-    bool has = false;
-    for (size_t i = 0; !has && i < set->count; i++) {
+    for (size_t i = 0; i < set->count; i++) {
         DR_AUTO(json) json_t *own = dr_policy_parse_stored(set->at[i].text);
-        has = json_equal(json_object_get(own, "store"), json_object_get(keys, "store")) != 0;
+        if (has_same_store(own, keys)) {
+            return true;
+        }
     }
-    return has;
+    return false;
 }
 
-static void tell_progress(struct dr_policy_runner *r, enum dr_code rc, const struct dr_err *err)
+/* The index of the run's policy, or r->set->count if the set lacks it. */
+static size_t find_policy_of(const struct dr_policy_runner *r, const struct dr_policy_run *run)
+{
+    size_t i = 0;
+    while (i < r->set->count && r->slot[i].lineage != run->lineage) {
+        i++;
+    }
+    return i;
+}
+
+/* A new list for dr_policy_progress.active; NULL if it could not be built. */
+static json_t *list_active(const struct dr_policy_runner *r)
 {
     json_t *active = json_array();
-    json_t *workable = json_array();
-    bool is_planning = r->has_claimed;
-    for (const struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
-        is_planning = is_planning || is_at_work(p);
-    }
     for (const struct dr_policy_run *run = r->open.at; run < r->open.at + r->open.count; run++) {
-        bool is_of_set = false;
-        for (size_t i = 0; i < r->set->count; i++) {
-            const bool is_planned = run->status == DR_RUN_PLANNING && !is_abandoned(r, run);
-            is_of_set = is_of_set || r->slot[i].lineage == run->lineage;
-            if (r->slot[i].lineage == run->lineage && is_wanted(r, i) &&
-                (is_planned || run->status == DR_RUN_RUNNING)) {
-                dr_json_push(&active, json_pack("{s:I, s:I}", "run", (json_int_t)run->id,
-                                                "operation", (json_int_t)run->op_id));
-            }
+        const size_t i = find_policy_of(r, run);
+        if (i == r->set->count || !is_wanted(r, i)) {
+            continue;
         }
-        if (run->status == DR_RUN_RUNNING && (is_of_set || has_store_of(r->set, run))) {
+        const bool is_being_planned = run->status == DR_RUN_PLANNING && !is_abandoned(r, run);
+        if (is_being_planned || run->status == DR_RUN_RUNNING) {
+            dr_json_push(&active, json_pack("{s:I, s:I}", "run", (json_int_t)run->id, "operation",
+                                            (json_int_t)run->op_id));
+        }
+    }
+    return active;
+}
+
+/* The same for r->workable. */
+static json_t *list_workable(const struct dr_policy_runner *r)
+{
+    json_t *workable = json_array();
+    for (const struct dr_policy_run *run = r->open.at; run < r->open.at + r->open.count; run++) {
+        if (run->status != DR_RUN_RUNNING) {
+            continue;
+        }
+        const bool is_of_set = find_policy_of(r, run) < r->set->count;
+        if (is_of_set || has_store_of(r->set, run)) {
             dr_json_push(&workable, json_integer(run->op_id));
         }
     }
+    return workable;
+}
+
+/* Replaces r->progress and r->workable, which the command's threads read. `rc` and `err` are the
+ * result of the round. */
+static void publish_progress(struct dr_policy_runner *r, enum dr_code rc, const struct dr_err *err)
+{
+    bool is_planning = r->has_claimed;
+    for (const struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
+        is_planning |= is_at_work(p);
+    }
+    json_t *active = list_active(r);
+    json_t *workable = list_workable(r);
+
     (void)pthread_mutex_lock(&r->mutex);
     json_decref(r->progress.active);
     json_decref(r->workable);
@@ -423,32 +564,45 @@ static void tell_progress(struct dr_policy_runner *r, enum dr_code rc, const str
     r->workable = workable;
     r->progress.is_planning = is_planning;
     r->progress.err = *err;
-    r->progress.err.code = active == NULL || workable == NULL ? dr_fail_text(&r->progress.err) : rc;
+    r->progress.err.code = rc;
+    if (active == NULL || workable == NULL) {
+        r->progress.err.code = dr_fail_text(&r->progress.err);
+    }
     (void)pthread_mutex_unlock(&r->mutex);
 }
 
+/* Looks after the planners, and then starts what is due. */
+static enum dr_code run_round(struct dr_policy_runner *r, struct dr_err *err)
+{
+    r->has_claimed = false;
+    (void)collect_planners(r);
+    for (struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
+        if (is_at_work(p)) {
+            DR_TRY(maintain_planner(r->config.queue, p, err));
+        }
+    }
+    if (is_daemon(r)) {
+        return daemon_round(r, err);
+    }
+    return start_due(r, err);
+}
+
+/* The runner's thread. A failed round is reported, and the next one tries again. It ends when the
+ * bell is closed. */
 static void *runner_main(void *arg)
 {
     struct dr_policy_runner *r = arg;
-    const bool is_daemon = r->config.set == NULL;
+    const uint64_t round_ms = is_daemon(r) ? DAEMON_ROUND_MS : COMMAND_ROUND_MS;
     do {
         struct dr_err err = {0};
-        enum dr_code rc = DR_OK;
-        r->has_claimed = false;
-        (void)collect_planners(r);
-        for (struct planner *p = r->planner; rc == DR_OK && p < r->planner + PLANNERS_MAX; p++) {
-            rc = is_at_work(p) ? maintain_planner(r->config.queue, p, &err) : DR_OK;
-        }
-        if (rc == DR_OK) {
-            rc = is_daemon ? daemon_round(r, &err) : start_due(r, &err);
-        }
-        tell_loaded(r);
-        if (!is_daemon) {
-            tell_progress(r, rc, &err);
+        const enum dr_code rc = run_round(r, &err);
+        update_is_loading(r);
+        if (!is_daemon(r)) {
+            publish_progress(r, rc, &err);
         } else if (rc != DR_OK) {
             dr_log_err(r->config.log, DR_LOG_WARN, "policies are delayed", &err);
         }
-    } while (dr_bell_wait(&r->bell, is_daemon ? DAEMON_ROUND_MS : COMMAND_ROUND_MS));
+    } while (dr_bell_wait(&r->bell, round_ms));
     return NULL;
 }
 
@@ -474,7 +628,8 @@ bool dr_policy_runner_has_op(struct dr_policy_runner *r, int64_t op_id)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-/* Process numbers mean the same only on one host and in one container. */
+/* Sets r->machine to "HOST/NAMESPACE/", and r->holder to that with "PID/RANDOM". Process numbers
+ * mean the same only on one host and in one container. */
 static void name_holder(struct dr_policy_runner *r)
 {
     char host[HOLDER_BYTES / 4] = "";
@@ -523,7 +678,8 @@ enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
     return DR_OK;
 }
 
-static bool has_no_planner(void *arg)
+/* Returns whether none is left. */
+static bool collect_all_planners(void *arg)
 {
     return collect_planners(arg) == 0;
 }
@@ -535,9 +691,13 @@ void dr_policy_runner_stop(struct dr_policy_runner *r)
     }
     dr_bell_close(&r->bell);
     (void)pthread_join(r->thread, NULL);
-    if (has_no_planner(r) || dr_wait_ms(STOP_WAIT_MS, has_no_planner, r)) {
+    bool is_idle = collect_all_planners(r);
+    if (!is_idle) {
+        is_idle = dr_wait_ms(STOP_WAIT_MS, collect_all_planners, r);
+    }
+    if (is_idle) {
         destroy(r);
-    } else {
+    } else { /* a planner still uses `r` */
         atomic_store(&has_stragglers, true);
     }
 }
