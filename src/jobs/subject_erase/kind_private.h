@@ -54,10 +54,12 @@ uint64_t subject_count_repeated(const struct subject_search *s, const struct sub
 /* finish.c: corrects a count of people, since a replay takes each further address for a person. */
 void subject_finish_limit_people(const struct subject_erasure *e, json_t *object, const char *key);
 
-/* steps.c: searches, writes the children's jobs, and plans each of them without running it. */
+/* steps.c: searches, writes the children's jobs, and plans each of them without running it. Fills
+ * the request's subject_erasure, and sets r->erasure. The refusals of all places are added to the
+ * request's causes, and the first is returned. Blocks. */
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err);
-/* Whether rows of `other` refer to rows of the site's family, and must be gone before them. */
+/* order.c: whether rows of `other` refer to the site's family, and must be gone before it. */
 bool subject_must_follow(const struct subject_search *s, const struct subject_site *site,
                          const struct subject_site *other);
 /* Whether `site` was found from items that the job of `other` deletes. */
