@@ -1,83 +1,56 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads people's rows from SQL tables, some thousand values to a statement. A row is an object of
- * texts. The server finds candidates in the column's collation; a text must then be equal here. */
-#include <assert.h>
-#include <ctype.h>
+ * texts. rows_select.c writes the statements. Runs on the thread of the search, and blocks.
+ *
+ * A server compares in the column's collation, so it may take somebody else's value for equal. It
+ * therefore only finds candidates, and a text must then be equal here too (is_exact).
+ *
+ * A query with a site adds its rows to that site (keep_row), and any other shows them to `take`.
+ * Functions return no code: the first failure stays in the search, and later reads do nothing. */
 #include <inttypes.h>
 #include <string.h>
 
-#include "archive/rows/cell.h"
-#include "base/array.h"
 #include "base/json_write.h"
 #include "base/redact.h"
 #include "base/url.h"
 #include "base/words.h"
-#include "jobs/subject_erase/walk/search.h"
+#include "jobs/subject_erase/walk/rows_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/select.h"
 
-enum { VALUES_PER_QUERY = 5000, TUPLES_PER_QUERY = 200, NO_LOOKUP = -1 };
-
-/* A column that is read, and its name in the row. */
-struct output {
-    const struct dr_sql_column *column;
-    const char *name;
-    bool is_parsed; /* JSON, or an array as JSON */
-};
-
-struct query {
-    struct subject_search *search;
-    struct subject_site *site; /* gets the rows; or else `take` does */
-    subject_take take;
-    void *take_arg;
-    const struct dr_sql_table *table;
-    long lookup;
-    uint64_t rows_max; /* of each statement; 0: all */
-    json_t *spellings; /* as keys of subject_combine: what a lookup that ignores case has found */
-
-    uint32_t compared_count;
-    const struct dr_sql_column *compared[DR_KEY_PARTS_MAX];
-    bool is_lowered[DR_KEY_PARTS_MAX];
-    bool is_part; /* the only value may stand anywhere in the only column */
-    bool is_sifted[DR_KEY_PARTS_MAX], has_sifted; /* see subject_rows_are_sifted */
-
-    struct dr_archived_table archived;
-    struct dr_cells cells;
-    struct output *output;
-    size_t output_count, output_room;
-    size_t kept_count;    /* the outputs after these are only for subject_repeated_see */
-    uint32_t whole_count; /* if not 0, all columns come first */
-    struct dr_set twins;  /* how often each row without a key has come */
-    struct dr_str text, id;
-};
-
 /* ---- values ---- */
 
-static bool is_text(const struct dr_sql_table *t, const struct dr_sql_column *c)
+/* Whether a text for a binary column is meant as hex digits. For a UUID, it may change `text`. */
+static bool means_hex(enum dr_subject_type type, struct dr_str *text)
 {
-    return c->logical == DR_LOGICAL_TEXT || c->ignores_case ||
-           (t->dialect == DR_SQL_SQLITE && c->logical != DR_LOGICAL_INTEGER &&
-            c->logical != DR_LOGICAL_BINARY && c->logical != DR_LOGICAL_BOOLEAN &&
-            c->logical != DR_LOGICAL_DECIMAL && c->logical != DR_LOGICAL_FLOAT);
+    if (type == DR_SUBJECT_STRING) {
+        return false;
+    }
+    if (!subject_type_is_plain(type) || dr_starts_with(dr_str_text(text), "\\x")) {
+        return true;
+    }
+    if (strchr(dr_str_text(text), '-') == NULL) {
+        return false;
+    }
+    return subject_convert(DR_SUBJECT_UUID, text);
 }
 
-/* Bytes are written \x00ff. A UUID stands for its 16 bytes, and any other text for its own. */
-static bool fit_bytes(enum dr_subject_type type, struct dr_str *text)
+/* Replaces `text` by its bytes, written \x00ff. A UUID stands for its 16 bytes, and a text that is
+ * not in hex for its own. */
+static void fit_bytes(enum dr_subject_type type, struct dr_str *text)
 {
     DR_AUTO(str) struct dr_str hex = {0};
     dr_str_add(&hex, dr_str_text(text));
-    const bool is_hex =
-        type != DR_SUBJECT_STRING &&
-        (type > DR_SUBJECT_INTEGER || strncmp(dr_str_text(text), "\\x", 2) == 0 ||
-         (strchr(dr_str_text(text), '-') != NULL && subject_convert(DR_SUBJECT_UUID, &hex))) &&
-        subject_convert(DR_SUBJECT_HEX, &hex);
+    bool is_hex = means_hex(type, &hex);
+    if (is_hex) {
+        is_hex = subject_convert(DR_SUBJECT_HEX, &hex);
+    }
     if (!is_hex) {
         dr_str_clear(&hex);
         dr_json_write_hex(&hex, text->data, text->len);
     }
     dr_str_clear(text);
     dr_str_addf(text, "\\x%s", dr_str_text(&hex));
-    return true;
 }
 
 bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term *term,
@@ -92,23 +65,29 @@ bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term
     if (is_text(t, c)) {
         return true;
     }
-    return c->logical == DR_LOGICAL_INTEGER  ? subject_convert(DR_SUBJECT_INTEGER, text)
-           : c->logical == DR_LOGICAL_UUID   ? subject_convert(DR_SUBJECT_UUID, text)
-           : c->logical == DR_LOGICAL_BINARY ? fit_bytes(term->type, text)
-                                             : dr_sql_key_doubt(t, c, dr_str_text(text)) == NULL;
+    if (c->logical == DR_LOGICAL_INTEGER) {
+        return subject_convert(DR_SUBJECT_INTEGER, text);
+    }
+    if (c->logical == DR_LOGICAL_UUID) {
+        return subject_convert(DR_SUBJECT_UUID, text);
+    }
+    if (c->logical == DR_LOGICAL_BINARY) {
+        fit_bytes(term->type, text);
+        return true;
+    }
+    return dr_sql_key_doubt(t, c, dr_str_text(text)) == NULL;
 }
 
-static bool is_array(const struct dr_sql_table *t, const struct dr_sql_column *c)
-{
-    return t->dialect == DR_SQL_POSTGRES && c->base_type[0] == '_';
-}
-
-/* A list of a source gives each of its entries, so others may share one. */
 bool subject_rows_are_sifted(const struct subject_site *site, const char *field)
 {
     const struct dr_sql_column *c = dr_sql_table_column(site->table, field);
-    return c == NULL || dr_is_same_text(field, site->place->elements) ||
-           (site->given != NULL && (c->logical == DR_LOGICAL_JSON || is_array(site->table, c)));
+    const bool is_path = c == NULL;
+    if (is_path || dr_is_same_text(field, site->place->elements)) {
+        return true;
+    }
+    /* A list of a source gives each of its entries, so others may share one. */
+    const bool may_be_list = c->logical == DR_LOGICAL_JSON || is_array(site->table, c);
+    return site->given != NULL && may_be_list;
 }
 
 /* Sets q->text as a list of keys takes the value. */
@@ -121,47 +100,70 @@ static void read_text(struct query *q, const struct dr_sql_column *c, const stru
     }
     const struct dr_cell cell = dr_cells_get(&q->cells, (uint32_t)(c - q->table->column), v);
     if (cell.kind == DR_CELL_BYTES || cell.kind == DR_CELL_BAD_TEXT) {
-        dr_str_add(&q->text, cell.len > 0 ? "\\x" : "");
+        const char *prefix = cell.len > 0 ? "\\x" : "";
+        dr_str_add(&q->text, prefix);
         dr_json_write_hex(&q->text, cell.data, cell.len);
         return;
     }
     size_t len = cell.len;
+    /* PostgreSQL pads a char(n) with blanks. */
     while (len > 0 && cell.data[len - 1] == ' ' && strcmp(c->base_type, "bpchar") == 0) {
         len--;
     }
     dr_str_addn(&q->text, cell.data, len);
 }
 
+/* A new value for a row: null, parsed JSON, or a text. Overwrites q->text. */
 static json_t *output_json(struct query *q, const struct output *o, const struct dr_value *v)
 {
     if (v->type == DR_V_NULL) {
         return json_null();
     }
     read_text(q, o->column, v);
-    json_t *parsed = o->is_parsed ? json_loads(dr_str_text(&q->text), JSON_DECODE_ANY, NULL) : NULL;
-    return parsed != NULL ? parsed : json_stringn_nocheck(dr_str_text(&q->text), q->text.len);
+    if (o->is_parsed) {
+        json_t *parsed = json_loads(dr_str_text(&q->text), JSON_DECODE_ANY, NULL);
+        if (parsed != NULL) {
+            return parsed;
+        }
+    }
+    return json_stringn_nocheck(dr_str_text(&q->text), q->text.len);
 }
 
 /* ---- rows ---- */
 
-/* A row without a key is known by all its values, and by how many equal rows came before it. */
-static void make_id(struct query *q, const struct dr_value *value)
+/* Each value is encoded by itself, as the independent search does it. */
+static void add_to_id(struct query *q, const struct dr_value *value, uint32_t count)
 {
-    const uint32_t keys = q->table->key.count;
-    dr_str_clear(&q->id);
-    for (uint32_t i = 0; i < (keys > 0 ? keys : q->whole_count); i++) {
-        dr_values_encode(&value[keys > 0 ? q->whole_count + i : i], 1, &q->id);
-    }
-    if (keys == 0) {
-        dr_str_addf(&q->id, "#%" PRIu64, (*dr_set_put(&q->twins, q->id.data, q->id.len))++);
+    for (uint32_t i = 0; i < count; i++) {
+        dr_values_encode(&value[i], 1, &q->id);
     }
 }
 
-/* Numbers and dates have several spellings, so there the server's word counts. */
+/* Sets q->id to the row's key. A row without a key is known by all its values, and by how many
+ * equal rows came before it, which q->twins counts. */
+static void make_id(struct query *q, const struct dr_value *value)
+{
+    dr_str_clear(&q->id);
+    if (q->table->key.count > 0) {
+        const struct dr_value *key = value + q->whole_count; /* the first outputs */
+        add_to_id(q, key, q->table->key.count);
+        return;
+    }
+    add_to_id(q, value, q->whole_count);
+    uint64_t *twins = dr_set_put(&q->twins, q->id.data, q->id.len);
+    dr_str_addf(&q->id, "#%" PRIu64, *twins);
+    (*twins)++;
+}
+
+/* Whether the row really has the values of the lookup. A match also marks its people as found.
+ * Numbers and dates have several spellings, so there the server's word counts. */
 static bool is_exact(struct query *q, const json_t *row)
 {
-    if (q->lookup == NO_LOOKUP ||
-        subject_values_match(q->search, q->site, (uint32_t)q->lookup, row, NULL)) {
+    if (q->lookup == NO_LOOKUP) {
+        return true;
+    }
+    const bool matches = subject_values_match(q->search, q->site, (uint32_t)q->lookup, row, NULL);
+    if (matches) {
         return true;
     }
     for (uint32_t i = 0; i < q->compared_count; i++) {
@@ -172,35 +174,83 @@ static bool is_exact(struct query *q, const json_t *row)
     return true;
 }
 
+/* Appends the row to `gathered` of each place that speaks for its table. */
 static void gather(struct subject_search *s, const struct subject_site *site, json_t *row)
 {
-    const bool is_needed = dr_subject_map_has_links(s->map) && !site->is_mention;
-    for (size_t i = 0; is_needed && i < s->map->place_count; i++) {
+    if (!dr_subject_map_has_links(s->map) || site->is_mention) {
+        return;
+    }
+    for (size_t i = 0; i < s->map->place_count; i++) {
         if (s->site[i]->gathered != NULL && s->site[i]->table == site->table) {
             subject_push(s, s->site[i]->gathered, json_incref(row));
         }
     }
 }
 
+/* Whether a candidate is the people's. If the place has "elements", it leaves only theirs in `row`.
+ */
+static bool confirm_candidate(struct query *q, json_t *row)
+{
+    if (q->site->place->elements != NULL) {
+        const bool has_elements = subject_keep_elements(q->search, q->site, row);
+        if (!has_elements) {
+            return false;
+        }
+    }
+    return is_exact(q, row);
+}
+
+/* Adds the row's values in the lookup's fields to q->spellings. */
+static void note_spelling(struct query *q, const json_t *row)
+{
+    const char *field[DR_SUBJECT_TERMS_MAX];
+    for (uint32_t i = 0; i < q->compared_count; i++) {
+        field[i] = q->site->place->lookup[q->lookup].term[i].field;
+    }
+    subject_combine(q->search, row, field, q->compared_count, q->spellings);
+}
+
+/* Whether its rows stay only because the map says nothing about them. */
+static bool is_unlisted_and_kept(const struct subject_site *site)
+{
+    return !site->is_listed && site->action == DR_SUBJECT_KEEP;
+}
+
+/* A new item for an export: the whole row, or only its key and the people's elements. */
+static json_t *export_row(const struct query *q, json_t *row, const struct dr_value *value)
+{
+    const char *elements = q->site->place->elements;
+    if (elements == NULL) {
+        const struct dr_archived_row whole = {.table = &q->archived, .value = value};
+        return dr_cell_row_json(&whole);
+    }
+    const char *key = subject_key_of(q->site);
+    return json_pack("{s:O*, s:O}", dr_or_empty(key), json_object_get(row, key), elements,
+                     json_object_get(row, elements));
+}
+
+/* Adds the row, whose id is in q->id, to the site's `seen` and `rows`, and for an export to its
+ * `items`. It skips a row that the site has already or must leave out, and counts one that is not
+ * the people's in `near_misses`. Removes from `row` the columns that nothing needs later. */
 static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
 {
     struct subject_search *s = q->search;
     struct subject_site *site = q->site;
-    const char *field[DR_SUBJECT_TERMS_MAX];
-    const char *elements = site->place->elements;
-    if ((elements != NULL && !subject_keep_elements(s, site, row)) || !is_exact(q, row)) {
-        site->near_misses += !q->has_sifted;
+    const bool is_confirmed = confirm_candidate(q, row);
+    if (!is_confirmed) {
+        if (!q->has_sifted) { /* a sieve is expected to let others through */
+            site->near_misses++;
+        }
         return;
     }
-    for (uint32_t i = 0; q->spellings != NULL && i < q->compared_count; i++) {
-        field[i] = site->place->lookup[q->lookup].term[i].field;
-    }
     if (q->spellings != NULL) {
-        subject_combine(s, row, field, q->compared_count, q->spellings);
+        note_spelling(q, row);
     }
-    if ((!site->is_listed && site->action == DR_SUBJECT_KEEP &&
-         subject_is_deleted(s, q->table, q->id.data, q->id.len)) ||
-        !subject_site_see(s, site, q->id.data, q->id.len, row)) {
+    if (is_unlisted_and_kept(site) && subject_is_deleted(s, q->table, q->id.data, q->id.len)) {
+        return;
+    }
+    const bool is_new = subject_site_see(s, site, q->id.data, q->id.len, row);
+    if (!is_new) {
         return;
     }
     subject_repeated_see(s, site, row);
@@ -210,15 +260,11 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
     subject_push(s, site->rows, json_incref(row));
     gather(s, site, row);
     if (s->wants_items && !site->is_mention) {
-        const struct dr_archived_row whole = {.table = &q->archived, .value = value};
-        subject_push(s, site->items,
-                     elements == NULL ? dr_cell_row_json(&whole)
-                                      : json_pack("{s:O*, s:O}", dr_or_empty(subject_key_of(site)),
-                                                  json_object_get(row, subject_key_of(site)),
-                                                  elements, json_object_get(row, elements)));
+        subject_push(s, site->items, export_row(q, row, value));
     }
 }
 
+/* Turns a row of the server into JSON, and hands it on. Ends the statement if the search fails. */
 static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
 {
@@ -240,276 +286,67 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     return subject_ok(s) ? DR_OK : dr_fail_text(err);
 }
 
-/* ---- statements ---- */
+/* ---- running a query ---- */
 
-static void add_output(struct query *q, const struct dr_sql_column *c, const char *name,
-                       bool is_wanted)
-{
-    for (size_t i = 0; i < q->output_count; i++) {
-        if (strcmp(q->output[i].name, name) == 0) {
-            return;
-        }
-    }
-    DR_ARRAY_GROW(q->output, q->output_count, q->output_room);
-    q->output[q->output_count++] = (struct output){
-        c, name,
-        is_wanted && (c->logical == DR_LOGICAL_JSON || is_array(q->table, c) ||
-                      (q->site != NULL && dr_is_same_text(name, q->site->place->elements)))};
-}
-
-/* A column of its own, or the one that the path begins with. */
-static void add_path(struct query *q, const char *path, bool is_wanted)
-{
-    const struct dr_sql_column *c = subject_column_of(q->table, path);
-    if (c == NULL) {
-        subject_fail(q->search, DR_DENIED,
-                     "this login may not see the column %s of %s; grant SELECT", path,
-                     q->table->name);
-        return;
-    }
-    const size_t bytes = strlen(c->name);
-    const char *name =
-        path[bytes] == '\0' ? path : dr_arena_printf(q->search->arena, "%.*s", (int)bytes, path);
-
-    add_output(q, c, name, is_wanted || name != path);
-}
-
-static void add_site_outputs(struct query *q, const struct subject_site *site)
-{
-    const struct dr_subject_place *p = site->place;
-    for (uint32_t i = 0; site->root == site && i < p->lookup_count; i++) {
-        for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
-            add_path(q, p->lookup[i].term[k].field, p->elements != NULL);
-        }
-    }
-    for (size_t i = 0; i < site->wanted.count; i++) {
-        add_path(q, dr_set_key(&site->wanted, i, NULL), true);
-    }
-    for (size_t i = 0; i < site->traced.count; i++) {
-        add_path(q, dr_set_key(&site->traced, i, NULL), false);
-    }
-    for (size_t i = 0; i < site->names.count; i++) {
-        add_path(q, dr_set_key(&site->names, i, NULL), false);
-    }
-    if (site->joined != NULL) {
-        add_path(q, site->joined, false);
-    }
-    for (uint32_t i = 0; i < site->table->unique_count; i++) {
-        const char *unique = subject_review_unique_text(q->search, site, i);
-        if (unique != NULL) {
-            add_path(q, unique, false);
-        }
-    }
-}
-
-/* A generated column changes with the mask. */
-static void add_all_texts(struct query *q)
+/* Sets q->archived, q->cells and the columns to read. A row is read whole for an export, and if it
+ * has no key. */
+static void begin_query(struct query *q, const char *url)
 {
     const struct dr_sql_table *t = q->table;
-    for (uint32_t i = 0; !t->has_unreadable_column && i < t->column_count; i++) {
-        const struct dr_sql_column *c = &t->column[i];
-        if (!c->is_generated &&
-            (is_text(t, c) || c->logical == DR_LOGICAL_JSON || c->logical == DR_LOGICAL_OTHER)) {
-            add_path(q, c->name, false);
-        }
-    }
-}
-
-/* The key comes first. */
-static void choose_outputs(struct query *q)
-{
-    const struct subject_search *s = q->search;
-    const struct dr_sql_table *t = q->table;
-    for (uint32_t i = 0; i < t->key.count; i++) {
-        add_path(q, t->column[t->key.at[i]].name, false);
-    }
-    for (size_t i = 0; i < s->link_count; i++) {
-        const struct subject_link *l = s->link[i];
-        for (uint32_t n = 0; n < l->key->columns.count; n++) {
-            if (l->parent->table == t) {
-                add_path(q, l->key->parent_column[n], false);
-            }
-            if (l->table == t) {
-                add_path(q, l->key->child_column[n], false);
-            }
-        }
-        for (size_t n = 0; l->table == t && n < l->personal.count; n++) {
-            add_path(q, dr_set_key(&l->personal, n, NULL), false);
-        }
-    }
-    for (size_t i = 0; i < s->site_count; i++) {
-        if (s->site[i]->table == t) {
-            add_site_outputs(q, s->site[i]);
-        }
-    }
-    const struct dr_set *needed = &s->table[subject_table_index(s, t)].needed;
-    for (size_t i = 0; i < needed->count; i++) {
-        add_path(q, dr_set_key(needed, i, NULL), false);
-    }
-    q->kept_count = q->output_count;
-    if (q->site != NULL && subject_repeated_is_checked(s, q->site)) {
-        add_all_texts(q);
-    }
-}
-
-static void add_select(const struct query *q, struct dr_str *sql)
-{
-    dr_str_add(sql, "SELECT ");
-    for (uint32_t i = 0; i < q->whole_count; i++) {
-        dr_str_addf(sql, "%s, ", q->table->column[i].read);
-    }
-    for (size_t i = 0; i < q->output_count; i++) {
-        const struct dr_sql_column *c = q->output[i].column;
-        if (q->output[i].is_parsed && is_array(q->table, c)) {
-            dr_str_addf(sql, "to_json(%s), ", c->quoted);
-        } else {
-            dr_str_addf(sql, "%s, ", c->read);
-        }
-    }
-    dr_str_addf(sql, "1 FROM %s WHERE ", q->table->quoted);
-}
-
-/* What stands before and after a value. Only SQLite lowers bytes as they are. */
-static const char *const *around(const struct query *q, uint32_t i)
-{
-    static const char *const plain[] = {"", ""}, *const text[] = {"lower(", ")"};
-    static const char *const bytes[][2] = {[DR_SQL_MARIADB] = {"lower(CONVERT(", " USING latin1))"},
-                                           [DR_SQL_POSTGRES] = {"lower(encode(", ", 'escape'))"},
-                                           [DR_SQL_SQLITE] = {"lower(", ")"}};
-    return !q->is_lowered[i]                              ? plain
-           : q->compared[i]->logical == DR_LOGICAL_BINARY ? bytes[q->table->dialect]
-                                                          : text;
-}
-
-static void add_column(const struct query *q, uint32_t i, struct dr_str *sql)
-{
-    dr_str_addf(sql, "%s%s%s", around(q, i)[0], q->compared[i]->quoted, around(q, i)[1]);
-}
-
-static void add_literal(const struct query *q, uint32_t i, const json_t *tuple, struct dr_str *sql)
-{
-    dr_str_add(sql, around(q, i)[0]);
-    dr_sql_key_add_literal(
-        q->table, q->compared[i],
-        json_string_value(json_is_array(tuple) ? json_array_get(tuple, i) : tuple), sql);
-    dr_str_add(sql, around(q, i)[1]);
-}
-
-/* JSON may escape any other character, so the value's longest plain word must do. */
-static void add_sieve(const struct query *q, uint32_t i, const char *text, struct dr_str *sql)
-{
-    static const char plain[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    const char *word = text;
-    size_t bytes = 0;
-    for (const char *at = text; *at != '\0'; at++) {
-        word = strspn(at, plain) > bytes ? at : word;
-        bytes = strspn(word, plain);
-    }
-    dr_str_addf(sql, "lower(CAST(%s AS %s)) LIKE '%%", q->compared[i]->quoted,
-                q->table->dialect == DR_SQL_MARIADB ? "CHAR" : "text");
-    for (size_t n = 0; n < bytes; n++) {
-        dr_str_addc(sql, (char)tolower((unsigned char)word[n]));
-    }
-    dr_str_add(sql, "%'");
-}
-
-static void add_comparison(const struct query *q, uint32_t i, const json_t *tuple,
-                           struct dr_str *sql)
-{
-    if (q->is_sifted[i]) {
-        add_sieve(q, i, json_string_value(json_array_get(tuple, i)), sql);
-        return;
-    }
-    add_column(q, i, sql);
-    dr_str_add(sql, " = ");
-    add_literal(q, i, tuple, sql);
-}
-
-static bool is_constant(const struct query *q, uint32_t i)
-{
-    return q->lookup != NO_LOOKUP && q->site->place->lookup[q->lookup].term[i].is_constant;
-}
-
-/* Appends a condition for some of the tuples from `first` on, and returns how many. Where the rows
- * are sifted, one look at all of them costs less than many. */
-static size_t add_condition(const struct query *q, const json_t *tuples, size_t first,
-                            struct dr_str *sql)
-{
-    uint32_t varying = q->compared_count;
-    assert(varying > 0);
-    if (q->is_part) {
-        const bool lacks_instr = q->table->dialect == DR_SQL_POSTGRES;
-        dr_str_addf(sql, lacks_instr ? "position(" : "instr(%s, ", q->compared[0]->quoted);
-        add_literal(q, 0, json_array_get(tuples, 0), sql);
-        dr_str_addf(sql, lacks_instr ? " IN %s) > 0" : ") > 0", q->compared[0]->quoted);
-        return 1;
-    }
-    for (; varying > 1 && is_constant(q, varying - 1); varying--) {
-        add_comparison(q, varying - 1, json_array_get(tuples, 0), sql);
-        dr_str_add(sql, " AND ");
-    }
-    const bool is_list = varying == 1 && !q->is_sifted[0];
-    const size_t most = is_list ? VALUES_PER_QUERY : TUPLES_PER_QUERY;
-    const size_t left = json_array_size(tuples) - first;
-    const size_t count = left < most ? left : most;
-    if (q->has_sifted && !is_list && count < left) {
-        dr_str_addf(sql, "%s IS NOT NULL", q->compared[0]->quoted);
-        return left;
-    }
-    if (is_list) {
-        add_column(q, 0, sql);
-    }
-    dr_str_add(sql, is_list ? " IN (" : "(");
-    for (size_t n = 0; n < count; n++) {
-        dr_str_add(sql, n == 0 ? "" : is_list ? ", " : " OR ");
-        for (uint32_t i = 0; i < varying; i++) {
-            dr_str_add(sql, i > 0 ? " AND " : "");
-            (is_list ? add_literal : add_comparison)(q, i, json_array_get(tuples, first + n), sql);
-        }
-    }
-    dr_str_addc(sql, ')');
-    return count;
-}
-
-static void run_query(struct query *q, const json_t *tuples, size_t first)
-{
-    struct subject_search *s = q->search;
-    const struct dr_sql_table *t = q->table;
-    const uint32_t shown = t->column_count - t->column[t->column_count - 1].is_rowid;
-    DR_AUTO(str) struct dr_str sql = {0};
-    struct dr_err err = {0};
-    if (first >= json_array_size(tuples)) {
-        return;
-    }
-    struct dr_sqldb *db = s->table[subject_table_index(s, t)].db;
+    const bool has_rowid = t->column[t->column_count - 1].is_rowid;
+    const uint32_t shown = has_rowid ? t->column_count - 1 : t->column_count;
     q->archived = (struct dr_archived_table){
-        .engine = dr_url_engine(s->table[subject_table_index(s, t)].url),
+        .engine = dr_url_engine(url),
         .shown = t->name,
         .shape = {
             .schema = t->schema, .table = t->name, .column_count = shown, .column = t->column}};
-    q->whole_count =
-        (s->wants_items && q->site != NULL && q->site->take == NULL) || t->key.count == 0 ? shown
-                                                                                          : 0;
+    const bool is_exported = q->search->wants_items && q->site != NULL && q->site->take == NULL;
+    const bool reads_whole = is_exported || t->key.count == 0;
+    q->whole_count = reads_whole ? shown : 0;
     dr_cells_init(&q->cells, &q->archived);
-    choose_outputs(q);
-    for (size_t done = first; subject_ok(s) && done < json_array_size(tuples);) {
-        dr_str_clear(&sql);
-        add_select(q, &sql);
-        done += add_condition(q, tuples, done, &sql);
-        if (q->rows_max > 0) {
-            dr_str_addf(&sql, " LIMIT %" PRIu64, q->rows_max);
-        }
-        if (subject_ok(s) && dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
-            subject_fail(s, err.code, "%s: reading %s: %s",
-                         (q->site != NULL ? q->site : s->site[0])->place->where, t->name, err.msg);
-            (void)dr_withhold_from(&s->err, &err.withheld, s->rc);
-        }
-    }
+    subject_query_choose_outputs(q);
+}
+
+static void end_query(struct query *q)
+{
     dr_cells_fini(&q->cells);
     dr_set_fini(&q->twins);
     dr_free(q->output);
     dr_str_fini(&q->text);
     dr_str_fini(&q->id);
+}
+
+/* Reads the rows for the tuples from `first` on, and gives each to take_row. A server's error fails
+ * the search. A query can run only once. */
+static void run_query(struct query *q, const json_t *tuples, size_t first)
+{
+    if (first >= json_array_size(tuples)) {
+        return;
+    }
+    struct subject_search *s = q->search;
+    const size_t table = subject_table_index(s, q->table);
+    struct dr_sqldb *db = s->table[table].db;
+    begin_query(q, s->table[table].url);
+
+    DR_AUTO(str) struct dr_str sql = {0};
+    size_t done = first;
+    while (subject_ok(s) && done < json_array_size(tuples)) {
+        dr_str_clear(&sql);
+        subject_query_add_select(q, &sql);
+        done += subject_query_add_condition(q, tuples, done, &sql);
+        if (q->rows_max > 0) {
+            dr_str_addf(&sql, " LIMIT %" PRIu64, q->rows_max);
+        }
+        struct dr_err err = {0};
+        const enum dr_code rc = dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err);
+        if (rc != DR_OK) {
+            const struct subject_site *named = q->site != NULL ? q->site : s->site[0];
+            subject_fail(s, err.code, "%s: reading %s: %s", named->place->where, q->table->name,
+                         err.msg);
+            (void)dr_withhold_from(&s->err, &err.withheld, s->rc);
+        }
+    }
+    end_query(q);
 }
 
 static enum dr_code stop_at_row(void *arg, const struct dr_value *value, uint32_t count,
@@ -518,13 +355,39 @@ static enum dr_code stop_at_row(void *arg, const struct dr_value *value, uint32_
     return DR_EXISTS;
 }
 
+/* Whether the server finds no row with one of a job's keys. False after any failure. */
+static bool finds_no_key(struct dr_sqldb *db, const struct dr_sql_table *t, const json_t *columns,
+                         const json_t *keys)
+{
+    struct query q = {.table = t, .lookup = NO_LOOKUP};
+    DR_JSON_EACH (name, columns) {
+        const struct dr_sql_column *c = dr_sql_table_column(t, json_string_value(name));
+        if (c == NULL) {
+            return false;
+        }
+        q.compared[q.compared_count++] = c;
+    }
+    DR_AUTO(str) struct dr_str sql = {0};
+    struct dr_err ignored = {0};
+    size_t done = 0;
+    while (done < json_array_size(keys)) {
+        dr_str_clear(&sql);
+        subject_query_add_select(&q, &sql);
+        done += subject_query_add_condition(&q, keys, done, &sql);
+        dr_str_add(&sql, " LIMIT 1");
+        if (dr_sqldb_query(db, sql.data, NULL, 0, stop_at_row, NULL, &ignored) != DR_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool subject_rows_are_gone(const json_t *job)
 {
     const json_t *columns = json_object_get(job, "keys_columns");
     const json_t *keys = json_object_get(job, "keys");
     struct dr_sqldb *db = NULL;
     DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-    DR_AUTO(str) struct dr_str sql = {0};
     struct dr_err ignored = {0};
     bool is_gone = columns != NULL &&
                    dr_sqldb_open_any(dr_json_get_text(job, "store"), &db, &ignored) == DR_OK;
@@ -535,18 +398,8 @@ bool subject_rows_are_gone(const json_t *job)
                   !t->may_hide_rows;
         dr_sqldb_catalog_end();
     }
-    struct query q = {.table = t, .lookup = NO_LOOKUP};
-    for (; is_gone && q.compared_count < json_array_size(columns); q.compared_count++) {
-        q.compared[q.compared_count] =
-            dr_sql_table_column(t, json_string_value(json_array_get(columns, q.compared_count)));
-        is_gone = q.compared[q.compared_count] != NULL;
-    }
-    for (size_t done = 0; is_gone && done < json_array_size(keys);) {
-        dr_str_clear(&sql);
-        add_select(&q, &sql);
-        done += add_condition(&q, keys, done, &sql);
-        dr_str_add(&sql, " LIMIT 1");
-        is_gone = dr_sqldb_query(db, sql.data, NULL, 0, stop_at_row, NULL, &ignored) == DR_OK;
+    if (is_gone) {
+        is_gone = finds_no_key(db, t, columns, keys);
     }
     dr_sqldb_close(db);
     return is_gone;
@@ -570,7 +423,11 @@ json_t *subject_tuples_of(struct subject_search *s, const json_t *rows, size_t f
                 dr_str_addf(&id, "%zu:%s", json_string_length(value), json_string_value(value));
             }
         }
-        if (subject_ok(s) && json_array_size(tuple) == count && dr_set_add_text(&seen, id.data)) {
+        if (!subject_ok(s) || json_array_size(tuple) != count) { /* a NULL refers to nothing */
+            continue;
+        }
+        const bool is_new = dr_set_add_text(&seen, id.data);
+        if (is_new) {
             subject_push(s, tuples, json_incref(tuple));
         }
     }
@@ -583,12 +440,14 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
     return subject_tuples_of(s, site->rows, first, column, count);
 }
 
+/* Runs the query for the rows whose columns have the values of a tuple, as the server compares. */
 static void run_by_columns(struct query q, const char *const *column, uint32_t count,
                            const json_t *tuples)
 {
     q.lookup = NO_LOOKUP;
-    for (; q.compared_count < count; q.compared_count++) {
-        q.compared[q.compared_count] = dr_sql_table_column(q.table, column[q.compared_count]);
+    q.compared_count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        q.compared[i] = dr_sql_table_column(q.table, column[i]);
     }
     run_query(&q, tuples, 0);
 }
@@ -634,24 +493,39 @@ void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,
         k->child_column, k->columns.count, tuples);
 }
 
-/* Reads the children of rows that were not followed yet. Returns whether there were such rows. */
+/* Whether the link's child is read, and its parent has rows that were not followed yet. */
+static bool has_rows_to_follow(const struct subject_link *l)
+{
+    if (l->child == NULL || !l->child->is_read || l->is_repeated) {
+        return false;
+    }
+    return l->followed < json_array_size(l->parent->rows);
+}
+
+/* Adds to the link's child the rows that refer to those rows, and advances l->followed. */
+static void follow_link(struct subject_search *s, struct subject_link *l)
+{
+    const struct dr_sql_foreign_key *k = l->key;
+    DR_AUTO(json)
+    json_t *tuples =
+        subject_rows_tuples(s, l->parent, l->followed, k->parent_column, k->columns.count);
+    l->followed = json_array_size(l->parent->rows);
+    run_by_columns((struct query){.search = s, .site = l->child, .table = l->table},
+                   k->child_column, k->columns.count, tuples);
+}
+
+/* Follows each link under the root once. Returns whether any had rows to follow. */
 static bool follow_links(struct subject_search *s, const struct subject_site *root,
                          bool takes_unlisted_kept)
 {
     bool has_moved = false;
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         struct subject_link *l = s->link[i];
-        const size_t first = l->followed;
-        if (l->parent->root == root && l->child != NULL && l->child->is_read && !l->is_repeated &&
-            first < json_array_size(l->parent->rows) &&
-            (takes_unlisted_kept || l->child->is_listed || l->child->action != DR_SUBJECT_KEEP)) {
-            const struct dr_sql_foreign_key *k = l->key;
-            DR_AUTO(json)
-            json_t *tuples =
-                subject_rows_tuples(s, l->parent, first, k->parent_column, k->columns.count);
-            l->followed = json_array_size(l->parent->rows);
-            run_by_columns((struct query){.search = s, .site = l->child, .table = l->table},
-                           k->child_column, k->columns.count, tuples);
+        if (l->parent->root != root || !has_rows_to_follow(l)) {
+            continue;
+        }
+        if (takes_unlisted_kept || !is_unlisted_and_kept(l->child)) {
+            follow_link(s, l);
             has_moved = true;
         }
     }
@@ -683,22 +557,55 @@ static void read_masked_parents(struct subject_search *s, const struct subject_s
 void subject_rows_follow(struct subject_search *s, const struct subject_site *root)
 {
     read_masked_parents(s, root);
-    while (root->place->elements == NULL &&
-           (follow_links(s, root, false) || follow_links(s, root, true))) {
+    if (root->place->elements != NULL) {
+        return;
+    }
+    bool has_moved = true;
+    while (has_moved) {
+        has_moved = follow_links(s, root, false);
+        if (!has_moved) {
+            has_moved = follow_links(s, root, true);
+        }
     }
 }
 
-/* Jobs compare exactly, so the spellings that were found join the values. */
+/* Jobs compare exactly, so the spellings that were found are appended to the lookup's tuples.
+ * Releases q->spellings, which may be NULL. */
 static void add_spellings(struct query *q, json_t *tuples)
 {
-    for (size_t i = 0; q->compared_count == 1 && i < json_array_size(tuples); i++) {
-        (void)json_object_del(q->spellings,
-                              json_string_value(json_array_get(json_array_get(tuples, i), 0)));
+    if (q->compared_count == 1) { /* drop those that are there already */
+        DR_JSON_EACH (tuple, tuples) {
+            (void)json_object_del(q->spellings, json_string_value(json_array_get(tuple, 0)));
+        }
     }
     DR_JSON_MEMBERS (id, tuple, q->spellings) {
         subject_push(q->search, tuples, json_incref(tuple));
     }
     json_decref(q->spellings);
+}
+
+/* Sets how the query compares term `k` of its lookup. Creates q->spellings if the term ignores
+ * case. Fails the search if the column is an array that would be compared whole. */
+static void compare_term(struct query *q, uint32_t k, const struct dr_subject_term *term)
+{
+    const struct dr_sql_column *c = subject_column_of(q->table, term->field);
+    q->compared[k] = c;
+    q->is_sifted[k] = subject_rows_are_sifted(q->site, term->field);
+    q->has_sifted |= q->is_sifted[k];
+    if (!q->is_sifted[k] && !term->is_constant && is_array(q->table, c)) {
+        subject_fail(q->search, DR_INPUT,
+                     "%s: the column %s is an array, and \"find\" cannot compare its entries; "
+                     "report them with \"elements\", and let the application remove them",
+                     term->where, c->name);
+    }
+    if (!term->ignores_case) {
+        return;
+    }
+    const bool has_letters = is_text(q->table, c) || c->logical == DR_LOGICAL_BINARY;
+    q->is_lowered[k] = has_letters && !c->ignores_case;
+    if (q->spellings == NULL) {
+        q->spellings = json_object();
+    }
 }
 
 void subject_rows_read(struct subject_search *s, struct subject_site *root)
@@ -712,23 +619,7 @@ void subject_rows_read(struct subject_search *s, struct subject_site *root)
                           .lookup = i,
                           .compared_count = l->term_count};
         for (uint32_t k = 0; k < l->term_count; k++) {
-            q.compared[k] = subject_column_of(root->table, l->term[k].field);
-            q.is_sifted[k] = subject_rows_are_sifted(root, l->term[k].field);
-            if (!q.is_sifted[k] && !l->term[k].is_constant &&
-                is_array(root->table, q.compared[k])) {
-                subject_fail(
-                    s, DR_INPUT,
-                    "%s: the column %s is an array, and \"find\" cannot compare its entries; "
-                    "report them with \"elements\", and let the application remove them",
-                    l->term[k].where, q.compared[k]->name);
-            }
-            q.has_sifted = q.has_sifted || q.is_sifted[k];
-            q.is_lowered[k] = l->term[k].ignores_case && !q.compared[k]->ignores_case &&
-                              (is_text(root->table, q.compared[k]) ||
-                               q.compared[k]->logical == DR_LOGICAL_BINARY);
-            if (l->term[k].ignores_case && q.spellings == NULL) {
-                q.spellings = json_object();
-            }
+            compare_term(&q, k, &l->term[k]);
         }
         run_query(&q, values->tuples, values->read);
         add_spellings(&q, values->tuples);

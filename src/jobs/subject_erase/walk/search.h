@@ -572,8 +572,10 @@ bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term
                       struct dr_str *text);
 /* Whether the field lies inside a column, so that the server can only narrow the rows down. */
 bool subject_rows_are_sifted(const struct subject_site *site, const char *field);
-/* Reads the rows of a root's lookups; and then those of its children. */
+/* Adds to the root the rows for those tuples of its lookups that were not read yet, and marks their
+ * people as found. A lookup that ignores case gets the spellings that it finds as more tuples. */
 void subject_rows_read(struct subject_search *s, struct subject_site *root);
+/* Then adds the rows that refer to those to the root's children, and so on down. */
 void subject_rows_follow(struct subject_search *s, const struct subject_site *root);
 /* Shows each row whose columns have the values of a tuple. The row has every column that the map
  * or a link uses. `take` must not read. */
@@ -588,9 +590,10 @@ void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,
 void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, const char *column,
                        const char *part, subject_take take, void *arg);
 /* Whether an SQL job of subject_jobs selects no row now, which is much cheaper to ask than to plan
- * it. False for another job, and after any failure. */
+ * it. False for another job, and after any failure. Connects to the job's store. */
 bool subject_rows_are_gone(const json_t *job);
-/* The different values of some columns in the rows that were read, from row `first` on. */
+/* A new list of the different tuples that some columns have in the rows that were read, from row
+ * `first` on. One with a NULL is left out. */
 json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site *site, size_t first,
                             const char *const *column, uint32_t count);
 /* The same for a list of rows. */
