@@ -6,6 +6,7 @@
 
 enum { SAMPLE_ROWS = 10000, FREE_TEXT_ROWS_MAX = 1000000, TABLES_PER_SAMPLE = 16 };
 enum { RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
+enum { NARROWED_VALUES_MAX = 20 }; /* with more values, a store does not narrow the items down */
 
 /* The parsed command. It borrows from the JSON. */
 struct command {
@@ -70,7 +71,8 @@ struct verifier {
 
 /* Gives the kind its `set` and `rare`. */
 void verify_fold_values(struct verifier *v, struct value_kind *kind, const json_t *values);
-/* Whether the text holds a value of the probe's kind. */
+/* Whether the text holds a value of the probe's kind. While v->is_excluding, an equal value is
+ * first dropped from the kind's set. Overwrites v->folded. */
 bool verify_contains(struct verifier *v, const struct probe *probe, const char *data, size_t bytes);
 /* The same for a list of ids, or bytes with text in them: tries each run between the separators. */
 bool verify_contains_entry(struct verifier *v, const struct probe *probe, const char *data,
@@ -82,3 +84,18 @@ void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t
 /* Adds the table to v->target, unless there is nothing to look for in it. */
 void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped);
 void verify_target_fini(struct target *t);
+
+/* Counts an item of v->current that holds a value of the probe, in the probe's `others`, `items`
+ * and `strays`. Nothing is counted unless it meets the probe's "when", nor for an id in an item
+ * that the map keeps. Overwrites v->text and v->folded. */
+void verify_count_item(struct verifier *v, struct probe *probe, const json_t *item, const void *id,
+                       size_t id_bytes);
+
+/* ---- verify_sql.c ---- */
+
+void verify_add_table_name(const struct target *t, struct dr_str *sql);
+/* Looks at the first rows of these targets in one statement, and sets their flags. Blocks. */
+DR_MUST enum dr_code verify_sample_rows(struct verifier *v, size_t from, size_t upto,
+                                        struct dr_err *err);
+/* Reads the rows of v->current that may hold a value, and counts them in its probes. Blocks. */
+DR_MUST enum dr_code verify_read_rows(struct verifier *v, struct dr_err *err);
