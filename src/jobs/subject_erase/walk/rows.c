@@ -337,6 +337,9 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
         if (q->rows_max > 0) {
             dr_str_addf(&sql, " LIMIT %" PRIu64, q->rows_max);
         }
+        if (!subject_ok(s)) {
+            break;
+        }
         struct dr_err err = {0};
         const enum dr_code rc = dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err);
         if (rc != DR_OK) {
