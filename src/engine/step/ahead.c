@@ -7,6 +7,7 @@
 #include "archive/writer/writer.h"
 #include "base/url.h"
 #include "engine/step/step_private.h"
+#include "sql/db/sqldb_guards.h"
 #include "store/legal_hold.h"
 
 enum { SHRINK_MAX = 6 }; /* a yielding step asks for a quarter of a batch now and then */
@@ -24,8 +25,9 @@ struct ahead {
     struct early_batch ring[DEPTH_MAX];
     uint64_t from, upto;
     uint64_t depth;
-    struct dr_budget budget; /* of the last turn */
-    struct dr_store *store;  /* the second connection, or NULL */
+    struct dr_budget budget;       /* of the last turn */
+    struct dr_store *store;        /* the second connection, or NULL */
+    struct dr_sqldb_guards guards; /* for that */
     bool has_tried_store, has_thread;
     pthread_t thread;
 };
@@ -143,8 +145,9 @@ static void open_second_store(struct dr_step_run *run)
     if (a->store == NULL && !a->has_tried_store && a->from >= BATCHES_ALONE &&
         !dr_url_is_file(run->lease->store_url)) {
         a->has_tried_store = true;
-        const enum dr_code rc = dr_store_open_guarded(
-            run->lease->store_url, dr_step_guards(run->env), &a->store, &ignored);
+        a->guards = dr_sqldb_guards_without_trips(dr_step_guards(run->env));
+        const enum dr_code rc =
+            dr_store_open_guarded(run->lease->store_url, &a->guards, &a->store, &ignored);
         if (rc == DR_OK) {
             dr_store_set_legal_holds(a->store,
                                      dr_store_legal_holds(run->env->session.store)->stored);

@@ -26,8 +26,9 @@ enum { LOCKED_WAIT_MS_MAX = 250, BACK_OFF_BATCHES_MAX = 63 };
 
 struct move {
     struct dr_dest *dest;
-    struct dr_batch *frame; /* all items of an archived frame */
-    struct dr_batch part;   /* some items of a batch; owns only the array */
+    struct dr_sqldb_guards guards; /* for its connection */
+    struct dr_batch *frame;        /* all items of an archived frame */
+    struct dr_batch part;          /* some items of a batch; owns only the array */
     uint64_t part_room;
     uint32_t back_off, tries_skipped; /* in batches; see copy_and_try */
     bool is_noted;                    /* the batch has a note that names items as staying */
@@ -42,7 +43,8 @@ enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err)
     if (!run->spec.with_archive || run->spec.range.spec == NULL) {
         return dr_fail(err, DR_INPUT, "a step that moves items needs an archive and a job");
     }
-    return dr_dest_create(run->spec.range.spec, run->lease->op_uid, dr_step_guards(run->env),
+    run->move->guards = dr_sqldb_guards_without_trips(dr_step_guards(run->env));
+    return dr_dest_create(run->spec.range.spec, run->lease->op_uid, &run->move->guards,
                           &run->move->dest, err);
 }
 

@@ -189,10 +189,7 @@ static void create_relay(struct dr_step_run *run)
     (void)pthread_mutex_init(&r->mutex, NULL);
     dr_mono_cond_init(&r->changed);
     r->url = run->lease->store_url;
-    const struct dr_sqldb_guards *guards = dr_step_guards(run->env);
-    if (guards != NULL) { /* overlapping batches tell nothing about the network, so no trips */
-        r->guards = (struct dr_sqldb_guards){.fence = guards->fence, .gate = guards->gate};
-    }
+    r->guards = dr_sqldb_guards_without_trips(dr_step_guards(run->env));
     for (struct leg *l = r->leg; l < r->leg + 2; l++) {
         l->relay = r;
         l->spec = run->slices.spec == NULL ? NULL : dr_strdup(run->slices.spec);

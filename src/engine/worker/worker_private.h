@@ -307,10 +307,9 @@ struct worker {
     int64_t marked_op;               /* for which the generation was last checked */
     int64_t request_op;              /* whose request is kept */
     char *request;
-    struct dr_sqldb_guards
-        guards;                  /* of all its connections; fence and gate are set during a step */
-    struct dr_sqldb_trips trips; /* of the batch at hand */
-    struct dr_context context;   /* the pool's, with these guards */
+    struct dr_sqldb_guards guards; /* for its connections; fence and gate are set during a step */
+    struct dr_sqldb_trips trips;   /* of the batch at hand */
+    struct dr_context context;     /* the pool's, with these guards */
     unsigned store_count;
     struct worker_store {
         bool is_for_erasure;

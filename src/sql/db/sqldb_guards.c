@@ -117,6 +117,14 @@ void sqldb_allow_idling(struct dr_sqldb *db)
 
 /* ---- round trips ---- */
 
+struct dr_sqldb_guards dr_sqldb_guards_without_trips(const struct dr_sqldb_guards *guards)
+{
+    if (guards == NULL) {
+        return (struct dr_sqldb_guards){0};
+    }
+    return (struct dr_sqldb_guards){.fence = guards->fence, .gate = guards->gate};
+}
+
 void sqldb_count_trips(const struct dr_sqldb *db, uint64_t count)
 {
     struct dr_sqldb_trips *trips = guards_of(db)->trips;

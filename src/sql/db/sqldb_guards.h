@@ -2,8 +2,8 @@
 /* What a worker attaches to the connections of its steps: a check after connecting, a check right
  * before each COMMIT, and a count of round trips.
  *
- * The worker's store has them (dr_store_guards). Whoever opens a further connection for a step
- * passes them on, with dr_sqldb_open_guarded or dr_store_open_guarded. */
+ * The worker's store has them (dr_store_guards). Whoever opens a further connection to do a step's
+ * work passes them on, with dr_sqldb_open_guarded or dr_store_open_guarded. */
 #pragma once
 
 #include <stdint.h>
@@ -52,6 +52,9 @@ const struct dr_sqldb_guards *dr_sqldb_guards(const struct dr_sqldb *db); /* or 
 /* dr_sqldb_open_any, then dr_sqldb_guard. *out is NULL after a failure. */
 DR_MUST enum dr_code dr_sqldb_open_guarded(const char *url, const struct dr_sqldb_guards *guards,
                                            struct dr_sqldb **out, struct dr_err *err);
+/* For a connection that works beside the step's own, on another thread: the same fence and gate,
+ * but no trips, since those would say nothing about the time of a batch. `guards` may be NULL. */
+struct dr_sqldb_guards dr_sqldb_guards_without_trips(const struct dr_sqldb_guards *guards);
 /* In the tests' builds, while this is on, a commit of the calling thread on a connection without
  * guards ends the process. So any test finds a step that has not passed them on. */
 void dr_sqldb_expect_guards(bool is_on);

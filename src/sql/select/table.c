@@ -29,7 +29,6 @@ bool selection_leads_index(const struct dr_sql_table *t, const struct dr_sql_col
     return is_leading;
 }
 
-/* In a transaction, a lost connection is an error rather than a new session in UTC. */
 /* SHOW WARNINGS would be prepared, which clears them in MySQL. The first statement also replaces
  * an earlier code, which the second would leave if there is no warning. */
 void selection_read_last_warning(struct dr_sql_script *x)
@@ -38,6 +37,7 @@ void selection_read_last_warning(struct dr_sql_script *x)
     dr_sql_exec(x, "GET DIAGNOSTICS CONDITION @drover_last @drover_code = MYSQL_ERRNO");
 }
 
+/* In a transaction, a lost connection is an error rather than a new session in UTC. */
 enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct dr_arena *a,
                                   struct dr_err *err)
 {
