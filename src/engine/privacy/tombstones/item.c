@@ -14,7 +14,7 @@
 #include "engine/privacy/tombstones/item_private.h"
 #include "store/description.h"
 
-enum { NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
+enum { NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 512 };
 
 enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err)
 {

@@ -32,6 +32,12 @@ struct dr_erasure_record {
 void dr_erasure_record_fini(struct dr_erasure_record *r);
 #define dr_auto_erasure_record dr_erasure_record_fini
 
+typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
+/* Shows `take` the text of a scalar, which may be one of Extended JSON, and returns its result.
+ * False for any other value. Live items and archived ones must both get their texts here, or the
+ * hashes would differ. */
+bool erasure_json_value(const json_t *value, erasure_take take, void *arg);
+
 /* Hashes a record for dr_put.erasure. Release *out also after a failure. */
 DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record *erasure,
                                       struct dr_erasure_draft *out, struct dr_err *err);

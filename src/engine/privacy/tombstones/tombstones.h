@@ -109,9 +109,7 @@ bool erasure_item_has_key(struct erasure_item *item, const struct tombstones *to
                           const struct erasure_place *place);
 /* Calls `take` for each value of a column or path until it returns true, and returns that. May
  * overwrite item->text, and keeps a parsed document in item->document. */
-typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
-bool erasure_json_value(const json_t *value, erasure_take take, void *arg); /* of a scalar */
 bool erasure_item_has(struct erasure_item *item, const char *path);
 
 /* After a fit of a document: appends the exact paths of the values that the place clears. */

@@ -6,13 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_write.h"
-#include "base/keyed_hash.h"
 #include "base/unicode.h"
 #include "base/words.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { OBJECT_ID_DIGITS = 24, UUID_DIGITS = 32, BINARY_BYTES_MAX = 512 };
+enum { OBJECT_ID_DIGITS = 24, UUID_DIGITS = 32 };
 #define EXACT_DOUBLE_MAX 9007199254740992.0
 
 /* ---- types ---- */
@@ -139,46 +137,16 @@ bool subject_convert(enum dr_subject_type type, struct dr_str *text)
 
 /* ---- out of items ---- */
 
-/* MongoDB's {"base64", "subType"}: a UUID with its hyphens, and anything else as \x and digits. */
-static void add_binary(struct subject_search *s, const json_t *binary, json_t *texts)
-{
-    const char *base64 = dr_json_get_text(binary, "base64");
-    const char *subtype = dr_json_get_text(binary, "subType");
-    if (base64 == NULL || subtype == NULL) {
-        return;
-    }
-    uint8_t bytes[BINARY_BYTES_MAX];
-    const size_t len = dr_base64_decode(base64, bytes, sizeof bytes);
-    if (len == 0) {
-        return;
-    }
-    DR_AUTO(str) struct dr_str text = {0};
-    dr_str_add(&text, "\\x");
-    dr_json_write_hex(&text, bytes, len);
-    if (strcmp(subtype, "04") == 0 && len * 2 == UUID_DIGITS) {
-        (void)convert_to_uuid(&text);
-    }
-    subject_push(s, texts, json_string(text.data));
-}
+struct found_texts {
+    struct subject_search *search;
+    json_t *texts;
+};
 
-/* A scalar of Extended JSON, such as {"$oid": TEXT}. 42.0 is 42. */
-static void add_wrapped(struct subject_search *s, const json_t *object, json_t *texts)
+static bool push_text(void *arg, const char *text, size_t bytes)
 {
-    static const char *const wrappers[] = {"$oid", "$numberInt", "$numberLong", "$numberDouble",
-                                           "$numberDecimal"};
-    for (size_t i = 0; i < sizeof wrappers / sizeof wrappers[0]; i++) {
-        const char *text = dr_json_get_text(object, wrappers[i]);
-        if (text == NULL) {
-            continue;
-        }
-        size_t bytes = strlen(text);
-        const char *point = strchr(text, '.');
-        if (point != NULL && strcmp(point, ".0") == 0) {
-            bytes -= 2;
-        }
-        subject_push(s, texts, json_stringn(text, bytes));
-    }
-    add_binary(s, json_object_get(object, "$binary"), texts);
+    const struct found_texts *found = arg;
+    subject_push(found->search, found->texts, json_stringn(text, bytes));
+    return true;
 }
 
 /* A string that is not empty, and has no NUL in it. */
@@ -205,8 +173,8 @@ static void add_scalar(struct subject_search *s, const json_t *value, json_t *te
         subject_push(s, texts, json_sprintf("%.0f", json_real_value(value)));
     } else if (json_is_boolean(value)) {
         subject_push(s, texts, json_string(json_is_true(value) ? "true" : "false"));
-    } else if (json_is_object(value)) {
-        add_wrapped(s, value, texts);
+    } else if (json_is_object(value)) { /* Extended JSON, spelled as it is in archived items */
+        (void)erasure_json_value(value, push_text, &(struct found_texts){s, texts});
     }
 }
 
