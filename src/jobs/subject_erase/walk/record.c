@@ -100,8 +100,7 @@ static void describe_owner(const struct subject_search *s, const struct subject_
     place->is_key_final =
         site->is_person && site->table != NULL && !subject_key_may_recur(site->table);
 
-    const bool is_in_others_item = site->is_mention || site->place->elements != NULL;
-    if (has_people || is_in_others_item || l->by != DR_SUBJECT_BY_FIELDS) {
+    if (has_people || record_is_in_others_item(site) || l->by != DR_SUBJECT_BY_FIELDS) {
         return;
     }
     const struct subject_weight weight = site->values[lookup].weight;

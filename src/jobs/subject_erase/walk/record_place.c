@@ -287,8 +287,7 @@ struct erasure_place *record_add_place(struct recorder *r, const struct subject_
         p.key = subject_key_of(site);
     }
     set_action(r->arena, site, &p);
-    const bool is_in_others_item = site->is_mention || site->place->elements != NULL;
-    if (is_in_others_item) {
+    if (record_is_in_others_item(site)) {
         p.gives = erasure_fields_create(r->arena);
     } else {
         p.gives = &r->gives[site->index];
