@@ -170,7 +170,9 @@ static enum dr_code check_query(struct search_store *s, const struct dr_legal_ho
         (void)json_object_update(known, x.fields);
         search_forget(s, kept);
     }
-    FAIL_IF(!fits_one, s, DR_INPUT, "%s", misfit.msg);
+    if (!fits_one) {
+        return dr_fail_as(s->err, DR_INPUT, &misfit);
+    }
     const bool has_fields = json_object_size(known) > 1; /* the root is always there */
     return has_fields ? search_check_used(s, kinds, known) : DR_OK;
 }

@@ -497,6 +497,7 @@ static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto
         return dr_fail(err, DR_BUSY, "the server rejects a row of the batch");
     }
     const char *key = dr_sql_row_key(&w->shape, w->rows, w->x.arena);
+    (void)dr_redact_reveal(err); /* an error withholds one text, so the reason joins the key */
     const char *details = dr_arena_printf(w->x.arena, "%s: %.400s", dr_or_empty(key), err->msg);
     (void)dr_fail(err, DR_REFUSED,
                   "%s: a row cannot be updated, and is unchanged: %s; correct the row or the "

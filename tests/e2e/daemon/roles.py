@@ -399,6 +399,21 @@ def a_rejected_update_shows_its_row_only_with_rows(folder):
         assert "zoe@" not in caller.ask("operate", "/plans", {"job": job})[1]
 
 
+def a_trigger_that_rejects_an_update_is_quoted_only_with_rows(folder):
+    with contextlib.closing(sqlite3.connect(folder.path / "app.db")) as db:
+        db.executescript("""CREATE TABLE people (mail text PRIMARY KEY, age int);
+                            INSERT INTO people VALUES ('a', 1), ('zoe@example.org', 99);
+                            CREATE TRIGGER ages BEFORE UPDATE ON people WHEN new.age > 150
+                            BEGIN SELECT RAISE(ABORT, 'too old'); END""")
+    job = purge("shop", table="people", where="mail > 'a'") | {"kind": "sql.update", "set": ["age = age * 2"],
+                                                               "allow_triggers": True}
+    with daemon(folder) as caller:
+        text = caller.ask("operate+rows", "/plans", {"job": job})[1]
+        assert "zoe@" in text and "too old" in text and "withheld" not in text, text
+        text = caller.ask("operate", "/plans", {"job": job})[1]
+        assert "zoe@" not in text and "too old" not in text, text
+
+
 def a_statement_brings_no_second_one(folder):
     """The daemon checks only the first word."""
     folder.json("table", "create", "t", "--columns", "id INTEGER PRIMARY KEY", "--shards", "1", "--rf", "1",

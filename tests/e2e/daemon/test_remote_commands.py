@@ -303,6 +303,8 @@ test_default_passwords_go_to_their_own_address = marks.default_passwords
 test_errors_quote_no_rows = marks.errors_quote_no_rows
 test_errors_quote_no_keys = marks.errors_quote_no_keys
 test_a_rejected_update_shows_its_row_only_with_rows = marks.a_rejected_update_shows_its_row_only_with_rows
+test_a_trigger_that_rejects_an_update_is_quoted_only_with_rows = (
+    marks.a_trigger_that_rejects_an_update_is_quoted_only_with_rows)
 test_a_statement_brings_no_second_one = marks.a_statement_brings_no_second_one
 
 
