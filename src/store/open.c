@@ -134,6 +134,7 @@ enum dr_code dr_store_open_guarded(const char *url, const struct dr_sqldb_guards
                                    struct dr_store **out, struct dr_err *err)
 {
     DR_TRY(dr_store_open(url, out, err));
+    assert(*out != NULL);
     const enum dr_code rc = dr_store_guard(*out, guards, err);
     if (rc != DR_OK) {
         dr_store_close(*out);

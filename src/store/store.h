@@ -141,8 +141,8 @@ static inline enum dr_extent dr_collection_selected(const struct dr_collection *
 /* What a survey by spec must know besides the job. None of it is stored with the job. All zero is
  * the first real run of a job. */
 struct dr_survey_options {
-    /* A policy, or a job whose last run has changed items. A missing collection or field is then no sign of a
-     * typo, since an earlier run may have deleted its last items. */
+    /* A policy, or a job whose last run has changed items. A missing collection or field is then no
+     * sign of a typo, since an earlier run may have deleted its last items. */
     bool is_routine;
     bool is_dry_run;   /* the plan will not be stored, so a login that may only read can do */
     bool is_erasing;   /* the job is a part of the erasure of a person */
