@@ -37,6 +37,7 @@ static struct early_batch *at(struct ahead *a, uint64_t n)
     return &a->ring[n % DEPTH_MAX];
 }
 
+/* Drops the prefetched batches, and notes in the archive that their items have stayed. */
 static void discard(struct dr_step_run *run)
 {
     for (struct ahead *a = run->early; a->from < a->upto; a->from++) {
@@ -102,7 +103,8 @@ static enum dr_code send_batch(struct dr_step_run *run, const struct dr_batch *b
     return rc;
 }
 
-/* A batch that cannot be read or sent now is tried again in its turn. */
+/* Reads the next batches into the ring, and appends them to the archive. One that cannot be read or
+ * sent now is tried again in its turn. */
 static void *read_on(void *arg)
 {
     struct dr_step_run *run = arg;

@@ -122,7 +122,8 @@ static bool is_coming_back(const struct dr_op *op)
            (op->needed_by != 0 && op->needed_by != op->parent_id);
 }
 
-/* A rollback or restore can begin meanwhile, and may have seen the items in place. */
+/* Erases the frame's orphans. A rollback or restore can begin meanwhile, and may have seen the
+ * items in place. Then this restores the frame, and returns DR_BUSY. */
 static enum dr_code clean_frame(struct dr_queue *q, struct dr_store *store,
                                 const struct dr_orphans_cleanup *c, const struct dr_batch *frame,
                                 struct dr_err *err)
@@ -178,7 +179,8 @@ static enum dr_code record_cleanup(struct dr_step_run *run, struct dr_err *err)
 
 /* ---- a batch ---- */
 
-/* Reads fewer owners until they fit the budget with their attached items. One is always allowed. */
+/* Reads fewer owners until they fit the budget with their attached items. One is always allowed.
+ * Refills the batch for that, and sets g->range, g->counted and run->group_items. */
 static enum dr_code fit_budget(struct group *g, const struct dr_budget *budget, struct dr_err *err)
 {
     struct dr_step_run *run = g->run;
@@ -257,7 +259,9 @@ static void note_outcomes(const struct group *g, uint64_t owners, uint64_t attac
     dr_step_close_frames(run, owners + attached < run->env->batch->count + g->keys->count);
 }
 
-/* The owners are gone, and the second delete has failed. A pause or stop waits a while for it. */
+/* The owners are gone. If the second delete has failed with `rc`, repeats it for up to FINISH_MS,
+ * and a pause or stop waits for that. With an archive, it does so by
+ * dr_step_resolve_open_frames. */
 static void finish_orphans(const struct group *g, enum dr_code rc)
 {
     struct dr_step_run *run = g->run;
@@ -272,7 +276,7 @@ static void finish_orphans(const struct group *g, enum dr_code rc)
     }
 }
 
-/* The owners are gone. */
+/* Erases the attached items, after their owners. DR_BUSY if it has missed some. */
 static enum dr_code erase_attached(struct group *g, const struct dr_tally *owners,
                                    struct dr_tally *attached, struct dr_err *err)
 {

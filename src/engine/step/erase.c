@@ -37,7 +37,8 @@ static enum dr_code resume_from_checkpoint(struct dr_step_run *run, struct dr_er
 }
 
 /* Opening the archive also probes the batch of an interrupted try, and counts it in the checkpoint.
- * For a whole partition or an update, this replaces run->ops. */
+ * For a whole partition or an update, this replaces run->ops. It may store a mask's key
+ * (dr_step_parse). */
 static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
@@ -112,7 +113,8 @@ static bool has_generated_keys(const struct dr_step_run *run)
            (dr_store_can(run->env->session.store) & DR_CAN_KEY_LIST) != 0;
 }
 
-/* Probes the open frames, which counts their erased items in the checkpoint. Ignores a failure. */
+/* Ends the prefetching, and calls dr_step_resolve_open_frames, which counts the erased items in the
+ * checkpoint. Ignores a failure. */
 static void probe_open_frames(struct dr_step_run *run)
 {
     struct dr_err ignored = {0};

@@ -68,7 +68,8 @@ static enum dr_code probe_rows(void *arg, uint64_t n, struct dr_tally *tally, st
                             : DR_OK;
 }
 
-/* An update repeats the lost frame in the batch only if its server has changed (update.c). */
+/* An update repeats the lost frame in the batch only if its server has changed (update.c). Probes
+ * again, with other flags in the batch. */
 static enum dr_code find_update_repair(const struct dr_step_run *run, enum dr_repair *out,
                                        struct dr_err *err)
 {

@@ -24,12 +24,13 @@ struct dr_step_fate {
 };
 
 /* `lease` is from dr_queue_peek_undo. A step without an archive is judged by the items that its
- * range still has, and only with `may_count`. */
+ * range still has, and only with `may_count`. Overwrites env->batch. For a step with masks, it
+ * loads their key. */
 DR_MUST enum dr_code dr_step_find_fate(const struct dr_step_env *env, struct dr_lease *lease,
                                        bool may_count, struct dr_step_fate *out,
                                        struct dr_err *err);
 
 /* For runners. d->probe counts a row as absent if it shows the frame's change, as same if it is as
- * it was before, and otherwise as changed. */
+ * it was before, and otherwise as changed. Writes no verdict. */
 DR_MUST enum dr_code dr_step_judge_fate(const struct dr_step_doubt *d, enum dr_fate *out,
                                         struct dr_err *err);

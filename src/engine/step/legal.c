@@ -23,7 +23,8 @@ static bool is_leased(const struct dr_step_run *run)
 }
 
 /* A hold may have come between the lease and its reading of the holds. The step then obeys it, but
- * `add` cannot know that, and waits for the lease to end. */
+ * `add` cannot know that, and waits for the lease to end. So this sets run->legal_version to -1,
+ * which makes the next check fail. */
 static enum dr_code yield_to_add(struct dr_step_run *run, struct dr_err *err)
 {
     bool is_awaited = false;

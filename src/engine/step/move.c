@@ -145,8 +145,9 @@ static uint64_t mark_undeleted(const struct dr_step_run *run)
     return count;
 }
 
-/* After a crash, this note tells a row that changed under its batch from a new row that has taken
- * the key of a deleted one. */
+/* Sets has_stayed in the batch, and notes those items in the archive, with the verdict that the
+ * frame is partial. After a crash, this note tells a row that changed under its batch from a new
+ * row that has taken the key of a deleted one. */
 static enum dr_code note_undeleted(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
@@ -198,6 +199,7 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
     return DR_OK;
 }
 
+/* Notes the frame's outcome, and deletes the items that stayed from the history table. */
 static enum dr_code take_undeleted(struct dr_step_run *run, uint64_t erased, struct dr_err *err)
 {
     const uint64_t n = dr_archive_frames(run->writer) - 1;
@@ -271,7 +273,8 @@ static enum dr_code load_whole(struct move *m, struct dr_archive_reader *reader,
 }
 
 /* The rows of a transaction go together. If the probe found some of them gone and none unchanged,
- * it has committed, and the rows that now have their keys are new ones. */
+ * it has committed, and the rows that now have their keys are new ones. Those lose has_stayed, and
+ * count as absent in the tally. */
 static enum dr_code find_new_rows(struct dr_step_run *run, const struct dr_archive_item *item,
                                   struct dr_tally *tally, struct dr_err *err)
 {

@@ -36,6 +36,7 @@ static void seal(struct dr_step_run *run)
     run->lease->checkpoint.archive_frames = dr_archive_frames(run->writer);
 }
 
+/* First seals and flushes the segment, and moves the checkpoint to its end. */
 static enum dr_code sum_frames(struct dr_step_run *run, struct frame_sums *out, struct dr_err *err)
 {
     struct dr_archive_reader *reader = NULL;
@@ -53,7 +54,8 @@ static enum dr_code sum_frames(struct dr_step_run *run, struct frame_sums *out, 
     return DR_OK;
 }
 
-/* Gives an outcome to the frames from `first` on that are not void. */
+/* Gives an outcome to the frames from `first` on that are not void. Seals the segment, and moves
+ * the checkpoint to its end. */
 static enum dr_code note_frames(struct dr_step_run *run, uint64_t first,
                                 enum dr_archive_outcome outcome, struct dr_err *err)
 {
@@ -89,7 +91,8 @@ static void *read_ahead(void *arg)
     return NULL;
 }
 
-/* A second thread has the store for the time of the writing, and reads the next batch. */
+/* Archives the batch as "probably stayed", and moves the checkpoint past it. A second thread has
+ * the store for the time of the writing, and reads the next batch into run->ahead. */
 static enum dr_code put_frame(struct dr_step_run *run, const struct dr_budget *budget,
                               const struct dr_batch *b, struct dr_err *err)
 {
@@ -110,7 +113,8 @@ static enum dr_code put_frame(struct dr_step_run *run, const struct dr_budget *b
     return DR_OK;
 }
 
-/* Reports no rows only at the end of the partition. */
+/* Archives the next batch, and moves the cursor in the run and the checkpoint. Reports no rows only
+ * at the end of the partition. */
 static enum dr_code archive_some(struct dr_step_run *run, const struct dr_budget *budget,
                                  struct dr_step_report *report, struct dr_err *err)
 {
@@ -146,7 +150,8 @@ static enum dr_code archive_again(struct dr_step_run *run, struct dr_err *err)
     return rc;
 }
 
-/* Ends when the frames that count as deleted are the detached rows, and that is durable. */
+/* Ends when the frames that count as deleted are the detached rows, and that is durable. May void
+ * all frames, and archive the rows again. */
 static enum dr_code secure_detached(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_partition_ops *ops = run->partition_ops;
@@ -175,7 +180,8 @@ static enum dr_code secure_detached(struct dr_step_run *run, struct dr_err *err)
     return DR_OK;
 }
 
-/* Without an archive the cursor holds the number of rows, in case drover dies after the drop. */
+/* Counts the rows into the cursor, in the run and the checkpoint. Without an archive, that keeps
+ * their number in case drover dies after the drop. */
 static enum dr_code count_rows(struct dr_step_run *run, struct dr_err *err)
 {
     uint64_t rows = 0;
@@ -221,7 +227,8 @@ static enum dr_code prepare_drop(struct dr_step_run *run, struct dr_err *err)
     return DR_OK;
 }
 
-/* Ends the step in any state. What is not noted as deleted by now has stayed. */
+/* Ends the step in any state: secures and drops a detached partition, and sets checkpoint.done.
+ * What is not noted as deleted by now has stayed. */
 static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
 {
     const bool with_archive = run->spec.with_archive;
@@ -274,7 +281,8 @@ static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
     return find(run, err);
 }
 
-/* Frames that the saved cursor does not cover are read again, unless their rows are gone. */
+/* Opens run->writer. If an earlier try has noted rows as deleted, sets run->is_partition_archived.
+ * Otherwise voids the frames that the saved cursor does not cover, so their rows are read again. */
 static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
 {
     const uint64_t saved_frames = run->cursor.len == 0 ? 0 : run->lease->checkpoint.archive_frames;
@@ -355,7 +363,7 @@ static enum dr_code check_pace(struct dr_step_run *run, struct dr_err *err)
                : DR_OK;
 }
 
-/* DR_REFUSED if it must stay. */
+/* Detaches the partition, and updates run->partition_state. DR_REFUSED if it must stay. */
 static enum dr_code detach(struct dr_step_run *run, struct dr_err *err)
 {
     DR_TRY(dr_fault_pass("partition.archived", err));
@@ -432,7 +440,8 @@ const struct step_ops dr_step_ops_partition = {
 
 /* ---- back ---- */
 
-/* An interrupted try is first taken to its end, so that the archive has all that left the table. */
+/* An interrupted try is first taken to its end, so that the archive has all that left the table.
+ * That may drop the partition, and sets the checkpoint. */
 static enum dr_code settle(struct dr_step_run *run, struct dr_err *err)
 {
     enum dr_code rc = open_segment(run, err);

@@ -250,7 +250,8 @@ static bool needs_partition(const struct dr_step_run *run)
 
 /* What must be known of a segment's frames before any item is put back: that the range is still on
  * this node, which frames were committed, and which items belong to erased people. May store
- * verdicts on frames, and change the checkpoint. */
+ * verdicts on frames, and change the checkpoint. May also take rows out of a history table.
+ * Overwrites the batch. */
 static enum dr_code study_frames(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_choice *choice = run->env->undo->choice;
@@ -266,7 +267,8 @@ static enum dr_code study_frames(struct dr_step_run *run, struct dr_err *err)
 }
 
 /* Sets run->spec and run->reader. May create a dropped partition again. Drops what earlier rounds
- * have listed, and what this one has listed after the checkpoint. DR_REFUSED without an archive. */
+ * have listed, and what this one has listed after the checkpoint. DR_REFUSED without an archive. It
+ * may first finish an interrupted drop, and has the effects of study_frames. */
 static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;

@@ -29,7 +29,8 @@ static enum dr_code begin_verify(struct dr_step_run *run, struct dr_err *err)
     return dr_proof_check(run, err);
 }
 
-/* The count is not saved, so a new holder begins with the first slice. */
+/* Adds the current slice's rows to run->passes.skipped, gives that sum, and goes on to the next
+ * slice. The count is not saved, so a new holder begins with the first slice. */
 static enum dr_code count_slice(struct dr_step_run *run, uint64_t *rows_out, bool *is_end_out,
                                 struct dr_err *err)
 {
@@ -42,7 +43,7 @@ static enum dr_code count_slice(struct dr_step_run *run, uint64_t *rows_out, boo
 
 /* A key store can only count by reading, so it does that in batches, between which brakes and more
  * urgent work get their turn. The count is not saved, so the saved cursor stops at the first find.
- */
+ * Overwrites the batch, and sums up in run->passes.skipped. */
 static enum dr_code count_some(struct dr_step_run *run, const struct dr_budget *budget,
                                uint64_t *rows_out, bool *is_end_out, struct dr_err *err)
 {
@@ -130,7 +131,9 @@ static void list_difference(void *arg, const char *table, const struct dr_reject
     run->lease->checkpoint.misfits++;
 }
 
-/* What cannot be made as it was counts as a misfit, and does not hold back the items. */
+/* Runs the rollback command. What cannot be made as it was counts as a misfit, and does not hold
+ * back the items. Replaces the step's listed lines and misfits, and drops the lines of other
+ * rounds. */
 static enum dr_code undo_command(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;

@@ -27,7 +27,7 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
 static const struct step_ops ops_nothing = {.name = "nothing", .batch = do_nothing};
 
 /* The undo of a step whose segment an import could not read. Lists its items as damaged, and counts
- * them so in the checkpoint. */
+ * them so in the checkpoint. Drops the lines of other rounds. */
 static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget *budget,
                                 struct dr_step_report *report, struct dr_err *err)
 {
@@ -254,7 +254,8 @@ static enum dr_code check_not_retired(struct dr_step_run *run, struct dr_err *er
     return dr_retired_check(&r, err);
 }
 
-/* What follows a step's last batch. The step is done only if this succeeds. */
+/* What follows a step's last batch. The step is done only if this succeeds. The last step of a
+ * rollback changes the files of a cold tier here. */
 static enum dr_code complete(struct dr_step_run *run, struct dr_err *err)
 {
     if (run->ops == &dr_step_ops_erase && run->spec.with_archive) {

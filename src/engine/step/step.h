@@ -20,20 +20,28 @@ void dr_layout_create(struct dr_layout **out);
 void dr_layout_destroy(struct dr_layout *l);
 
 struct dr_step_run;
-/* Prepare: parse the command, check the layout, open the archive, find out what an interrupted try
- * has done (lease->needs_probe is cleared then). Borrows env and lease for the run's life. */
+/* Applies the legal holds to the store, parses the command, checks the layout, and opens the
+ * archive. It settles what an interrupted try has done, which may write to the archive, the queue
+ * and the store. That moves lease->checkpoint, also after a failure, and success clears
+ * needs_probe. An undo may create a dropped partition again, and drops listed lines as
+ * dr_undo_resume does. Borrows env and lease for the run's life. */
 DR_MUST enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease,
                                    struct dr_step_run **out, struct dr_err *err);
 /* Does one batch within the budget, fills the report, and moves lease->checkpoint. Its count may
  * rise after an error too, and the run must then be ended. With budget->items_max 0 it only looks:
- * DR_BRAKED, with nothing touched, if there is an item to erase. */
+ * DR_BRAKED, with nothing touched, if there is an item to erase. Overwrites env->batch. DR_STOPPED:
+ * give the step back, as when the legal holds have changed or the batch was too large. DR_BRAKED
+ * also if the step waits for something. DR_UNKNOWN: the batch may be committed. */
 DR_MUST enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
                                    struct dr_step_report *report, struct dr_err *err);
+/* Rolls back the takes that were begun early, notes prefetched batches as not deleted, and closes
+ * the archive and the run's own connections. */
 void dr_step_end(struct dr_step_run *run); /* accepts NULL */
 
-/* Sets checkpoint.done to what an interrupted step has really done. `env` and `lease` are from
- * dr_peek_open. Tells a cold tier which items are in the store, and changes nothing else. Fails if
- * it cannot tell. */
+/* Sets checkpoint.done to what an interrupted step has really done, and moves the checkpoint past
+ * the probed frames. `env` and `lease` are from dr_peek_open. Applies the legal holds to the
+ * session, and records for a cold tier which items are in the store. Writes neither to the store
+ * nor to the archive. Fails if it cannot tell; DR_UNSUPPORTED if the step cannot be counted. */
 DR_MUST enum dr_code dr_step_recount(const struct dr_step_env *env, struct dr_lease *lease,
                                      struct dr_err *err);
 
@@ -46,6 +54,8 @@ struct dr_orphans_cleanup {
 /* Decodes the record's command. False if it is another kind of cleanup. */
 bool dr_step_decode_orphans_cleanup(const struct dr_cleanup *record,
                                     struct dr_orphans_cleanup *out);
+/* Applies the legal holds to `store`, and erases those orphans. DR_BUSY while a rollback or restore
+ * needs the items. If one has begun meanwhile, the frame just cleaned is put back first. */
 DR_MUST enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op,
                                               struct dr_store *store,
                                               const struct dr_orphans_cleanup *c,

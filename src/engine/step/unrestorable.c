@@ -88,7 +88,8 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
     return DR_OK;
 }
 
-/* A damaged frame counts as an empty one of attached items. It is listed in its turn. */
+/* Loads the chosen items of frame `n` into the batch. A damaged frame counts as an empty one of
+ * attached items. It is listed in its turn. */
 static enum dr_code load_member(struct dr_step_run *run, uint64_t n, bool *is_attached_out,
                                 struct dr_err *err)
 {

@@ -57,7 +57,8 @@ static enum dr_code save_skipped(struct dr_step_run *run, struct dr_err *err)
     return dr_undo_save(list, err);
 }
 
-/* Takes out of the saved list what the batches from that frame on have skipped. */
+/* Takes out of the saved list what the batches from that frame on have skipped, and all lines of
+ * other rounds, such as the conflicts of an earlier rollback. */
 static enum dr_code forget_skipped(struct dr_step_run *run, uint64_t from_frame, struct dr_err *err)
 {
     struct dr_undo *list = prepare_skipped_list(run);
@@ -175,7 +176,7 @@ static enum dr_code check_control(struct dr_step_run *run, struct dr_archive_rea
 }
 
 /* Finds out whether frame `n` is committed: from the store, or else from the operator. Overwrites
- * the batch. */
+ * the batch. May record a question in the queue, and then fails with DR_CONFLICT. */
 static enum dr_code find_outcome(struct dr_step_run *run, struct dr_archive_reader *reader,
                                  uint64_t n, bool is_acknowledged, struct dr_tally *tally,
                                  struct dr_err *err)
@@ -262,7 +263,8 @@ static bool parse_cursor(const char *hex, struct dr_cursor *out)
 }
 
 /* Sets the run's slice and cursor from the last committed frame, and its server if that is not
- * known yet. Forgets the rows that later batches have skipped. Overwrites the batch. */
+ * known yet. Drops from the saved list the rows that later batches have skipped, and all lines of
+ * earlier rollbacks. Overwrites the batch. */
 static enum dr_code read_position(struct dr_step_run *run, struct dr_archive_reader *reader,
                                   struct dr_err *err)
 {

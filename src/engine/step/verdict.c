@@ -50,6 +50,8 @@ static enum dr_code find_verdict(const struct dr_step_doubt *d, uint64_t n,
     return dr_code_retry(rc) == DR_RETRY_NEVER ? DR_OK : rc; /* the table may have been renamed */
 }
 
+/* Writes the verdict to the archive, with a writer of its own if there is none. A void deletion
+ * first gets a warning in the queue. Does nothing in a dry run. */
 static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
                                  enum dr_archive_verdict verdict, struct dr_err *err)
 {

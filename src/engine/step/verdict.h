@@ -14,10 +14,13 @@ struct dr_step_doubt {
     void *arg;
     bool is_update;
 };
-/* Gives a verdict on each frame in doubt that has a missing row. Call it before any row is put
- * back. The verdicts are durable, except in a dry run. Blocks. */
+/* Gives a verdict on each frame in doubt that has a missing row, or is an uncommitted update. Call
+ * it before any row is put back. Writes the verdicts to the archive, except in a dry run, and tells
+ * the reader of void frames. A void deletion also gets a warning in the queue. An undo goes on if
+ * the archive cannot be written, except after DR_BUSY or DR_UNREACHABLE. Blocks. */
 DR_MUST enum dr_code dr_step_judge_frames(const struct dr_step_doubt *doubt, struct dr_err *err);
-/* In a rollback that undoes later deletions too, takes back the verdicts that frames are void. */
+/* In a rollback that undoes later deletions too, takes back the verdicts that frames are void. That
+ * changes the reader, and except in a dry run the archive. */
 DR_MUST enum dr_code dr_step_reopen_frames(const struct dr_step_env *env,
                                            const struct dr_lease *lease,
                                            struct dr_archive_reader *reader, struct dr_err *err);
