@@ -143,7 +143,9 @@ struct call {
     struct dr_op busy;    /* one that has not ended, or id 0 */
 };
 
-/* checkpoint.undo_position is the last child whose rollback this round has begun. */
+/* Replaces the counts in the lease's checkpoint by the sums of the children, and sets c->newest,
+ * c->unasked and c->busy. checkpoint.undo_position is the last child whose rollback this round has
+ * begun. */
 static enum dr_code add_up(struct call *c, struct dr_err *err)
 {
     struct dr_lease *l = c->lease;
@@ -175,6 +177,7 @@ static enum dr_code add_up(struct call *c, struct dr_err *err)
     }
 }
 
+/* Never DR_OK. DR_BRAKED while the child is at work, which sets lease->is_child_waiting. */
 static enum dr_code wait_for(const struct call *c, const struct dr_op *child, struct dr_err *err)
 {
     if (child->status != DR_O_BLOCKED && child->status != DR_O_ROLLBACK_BLOCKED) {
@@ -228,7 +231,9 @@ static enum dr_code confirm_store(const struct call *c, const json_t *job,
     return dr_address_compare(&plan, &p->identity, err);
 }
 
-/* DR_OK if nothing is due. checkpoint.pass counts the children since the step last failed. */
+/* Plans the job and stores it as a child, and then returns DR_BRAKED. DR_OK if nothing is due.
+ * checkpoint.pass counts the children since the step last failed; too many reset it, with
+ * DR_CONFLICT. */
 static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
                                 json_t **summary_out, struct dr_err *err)
 {
@@ -268,7 +273,8 @@ static enum dr_code explain_stop(const struct call *c, struct dr_err *err)
                    "operation %" PRId64 " is stopped", c->newest.id);
 }
 
-/* The parent's plan cannot foresee what earlier children make this one select. */
+/* Gives the parent a warning for each table that the newest child has left empty. The parent's plan
+ * cannot foresee what earlier children make this one select. */
 static enum dr_code note_emptied(const struct call *c, struct dr_err *err)
 {
     DR_AUTO(json) json_t *names = dr_emptied_json(c->queue, &c->newest);
@@ -303,6 +309,8 @@ static enum dr_code run_forward(const struct call *c, json_t **summary_out, stru
 
 /* ---- back, the newest child first ---- */
 
+/* Asks for the rollback of c->unasked, sets undo_position, and returns DR_BRAKED. DR_OK if no child
+ * is left. */
 static enum dr_code run_back(struct call *c, struct dr_err *err)
 {
     if (c->unasked.id == 0) {

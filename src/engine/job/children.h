@@ -25,12 +25,14 @@ struct dr_child {
 /* Returns the step's number, as dr_plan_add_step does. */
 int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child);
 
-/* Plans `job` as its step would, for a parent's own plan. Only reads; blocks. Release *out with
- * dr_prepared_fini, also on failure. It must be zeroed, except for `is_erasing`. */
+/* Plans `job` as its step would, for a parent's own plan. Stores no operation, but has the other
+ * effects of dr_job_plan. Blocks. Release *out with dr_prepared_fini, also on failure. It must be
+ * zeroed, except for is_erasing, assumes_consent, is_dry_run and stored_as. */
 DR_MUST enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
                                       struct dr_prepared *out, struct dr_err *err);
 
-/* Adds the outcome of a preview's rehearsal to what the parent's undo line will say. */
+/* Adds the outcome of a preview's rehearsal to what the parent's undo line will say. Changes
+ * parent->children, although it is const. */
 void dr_child_note_rehearsal(const struct dr_request *parent, const struct dr_plan *child);
 /* The same for a child that cannot be previewed. `reason` is copied. */
 void dr_child_note_untested(const struct dr_request *parent, const char *reason);
@@ -40,9 +42,13 @@ bool dr_child_is_step(const struct dr_lease *lease);
 json_t *dr_child_job(const struct dr_request *parent, const json_t *given);
 /* The job of a step with is_repeated; else NULL. Release it with json_decref. */
 json_t *dr_child_repeated_job(const struct dr_lease *lease);
-/* A runner's `batch` for such a step and for its undo. DR_BRAKED while the child is at work: the
- * thread is free then, and the child's end wakes the step. If the step is done because nothing was
- * due, *summary_out is the summary of that plan, and otherwise NULL. Release it with json_decref;
+/* A runner's `batch` for such a step and for its undo. Plans and stores the next child, or asks for
+ * the rollback of the newest one. May add warnings to the parent. Sets the lease's is_for_child and
+ * is_child_waiting, replaces its checkpoint's counts by the children's sums, and moves its pass or
+ * undo_position, also after a failure. report->is_done is true exactly with DR_OK. DR_BRAKED while
+ * the child is at work: the thread is free then, and the child's end wakes the step. A blocked
+ * child gives its own lasting code, or DR_CONFLICT. If the step is done because nothing was due,
+ * *summary_out is the summary of that plan, and otherwise NULL. Release it with json_decref;
  * `summary_out` may be NULL. */
 DR_MUST enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_step_env *env,
                                     struct dr_lease *lease, struct dr_step_report *report,

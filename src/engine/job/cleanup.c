@@ -8,7 +8,8 @@
 #include "engine/step/cleanup.h"
 #include "engine/tier/tier.h"
 
-/* An interrupted batch that cannot be counted stays in the tier, so that no row is missing. */
+/* Recounts an interrupted batch, and brings the tier's files up to date. A batch that cannot be
+ * counted stays in the tier, so that no row is missing, and gets a warning. */
 static enum dr_code clean_up_tier(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     struct dr_op op;

@@ -94,7 +94,7 @@ static bool is_on_sql_table(const struct dr_request *r)
 }
 
 /* Opens p->session, and makes its store obey the legal holds. Sets the request's `lender`,
- * which dr_job_plan clears. */
+ * which dr_job_plan clears. May repair lost holds and their copies. */
 static enum dr_code open_session(const struct dr_context *context, struct dr_prepared *p,
                                  struct dr_err *err)
 {
@@ -150,7 +150,8 @@ static bool has_clients(void *store)
     return false;
 }
 
-/* A survey can take long, so these checks read the catalog again. */
+/* Rehearses the undo and measures the space, and adds both to the plan. A survey can take long, so
+ * these checks read the catalog again. */
 static enum dr_code check_promise(struct dr_prepared *p, struct dr_err *err)
 {
     DR_TRY(dr_promise_check(p->plan, p->session.store, err));

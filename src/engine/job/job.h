@@ -36,19 +36,23 @@ DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
                                     const struct dr_context *context, json_t *job, const char *name,
                                     struct dr_prepared *out, enum dr_error_source *error_source_out,
                                     struct dr_err *err);
-/* The first half alone: parse and guard, no store is touched. */
+/* The first half alone: parse and guard, no store is touched. Overwrites *out without releasing it,
+ * and takes the reference to `job`, also on failure. */
 DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
                                   struct dr_prepared *out, struct dr_err *err);
 /* The second half: opens the store (`context` may be NULL), surveys, guards again and plans. May
  * replace p->request. For an atomic operation the store also checks every command and rollback
- * command. */
+ * command. Leaves p->session open. It may repair the legal holds, and extends them for a job that
+ * is meant to run. It may rehearse the undo in a transaction that is rolled back, and write a test
+ * object to the bucket. */
 DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
                                  struct dr_prepared *p, enum dr_error_source *error_source_out,
                                  struct dr_err *err);
 /* The question before its start (engine/operation/question.h). `summary` is that of its plan. */
 json_t *dr_job_question(const struct dr_prepared *p, const json_t *summary);
 void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
-/* The same where this process is about to run the job: its worker need not log in again. */
+/* The same where this process is about to run the job. An SQL server's connection stays open as a
+ * spare, so the worker need not log in again. */
 void dr_prepared_pass_on(struct dr_prepared *p);
 
 #define dr_auto_prepared dr_prepared_fini
@@ -68,7 +72,10 @@ struct dr_job_put {
     int64_t parent_id, parent_step; /* of a child (children.h), or 0 */
 };
 /* Stores the plan durably. If the key was used before, sets *is_repeated_out (may be NULL) and
- * returns the first operation. DR_EXISTS if the key was used for a different request. */
+ * returns the first operation. DR_EXISTS if the key was used for a different request. DR_REFUSED if
+ * the job must run alone and its table has an unfinished operation, or if its steps would bring a
+ * password into shared state. Except for a child, it checks and writes the archive's generation. On
+ * shared state, this process remembers the job's passwords. */
 DR_MUST enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                                   const struct dr_job_put *put, int64_t *op_id_out,
                                   bool *is_repeated_out, enum dr_error_source *error_source_out,

@@ -178,7 +178,8 @@ static enum dr_code visit(struct search *s, const json_t *child, struct dr_err *
 
 /* ---- the verdict ---- */
 
-/* An answer holds for this loss on this server only. */
+/* DR_CONFLICT unless the answer is "committed". Without an answer, records the question in the
+ * queue. An answer holds for this loss on this server only. */
 static enum dr_code ask_person(const struct search *s, int64_t parent_id, const char *history,
                                struct dr_err *err)
 {

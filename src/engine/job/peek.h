@@ -13,7 +13,9 @@ struct dr_peek { /* zeroed it is closed */
     char *request;
 };
 
-/* Release *out in any case, and do not move it. */
+/* Release *out in any case, and do not move it. Fails if the address leads to another database than
+ * the planned one. If the step cannot be peeked, out->lease may be that of a later one, so compare
+ * its step_id. */
 DR_MUST enum dr_code dr_peek_open(struct dr_queue *q, const struct dr_op *op, int64_t step_id,
                                   struct dr_peek *out, struct dr_err *err);
 void dr_peek_fini(struct dr_peek *p);

@@ -13,7 +13,8 @@
 
 #include "engine/queue/queue.h"
 
-/* One operation and its children. */
+/* Recounts one operation and its children. Connects to the store, and records the new counts in the
+ * queue and the audit, and for a cold tier the items that have stayed. */
 void dr_recount_op(struct dr_queue *q, int64_t op_id);
-/* The interrupted operations on the store of `op`, which is about to work. */
+/* The same for the interrupted operations on the store of `op`, which is about to work. */
 void dr_recount_before(struct dr_queue *q, const struct dr_op *op);

@@ -25,6 +25,7 @@ DR_MUST enum dr_code dr_sample_each(const struct dr_prepared *p, bool with_value
 /* For dr_kind.sample, which for each table asks how many rows are wanted, and adds up to as many.
  */
 struct dr_sample;
+/* Makes the next rows those of a new table, and returns how many are wanted. */
 uint64_t dr_sample_begin_table(struct dr_sample *s, uint32_t table_count);
 DR_MUST enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *batch,
                                          struct dr_err *err);

@@ -57,8 +57,9 @@ static void describe(struct dr_queue *q, const struct dr_op *op, const char *fat
     }
 }
 
-/* `by_op` is 0 for a repeat that has found nothing to do. Appends to `warning`, which stays empty
- * if somebody else has ended the operation. */
+/* Stops `op` in the queue, writes the generation, recounts it, and empties its quarantine. `by_op`
+ * is 0 for a repeat that has found nothing to do. Appends to `warning`, which is emptied if
+ * somebody else has ended the operation. */
 static enum dr_code stop(struct dr_queue *q, const struct dr_op *op, int64_t by_op,
                          struct dr_str *warning, struct dr_err *err)
 {
@@ -131,7 +132,8 @@ static enum dr_code is_replaced_by(struct dr_queue *q, const struct dr_op *op,
     return DR_OK;
 }
 
-/* Reads `repeat`, the work of `done`, when it is first needed. */
+/* Stops `op` if `done` has done its work. If it seems to be running, only gives `done` a warning.
+ * Reads `repeat`, the work of `done`, when it is first needed. */
 static enum dr_code supersede_one(struct dr_queue *q, const struct dr_op *op,
                                   const struct dr_op *done, struct dr_work *repeat,
                                   struct dr_err *err)
@@ -207,7 +209,8 @@ static void add_warning(json_t *result, const struct dr_op *op, const char *text
         json_pack("{s:I, s:s}", "operation", (json_int_t)op->id, "message", text));
 }
 
-/* No operation records this repeat, so one that seems to be running gets a mark. */
+/* Stops `op`, and adds a warning to `result`. No operation records this repeat, so one that seems
+ * to be running gets a mark in the queue instead. */
 static enum dr_code end_needless(struct dr_queue *q, const struct dr_op *op, json_t *result,
                                  struct dr_err *err)
 {
