@@ -19,6 +19,7 @@ struct dr_admit_plan {
                           struct dr_err *err);
     void *arg;
 };
-/* The same for a plan, which is stored only if it is admitted. */
+/* The same for a plan, which is stored only if it is admitted. Waits for the folder's lock of
+ * admissions, and calls plan->store under it. */
 DR_MUST enum dr_code dr_admit_plan(struct dr_queue *q, const struct dr_admit_plan *plan,
                                    int64_t *op_id_out, struct dr_err *err);

@@ -22,7 +22,8 @@ struct batch {
 };
 
 /* Sets b->budget. For a counted batch it reserves the items, which run_and_count gives back. A
- * budget of 0 items only looks whether any are left. DR_STOPPED if the operation must wait. */
+ * budget of 0 items only looks whether any are left. DR_STOPPED if the operation must wait. May
+ * pause the operation for drift, and has the effects of dr_governor_begin. */
 static enum dr_code reserve_budget(struct worker *w, const struct worker_store *s,
                                    const struct dr_lease *l, struct batch *b, struct dr_err *err)
 {

@@ -36,7 +36,8 @@ static void log_inability(struct pool *p, int64_t op_id, const char *why)
 
 /* ---- admitting; under the mutex `claiming` ---- */
 
-/* The last owner may have erased one more batch of each step than it saved. */
+/* The last owner may have erased one more batch of each step than it saved. Counts those against
+ * max_items. */
 static enum dr_code reserve_doubts(struct pool *p, const struct op_control *o, struct dr_err *err)
 {
     uint32_t count = 0;
@@ -84,7 +85,9 @@ static enum dr_code get_ready(struct pool *p, int64_t op_id, uint32_t term, stru
     return load_guards(p, op_id, term, why);
 }
 
-/* After a temporary failure the next heartbeat lists the operation, and this is tried again. */
+/* Loads a claimed operation into the control, so that its steps may start. After a lasting failure
+ * it is released, with the reason. After a temporary one the next heartbeat lists the operation,
+ * and this is tried again. */
 static void admit(struct pool *p, int64_t op_id, uint32_t term)
 {
     struct dr_log *log = p->config->log;
@@ -240,7 +243,8 @@ void dr_claims_take_cleanup_tasks(struct pool *p)
     (void)pthread_mutex_unlock(&p->member.claiming);
 }
 
-/* Policies take turns only within one pool. */
+/* Claims and admits the operation of a policy that waits, because policies take turns only within
+ * one pool. */
 static void claim_turn(struct pool *p, uint32_t term)
 {
     static const struct dr_pool_choice any;

@@ -164,7 +164,7 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     }
 }
 
-/* Reads *op again if it has stopped it. */
+/* Stops the operation in the queue if its run time is over, and then reads *op again. */
 static enum dr_code keep_run_time(struct dr_control *c, const struct op_control *o,
                                   struct dr_op *op, struct dr_err *err)
 {
@@ -505,7 +505,8 @@ bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const
 /* --- guards while running ------------------------------------------------------------------------
  */
 
-/* `is_more` says that there are items which the limit does not allow any more. */
+/* Sets o->guard_cause and its reason if a limit is passed. `is_more` says that there are items
+ * which the limit does not allow any more. */
 static void find_guard(struct op_control *o, bool is_more)
 {
     char done[32];

@@ -39,7 +39,8 @@ static void publish(struct pool *p, const struct dr_heartbeat_reply *reply)
     dr_bell_ring(&p->more_work);
 }
 
-/* Returns the milliseconds until the next one. */
+/* Joins if necessary, and renews the daemon's lease. Its loss raises the term, which ends all
+ * steps. Returns the milliseconds until the next one. */
 static uint64_t beat(struct pool *p, bool *is_joined)
 {
     const struct dr_pool_config *c = p->config;

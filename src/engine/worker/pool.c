@@ -163,6 +163,7 @@ static void wait_for_room(struct pool *p, const char *reason)
     }
 }
 
+/* Keeps all steps from starting while the disk is full, which may end the pool. */
 static void look_at_disk(struct pool *p)
 {
     uint64_t bytes = 0;
@@ -186,7 +187,7 @@ static void look_at_disk(struct pool *p)
     dr_control_global(p->control, reason);
 }
 
-/* This process works on the queue: what health looks for when nothing moves. */
+/* Records that this process works on a data folder: what health looks for when nothing moves. */
 static void beat(struct pool *p, bool is_ending)
 {
     char host[DR_NAME_BYTES / 2] = "?";
@@ -375,6 +376,7 @@ static void *cleaner_main(void *arg)
 /* --- starting and ending -------------------------------------------------------------------------
  */
 
+/* Also ends the pool with DR_REFUSED if no daemon can run until_op. */
 static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err)
 {
     const struct dr_pool_config *c = p->config;
@@ -403,7 +405,8 @@ static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err
     return DR_OK;
 }
 
-/* A chosen operation may have a command of its own, which gets the time to take it. */
+/* Admits the operation if it is wanted and free. A chosen operation may have a command of its own,
+ * which gets the time to take it. */
 static enum dr_code take_if_chosen(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     const struct dr_pool_config *c = ((const struct pool *)arg)->config;

@@ -30,7 +30,7 @@ enum dr_code dr_worker_check_generation(struct worker *w, const struct dr_lease 
 }
 
 /* An operation that was stopped or rolled back must not go on because the state has forgotten it.
- */
+ * Pauses it if its manifest shows that. */
 static enum dr_code keep_halted(void *pool, const struct dr_op *op, struct dr_err *err)
 {
     struct pool *p = pool;

@@ -79,7 +79,8 @@ static enum dr_code leave_to_other_daemons(struct worker *w, const struct dr_lea
     return DR_STOPPED;
 }
 
-/* The caller ends *run_out, also after a failure. */
+/* Begins the step, counts and saves what an interrupted try has erased, and runs all batches. The
+ * caller ends *run_out, also after a failure. */
 static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct dr_lease *l,
                                 const struct dr_step_env *env, struct dr_step_run **run_out,
                                 struct dr_err *err)
@@ -178,7 +179,8 @@ static enum dr_code load_address_plan(struct worker *w, struct worker_store *s,
     return dr_address_read_plan(w->pool->config->queue, l->op_id, &s->plan, err);
 }
 
-/* Opens the store, or uses the worker's open one. Closes it afterwards if it is read-only. */
+/* Opens the store, or uses the worker's open one. Closes it afterwards if it is read-only. May
+ * decline the operation (leave_to_other_daemons), and turn DR_READONLY into DR_UNREACHABLE. */
 static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
                                  struct dr_err *err)
 {

@@ -48,5 +48,7 @@ struct dr_pool_config {
 };
 
 /* Run until the end described above. Blocks. DR_OK also when the operation ended badly: look at its
- * status; DR_STOPPED when ask_stop ended it; other codes when the queue itself failed. */
+ * status; DR_STOPPED when ask_stop ended it; other codes when the queue itself failed. DR_FULL also
+ * if a command's disk stays full, and DR_REFUSED if no daemon can run until_op. Besides the steps
+ * it runs due clean-ups, writes manifests, and stops superseded operations. */
 DR_MUST enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err);

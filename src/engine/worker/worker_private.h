@@ -54,10 +54,12 @@ struct dr_pace {
     int64_t op_id;               /* on which it was measured */
 };
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t);
+/* Sets p->is_yielding. Turning it on starts p->yield anew, and may lower p->items. */
 void dr_pace_yield(struct dr_pace *p, const struct dr_tuning *t, bool is_on);
 struct dr_budget dr_pace_budget(const struct dr_pace *p, const struct dr_tuning *t,
                                 bool has_max_items);
-/* A batch of `read` items took `ms`; `was_full` when it ended at its item limit. */
+/* A batch of `read` items took `ms`; `was_full` when it ended at its item limit. Sets the size of
+ * the next one. */
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
                   bool was_full);
 /* A batch has failed after `ms`, perhaps by a timeout. If that was above the target, the next one
@@ -195,7 +197,9 @@ void dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
                        struct dr_control **out);
 void dr_control_destroy(struct dr_control *c);
 /* Reads an operation's desired state and tuning. On shared state only dr_control_add makes it
- * known. */
+ * known. It also writes to the queue: it ends a run whose run time is over, and pauses one whose
+ * request to halt was lost in a failover. A resume or a rollback clears the guard's pause, and
+ * resets the limit of drift. DR_OK also if there is no room for the operation. */
 DR_MUST enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err *err);
 DR_MUST enum dr_code dr_control_add(struct dr_control *c, int64_t op_id, struct dr_err *err);
 /* Sets claim.term, and the limit of drift unless that is 0. */
@@ -203,13 +207,16 @@ void dr_control_set_claim(struct dr_control *c, int64_t op_id, uint32_t term, ui
 /* No further step starts, and the keeper leaves the operation to other daemons. For
  * `inability`, see dr_queue_release. */
 void dr_control_decline(struct dr_control *c, int64_t op_id, const char *inability);
+/* A batch has succeeded. Sets has_worked and active_at, and forgets failed logins. */
 void dr_control_note_batch(struct dr_control *c, int64_t op_id);
 void dr_control_note_active(struct dr_control *c, int64_t op_id, bool is_active);
 struct worker;
 /* Whether a failed login is tried again. A password and its server rarely change at the same
- * moment. Without `is_unattended`, only an operation that has worked in this process waits. */
+ * moment. Without `is_unattended`, only an operation that has worked in this process waits. The
+ * first failure sets the operation's refused_since, which limits the wait. */
 bool dr_worker_awaits_login(const struct worker *w, const struct dr_lease *l, enum dr_code rc,
                             bool is_unattended);
+/* Drops the operation from memory, with its unseen erases. The queue is not changed. */
 void dr_control_forget(struct dr_control *c, int64_t op_id);
 struct op_summary {
     int64_t op_id;
@@ -218,14 +225,16 @@ struct op_summary {
 };
 /* Returns the number of known operations. */
 unsigned dr_control_list(struct dr_control *c, struct op_summary out[CONTROL_OPS_MAX]);
-/* Refresh all that are under way; note why they wait. */
+/* Calls dr_control_load for all that are under way, and stores in the queue why they wait. For a
+ * data folder, it also adds new operations, and drops those that have ended. */
 void dr_control_refresh(struct dr_control *c);
 bool dr_control_get(struct dr_control *c, int64_t op_id, struct op_control *out);
 /* For dr_lease_rules: arg is the struct dr_control. */
 bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const char *node);
 /* Ask for at most `want` items. 0 with the reason in `why` when the operation must wait or was just
  * paused by a guard; 0 without a reason when max_items is used up or reserved by other steps: then
- * one may only look whether anything is left. Give back with dr_control_settle. */
+ * one may only look whether anything is left. Give back with dr_control_settle. Beyond the limit of
+ * drift, this call pauses the operation in the queue. */
 uint64_t dr_control_reserve(struct dr_control *c, int64_t op_id, uint64_t want, char *why,
                             size_t why_bytes);
 /* The reply to an erase of up to `items` was lost: they count against max_items until somebody has
@@ -234,6 +243,7 @@ void dr_control_unseen(struct dr_control *c, const struct dr_lease *l, uint64_t 
 void dr_control_seen(struct dr_control *c, const struct dr_lease *l);
 /* Something is left that max_items does not allow: pause, unless others may yet give back. */
 void dr_control_spent(struct dr_control *c, int64_t op_id);
+/* Gives `reserved` back, and counts `erased` against max_items and drift. */
 void dr_control_settle(struct dr_control *c, int64_t op_id, uint64_t reserved, uint64_t erased);
 /* Rate limit: microseconds to wait now; and charging what was done. */
 int64_t dr_control_rate_wait_us(struct dr_control *c, int64_t op_id, int64_t now_us);
@@ -250,6 +260,7 @@ void dr_control_lane_brake(struct dr_control *c, const struct dr_lease *l, uint6
 void dr_control_lane_unhealthy(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
                                const struct dr_health *health);
 uint32_t dr_control_lane_failures(struct dr_control *c, const struct dr_lease *l);
+/* Lifts the node's brake, whoever has set it, and resets its count of failures. */
 void dr_control_lane_clear(struct dr_control *c, const struct dr_lease *l);
 /* Nothing may start, because the disk of the data folder is full; "" lifts that. */
 void dr_control_global(struct dr_control *c, const char *reason);
@@ -268,8 +279,11 @@ struct worker_bucket {
     void *arg;
     struct dr_remote_watcher watcher;
 };
+/* Makes `b` this thread's watcher until dr_worker_leave_bucket. A wait for the bucket then brakes
+ * the node. */
 void dr_worker_watch_bucket(struct worker_bucket *b);
-/* Returns the step's result: DR_BRAKED instead of `rc` if it has failed for want of the bucket. */
+/* Ends the watch, and returns the step's result. If it has failed for want of the bucket, brakes
+ * the node, and gives DR_BRAKED instead of `rc`, in `err` too. */
 enum dr_code dr_worker_leave_bucket(struct worker_bucket *b, enum dr_code rc, struct dr_err *err);
 
 /* The state of a node in which it had all the work of a parent's children. */
@@ -328,16 +342,26 @@ struct worker {
 
 /* --- governor.c --- */
 
+/* Keeps the reading's has_clients and ping_url in `s`. If that URL has changed, stops the probe and
+ * the yielding. */
 void dr_governor_note_health(struct worker *w, struct worker_store *s, const struct dr_health *h);
-/* Around each batch. */
+/* Before each batch. Turns yielding on or off in w->pace, starts or stops the probe's thread, and
+ * resets w->trips. */
 struct dr_budget dr_governor_begin(struct worker *w, const struct worker_store *s,
                                    const struct dr_lease *l, const struct op_control *o);
+/* After a batch that has succeeded. Sizes the next one in w->pace, and returns the rest. May store
+ * a note about the overhead in the queue, and show the operation as yielding. */
 struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
                                      const struct dr_tuning *t, const struct dr_step_report *report,
                                      double ms);
+/* Sleeps, unless `is_over` ends that. With must_pause it sleeps longer, and adds the pings of that
+ * time to w->pace.yield.paused. */
 void dr_governor_rest(struct worker *w, struct dr_yield_step step, bool (*is_over)(void *arg),
                       void *arg);
+/* With `is_leaving`, keeps w->pace in the pool. Otherwise replaces the pace of another operation by
+ * the one that was kept for this one, or by a new one. */
 void dr_governor_exchange(struct worker *w, int64_t op_id, bool is_leaving);
+/* Stops the probe. */
 void dr_governor_stop(struct worker *w); /* at the end of a step */
 
 /* --- what is counted -----------------------------------------------------------------------------
@@ -406,17 +430,24 @@ DR_MUST enum dr_code dr_worker_note_findings(struct worker *w, struct dr_lease *
                                              struct dr_err *err);
 
 /* continuity.c. Before a step begins: DR_CONFLICT if the database has lost what earlier children of
- * its parent did. May reset the lease's cursor. */
+ * its parent did. May reset the lease's cursor. Sets w->continuity. A loss records a question in
+ * the queue (dr_losses_check). */
 DR_MUST enum dr_code dr_continuity_begin(struct worker *w, struct dr_store *store,
                                          struct dr_lease *l, struct dr_err *err);
-/* Before each batch: DR_STOPPED if the step must begin again for that check. */
+/* Before each batch: DR_STOPPED if the step must begin again for that check. Otherwise updates
+ * w->continuity. */
 DR_MUST enum dr_code dr_continuity_confirm(struct worker *w, struct dr_store *store,
                                            const struct dr_lease *l, struct dr_err *err);
+/* Keeps w->continuity in the pool, or after a break makes the next step check again. Then clears
+ * it. */
 void dr_continuity_end(struct worker *w, enum dr_code outcome); /* after every lease */
 
-/* supersede.c. DR_STOPPED if another operation has done the work of the step's. */
+/* supersede.c. DR_STOPPED if another operation has done the work of the step's. It then stops the
+ * operation, or its parent. After a break it first recounts the interrupted operations on the store
+ * (dr_recount_before), also for an undo. */
 DR_MUST enum dr_code dr_worker_check_superseded(struct worker *w, const struct dr_lease *l,
                                                 struct dr_err *err);
+/* After every lease. Notes in memory that a step is done, or that a break has begun. */
 void dr_worker_note_outcome(struct worker *w, const struct dr_lease *l, enum dr_code code);
 /* Stops what the operations that have just ended supersede. One thread at a time. */
 void dr_pool_supersede(struct pool *p);
@@ -428,37 +459,50 @@ void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err);
 
 /* --- stores.c --- */
 
+/* Gives the worker's open store for the lease, or connects. That may close the oldest one and move
+ * the others, so earlier pointers become invalid. Leaves *out alone after a failure. */
 DR_MUST enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
                                           struct worker_store **out, struct dr_err *err);
-/* Checks from time to time that it is still the database of s->plan. */
+/* Checks from time to time that it is still the database of s->plan. Sets s->confirmed_at. */
 DR_MUST enum dr_code dr_worker_confirm_store(struct worker_store *s, struct dr_err *err);
+/* Closes the connections of runners, except an erasure's. Moves the other stores. */
 void dr_worker_close_runner_stores(struct worker *w);
+/* Closes all of the worker's stores with this URL. Moves the other stores. */
 void dr_worker_forget_store(struct worker *w, const char *url);
 void dr_worker_close_store(struct worker_store *s);
 
 /* --- shared state: the daemon's lease (member.c) and its operations (claims.c) --- */
 
+/* Gives up the operations and the lead of an earlier pool of this process, and starts the thread
+ * that joins and sends heartbeats. */
 DR_MUST enum dr_code dr_member_start(struct pool *p, struct dr_err *err);
+/* Ends that thread. It releases no operation. */
 void dr_member_stop(struct pool *p);
 /* Whether the lease that the daemon had in `term` still holds. Always true for a data folder. */
 bool dr_member_may_work(struct pool *p, uint32_t term);
-/* For the cleaner. After a failover, the leader brings back what the state has lost. */
+/* For the cleaner. After a failover, the leader brings back what the state has lost. It pauses
+ * operations that their manifests show as halted, and adopts the bucket's archives. A failure is
+ * only logged. */
 void dr_member_recover(struct pool *p);
-/* Before a worker's first step of an operation. DR_STOPPED if that has paused the operation. */
+/* Before a worker's first step of an operation, compares the state with the archive's generation.
+ * DR_STOPPED if the operation is paused, as that may have done. Otherwise sets w->marked_op. */
 DR_MUST enum dr_code dr_worker_check_generation(struct worker *w, const struct dr_lease *l,
                                                 struct dr_err *err);
 
-/* As dr_queue_lease for one step. Claims an operation if none of the daemon's own has one. */
+/* As dr_queue_lease for one step. Claims an operation if none of the daemon's own has one. One that
+ * this process cannot run is released again, with the reason. */
 DR_MUST enum dr_code dr_claims_lease(struct pool *p, const struct dr_lease_rules *rules,
                                      bool was_busy, struct dr_lease *lease, uint32_t *count_out,
                                      struct dr_err *err);
-/* For the keeper: acts on the last heartbeat, and releases what is not being worked on. */
+/* For the keeper: acts on the last heartbeat, and releases what is not being worked on. May
+ * maintain the queue, and claim and admit further operations. */
 void dr_claims_maintain(struct pool *p);
 /* Claims operations that have ended and wait for their clean-up or manifest. */
 void dr_claims_take_cleanup_tasks(struct pool *p);
 /* Whether one of the daemon's operations may have to make way for another. */
 bool dr_claims_have_rivals(struct pool *p);
-/* Releases those of the listed operations that have ended, or those that have not. */
+/* Releases those of the listed operations that have ended, or those that have not. One with a
+ * leased step stays. The others also leave the control. */
 void dr_claims_release(struct pool *p, const struct op_summary *op, unsigned count, bool has_ended);
 /* Fails with the reason if this process lacks something that the operation needs. */
 DR_MUST enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err);

@@ -61,6 +61,7 @@ struct dr_yield_step {
 void dr_yield_init(struct dr_yield *y, const struct dr_tuning *t);
 /* Goes on with at most so many items, since more have taken too long. */
 void dr_yield_shrink(struct dr_yield *y, uint64_t items);
-/* Call after each batch. */
+/* Call after each batch. Updates the sizes and estimates in `y`, and empties y->working at the end
+ * of a window. */
 struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t,
                                    const struct dr_batch_timing *batch);
