@@ -6,6 +6,8 @@
 
 #include "engine/queue/queue.h"
 
+/* Both record the node's history in the queue, durably. DR_CONFLICT if it has changed in too many
+ * rounds in a row. */
 DR_MUST enum dr_code dr_history_begin(struct dr_queue *q, struct dr_store *store,
                                       const struct dr_lease *l, struct dr_err *err);
 /* The last steps of a round also look at the nodes that finished earlier. */

@@ -100,7 +100,9 @@ uint64_t later_hash_key(struct later_look *look, const struct dr_archived_row *r
 struct later_table *later_open_table(const struct later_look *look,
                                      const struct dr_archived_table *own);
 /* Reads the operations of look->found that are new, or have gone on since they were read. Adds
- * their keys to `taken`, and sets taken->unknown_op. Overwrites look->other. */
+ * their keys to `taken`, and sets taken->unknown_op. Overwrites look->other. Notes them in
+ * taken->seen. May connect look->db, and empties look->kin. An archive that cannot be read is not a
+ * failure, but may set unknown_op. */
 DR_MUST enum dr_code later_read_new_ops(struct later_look *look,
                                         const struct dr_archived_table *own,
                                         struct later_table *taken, struct dr_err *err);

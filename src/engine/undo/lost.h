@@ -8,9 +8,10 @@
 /* Adds a line of a part's conflicts to dr_undo.lost, if it is about deleted items. Parts must come
  * in the order of their rollback. Pure. */
 void dr_lost_add(json_t *lost, const struct dr_op *part, const json_t *line);
-/* Sets u->restore.lost from u->lost, for a part in that store. Pure. */
+/* Replaces u->restore.lost by the keys in u->lost, for a part in that store. Pure. */
 void dr_lost_aim(struct dr_undo *u, const char *store_url);
-/* Sets both from the lists of the parts that were rolled back before this one. Blocks. */
+/* Sets both from the lists of the parts that were rolled back before this one. Blocks. Does nothing
+ * unless the operation is a part. u->lost must be NULL. */
 DR_MUST enum dr_code dr_lost_find(struct dr_queue *q, struct dr_undo *u, struct dr_err *err);
 
 static inline bool dr_lost_has_cause(const json_t *line, enum dr_reject_cause cause)

@@ -6,7 +6,8 @@
 
 /* After the purged shard has moved or was replaced, or its table was gathered, sets *out to
  * {"url": URL, "options": `fit` with the table's name there}. Otherwise, and if the operator's
- * `url` or `fit` (both may be NULL) name another place, *out is NULL. */
+ * `url` or `fit` (both may be NULL) name another place, *out is NULL. May connect to that URL, to
+ * read its schema. */
 DR_MUST enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op,
                                           const char *url, const json_t *fit, json_t **out,
                                           struct dr_err *err);

@@ -209,6 +209,8 @@ static enum dr_code blank(int fd, const char *path, off_t offset, char *line, si
                : dr_fail_errno(err, errno, "write", path);
 }
 
+/* Empties the whole file if it has a line of another round. Otherwise, if a repeat is possible,
+ * blanks this step's lines from `position` on. */
 static enum dr_code drop_lines(const struct dr_undo *u, FILE *file, const char *path,
                                uint64_t position, struct dr_err *err)
 {

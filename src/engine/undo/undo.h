@@ -50,6 +50,7 @@ struct dr_undo {
 };
 /* For writing, without options. Borrows `data_dir`. */
 void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l);
+/* Also frees u->later and the restore's `mentions` and `lost`, and wipes the key. */
 void dr_undo_fini(struct dr_undo *u);
 
 /* Why this item of the step must not be written, or NULL: it is an orphan, or a later operation has
@@ -61,9 +62,11 @@ bool dr_undo_withholds(const struct dr_undo *u, uint64_t frame); /* any item of 
 bool dr_undo_is_withheld(const struct dr_reject *reject);        /* a copy of such a result */
 
 /* `position` numbers the step's batches within the round, from 0. A step first calls resume with
- * the position at which it goes on. That drops what earlier rounds listed, and what this step
- * listed from there on, so that a repeated batch lists nothing twice. */
+ * the position at which it goes on. That drops from the saved list what any step listed in other
+ * rounds, and what this step listed from there on, so that a repeated batch lists nothing twice.
+ * Does nothing unless the mode is to write. */
 DR_MUST enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err *err);
+/* Adds a line to u->lines, for dr_undo_save. If it cannot be made, that call fails. */
 void dr_undo_list(struct dr_undo *u, uint64_t position, const char *table,
                   const struct dr_reject *reject);
 /* The same with further members for the line, which are borrowed. */
@@ -79,7 +82,8 @@ void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table
 /* One line for `items` items with the same cause, without their keys. */
 void dr_undo_list_many(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
                        const struct dr_reject *reject);
-/* Call before the batch counts as done. Durable; does nothing without lines. */
+/* Call before the batch counts as done. Appends u->lines to the file or the shared state, durably;
+ * a dry run gives them to u->show instead. Empties u->lines, also after a failure. */
 DR_MUST enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err);
 /* Forgets the lines of a batch that has failed. */
 void dr_undo_discard(struct dr_undo *u);
