@@ -106,7 +106,8 @@ static enum dr_code await_health(struct preview *p, const char *node, struct dr_
     return dr_fail(err, DR_BUSY, "the dry run has waited a minute for %s: %s", node, health.reason);
 }
 
-/* One step with archived items is enough to compare a collection. */
+/* One step with archived items is enough to compare a collection. Adds the lease's collection to
+ * p->compared if the step has any. */
 static bool is_compared(struct preview *p, const struct dr_lease *l)
 {
     DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
@@ -264,7 +265,8 @@ static void fini(struct preview *p)
     json_decref(p->lost);
 }
 
-/* A dry run has stored neither the parent's new URL nor its options. */
+/* Gives the child the parent's new URL, and merges the parent's options into *fit. A dry run has
+ * stored neither. */
 static void take_options(const struct dr_rollback *parent, struct dr_rollback *child, json_t **fit)
 {
     if (parent->has_new_url) {

@@ -45,7 +45,8 @@ void dr_rollback_fini(struct dr_rollback *r);
 
 /* Stores options and URLs, and asks for the rollback or for its next round. Durable. Before that it
  * brings the state up to date with the archives, which stays so even if it then fails. DR_REFUSED
- * as for dr_queue_rollback, for options on an erasure, and while records of erasures are lost. */
+ * as for dr_queue_rollback, for options on an erasure, and while records of erasures are lost. Also
+ * for a stop of what is rolled back already. Afterwards it writes the archive's generation. */
 DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by,
                                      const char *reason, struct dr_err *err);
 
