@@ -14,9 +14,11 @@ enum {
     DR_POLICY_RUNS_LISTED_MAX = 100000,
 };
 
-/* {"file": {"path", "error"}, "policies": [...]}, by name. Release *out with json_decref. */
+/* {"file": {"path", "error"}, "policies": [...]}, by name. Release *out with json_decref. Like all
+ * that read policies or runs here, except dr_policy_events, it first does what dr_policy_settle
+ * does (runner.h). So it may suspend policies, and start or stop their operations. */
 DR_MUST enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err);
-/* One of them. */
+/* One of them, with the same effects. DR_NOT_FOUND for an unknown or removed name. */
 DR_MUST enum dr_code dr_policy_show(struct dr_queue *q, const char *name, json_t **out,
                                     struct dr_err *err);
 /* Always DR_NOT_FOUND. */
@@ -40,7 +42,7 @@ struct dr_policy_runs_query {
     int64_t before;   /* only lower ids; 0: from the newest */
     uint32_t limit;   /* 1 to DR_POLICY_RUNS_LISTED_MAX */
 };
-/* {"runs": [...]}, newest first. */
+/* {"runs": [...]}, newest first. Settles first, like dr_policy_list. */
 DR_MUST enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_query *query,
                                     json_t **out, struct dr_err *err);
 
@@ -60,11 +62,14 @@ struct dr_policy_order {
 };
 /* Durable, and in the audit. *out (may be NULL) is the policy as dr_policy_list shows it now.
  * DR_NOT_FOUND for an unknown name, DR_REFUSED if its state does not allow this, and DR_CONFLICT if
- * another approval has replaced the one that was shown. */
+ * another approval has replaced the one that was shown. Settles first, like dr_policy_list, even if
+ * it then fails. Except for a run, it writes the archive's generation. An approval accepts the job,
+ * and queues a waiting run again with its child tables accepted. */
 DR_MUST enum dr_code dr_policy_steer(struct dr_queue *q, const struct dr_policy_order *order,
                                      json_t **out, struct dr_err *err);
 
-/* Appends the drover_policy_* metrics as Prometheus text; nothing if the queue cannot be read. */
+/* Appends the drover_policy_* metrics as Prometheus text; nothing if the queue cannot be read.
+ * Settles first, like dr_policy_list. */
 void dr_policy_metrics(struct dr_queue *q, struct dr_str *out);
 
 /* What a notification tells: an array of {"id", "event", "text", "run"} for each run that waits for

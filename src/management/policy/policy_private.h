@@ -36,7 +36,8 @@ static inline bool policy_is_suspended(const struct dr_policy_row *row)
 extern const char *const dr_policy_own_keys[];
 /* An empty set. */
 struct dr_policy_set *dr_policy_set_create(void);
-/* Adds a policy from its row, whose texts it borrows. Add rows in the order of their names. */
+/* Adds a policy from its row, whose texts it borrows. Add rows in the order of their names. After a
+ * failure the set may have an incomplete policy. */
 DR_MUST enum dr_code dr_policy_set_add_row(struct dr_policy_set *set,
                                            const struct dr_policy_row *row, struct dr_err *err);
 /* The absolute form of a file's path; the path itself if its folder is missing. */
@@ -103,12 +104,14 @@ struct policy_verdict {
     struct policy_count count;
     int64_t pause_at; /* items; for a plan that has not counted them, or 0 */
 };
-/* Decides whether the plan `p` of the policy may run. That of an unapproved selection is replaced
- * by one within the approved selection. Blocks for the store, and writes nothing. */
+/* Decides whether the plan `p` of the policy may run, and fills the found part of `v`. The plan of
+ * an unapproved selection is replaced by one within the approved selection, if the edit adds no
+ * items. May plan variants of the job (dr_job_plan), which blocks. Changes no policy or run. */
 DR_MUST enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy *policy,
                                      const struct dr_policy_row *row, struct dr_prepared *p,
                                      struct policy_verdict *v, struct dr_err *err);
-/* What the plan's job would select with `value`, which it takes, under `key`. */
+/* What the plan's job would select with `value`, which it takes, under `key`. Plans a dry run for
+ * that. After any failure, `due` is -1. */
 struct policy_count dr_policy_count_with(const struct policy_verdict *v,
                                          const struct dr_prepared *p, const char *key,
                                          json_t *value);
@@ -146,6 +149,8 @@ struct policy_restored {
     char restored_at[DR_ERR_BYTES];
     struct dr_policy_versions versions;
 };
+/* First calls dr_registry_compare_generation, which writes to the queue if the state was restored.
+ * Suspends no policy. */
 DR_MUST enum dr_code dr_policy_find_restored(struct dr_queue *q, struct policy_restored *out,
                                              struct dr_err *err);
 /* Suspends all policies if there is a reason, and takes the state as it is from now on. */
@@ -156,7 +161,8 @@ DR_MUST enum dr_code dr_policy_check_restored(struct dr_queue *q, struct dr_err 
 
 /* ---- record.c ---- */
 
-/* Changes the policy `name`, or if that is NULL the one of the run. *run_id gets a new run's id. */
+/* Changes the policy `name`, or if that is NULL the one of the run. *run_id gets a new run's id.
+ * `change` runs inside the queue's transaction. Runs beyond DR_POLICY_RUNS_KEPT may be removed. */
 DR_MUST enum dr_code dr_policy_change(struct dr_queue *q, const char *name, int64_t *run_id,
                                       enum dr_code (*change)(void *arg, struct dr_policy_change *c,
                                                              struct dr_err *err),
@@ -165,13 +171,16 @@ DR_MUST enum dr_code dr_policy_change(struct dr_queue *q, const char *name, int6
 void dr_policy_end_run(struct dr_policy_change *c, enum dr_run_status status, const char *reason);
 /* Fills c->new_run as queued. It supersedes a run that waits for an approval. */
 void dr_policy_queue_run(struct dr_policy_change *c, dr_wall_ms due_at, const char *by);
-/* dr_policy_settle, which also returns the runs that have not ended. */
+/* dr_policy_settle without the check for a restored state. Also returns the runs that have not
+ * ended. */
 DR_MUST enum dr_code dr_policy_settle_open(struct dr_queue *q, struct dr_arena *a,
                                            struct dr_policy_run_list *out, struct dr_err *err);
-/* Stops a blocked operation if all its failures can pass by themselves, and then sets *is_ended. */
+/* Stops a blocked operation if all its failures can pass by themselves, and then sets *is_ended.
+ * Empties its quarantine too. */
 DR_MUST enum dr_code dr_policy_end_outage(struct dr_queue *q, int64_t op_id, bool *is_ended,
                                           struct dr_err *err);
-/* Stops the operation that a try has stored but not tied to its run, if there is one. */
+/* Stops the operation that a try has stored but not tied to its run, if there is one. Ignores a
+ * failure. */
 void dr_policy_discard_try(struct dr_queue *q, int64_t run_id, int64_t lineage, int64_t tries);
 void dr_policy_try_key(int64_t run_id, int64_t lineage, int64_t tries, char key_out[DR_NAME_BYTES]);
 
@@ -191,15 +200,21 @@ struct policy_attempt {
 struct policy_attempt *dr_policy_attempt_create(const struct dr_policy *p, const char *holder);
 void dr_policy_attempt_destroy(struct policy_attempt *t);
 /* Takes or adds the policy's run in the queue, and fills the attempt's last fields. Stops the
- * operation that the try before may have left. */
+ * operation that the try before may have left. Advances the policy's due_upto. A new run supersedes
+ * one that waits for an approval. */
 DR_MUST enum dr_code dr_policy_attempt_claim(struct dr_queue *q, struct policy_attempt *t,
                                              struct dr_err *err);
-/* Plans, and records the outcome. Blocks for the survey. Fails only if the record does. */
+/* Plans, and records the outcome in the run and the policy. A plan that may run is stored as an
+ * operation on hold, which dr_policy_settle starts. With nothing due, it supersedes unfinished
+ * operations of the same job. May suspend all policies if the state was restored. Blocks for the
+ * survey. Fails only if the record does. */
 DR_MUST enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
                                            const struct policy_attempt *t, struct dr_err *err);
 /* Records that the planner is alive, if the run still belongs to this try. */
 DR_MUST enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_attempt *t,
                                              struct dr_err *err);
+/* Ends the run as failed, if it still belongs to this try. If the shared state was only lost for a
+ * moment, the run is queued again instead, or superseded if its policy is halted. */
 DR_MUST enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_attempt *t,
                                             enum dr_error_source error_source,
                                             const struct dr_err *why, struct dr_err *err);
@@ -230,9 +245,12 @@ struct policy_watch {
     bool has_looked, is_missing;
     struct dr_err wrong; /* why the file is not the set */
 };
-/* Reads the file when it has changed and has been the same for two looks. True if it did. */
+/* Reads the file when it has changed and has been the same for two looks. True if it did. Also when
+ * the rules have changed. A good file replaces and frees w->set. A wrong one leaves that, and sets
+ * w->wrong. */
 bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_config *c);
-/* Brings the queue up to date. Without a good file, takes the policies that the queue has. */
+/* Calls dr_policy_sync. Without a good file, records the error instead, and fills an absent w->set
+ * with the policies that the queue has. */
 DR_MUST enum dr_code dr_policy_watch_publish(struct policy_watch *w,
                                              const struct dr_policy_runner_config *c,
                                              struct dr_err *err);

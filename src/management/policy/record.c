@@ -186,6 +186,8 @@ static enum dr_code steer_operation(struct dr_queue *q, const struct dr_policy_r
     return rc == DR_REFUSED ? DR_OK : rc; /* it has ended since */
 }
 
+/* Updates `run` from its operation, which it reads into `op`. Stores a new status or end. Otherwise
+ * it may start or stop the operation (steer_operation). */
 static enum dr_code settle_run(struct dr_queue *q, struct dr_policy_run *run, struct dr_op *op,
                                struct dr_arena *a, struct dr_err *err)
 {

@@ -10,7 +10,7 @@ struct gap {
 };
 
 /* The due times of the policy `text` after `since` that a run at `upto` is too late for: the next
- * one has come, or a day has passed. */
+ * one has come, or a day has passed. May add that policy to `set`. */
 static struct gap find_gap(const struct policy_period *period, struct dr_policy_set *set,
                            const char *text, dr_wall_ms since, dr_wall_ms upto)
 {

@@ -252,7 +252,7 @@ static void update_slot(struct dr_policy_runner *r, const struct dr_policy_row *
 
 /* If the queue has changed, reads r->open and the slots again. That also writes: it suspends all
  * policies if the state was restored, and copies the results of operations into their runs. After a
- * failure, the next call starts over. */
+ * failure, the next call starts over. Settling may start or stop operations. */
 static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
 {
     struct dr_queue *q = r->config.queue;

@@ -18,10 +18,12 @@ struct dr_policy_sight {
     bool is_looking;     /* nothing will run, so a new policy may still be edited freely */
 };
 /* Records the file's policies in the queue, and suspends all policies if the state was restored.
- * Blocks. */
+ * Blocks. Policies that have left the file are marked as removed, and their runs without an
+ * operation end. A waiting run whose edit was taken back is queued again. Records the file's path,
+ * and clears its error. */
 DR_MUST enum dr_code dr_policy_sync(struct dr_queue *q, const struct dr_policy_set *set,
                                     const struct dr_policy_sight *sight, struct dr_err *err);
-/* Whether the queue has recorded this file before. */
+/* Whether the queue has recorded this file before. May allocate in set->arena. */
 DR_MUST enum dr_code dr_policy_is_recorded(struct dr_queue *q, const struct dr_policy_set *set,
                                            bool *is_out, struct dr_err *err);
 /* The `new_upto` of a daemon: the present minute is still due. */
@@ -32,15 +34,19 @@ dr_wall_ms dr_policy_new_upto(const struct dr_policy_set *set, dr_wall_ms now);
  * NULL. */
 DR_MUST enum dr_code dr_policy_note_wrong_file(struct dr_queue *q, const char *path,
                                                const char *why, struct dr_err *err);
-/* Copies the progress and the results of operations into the records of their runs. */
+/* Copies the progress and the results of operations into the records of their runs. First suspends
+ * all policies if the state was restored. Starts the operations that are tied to a run but still on
+ * hold, and stops those of suspended policies. */
 DR_MUST enum dr_code dr_policy_settle(struct dr_queue *q, struct dr_err *err);
 /* Sets *why_out (dr_free) to why the policy's next run would wait for an approval with this plan,
- * or to NULL. May ask the store, and replace the plan by the one that would run. Writes nothing. */
+ * or to NULL. May plan variants of the job (dr_job_plan), and replace the plan by the one that
+ * would run. Changes no policy or run. */
 DR_MUST enum dr_code dr_policy_predict(struct dr_queue *q, const struct dr_job_rules *rules,
                                        const struct dr_context *context, const struct dr_policy *p,
                                        struct dr_prepared *plan, char **why_out,
                                        struct dr_err *err);
-/* dr_job_prepare for a policy. It may find no collection yet, or no item that has its field. */
+/* dr_job_prepare for a policy. It may find no collection yet, or no item that has its field. After
+ * a failure it plans further dry runs, sets out->refusals, and appends them to the message. */
 DR_MUST enum dr_code dr_policy_prepare(const struct dr_job_rules *rules,
                                        const struct dr_context *context, json_t *job,
                                        bool is_dry_run, struct dr_prepared *out,
@@ -68,7 +74,8 @@ struct dr_policy_runner_config {
 struct dr_policy_runner;
 DR_MUST enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
                                             struct dr_policy_runner **out, struct dr_err *err);
-/* Accepts NULL. A plan that does not end within a moment is abandoned, and made again later. */
+/* Accepts NULL. A plan that does not end within a moment is abandoned, and made again later. That
+ * sets dr_policy_has_stragglers, and `r` is then not freed. */
 void dr_policy_runner_stop(struct dr_policy_runner *r);
 /* Whether the thread of an abandoned plan still uses the queue and the configuration. The process
  * must then end without releasing them. */

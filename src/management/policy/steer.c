@@ -15,7 +15,7 @@ static void set_halt(struct dr_policy_change *c, const char *halt, const char *b
     c->is_changed = true;
 }
 
-/* A run that is under way is the one that was asked for. */
+/* Queues a run. One that is under way is the one that was asked for. */
 static enum dr_code ask_for_run(const struct dr_policy_order *o, struct dr_policy_change *c,
                                 struct dr_err *err)
 {
@@ -43,7 +43,8 @@ static enum dr_code ask_for_run(const struct dr_policy_order *o, struct dr_polic
     return DR_OK;
 }
 
-/* An approved run is planned again, and may have grown by half. */
+/* Approves or rejects what waits. An approval accepts the job. A waiting run is planned again, with
+ * its child tables accepted, and may have grown by half. */
 static enum dr_code decide(const struct dr_policy_order *o, struct dr_policy_change *c,
                            const char *reason, struct dr_err *err)
 {

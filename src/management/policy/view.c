@@ -315,7 +315,7 @@ static json_t *behind_json(const struct dr_policy *p, const struct dr_policy_run
     return due > done ? json_sprintf(text, span, due, done) : json_null();
 }
 
-/* Judges the last three counted runs of the present job. */
+/* Sets "falling_behind" in `shown`, from the last three counted runs of the present job. */
 static enum dr_code add_behind(struct dr_queue *q, struct dr_policy_set *set,
                                const struct dr_policy_row *row, const struct dr_policy_run *last,
                                json_t *shown, struct dr_err *err)
@@ -339,7 +339,8 @@ static enum dr_code add_behind(struct dr_queue *q, struct dr_policy_set *set,
     return dr_json_set(shown, "falling_behind", behind, err);
 }
 
-/* Of one policy, or with a NULL name of all. */
+/* Of one policy, or with a NULL name of all. First does what dr_policy_settle does, and adds the
+ * policies to `set`. */
 static enum dr_code list_policies(struct dr_queue *q, const char *name, struct dr_policy_set *set,
                                   json_t **list, struct dr_err *err)
 {

@@ -53,7 +53,7 @@ bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_
     return true;
 }
 
-/* Those that the same file had when it was last good. */
+/* Sets w->set to the policies that the same file had when it was last good, if there are any. */
 static enum dr_code recall(struct policy_watch *w, struct dr_queue *q, bool *has_any_out,
                            struct dr_err *err)
 {
