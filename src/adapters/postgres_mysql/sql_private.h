@@ -193,12 +193,13 @@ void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struc
 /* ---- zone.c: the time zone and the moment of an expression ---- */
 /* Whether the statement would show the column in local time without an offset. */
 bool sql_store_is_shifted(const struct dr_sql_script *q, const struct sql_store_column *c);
-/* Adds a column to the result, as a session in UTC would read it. */
+/* Adds a column to the result, as a session in UTC would read it. Sets q->returns_columns. */
 void sql_store_add_read(struct dr_sql_script *q, const struct sql_store_column *c);
 void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_store_column *c,
                                    const char *sign, const struct dr_value *v);
-/* Fixes the walk's expression at the server's present time. The texts of *moment_out live in the
- * survey's arena, and the caller releases its `warnings`. */
+/* Fixes the walk's expression at the server's present time: replaces `where` and `zone` in w->spec,
+ * and clears `must_not_sort` and `last_row`. The texts of *moment_out live in the survey's arena,
+ * and the caller releases its `warnings`. */
 enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
                                   const struct dr_survey *survey,
                                   struct dr_stored_moment *moment_out, struct dr_err *err);
@@ -207,9 +208,12 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
 /* "schema.table" in two parts; schema into the arena. */
 enum dr_code sql_store_split_name(const char *collection, struct dr_arena *a, const char **schema,
                                   const char **table, struct dr_err *err);
-/* Borrowed until the next call. DR_NOT_FOUND when there is no such table. */
+/* The cached description, which is read from the server if it is missing or old. That may free
+ * another one, so each is borrowed until the next call. DR_NOT_FOUND when there is no such
+ * table. */
 enum dr_code sql_store_table_get(struct sql_store *s, const char *collection,
                                  struct sql_store_table **out, struct dr_err *err);
+/* These two free cached descriptions, to which a walk may still point. */
 void sql_store_table_forget(struct sql_store *s, const char *collection);
 void sql_store_forget_tables(struct sql_store *s);
 void sql_store_table_destroy(struct sql_store_table *t);
@@ -226,7 +230,8 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
                                                uint64_t epoch);
 
 /* ---- legal.c ---- */
-/* Refuses the walk, or has its transactions watched if they could reach held rows. */
+/* Refuses the walk, or has its transactions watched if they could reach held rows. Outside a
+ * transaction, that replaces the connection's earlier watch. */
 enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_walk *w,
                                    bool is_mask, struct dr_err *err);
 extern const struct dr_legal_ops sql_store_legal_ops;
@@ -260,6 +265,9 @@ struct sql_store_walk {
     bool allows_misfits;    /* as its range */
     bool may_cascade;       /* a key that changes other rows cannot be checked */
 };
+/* Plans a walk over the range. Calls sql_store_table_get and sql_store_guard_legal, so it may free
+ * cached descriptions and replace the connection's watch. DR_NOT_FOUND for a missing table or
+ * index. */
 enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, struct dr_arena *a,
                                  struct sql_store_walk *out, struct dr_err *err);
 /* The same, but loads the table again if its cached description is not of the range's epoch. */
@@ -294,8 +302,12 @@ void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_
 void sql_store_add_count(const struct sql_store *s, struct dr_sql_script *q,
                          const struct sql_store_walk *w, const struct sql_store_index *x,
                          bool is_unreferenced);
+/* As dr_store_count. It plans a walk, with the effects of sql_store_walk_plan. */
 enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out,
                              struct dr_err *err);
+/* As dr_store_scan. It plans a walk as sql_store_walk_plan_current does, may replace the store's
+ * `keys` and `ahead`, and updates the table's `was_walked` and `row_bytes`. DR_REFUSED at the end
+ * of a walk if row security has changed since the plan. */
 enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
                             const struct dr_cursor *from, struct dr_batch *batch,
                             struct dr_err *err);
@@ -330,13 +342,15 @@ static inline const struct sql_store_column *sql_store_ref(const struct sql_stor
 }
 
 /* ---- references.c ---- */
-/* Sets what `c` says about children, and keeps only the heirs that hold selected rows. */
+/* Sets c->keeps_parents, and `is_idle` in c->obstacles for the heirs that hold no selected rows. */
 enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_store_walk *w,
                                         struct dr_collection *c, struct dr_err *err);
+/* Sets w->checks_references, w->is_tree and w->may_cascade. */
 void sql_store_plan_references(struct sql_store_walk *w);
 void sql_store_add_unreferenced(struct dr_sql_script *q, const struct sql_store_walk *w,
                                 bool *is_first);
-/* How many selected rows other tables refer to. Texts go into `a`. */
+/* How many selected rows other tables refer to. Texts go into `a`. A count that times out is only a
+ * warning. Then, or if the selection was not counted, it may set c->referenced by a probe. */
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
                                          struct dr_collection *c, struct dr_arena *a,
                                          struct dr_sql_references *out,
@@ -387,12 +401,16 @@ struct sql_store_change {
     const uint64_t *pick; /* its items */
     uint64_t pick_count;
 };
+/* Zeroes the tally, plans c->walk with sql_store_walk_plan_current, and decodes the batch's keys.
+ * Release `c` also after a failure. */
 enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const struct dr_range *r,
                                    const struct dr_batch *batch, struct dr_tally *tally,
                                    struct dr_err *err);
-/* The part of that which needs c->batch and c->table. */
+/* The part of that which needs c->batch and c->table. Sets c->key and c->has_values, and calls
+ * sql_store_change_sort. */
 enum dr_code sql_store_decode_keys(struct sql_store_change *c, struct dr_err *err);
-/* Enough of that for sql_store_find_item, `sorted` and `is_double`; `c` may be zero. */
+/* Sets c->batch, `sorted`, `is_double` and the index of sql_store_find_item, and makes each item's
+ * state ABSENT. `c` may be zero. */
 void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b);
 void sql_store_change_fini(struct sql_store_change *c);
 #define dr_auto_change sql_store_change_fini
@@ -404,31 +422,41 @@ bool sql_store_find_item(const struct sql_store_change *c, const void *key, size
 uint64_t sql_store_pick(const struct sql_store_change *c, enum sql_store_state state,
                         const uint64_t *pick, uint64_t count, uint64_t *left);
 enum sql_store_look { SQL_STORE_LOOK, SQL_STORE_LOOK_LOCK };
-/* Finds the state of the items listed in `pick`. */
+/* Sets c->state of the items listed in `pick`, and overwrites c->unexpected_rows.
+ * SQL_STORE_LOOK_LOCK locks their rows until the transaction ends, unless the table skips locks. A
+ * row that must stay for a reference or a subquery then counts as CHANGED. */
 enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                enum sql_store_look look, struct dr_err *err);
+/* As dr_store_probe: fills the tally, and sets the items' has_stayed. Items with values go to
+ * sql_store_probe_rows. For others, a failure drops the table's cached description. */
 enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err);
 /* The columns that sql_store_take_look expects. */
 void sql_store_add_looked_columns(struct sql_store_change *c, struct dr_sql_script *q);
 void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q);
+/* A dr_sqldb_row_fn for a struct sql_store_change. Sets the state of the row's item to SAME or
+ * CHANGED, or counts a row without an item in unexpected_rows. */
 enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32_t count,
                                  struct dr_err *err);
 uint64_t sql_store_keys_each(const struct sql_store_change *c); /* of one statement */
 
 /* ---- locks.c ---- */
-/* Sets t->may_lock and t->skips_locks. */
+/* Sets t->may_lock and t->skips_locks. Asks the server only once for each description. */
 enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *t,
                                    struct dr_err *err);
 const char *sql_store_lock_obstacle(const struct sql_store_table *t); /* NULL: there is none */
 /* A transaction that deletes what SQL_STORE_LOOK_LOCK has seen calls this before its first query.
- */
+ * If the table skips locks, the transaction becomes REPEATABLE READ, locks the table against DDL,
+ * gets a short lock timeout, and may get immediate constraints. DR_DENIED if the login can neither
+ * lock the rows nor do without. */
 enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr_err *err);
 const char *sql_store_lock_words(const struct sql_store_change *c);
 
 /* ---- erase.c, take.c, keyless.c ---- */
-/* As dr_store_take. take->count stays 0 if the caller must scan. A failure drops the table's cached
- * description. */
+/* As dr_store_take: fills take->batch, and commits the change after take->before_commit. An update
+ * leaves only the rows that it has changed in the batch, with their old and new values. take->count
+ * stays 0 if the caller must scan. Updates the store's takes_skipped and the table's was_walked. A
+ * failure drops the table's cached description. */
 enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
                             struct dr_err *err);
 /* Runs `t` on c->table, with `c` as its argument and the epoch as its check. Sets c->is_abandoned,
@@ -445,59 +473,82 @@ bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
 bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
 /* With a lock_wait_ms, a DELETE that fails with DR_BUSY rather than wait for a row. */
 void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q);
-/* Deletes or masks those of the picked items that are locked and unchanged, without a commit. Sets
- * c->has_yielded if a DELETE fails only because it gave way. */
+/* Deletes, masks or updates those of the picked items that are locked and unchanged, without a
+ * commit. Sets c->has_yielded if a DELETE fails only because it gave way. DR_CONFLICT if it hits
+ * another number of rows. For a mask or an update see sql_store_mask_same: a mask sets has_stayed,
+ * and an update empties and refills the batch. */
 enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                    struct dr_err *err);
-/* As dr_store_erase; it may commit more than once. A failure clears the tally except for is_undone,
- * and drops the table's cached description. */
+/* As dr_store_erase; it may commit more than once, and sleeps before it retries locked rows. Sets
+ * the items' has_stayed and the store's last_table. A failure clears the tally except for
+ * is_undone, and drops the table's cached description. */
 enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err);
-/* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */
+/* Deletes, masks or updates what it can of the batch in the caller's transaction, and sets
+ * has_stayed. An update empties and refills r->updated. */
 enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr_range *r,
                                             const struct dr_batch *batch, struct dr_err *err);
-/* The scan of a table without a key. The walk's rows must have been described. */
+/* The scan of a table without a key. The walk's rows must have been described. Keeps rows for later
+ * batches in s->ahead, and may free the store's earlier lists. */
 enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *r,
                                     const struct sql_store_walk *w, const struct dr_budget *budget,
                                     const struct dr_cursor *from, struct dr_batch *batch,
                                     struct dr_err *err);
+/* Frees s->keys and s->ahead. */
 void sql_store_forget_lists(struct sql_store *s);
-enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err); /* without a commit */
+/* Deletes or masks the batch, without a commit. Adds to the tally, and sets has_stayed. On
+ * PostgreSQL it may shorten the transaction's lock timeout. */
+enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err);
+/* Runs sql_store_keyless_delete with sql_store_transact, and commits. Notes in the store's `ahead`
+ * if the whole batch is gone. */
 enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err);
+/* Adds to the tally's `same` and `absent`, and sets has_stayed. */
 enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *err);
 
 /* ---- update.c ---- */
-/* Locks the rows of the batch that are still selected. DR_BUSY if one is in use. */
+/* Locks the rows of the batch that are still selected, and sets c->state. DR_BUSY if one is in use.
+ * A single row is waited for, and on PostgreSQL the lock timeout then stays at one second. */
 enum dr_code sql_store_lock_all(struct sql_store_change *c, struct dr_err *err);
+/* Updates the items whose state is SAME, without a commit. Empties c->range->updated, which is
+ * usually c->batch itself, and refills it with the changed rows, so c->state no longer matches it.
+ * Fails as dr_sql_update_apply. */
 enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *err);
 
 /* ---- restore.c, objects.c ---- */
-/* Decodes the batch for the loader. Release `b` also after a failure. */
+/* Decodes the batch for the store's loader, which it creates if needed and makes obey the store's
+ * legal holds. Release `b` also after a failure. */
 enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
                                   const struct dr_range *range, const struct dr_batch *batch,
                                   struct dr_err *err);
+/* As dr_store_restore, in a transaction of its own. Sets the items' `reject`. Once a batch was too
+ * large for one transaction, it and later ones are committed in pieces of s->restored_bytes_max, so
+ * a failure may leave some rows restored. */
 enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
                                const struct dr_batch *batch, struct dr_tally *tally,
                                struct dr_err *err);
-/* Masks those of the picked items that are locked and unchanged. */
+/* Masks those of the picked items that are locked and unchanged, without a commit. Sets has_stayed
+ * in all other items. For an update it calls sql_store_update_same instead, which ignores `pick`
+ * and refills the batch. */
 enum dr_code sql_store_mask_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                  struct dr_err *err);
-enum dr_code sql_store_mask_keyless(struct sql_store_change *c,
-                                    struct dr_err *err); /* without a commit */
-/* The probe of items that have values. */
+/* Masks the batch, without a commit. Sets has_stayed, and adds to the tally. */
+enum dr_code sql_store_mask_keyless(struct sql_store_change *c, struct dr_err *err);
+/* The probe of items that have values: dr_sql_batch_probe in a transaction of its own, which is
+ * rolled back. */
 enum dr_code sql_store_probe_rows(struct sql_store *s, const struct dr_range *range,
                                   const struct dr_batch *batch, struct dr_tally *tally,
                                   struct dr_err *err);
 /* Sets the schema of a batch that was read with values. */
 enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_table *t,
                                   struct dr_batch *batch, struct dr_err *err);
+/* Rejects the pending rows of `b` that point to a large object which has been removed since. */
 enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_batch *b,
                                            struct dr_err *err);
 
 /* ---- count.c: what the guards ask. The walk must have no bound but the job's own. ---- */
-/* Sets the numbers of rows. `x` is an index that finds the selected ones, or NULL. Unless they are
- * found by reading the whole table, its total is only estimated. DR_BUSY or DR_UNREACHABLE after a
- * timeout. */
+/* Sets the numbers of rows in `c`. `x` is an index that finds the selected ones, or NULL. Unless
+ * they are found by reading the whole table, its total is only estimated. DR_BUSY or DR_UNREACHABLE
+ * after a timeout. */
 enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_store_walk *w,
                                       const struct sql_store_index *x, struct dr_collection *c,
                                       struct dr_err *err);
@@ -507,15 +558,23 @@ void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *
 enum dr_extent sql_store_probe_referenced(struct sql_store *s, const struct sql_store_walk *w);
 
 /* ---- undo_check.c, rehearse.c ---- */
+/* Changes the first rows of the range and puts them back, in a transaction that is rolled back.
+ * Triggers may run and use up numbers. The findings go into `check`. After a trial it drops the
+ * table's cached description. */
 enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err);
-/* Narrows a walk to the rows that could be put back, unless it allows misfits. */
+/* Narrows a walk to the rows that could be put back, unless it allows misfits: sets w->restorable.
+ * Asks the server once, and keeps the condition in the table's description. */
 enum dr_code sql_store_select_restorable(struct sql_store *s, struct sql_store_walk *w,
                                          struct dr_err *err);
+/* As dr_store_check_undo; it may call sql_store_rehearse. A failure drops the table's cached
+ * description. */
 enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
                                   struct dr_undo_check *check, struct dr_err *err);
 
 /* ---- survey.c, survey_spec.c, explain.c, create.c ---- */
+/* These two fill the survey. They read tables into the store's cache, and may add to its
+ * `blind`. */
 enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_filter *filter,
                               struct dr_survey *survey, struct dr_err *err);
 enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
@@ -568,6 +627,8 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
 /* Sets *out to dr_collection.drop_refusal, or to NULL. */
 enum dr_code sql_store_find_drop_refusal(struct sql_store *s, const struct sql_store_table *t,
                                          struct dr_arena *a, const char **out, struct dr_err *err);
+/* Runs the list of commands, each of which commits by itself, so a failure may leave some done.
+ * Frees all cached descriptions. DR_REFUSED if a table for DR_DO_DROP_TABLE still has rows. */
 enum dr_code sql_store_command(void *impl, const char *node, const struct dr_store_command *first,
                                struct dr_err *err);
 
@@ -605,12 +666,18 @@ enum { SQL_STORE_LOCK_WAITS_MAX = 20 };
 /* Pure: may work go on? */
 void sql_store_judge(const struct sql_store_vitals *v, const struct sql_store *limits,
                      struct dr_health *out);
+/* May open connections to the replicas, which the store keeps. Adds what cannot be read to
+ * s->blind, and remembers Galera's total for the next reading. */
 enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals *out,
                                    struct dr_err *err);
+/* As dr_store_health, with the effects of sql_store_read_vitals and sql_store_read_clients. */
 enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *out,
                               struct dr_err *err);
+/* Sets *waiters_out, if it is not NULL. Once the server has not shown that number, the store's
+ * `blind` says so, and later calls leave *waiters_out alone. */
 enum dr_code sql_store_ping(void *impl, uint64_t *waiters_out, struct dr_err *err);
-/* Sets has_clients in a good reading, which may then expire sooner. */
+/* Sets has_clients in a good reading, which may then expire sooner. Updates s->clients, or adds to
+ * s->blind. */
 enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, struct dr_err *err);
 void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings);
 
@@ -625,7 +692,7 @@ const struct sql_store_index *sql_store_find_time_index(const struct sql_store_t
  * batch would search every selected chunk. */
 bool sql_store_needs_time_index(const struct sql_store_walk *w, const struct sql_store_index *x);
 /* Orders a walk without a key by the time alone, where an index and the expression allow it.
- * Returns whether it has. */
+ * Returns whether it has. That replaces w->index, w->ref and w->ref_count. */
 bool sql_store_follow_time(const struct sql_store *s, struct sql_store_walk *w,
                            const struct dr_range *r);
 /* The times of the next selected rows of such a walk, and the number of selected rows that have

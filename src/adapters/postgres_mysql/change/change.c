@@ -265,8 +265,9 @@ static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pic
     return DR_OK;
 }
 
-/* Locked rows can get no new children. This must be a statement of its own, so that it sees every
- * write that was committed before the lock. */
+/* Makes the SAME items whose rows fail the condition CHANGED. Overwrites `locked`. Locked rows can
+ * get no new children. This must be a statement of its own, so that it sees every write that was
+ * committed before the lock. */
 static enum dr_code spare_unless(struct sql_store_change *c, enum condition condition,
                                  const uint64_t *pick, uint64_t count, uint64_t *locked,
                                  struct dr_err *err)

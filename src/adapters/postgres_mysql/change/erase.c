@@ -341,7 +341,8 @@ static enum dr_code lock_picked(void *arg, struct dr_err *err)
 }
 
 /* Deletes or masks the locked rows that are unchanged. Unless they are a span, it sets has_stayed,
- * and lets the caller's hook know that the commit may be partial. */
+ * and lets the caller's hook know that the commit may be partial. A span may abandon the
+ * transaction. */
 static enum dr_code change_picked(void *arg, struct dr_err *err)
 {
     struct sql_store_change *c = arg;
@@ -514,7 +515,8 @@ static enum dr_code erase_all_or_nothing(struct sql_store_change *c, struct dr_e
     return DR_OK;
 }
 
-/* Deletes or masks the batch in the caller's transaction, and sets has_stayed. */
+/* Deletes, masks or updates the batch in the caller's transaction, and sets has_stayed. An update
+ * then empties and refills the batch. */
 static enum dr_code rehearse_keys(struct sql_store_change *c, struct dr_err *err)
 {
     const uint64_t count = c->batch->count;

@@ -129,7 +129,7 @@ static struct dr_value ctid_of(const struct dr_item *position)
                              .len = position->value_len - skipped};
 }
 
-/* `position` is where the row was seen, or NULL. */
+/* Deletes at most one row with these values. `position` is where the row was seen, or NULL. */
 static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value *row,
                                const struct dr_item *position, uint64_t *affected_out,
                                struct dr_err *err)
@@ -260,8 +260,9 @@ static enum dr_code match_deleted(void *arg, const struct dr_value *value, uint3
     return DR_OK;
 }
 
-/* Another row may have taken a position since it was read. So the statement stands only if it
- * has deleted exactly the rows of the batch. It gives up on a row that is in use. */
+/* Another row may have taken a position since it was read. So the statement stands only if it has
+ * deleted exactly the rows of the batch. It gives up on a row that is in use. The transaction may
+ * keep a short lock timeout. */
 static enum dr_code delete_by_positions(struct sql_store_change *c, bool *is_done_out,
                                         struct dr_err *err)
 {
@@ -424,6 +425,7 @@ static bool is_brief_scan(const struct dr_budget *budget)
     return budget->is_check || budget->is_sample;
 }
 
+/* Frees the store's lists, and reads the next rows into a new s->ahead. */
 static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk *w,
                                const struct dr_sql_times *window, const struct dr_budget *budget,
                                struct dr_err *err)
@@ -451,7 +453,8 @@ static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk 
     return q.rc;
 }
 
-/* The twins outside the batch are those after the last one in it. */
+/* Appends the number of twins outside the batch to the items' values. Those are the twins after the
+ * last one in it. */
 static enum dr_code note_twins(const struct sql_store_ahead *a, const struct sql_store_table *t,
                                struct dr_batch *batch, struct dr_err *err)
 {
@@ -537,6 +540,8 @@ static enum dr_code enter_table(struct sql_store *s, const struct sql_store_walk
     return q.rc;
 }
 
+/* Sets the window in `p`, from the cursor or else from the server. A new window frees the store's
+ * lists. */
 static enum dr_code enter_window(struct sql_store *s, const struct sql_store_walk *w,
                                  const struct dr_budget *budget, const struct dr_cursor *from,
                                  struct dr_arena *a, struct progress *p, struct dr_err *err)

@@ -90,7 +90,8 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
     return DR_OK;
 }
 
-/* The caller rolls back what is left. */
+/* Begins a transaction unless it only compares, and commits a real restore. The caller rolls back
+ * what is left. */
 static enum dr_code restore_rows(struct sql_store *s, const struct dr_range *range,
                                  const struct dr_batch *batch, struct dr_tally *tally,
                                  struct dr_err *err)
@@ -157,6 +158,7 @@ static void group_rows(struct pieces *p)
     }
 }
 
+/* The next items that fit into one transaction. Clears their rejects. */
 static struct dr_batch cut_piece(const struct pieces *p, uint64_t from)
 {
     const struct dr_batch *all = p->whole->batch;
@@ -187,6 +189,8 @@ static void reject_as_too_large(struct pieces *p, uint64_t from, uint64_t upto, 
     }
 }
 
+/* Commits each piece by itself. A piece that is too large lowers the store's restored_bytes_max, or
+ * is rejected if it cannot be split. */
 static enum dr_code restore_each_piece(struct pieces *p, struct dr_tally *sum, struct dr_err *err)
 {
     *sum = (struct dr_tally){0};
@@ -213,7 +217,8 @@ static enum dr_code restore_each_piece(struct pieces *p, struct dr_tally *sum, s
     return DR_OK;
 }
 
-/* A row's parent may be in a later piece, so the pieces are repeated while that helps. */
+/* A row's parent may be in a later piece, so the pieces are repeated while that helps. Copies the
+ * rejects to the batch's items at the end. */
 static enum dr_code restore_in_pieces(struct sql_store *s, const struct dr_range *range,
                                       const struct dr_batch *batch, struct dr_tally *tally,
                                       struct dr_err *err)

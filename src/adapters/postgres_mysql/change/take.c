@@ -386,7 +386,8 @@ static enum dr_code take_next(struct taking *x, struct dr_err *err)
 
 /* ---- the transaction ---- */
 
-/* Deletes or masks the rows that take_span has locked. DR_CONFLICT if one of them stays. */
+/* Deletes, masks or updates the rows that take_span has locked, after calling after_reading. An
+ * update empties the batch and refills it with the changed rows. DR_CONFLICT if a row stays. */
 static enum dr_code change_locked(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
@@ -408,8 +409,8 @@ static enum dr_code change_locked(struct taking *x, struct dr_err *err)
     return DR_OK;
 }
 
-/* Fills the batch with its rows, schema and cursor, and deletes or masks those rows. Abandons the
- * transaction if there are none. */
+/* Fills the batch with its rows, schema and cursor, and deletes, masks or updates those rows. An
+ * update leaves only the changed ones in the batch. Abandons the transaction if there are none. */
 static enum dr_code delete_batch(void *arg, struct dr_err *err)
 {
     struct taking *x = arg;
@@ -438,7 +439,8 @@ static enum dr_code delete_batch(void *arg, struct dr_err *err)
     return DR_OK;
 }
 
-/* Sets the take's results, and has the caller archive the batch before the commit. */
+/* Sets the take's results and the table's was_walked, and has the caller archive the batch before
+ * the commit. */
 static enum dr_code hand_over(void *arg, struct dr_err *err)
 {
     struct taking *x = arg;
@@ -450,8 +452,8 @@ static enum dr_code hand_over(void *arg, struct dr_err *err)
     return x->take->before_commit(x->take->arg, err);
 }
 
-/* Runs the transaction. If it fails before the hand-over, the next batches are scanned, and only
- * DR_UNREACHABLE and DR_NOMEM are reported. */
+/* Runs the transaction, and commits. If it fails before the hand-over, the store's takes_skipped
+ * has the next batches scanned, and only DR_UNREACHABLE and DR_NOMEM are reported. */
 static enum dr_code take_batch(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
@@ -488,7 +490,8 @@ static enum dr_code plan_and_take(struct taking *x, struct dr_err *err)
     return take_batch(x, err);
 }
 
-/* Leaves take->count at 0 if the batch must be scanned. Counts s->takes_skipped down. */
+/* Takes and commits one batch as delete_batch describes. Leaves take->count at 0 if the batch must
+ * be scanned. Counts s->takes_skipped down, or sets it after a failure. */
 static enum dr_code take_unread(struct sql_store *s, const struct dr_range *r, struct dr_take *take,
                                 struct dr_err *err)
 {
@@ -515,6 +518,7 @@ static enum dr_code lock_scanned(void *change, struct dr_err *err)
     return sql_store_lock_all(change, err);
 }
 
+/* Refills the batch with the updated rows. Abandons the transaction if there are none. */
 static enum dr_code update_scanned(void *arg, struct dr_err *err)
 {
     struct sql_store_change *c = arg;
@@ -522,7 +526,8 @@ static enum dr_code update_scanned(void *arg, struct dr_err *err)
     return sql_store_abandon_if(c, c->batch->count == 0);
 }
 
-/* The new values of an update are known only inside its transaction, so it takes what it scans. */
+/* The new values of an update are known only inside its transaction, so it takes what it scans.
+ * Resets take->batch, leaves the changed rows in it, and commits. */
 static enum dr_code take_scanned(struct sql_store *s, const struct dr_range *r,
                                  struct dr_take *take, struct dr_err *err)
 {

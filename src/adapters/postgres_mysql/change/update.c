@@ -58,8 +58,8 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
     return dr_sql_update_apply(&u, err);
 }
 
-/* A row that is in use all the time is only reached by queueing for it. That holds no other lock.
- */
+/* Locks the batch's first row, and waits up to a second for it. A row that is in use all the time
+ * is only reached by queueing for it. That holds no other lock. */
 static enum dr_code await_row(struct sql_store_change *c, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
