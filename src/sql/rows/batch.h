@@ -30,8 +30,9 @@ struct dr_sql_batch dr_sql_batch(struct dr_sql_loader *loader, const struct dr_r
 void dr_sql_batch_fini(struct dr_sql_batch *b); /* destroys the arena too; accepts a zeroed one */
 #define dr_auto_sql_batch dr_sql_batch_fini
 
-/* Fills shape and rows. For format 1, where the batch has no schema, it leaves the rows PENDING and
- * without values, for the caller to decode. DR_INPUT if an item has no value. */
+/* Fills shape, rows and b->schema. A row that cannot be decoded becomes REJECTED as DAMAGED. For
+ * format 1, where the batch has no schema, it leaves the rows PENDING and without values, for the
+ * caller to decode. DR_INPUT if an item has no value. */
 DR_MUST enum dr_code dr_sql_batch_decode(struct dr_sql_batch *b, const char *schema,
                                          const char *table, struct dr_err *err);
 /* Rejects row i before the load. `reason` must outlive the batch. */
@@ -46,12 +47,15 @@ struct dr_sql_restorer {
 };
 /* As dr_store_restore, inside the caller's transaction, which it commits in DR_RESTORE_WRITE. The
  * caller rolls back what is left. DR_RESTORE_COMPARE needs no transaction. Sets *tally_out only on
- * success. */
+ * success. Sets the rows' outcomes, the items' `reject`, and in a dry run their has_stayed. It has
+ * the effects of dr_sql_load, or with a mask those of dr_sql_mask_undo. */
 DR_MUST enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b,
                                           const struct dr_sql_restorer *restorer,
                                           struct dr_sqldb *db, struct dr_tally *tally_out,
                                           struct dr_err *err);
-/* As dr_store_probe, inside the caller's transaction. */
+/* As dr_store_probe, inside the caller's transaction. Sets the rows' outcomes and the items'
+ * has_stayed, and for moved rows waits for writers. DR_CORRUPT for a damaged row. An update goes to
+ * dr_sql_update_probe instead. */
 DR_MUST enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
                                         struct dr_tally *tally_out, struct dr_err *err);
 /* After dr_sql_look: counts the unchanged rows as witnesses, if their table commits as a whole.
@@ -63,13 +67,16 @@ typedef enum dr_code (*dr_sql_scan_fn)(void *impl, const struct dr_range *range,
                                        const struct dr_budget *budget, const struct dr_cursor *from,
                                        struct dr_batch *batch, struct dr_err *err);
 /* Reads the first rows of the range for a rehearsal, with a store's `scan`. Changes the access of
- * the range if its index does not exist yet. */
+ * the range if its index does not exist yet. Sets range->updated to the batch for an update, and
+ * else to NULL. */
 DR_MUST enum dr_code dr_sql_batch_read_first(dr_sql_scan_fn scan, void *impl,
                                              struct dr_range *range, struct dr_batch *batch,
                                              struct dr_err *err);
 /* In a transaction that has deleted the items without has_stayed: restores them, reads them again
- * and sets check->rehearsed. DR_REFUSED if one does not come back equal. The caller rolls back.
- * If triggers run (`fires`), or for an update, it also sets check->used_numbers on PostgreSQL. */
+ * and sets check->rehearsed. A row that does not come back equal goes to dr_sql_batch_judge_misfit.
+ * The caller rolls back. If triggers run (`fires`), or for an update, it also sets
+ * check->used_numbers on PostgreSQL. It replaces check->examples, may add warnings, and overwrites
+ * the rows' outcomes. The loader obeys no legal holds until the next dr_sql_loader_obey. */
 DR_MUST enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires,
                                            struct dr_undo_check *check, struct dr_err *err);
 
@@ -81,8 +88,9 @@ const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_t
 DR_MUST enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t twins,
                                              struct dr_value *room, uint32_t count,
                                              struct dr_err *err);
-/* For rows that a rehearsal could not put back: DR_REFUSED unless the range allows misfits. If the
- * rehearsal's transaction has failed, roll it back first. */
+/* For rows that a rehearsal could not put back: DR_REFUSED unless the range allows misfits, in
+ * which case it sets check->misfit and check->obstacle. If the rehearsal's transaction has failed,
+ * roll it back first. */
 DR_MUST enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b,
                                                const struct dr_reject *reject,
                                                struct dr_undo_check *check, struct dr_err *err);

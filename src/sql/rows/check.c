@@ -31,7 +31,8 @@ static void note_present(struct sql_item *item)
     }
 }
 
-/* `first` leads the list of identical items. */
+/* Sets the rows' `copies`, and settles as many of the identical items as the table already has.
+ * `first` leads their list. */
 static void count_twins(struct sql_run *r, struct sql_item *first)
 {
     int rowid = find_rowid(first->target);
@@ -184,7 +185,8 @@ static const struct sql_pair *find_culprit(const struct sql_item *item, bool *ca
     return culprit;
 }
 
-/* Without the privilege, or if the server refuses the UPDATE, the row just stays different. */
+/* Updates the row to the item's values, and then sets r->has_repaired. Without the privilege, or if
+ * the server refuses the UPDATE, the row just stays different. */
 static void repair(struct sql_run *r, struct sql_item *item, const char *zone)
 {
     const struct sql_target *t = item->target;
@@ -213,7 +215,7 @@ static void repair(struct sql_run *r, struct sql_item *item, const char *zone)
     }
 }
 
-/* True if it tried to repair any. */
+/* True if it tried to repair any. On SQLite it may leave triggers off. */
 static bool repair_all(struct sql_run *r, struct sql_list items, const char *zone)
 {
     bool has_tried = false;
@@ -299,7 +301,8 @@ static void reject_violation(struct sql_run *r, struct sql_item *item)
     sql_rows_reject_refused(r, item);
 }
 
-/* Identical items share what the scan found beyond the copies from before. */
+/* Identical items share what the scan found beyond the copies from before. Each call uses one
+ * up. */
 static bool is_back(struct sql_item *item)
 {
     return item->is_keyless ? item->first->found-- > item->row->copies : item->found > 0;

@@ -128,7 +128,8 @@ static void reject_altered(const struct conversion *c, struct sql_item *item)
     }
 }
 
-/* Takes a number, the new value, the same in the archived form, and whether nothing is lost. */
+/* Takes a number, the new value, the same in the archived form, and whether nothing is lost. Gives
+ * the item that value, or rejects it. */
 static enum dr_code take_converted(void *arg, const struct dr_value *v, uint32_t count,
                                    struct dr_err *err)
 {
@@ -192,7 +193,8 @@ static bool try_on_postgres(struct conversion *c)
     return sql_rows_end_try(r, true);
 }
 
-/* False if the server refuses one of the values. Then no item is changed. */
+/* Has the server convert c->items, and gives them the results or rejects them. False if the server
+ * refuses one of the values. Then no item is changed. */
 static bool try_items(struct conversion *c)
 {
     struct sql_run *r = c->run;
@@ -271,7 +273,8 @@ static bool needs_cast(const struct sql_run *r, const struct sql_pair *p, const 
     return from != to || (r->x.is_pg && from != DR_LOGICAL_INTEGER);
 }
 
-/* The archived type is only a text from a file, so the server spells it. */
+/* Returns whether the values need a cast, and sets the types in `old`. The archived type is only a
+ * text from a file, so the server spells it. */
 static bool prepare_postgres_cast(struct sql_run *r, const struct sql_pair *p,
                                   struct dr_sql_column *old)
 {
@@ -284,7 +287,8 @@ static bool prepare_postgres_cast(struct sql_run *r, const struct sql_pair *p,
     return sql_rows_attempt(r, NULL, NULL) == DR_OK;
 }
 
-/* A login without temporary tables does without the cast, unless times would be shifted. */
+/* Sets old->base_type, and creates the temporary table drover_archived if a cast is needed. A login
+ * without temporary tables does without the cast, unless times would be shifted. */
 static bool prepare_mariadb_cast(struct sql_run *r, const struct sql_pair *p,
                                  struct dr_sql_column *old)
 {
@@ -354,7 +358,8 @@ static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pai
     }
 }
 
-/* A longer value would make MariaDB close the connection. */
+/* Sets item->bytes, and rejects an item with a value so long that MariaDB would close the
+ * connection. */
 static void check_size(struct sql_run *r, struct sql_item *item)
 {
     const struct sql_target *t = item->target;

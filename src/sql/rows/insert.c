@@ -133,7 +133,8 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
     return affected;
 }
 
-/* False if INSERT has to do it, which also says better what is wrong. */
+/* False if INSERT has to do it, which also says better what is wrong. The rows are then taken back,
+ * and r->is_feed_off is set. */
 static bool try_load_data(struct sql_run *r, struct sql_list items)
 {
     dr_sql_command(&r->x, "SAVEPOINT drover_feed");

@@ -17,5 +17,7 @@ static inline enum dr_restore_mode mode_of(const struct sql_run *r)
 
 /* Inserts the items that are to do, and sets their states. Unless the rows will be rolled back or
  * go to a history table, a restore also advances the tables' sequences. `mutes`: PostgreSQL's
- * triggers and checks are to be off meanwhile. A failure stays in the run. */
+ * triggers and checks are to be off meanwhile. A failure stays in the run. Deferred constraints may
+ * become immediate, and tables may be locked. It also repairs the rows that triggers change. In a
+ * table without transactions, what it writes stays. */
 void sql_rows_write_all(struct sql_run *r, bool mutes);

@@ -122,7 +122,9 @@ static void make_row(struct masking *m, uint64_t i)
     }
 }
 
-/* Returns the items that have no outcome yet. End with finish(). */
+/* Starts the run in `m`, and fits the masks to today's table. An undo also takes locks, reports
+ * differences, and clears mentions in the batch's rows. Returns the items that have no outcome yet.
+ * End with finish(). */
 static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_undo)
 {
     const struct dr_restore *restore = b->range->restore;
@@ -176,6 +178,7 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     return items;
 }
 
+/* Copies the items' states to the outcomes of the batch's rows, and ends the run. */
 static enum dr_code finish(struct masking *m, struct dr_err *err)
 {
     for (uint64_t i = 0; sql_rows_ok(&m->run) && m->row != NULL && i < m->batch->batch->count;
@@ -434,7 +437,8 @@ static void refuse(struct masking *m, const struct sql_item *item)
     (void)dr_withhold(&r->err, key, r->x.rc);
 }
 
-/* Within one transaction, SQLite's rowid is as good as a key. */
+/* Replaces the target's key: rows that are not locked are found by all their values. Within one
+ * transaction, SQLite's rowid is as good as a key. */
 static void choose_key(struct masking *m, bool is_locked)
 {
     struct sql_target *t = &m->target;
@@ -538,8 +542,9 @@ enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, stru
 
 /* ---- undoing ---- */
 
-/* Sets `wanted`, and returns whether there is something to write. A row with an overwritten value
- * may be a new one under the same key, in which NULL proves nothing. */
+/* Sets `wanted` and `overwritten`, makes the item SAME or REJECTED, and returns whether there is
+ * something to write. A row with an overwritten value may be a new one under the same key, in which
+ * NULL proves nothing. */
 static bool plan_undo(struct masking *m, struct sql_item *item)
 {
     struct masked_row *row = sql_mask_row(item);
@@ -565,8 +570,9 @@ static bool plan_undo(struct masking *m, struct sql_item *item)
     return is_masked && (row->overwritten == NULL || is_same_row);
 }
 
-/* Rejects the held rows that are not back, and returns the rest of `due`. A held row that differs
- * in another way counts too, since it may only wait for the undo of a later statement. */
+/* Rejects the held rows that are not back, and returns the rest of `due`, which it filters in
+ * place. A held row that differs in another way counts too, since it may only wait for the undo of
+ * a later statement. */
 static struct sql_list spare_held(struct masking *m, struct sql_list items, struct sql_list due)
 {
     struct sql_list asked = {sql_rows_alloc(&m->run, items.count, sizeof(struct sql_item *)), 0};
@@ -600,7 +606,8 @@ static bool may_mute_sqlite(const struct masking *m)
     return may_mute;
 }
 
-/* Writes the rows that a trigger has kept out once more, with all triggers off. */
+/* Writes the rows that a trigger has kept out once more, with all triggers off. Adds a warning, and
+ * leaves the triggers off. */
 static void retry_without_triggers(struct masking *m, struct sql_list due)
 {
     struct sql_run *r = &m->run;
@@ -624,7 +631,9 @@ static void retry_without_triggers(struct masking *m, struct sql_list due)
     sql_mask_write(m, again);
 }
 
-/* Writes the old values of `due`, and with a key also those that triggers have changed. */
+/* Writes the old values of `due`, and with a key also those that triggers have changed. Sets the
+ * items' states. It may disable triggers meanwhile. A dry run that must not run them only makes the
+ * items ASSUMED. */
 static void write_back(struct masking *m, struct sql_list due)
 {
     struct sql_run *r = &m->run;

@@ -6,7 +6,8 @@
 
 #include "sql/rows/mask_private.h"
 
-/* Makes the items stand for the rows that have `now`, or else `wanted`, in their masked columns. */
+/* Makes the items stand for the rows that have `now`, or else `wanted`, in their masked columns.
+ * Replaces their `value`, and scans the table. */
 static void find_rows(struct masking *m, struct sql_list items, bool is_wanted)
 {
     struct sql_run *r = &m->run;

@@ -76,13 +76,16 @@ static inline struct masked_row *sql_mask_row(struct sql_item *item)
 /* Whether the pair has no mask, and can be compared with the archive. */
 bool sql_mask_is_other(const struct masking *m, uint32_t pair);
 /* Sets `found`, `now` and `has_no_value`. `is_for_undo` locks the rows, and compares their other
- * columns. */
+ * columns, which sets the masked_row's flags about changes, and with triggers its `now` and
+ * `before`. */
 void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
 /* Writes `wanted`, and reads it back. The items become WRITTEN or REJECTED. Masking ends at the
- * first reject. */
+ * first reject. Deferred constraints may become immediate. An undo first rejects rows that are lost
+ * or lack a parent, and has the commit watched for held rows. */
 void sql_mask_write(struct masking *m, struct sql_list items);
-/* With a lookup: writes all items if their rows have `now`. Otherwise it changes
- * nothing, and returns false. */
+/* With a lookup: writes all items if their rows have `now`, and makes them WRITTEN. Otherwise it
+ * changes no row, and returns false. It may prepare the transaction as sql_mask_write does in
+ * either case. */
 bool sql_mask_write_unread(struct masking *m, struct sql_list items);
 /* Appends the UPDATE that writes `wanted`, up to its WHERE. */
 void sql_mask_add_update(struct masking *m, struct sql_list items);
@@ -115,34 +118,45 @@ enum { SQL_SESSION_SERVER, SQL_SESSION_TRANSACTION, SQL_SESSION_MODE };
 
 /* ---- mask_update.c ---- */
 
-/* Sets `wanted` for the undo. */
+/* Sets `wanted` and `is_replaced` for the undo. May fail the run as sql_rows_is_updated_later
+ * does. */
 enum sql_update_state sql_mask_judge_update(struct masking *m, struct sql_item *item);
-/* Returns whether the undo has something to write: all values of the row, or none. */
+/* Returns whether the undo has something to write: all values of the row, or none. Calls
+ * sql_mask_judge_update, and makes the item SAME, or REJECTED if its row is gone or has changed. */
 bool sql_mask_plan_update_undo(struct masking *m, struct sql_item *item);
 /* Tries the undo without reading the rows first, which succeeds only if all of them still have the
- * update's values. If it returns false, the items are still to do. */
+ * update's values. It then has written them, and has set the items' states. If it returns false,
+ * the items are still to do. */
 bool sql_mask_undo_unread(struct masking *m, struct sql_list items);
-/* After an undo that has read its rows: notes whether the next batch should try that. */
+/* After an undo that has read its rows: notes in the loader's `has_other_rows` whether the next
+ * batch should try that. */
 void sql_mask_note_other_rows(struct masking *m, struct sql_list items);
-/* Around the write of a dry run. The first settles the rows that only the undo of a later statement
- * would insert, and returns the rest of `due`. The second notes what would be written. */
+/* Around the write of a dry run. The first makes the rows that only the undo of a later statement
+ * would insert ASSUMED, or rejects them as held, and returns the rest of `due`, which it filters in
+ * place. The second notes in the versions what would be written, and may turn a refusal into
+ * ASSUMED. Both may warn. */
 struct sql_list sql_mask_assume_inserted(struct masking *m, struct sql_list due);
 void sql_mask_note_tried(struct masking *m, struct sql_list items);
 
 /* ---- update_outcome.c ---- */
 
 struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x); /* one row */
-/* Waits for the rows' locks, and counts the rows in each state. */
+/* Locks the rows, for which it waits, and counts them by enum sql_update_state in `rows`, which is
+ * given zeroed. Rejects the rows of `b` if their table or key no longer fits. */
 enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, struct dr_err *err);
 
 /* ---- mask_stamps.c ---- */
 
 /* In the undo of an update: whether a trigger may, or does, set the column to the current time. */
 bool sql_mask_may_be_stamped(struct masking *m, uint32_t pair, bool is_certain);
-/* After the undo of a table with triggers, which has written those items. */
+/* After the undo of a table with triggers, which has written those items: updates the batch's rows
+ * again, to take back what the triggers have set. Rejects as TRIGGERED those that stay different,
+ * and reports what the triggers write. Leaves the session's triggers on. */
 void sql_mask_restore_stamps(struct masking *m, struct sql_list written);
 
 /* ---- mask_keyless.c ---- */
 
-/* As sql_mask_write, to rows that have `now`. An item for which there is none stays TODO. */
+/* As sql_mask_write, to rows that have `now`. An item for which there is none stays TODO. Replaces
+ * the items' `value`, and makes the masked pairs loose. Fails the run with DR_REFUSED if a written
+ * row is not found again. */
 void sql_mask_write_keyless(struct masking *m, struct sql_list items);

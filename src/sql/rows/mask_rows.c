@@ -304,7 +304,7 @@ static bool prefers_lookup(const struct masking *m, struct sql_list lookup, stru
     return lookup.count > plain.count && plain.count <= UPDATE_ROWS_MAX;
 }
 
-/* Returns the number of rows that it has changed. */
+/* Writes `wanted`, and returns the number of rows that it has changed. */
 static uint64_t update(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
@@ -402,6 +402,8 @@ static struct sql_list choose_witnesses(struct masking *m, struct sql_list items
     return chosen;
 }
 
+/* Writes the items under a savepoint, and makes them WRITTEN. Otherwise it takes them back and
+ * returns false. A single item is then rejected, unless the rows are unread. */
 static bool write_some(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;

@@ -60,7 +60,8 @@ static bool is_stale(struct masking *m, const struct masked_row *row, uint32_t i
            differs(m, i, row->item.value, row->now) && setting_of(m, i) != SQL_LEAVES;
 }
 
-/* Lists the row if a trigger that was off may have derived a column that keeps another value. */
+/* Rejects the item as TRIGGERED if a trigger that was off may have derived a column that keeps
+ * another value. */
 static void list_if_underived(struct masking *m, struct masked_row *row,
                               const struct dr_value *value)
 {
@@ -80,7 +81,7 @@ static void list_if_underived(struct masking *m, struct masked_row *row,
 }
 
 /* The values that the row should have; NULL if it has them. A time that has not moved may be the
- * trigger's or the application's, so it stays, and the row is listed. */
+ * trigger's or the application's, so it stays, and the item is rejected as TRIGGERED. */
 static const struct dr_value *choose_values(struct masking *m, struct masked_row *row)
 {
     const struct dr_value *archived = row->item.value;
@@ -130,7 +131,9 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
     return has_work ? value : NULL;
 }
 
-/* Where triggers cannot be off, one row shows whether more UPDATEs are of any use. */
+/* Updates the rows to the values of t->item, and rejects the items that still differ. Where
+ * triggers cannot be off, one row shows whether more UPDATEs are of any use. If not, it clears
+ * `is_written` in all pairs. */
 static void mend(struct sql_run *r, struct sql_target *t)
 {
     const size_t count = t->item_count;

@@ -12,6 +12,7 @@
  */
 DR_MUST enum dr_code dr_sql_find_orphans(struct dr_sqldb *db, const struct dr_sql_table *t,
                                          const char *condition, json_t *record, struct dr_err *err);
-/* Adds the record to the schema of a batch with values, if the table has foreign keys. */
+/* Adds the record to the schema of a batch with values, if the table has foreign keys. That
+ * replaces batch->schema. */
 DR_MUST enum dr_code dr_sql_note_orphans(struct dr_sqldb *db, const struct dr_sql_table *t,
                                          struct dr_batch *batch, struct dr_err *err);

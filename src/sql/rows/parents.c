@@ -57,7 +57,7 @@ static bool fit_entry(struct sql_run *r, const json_t *entry, struct sql_target 
 }
 
 /* Decides for each column who is in charge. Afterwards the pairs read today's values as they are.
- */
+ * May set child->needs_triggers. */
 static void divide_columns(struct sql_run *r, struct sql_target *child, struct sql_target *t)
 {
     const struct sql_triggers *triggers = sql_rows_read_triggers(r, child->known);

@@ -93,7 +93,8 @@ static enum dr_code count_row(void *run, const struct dr_value *v, uint32_t coun
     return DR_OK;
 }
 
-/* No archive would have the rows that a cascade takes along. */
+/* Fails the run with DR_REFUSED if a cascade could change other rows, which no archive would have.
+ * Overwrites r->rows_seen. */
 static void check_referrers(struct sql_run *r, struct sql_list items)
 {
     const struct dr_sql_table *now = r->referred;

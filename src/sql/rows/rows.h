@@ -124,7 +124,8 @@ struct dr_sql_part {
     struct dr_sql_row *row;
     size_t row_count;
 };
-/* Applies restore->mentions to the archived values, as a load does. `restore` may be NULL. */
+/* Applies restore->mentions to the archived values, as a load does: sets columns of the part's rows
+ * to NULL, in place. `restore` may be NULL. */
 void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore);
 /* Whether another part has deleted the row with this key, and has not put it back. */
 bool dr_sql_is_lost(const struct dr_restore *restore, const struct dr_sql_shape *shape,
@@ -183,22 +184,30 @@ struct dr_sql_load {
  * only read, and its missing rows count as RESTORED. DR_RESTORE_COMPARE needs no transaction and no
  * rows: it only reports differences, and leaves the outcomes alone.
  *
- * On PostgreSQL deferrable constraints may be immediate for the rest of the transaction. */
+ * It clears mentions in the rows' values, and adds to the restore's warnings, `parents` and
+ * versions. Where it can, it takes back what triggers do to `earlier` and `purged` tables. A real
+ * restore advances sequences, which no rollback undoes. Locks stay until the transaction ends. On
+ * PostgreSQL deferrable constraints may be immediate for the rest of the transaction. */
 DR_MUST enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                  struct dr_err *err);
 /* Like dr_sql_load, but writes nothing: rows that are missing stay PENDING. It compares the columns
- * that are left, whether their differences are settled or not. PostgreSQL needs a transaction. */
+ * that are left, whether their differences are settled or not. PostgreSQL needs a transaction. It
+ * too clears mentions and reports differences. With waits_for_writers it takes locks, and may
+ * shorten the transaction's lock timeout. */
 DR_MUST enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                  struct dr_err *err);
 
 /* Gives each PENDING row's values to the row with its key, inside the caller's transaction. Rejects
- * it as TRIGGERED if it still differs, or as HELD. The shapes may have only some of the columns. */
+ * it as TRIGGERED if it still differs, or as HELD. The shapes may have only some of the columns. A
+ * row that is not rejected stays PENDING. On PostgreSQL it switches the session's triggers off if
+ * it can, and on again afterwards. */
 DR_MUST enum dr_code dr_sql_mend(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                  struct dr_err *err);
 
 /* Deletes one equal row for each PENDING row, inside the caller's transaction, and makes it SAME.
  * Of several it takes the newest, as far as the database can tell. A row that is not there stays
- * PENDING. It compares like dr_sql_look. */
+ * PENDING. It compares like dr_sql_look. DR_REFUSED if a cascade could change other rows;
+ * DR_CONFLICT if a DELETE misses a row that was found. */
 DR_MUST enum dr_code dr_sql_unload(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                    struct dr_err *err);
 
@@ -207,7 +216,8 @@ struct dr_sql_location {
     const struct dr_sql_table *table;    /* NULL: it is missing */
     const struct dr_sql_column **column; /* for each column of the shape; NULL: it has none */
 };
-/* `restore` may be NULL. The array is in the arena. */
+/* `restore` may be NULL. The array is in the arena. May read descriptions into the loader, and free
+ * earlier ones. */
 DR_MUST enum dr_code dr_sql_loader_location(struct dr_sql_loader *loader,
                                             const struct dr_sql_shape *shape,
                                             const struct dr_restore *restore, struct dr_arena *a,

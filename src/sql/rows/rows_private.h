@@ -193,13 +193,14 @@ json_t *sql_rows_show_value(const struct dr_sql_column *c, struct dr_value v);
 bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql_foreign_key *key);
 /* Warns that a foreign key of the table is not tried. */
 void sql_rows_assume_parents(struct sql_run *r, const struct sql_target *t);
-/* Notes that the table gets rows back. */
+/* Notes in restore->parents that the table gets rows back, and whether some were only assumed. */
 void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t);
 
 /* ---- versions.c: none of these sends a statement, except the last ---- */
 
 const struct sql_history *sql_rows_history(struct sql_run *r, struct sql_item *item); /* not NULL */
-/* Fails the run with DR_BUSY if the other statements have yet to be read. */
+/* Fails the run with DR_BUSY if the other statements have yet to be read, and then sets `is_wanted`
+ * in the restore's versions. */
 bool sql_rows_is_updated_later(struct sql_run *r, struct sql_item *item);
 /* Whether an earlier round may have undone an earlier update of the row too; and whether the column
  * had this value before such an update. */
@@ -241,27 +242,30 @@ static inline bool sql_rows_have(struct sql_run *r, bool is_there)
 }
 void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each); /* zeroed, or NULL */
 const char *sql_rows_text(struct sql_run *r, const struct dr_value *v);   /* a copy; "" for NULL */
-/* Appends a literal or a parameter to r->x.text. */
+/* Appends a literal or a parameter to r->x.text. May set r->is_lenient for that statement. */
 void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
                         const struct dr_sql_column *c, const char *charset,
                         const struct dr_value *v);
 void sql_rows_add_in_zone(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p,
                           const struct dr_value *v); /* an archived value, also while is_local */
 void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair);
-/* Runs r->x.text. If the server rejects it, the run goes on, and the code is returned. */
+/* Runs r->x.text. If the server rejects it, the run goes on, and the code is returned. Any other
+ * failure sticks, and is returned too. A savepoint keeps PostgreSQL's transaction usable. */
 enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
 #define SQL_TEXTS(...) ((const char *const[]){__VA_ARGS__, NULL})
 /* Appends `sql` to r->x.text, with parameters. */
 void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts);
 /* Attempts r->x.text and then `sql` as one query, with parameters. Returns its text, or NULL. */
 const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts);
-/* Enters the server's time zone, or returns to UTC. On PostgreSQL only inside a try. */
+/* Enters the server's time zone, or returns to UTC. On PostgreSQL only inside a try. Sets
+ * r->is_local. */
 void sql_rows_use_zone(struct sql_run *r, bool is_local); /* the server's, or UTC again */
-/* Enters the server's zone, unless `zone` is NULL, to write the first so many items. MariaDB then
- * takes instants as local times, so an item stays in UTC if one of `pairs` lies in the hour that
- * occurs twice. */
+/* Enters the server's zone, unless `zone` is NULL, and returns how many of the first items may be
+ * written now. MariaDB then takes instants as local times, so an item stays in UTC if one of
+ * `pairs` lies in the hour that occurs twice. May ask the server. Leave with sql_rows_use_zone. */
 size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
                            const struct dr_sql_columns *pairs);
+/* Begins an attempt with a savepoint, where one is of use. */
 void sql_rows_try(struct sql_run *r);
 /* Ends an attempt. Returns false if a row made it fail: see r->x.refusal. It is rolled back in that
  * case, and also without `is_wanted`. Any other failure sticks. */
@@ -269,6 +273,8 @@ bool sql_rows_end_try(struct sql_run *r, bool is_wanted);
 /* If a row caused the failure, clears it and returns true. */
 bool sql_rows_ignore_error(struct sql_run *r);
 void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const char *reason);
+/* Rejects the item for r->x.refusal. In a dry run it becomes ASSUMED instead, perhaps with a
+ * warning, if a real rollback would have its parent or would free its unique value. */
 void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item);
 void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const struct sql_pair *p);
 /* The target's items in that state. The list is in the run's arena. */
@@ -305,7 +311,7 @@ struct sql_triggers {
     bool is_read, is_any_read;
 };
 
-/* Leaves `any` out. */
+/* Leaves `any` out. Both ask the server once, and keep the answer in `k`. */
 const struct sql_triggers *sql_rows_read_triggers(struct sql_run *r, struct sql_known *k);
 const struct sql_effects *sql_rows_read_any_triggers(struct sql_run *r, struct sql_known *k);
 
@@ -363,7 +369,9 @@ struct dr_sql_loader {
 
 /* Has each description checked again when it is next used, and frees some if there are many. */
 void sql_rows_begin_call(struct dr_sql_loader *loader);
-/* Today's description of the table, or NULL. `must_lock` blocks DDL until the transaction ends. */
+/* Today's description of the table, or NULL. `must_lock` blocks DDL until the transaction ends. May
+ * read the description into the loader, and free an outdated one. A missing table does not fail the
+ * run. The check and the lock happen only the first time in each call of the loader. */
 struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
                                 bool must_lock);
 /* Makes the scans of the target wait for transactions that have deleted its rows. Sets r->scan_end,
@@ -372,17 +380,24 @@ void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t);
 
 /* ---- mute.c ---- */
 
-/* For all tables, by a setting of the session. */
+/* Whether triggers can be switched off for all tables, by a setting of the session. May ask the
+ * server, and remembers a denial in the loader. */
 bool sql_rows_can_mute(struct sql_run *r);
-void sql_rows_mute(struct sql_run *r, bool is_muted); /* only if it can */
-/* Call it before any table is locked, if triggers may be disabled. */
+/* Switches the triggers, and on PostgreSQL the checks of foreign keys, and sets r->is_muted. Switch
+ * them off only if sql_rows_can_mute allows it. */
+void sql_rows_mute(struct sql_run *r, bool is_muted);
+/* Call it before any table is locked. If the load may disable triggers on PostgreSQL, it waits for
+ * an advisory lock, and holds that until the transaction ends. */
 void sql_rows_await_other_workers(struct sql_run *r);
 /* Whether the load and the login may disable the table's triggers. If so, sets t->switches. */
 bool sql_rows_may_disable(struct sql_run *r, struct sql_target *t, enum dr_sql_event event);
 /* The INSERT triggers that still fire while those are disabled, or NULL. */
 const char *sql_rows_name_firing(struct sql_run *r, const struct sql_target *t);
-void sql_rows_warn_of_retry(struct sql_run *r, const struct sql_target *t); /* without triggers */
-/* Disables or enables t->switches, if there are any. They must be on again before a commit. */
+/* Warns of a second try without triggers, and notes that for dr_sql_loader_has_retried. */
+void sql_rows_warn_of_retry(struct sql_run *r, const struct sql_target *t);
+/* Disables or enables t->switches, if there are any. They must be on again before a commit. Its
+ * ALTER TABLE keeps other writers out, and makes deferred constraints immediate, until the
+ * transaction ends. */
 void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, bool is_on);
 struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql_table *t,
                                           enum dr_sql_event event, bool is_disabling);
@@ -391,14 +406,16 @@ void sql_rows_add_remedies(struct sql_run *r, struct sql_list items, enum dr_sql
 
 /* ---- orphans.c ---- */
 
-/* On SQLite, rejects the items whose parent by this key has gone since they were archived. */
+/* On SQLite, rejects the items whose parent by this key has gone since they were archived. It only
+ * warns if the archive has no record of orphans, or if a dry run has left the parents out. */
 void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
                              const struct dr_sql_foreign_key *key, struct sql_list items);
 
 /* ---- trial.c ---- */
 
 struct dr_sql_trial sql_rows_study_trial(struct sql_run *r, struct sql_known *k, unsigned events);
-/* Before a dry run writes: false, with a warning, if triggers could do something for good. */
+/* Before a dry run writes: false, with a warning, if triggers could do something for good. Sets
+ * t->counters. */
 bool sql_rows_may_try(struct sql_run *r, struct sql_target *t, enum dr_sql_event event);
 void sql_rows_tell_used_numbers(struct sql_run *r, const struct sql_target *t); /* afterwards */
 
@@ -406,7 +423,8 @@ void sql_rows_tell_used_numbers(struct sql_run *r, const struct sql_target *t); 
 
 struct dr_sql_held sql_rows_read_held(struct sql_run *r, const struct dr_sql_table *t);
 void sql_rows_watch_held(struct sql_run *r, const struct dr_sql_table *t); /* see dr_sql_gate */
-/* Locks the rows with the keys of these items of one target, and rejects the held ones. */
+/* Locks the rows with the keys of these items of one target, and rejects the held ones. Overwrites
+ * the items' `next`. Fails the run with DR_REFUSED if a held row matches no item. */
 void sql_rows_reject_held(struct sql_run *r, struct sql_list items);
 /* The same for the one row of which r->x.text selects held->name. */
 void sql_rows_reject_if_held(struct sql_run *r, const struct dr_sql_held *held,
@@ -428,18 +446,21 @@ int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
 
 /* ---- migration.c ---- */
 
-/* Sets `successor` and `is_replaced`. False if using the column of that name needs an option. */
+/* Sets `successor` and `is_replaced`. False if using the column of that name needs an option. May
+ * ask the server. */
 bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
 /* Sets `zone_advice` and `reused`, and warns of what may go wrong with a pair that is written. */
 void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
 /* The value for a new column that no option or trigger fills. NULL leaves it to the server, unless
- * *is_null_out is set. */
+ * *is_null_out is set. May ask the server, and warn. */
 const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
                                  const struct dr_sql_column *c, bool *is_null_out);
-/* Why the table of that name must not get the rows without an option, or NULL. */
+/* Why the table of that name must not get the rows without an option, or NULL. May ask the server,
+ * and warn instead. */
 const char *sql_rows_trace_table(struct sql_run *r, const struct sql_target *t);
 bool sql_rows_is_same_table(const struct sql_target *t); /* as far as the catalog shows */
-/* composite.c */
+/* composite.c: moves the fields in the items' values to today's attributes of the type, and rejects
+ * an item that does not fit or would lose a field. */
 void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_t pair);
 bool sql_rows_has_computed_default(const struct dr_sql_column *c);
 
@@ -477,14 +498,18 @@ struct sql_item *sql_rows_index_find(struct sql_index *x, struct sql_item *item)
 
 /* ---- convert.c ---- */
 
-/* The archived values stay as they are: a reject shows their key. */
+/* Replaces one of item->value, in a copy. The archived values stay as they are: a reject shows
+ * their key. */
 void sql_rows_set_value(struct sql_run *r, struct sql_item *item, uint32_t pair, struct dr_value v);
-/* Makes the items' values ready to be written, and rejects those that cannot be. */
+/* Makes the items' values ready to be written, and rejects those that cannot be. Sets the items'
+ * `bytes`, and may change how a pair is read and compared. For a retyped column it may ask the
+ * server, and create and drop temporary tables. */
 void sql_rows_convert(struct sql_run *r, struct sql_target *t);
 
 /* ---- foreign.c ---- */
 
-/* Gives the values of a pair from another kind of database the form that this one reads. */
+/* Gives the values of a pair from another kind of database the form that this one reads. Replaces
+ * the pair's `read` and `charset`, and rejects an item whose text cannot be converted. */
 void sql_rows_translate(struct sql_run *r, struct sql_target *t, uint32_t pair);
 /* False unless the column holds floats, and the value is the text of a finite one. */
 bool sql_rows_read_float(const struct dr_sql_column *c, const struct dr_value *v,
@@ -492,11 +517,13 @@ bool sql_rows_read_float(const struct dr_sql_column *c, const struct dr_value *v
 
 /* ---- scan.c ---- */
 
-/* Reads the table, and sets `first`, `next`, `found`, `violation` and `differs` of the items. */
+/* Reads the table, and sets `first`, `next`, `found`, `copy`, `violation` and `differs` of the
+ * items, and r->rows_seen. With r->checks_itself it locks the parents, and may warn. */
 void sql_rows_scan(struct sql_run *r, const struct sql_target *t, struct sql_list items);
 /* Appends a SELECT up to its condition. It gives one value for each pair up to the last that is
  * read, since a table of SQLite may have as many columns as a result. Then the violation, if the
- * loader checks for one, or the locator. */
+ * loader checks for one, or the locator. It warns of a foreign key that it leaves out of that
+ * check. */
 void sql_rows_add_select(struct sql_run *r, const struct sql_target *t);
 /* SQLite: sets `found` or `differs` by the row that has the item's rowid. */
 void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowid_pair);
@@ -515,28 +542,35 @@ void sql_rows_choose_locator(struct sql_run *r, const struct dr_sql_table *t);
 /* Appends " IN (the items' locators)". With `is_ctid`, only the part of PostgreSQL's that the
  * server can look up. */
 void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_ctid);
-/* Deletes an equal row for each of the target's items that has one. */
+/* Deletes an equal row for each of the target's items that has one, and makes those SAME. Fails the
+ * run as dr_sql_unload says. */
 void sql_rows_remove(struct sql_run *r, struct sql_target *t);
 
 /* ---- check.c ---- */
 
-/* Finds the items that are there already, or whose key is taken. */
+/* Makes the items that are there already SAME, and rejects those whose key is taken. A missing row
+ * with `is_held` becomes HELD. Sets the rows' `copies`, t->is_looked_at and the loader's
+ * `has_rows_there`. */
 void sql_rows_look(struct sql_run *r, struct sql_target *t);
-/* Tells whether the key or another unique value made the server refuse the item. */
+/* After the server has refused the item as a duplicate: reads the table, and makes the item SAME if
+ * its row is there, or corrects the reject if its key is taken or a trigger is to blame. */
 void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item);
-/* Like sql_rows_scan, after putting back what triggers have changed, as far as that is possible. */
+/* Like sql_rows_scan, after updating the rows to put back what triggers have changed, as far as
+ * that is possible. A repair sets r->has_repaired, and on SQLite may leave triggers off. */
 void sql_rows_scan_and_repair(struct sql_run *r, const struct sql_target *t, struct sql_list items);
 /* The same for the items that are to do. The last try rejects those that still differ. */
 void sql_rows_mend(struct sql_run *r, const struct sql_target *t, bool is_last_try);
 /* Reads the written items back, and repairs them if it can. Rejects the others, and returns how
- * many they are. In a table with transactions their copies are still there. */
+ * many they are. In a table with transactions their copies are still there. Without transactions,
+ * an altered copy is deleted if its key is enforced. */
 size_t sql_rows_verify(struct sql_run *r, struct sql_target *t);
 
 /* ---- order.c ---- */
 
-/* Sets the items' parents. */
+/* Sets the items' parents, r->has_links and r->has_text_links. */
 void sql_rows_link(struct sql_run *r);
-/* The items that are to be written, parents first. */
+/* The items that are to be written, parents first. Sets their `position` and `continues_ring`, and
+ * r->has_rings. An item is returned only once in a run. */
 struct sql_list sql_rows_order(struct sql_run *r, bool is_transactional);
 /* Rejects or defers items whose parent will not be restored. True if one is written already. */
 bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
@@ -546,7 +580,9 @@ bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
 /* Whether the server derives values for the target's rows, and so must write them in its zone. */
 const char *sql_rows_zone_of(const struct sql_run *r,
                              const struct sql_target *t); /* for INSERT; NULL: UTC */
-/* Writes the items, which are in order. A failure leaves some of them written. */
+/* Writes the items, which are in order. A failure leaves some of them written. It leaves their
+ * states alone, but may set `needs_reading` and r->is_feed_off, switch SQLite's triggers, and
+ * delete the children that triggers make (side_effects.c). */
 void sql_rows_insert(struct sql_run *r, struct sql_list items);
 
 /* ---- side_effects.c ---- */
@@ -556,7 +592,9 @@ bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_
  * that is NULL, of the items. */
 const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k, bool is_up,
                           const char *rows, struct sql_list items);
-/* Call these around the INSERT of one table's items; the second only if the first returns true. */
+/* Call these around the INSERT of one table's items; the second only if the first returns true. The
+ * first only reads. The second deletes the rows that triggers have just made for the items in
+ * purged tables, unless it is in doubt. */
 bool sql_rows_watch_side_effects(struct sql_run *r, struct sql_list items, int64_t *changes_out);
 void sql_rows_delete_side_effects(struct sql_run *r, struct sql_list items, int64_t changes);
 
@@ -568,15 +606,19 @@ void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t);
 bool sql_rows_has_relative(const struct sql_target *t, const char *table);
 /* Whether the row with the item's key differs only by what the triggers of its children do. */
 bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item);
-/* Before and after the items are written. The second may leave triggers off. */
+/* Before and after the items are written. The first locks and reads the relatives' rows. The second
+ * updates those that have changed, overwrites r->has_repaired, and may leave triggers off. */
 struct sql_watch *sql_rows_watch_relatives(struct sql_run *r);
 void sql_rows_repair_relatives(struct sql_run *r, struct sql_watch *first);
 
 /* ---- sequence.c ---- */
 
+/* Moves the table's sequences past the restored ids and those of misfits. No rollback undoes
+ * that. */
 void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t);
 
 /* ---- sweep.c ---- */
 
-/* Writes the items that the server takes, and rejects the others. Returns how many it wrote. */
+/* Writes the items that the server takes, and rejects the others. Returns how many it wrote. Sets
+ * their states, and may call sql_rows_look for their targets. */
 size_t sql_rows_sweep(struct sql_run *r, struct sql_list items);

@@ -166,7 +166,8 @@ bool sql_rows_watch_side_effects(struct sql_run *r, struct sql_list items, int64
     return tree.count == 0 && !tree.is_doubtful;
 }
 
-/* False if it failed, or if a DELETE trigger may have reached other rows. */
+/* Deletes the branch's rows. False if that failed, or if a DELETE trigger may have reached other
+ * rows. */
 static bool delete_branch(struct sql_run *r, const struct branch *b,
                           const struct dr_sql_table *parent)
 {

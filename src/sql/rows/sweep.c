@@ -34,7 +34,8 @@ static bool can_join(const struct sql_item *first, const struct sql_item *item)
     return is_exact;
 }
 
-/* Fills the chunk from the start of `items`, and returns how many of those it covers. */
+/* Fills the chunk from the start of `items`, and returns how many of those it covers. Items whose
+ * parent stays out are rejected or held. */
 static size_t fill_chunk(struct sweep *s, struct sql_list items, size_t size)
 {
     size_t bytes = 0;
@@ -61,7 +62,8 @@ static size_t fill_chunk(struct sweep *s, struct sql_list items, size_t size)
     return upto;
 }
 
-/* False if a row made it fail. */
+/* Inserts the items under a savepoint, and takes them back unless `is_wanted`. False if a row made
+ * it fail. */
 static bool try_items(struct sql_run *r, struct sql_list items, bool is_wanted)
 {
     sql_rows_try(r);
@@ -126,7 +128,7 @@ static bool look_late(struct sweep *s)
     return has_looked;
 }
 
-/* Without transactions, the rows before the refused one stay. */
+/* Without transactions, the rows before the refused one stay. Makes their items WRITTEN. */
 static void keep_written(struct sweep *s)
 {
     struct sql_target *t = s->chunk.at[0]->target;

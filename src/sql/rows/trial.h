@@ -26,7 +26,8 @@ bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc);
 /* Turns that error, met by the job's own change, into DR_REFUSED. */
 enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err);
 /* Between a trial's DELETE and its undo: runs the deferred triggers, as a commit would. Their
- * refusal is no veto, since they may only miss the rows that a larger batch would have. */
+ * refusal is no veto, since they may only miss the rows that a larger batch would have. On
+ * PostgreSQL all deferrable constraints are deferred afterwards. */
 DR_MUST enum dr_code dr_sql_trial_end_purge(struct dr_sqldb *db, struct dr_err *err);
 /* PostgreSQL: the sequences that the open transaction has used. NULL if there are none, or if
  * that cannot be asked. */

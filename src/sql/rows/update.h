@@ -31,13 +31,15 @@ struct dr_sql_update {
                      uint64_t upto);
     const void *arg;
 };
-/* Updates the rows, and replaces the items, the schema and `skipped` of range->updated. Deferred
- * constraints become immediate for the rest of the transaction. DR_BUSY if fewer rows may succeed.
- * DR_REFUSED names a row that the server rejects, or a table that has got a trigger or lost its
- * key. The caller rolls back after any failure. */
+/* Updates the rows. Empties range->updated, even if there are no rows or it fails, and refills its
+ * items, schema and `skipped`. Deferred constraints become immediate for the rest of the
+ * transaction. DR_BUSY if fewer rows may succeed. DR_REFUSED names a row that the server rejects,
+ * or a table that has got a trigger or lost its key. The caller rolls back after any failure. */
 DR_MUST enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *err);
-/* As dr_store_probe for an update. It may lock the rows. Only PostgreSQL can show that the
- * batch's transaction is still running; the result is then DR_BUSY. */
+/* As dr_store_probe for an update. It may lock the rows. Only PostgreSQL can show that the batch's
+ * transaction is still running; the result is then DR_BUSY. DR_CONFLICT if the rows do not show
+ * whether it has committed. Sets counts and is_undone in a zeroed tally, and leaves has_stayed
+ * alone. */
 DR_MUST enum dr_code dr_sql_update_probe(struct dr_sql_batch *b, struct dr_tally *tally,
                                          struct dr_err *err);
 /* An archived row as one of a plan's "examples". `is_undo` swaps "before" and "after". Pure. */

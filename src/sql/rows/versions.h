@@ -29,7 +29,8 @@ struct dr_sql_versions {
 };
 void dr_sql_versions_fini(struct dr_sql_versions *v); /* leaves it zeroed */
 
-/* Adds a row from the archive of an update. */
+/* Adds a row from the archive of an update. The first call opens the temporary file, and chooses
+ * the seed. */
 DR_MUST enum dr_code dr_sql_versions_add(struct dr_sql_versions *v, int64_t statement,
                                          const struct dr_sql_shape *shape,
                                          const struct dr_value *value, struct dr_err *err);
