@@ -47,9 +47,11 @@ DR_MUST enum dr_code dr_sql_set_keep(struct dr_sql_set *s, const char *mask, str
  * `columns` keeps the clock. DR_INPUT for a wrong name or type. Only reads the database; blocks. */
 DR_MUST enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const struct dr_stored_moment *moment,
                                     struct dr_err *err);
-/* After that: whether a constant value makes a term of the checked condition false. Blocks. */
+/* After that: whether a constant value makes a term of the checked condition false. Blocks. Call it
+ * outside a transaction, because it rolls back its own. */
 bool dr_sql_set_ends_match(const struct dr_sql_set *s, const char *where);
-/* A plan's "examples" by a SELECT; empty if that fails. Blocks. */
+/* A plan's "examples" by a SELECT; empty if that fails. Blocks. Call it outside a transaction,
+ * because it rolls back its own. */
 json_t *dr_sql_set_show(const struct dr_sql_set *s, const char *where, const char *zone);
 
 /* ---- values that are computed outside of their UPDATE; pure ---- */

@@ -16,7 +16,8 @@ bool selection_leads_index(const struct dr_sql_table *t, const struct dr_sql_col
 /* MariaDB and MySQL: puts the code of the last warning of the last query into the variable
  * @drover_code. If there was none, that gets the query's ROW_COUNT, which is -1 after a SELECT. */
 void selection_read_last_warning(struct dr_sql_script *x);
-/* Begins a transaction in the zone, unless it is NULL or a transaction is open. Roll it back. */
+/* Begins a transaction in the zone, unless it is NULL or a transaction is open. Roll it back. Does
+ * nothing on SQLite. On MariaDB and MySQL the session stays in the zone afterwards. */
 enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct dr_arena *a,
                                   struct dr_err *err);
 /* A query in that transaction, whose values can be written as literals despite the zone's styles.
@@ -40,7 +41,7 @@ struct selection_list {
     bool has_empty_keys;
     bool may_repeat; /* two keys may differ, and still find the same row */
 };
-/* Fills a list whose table and arena are set. */
+/* Fills a list whose table and arena are set. May warn. DR_INPUT for a wrong column or key. */
 enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,
                                  struct dr_err *err);
 /* Gives the keys in their order, without repetitions. Sets a literal for each part, which is valid
@@ -50,10 +51,12 @@ enum dr_code selection_list_next(struct selection_list *l, const char **literal,
 void selection_list_fini(struct selection_list *l);
 /* Forgets the keys that were added, and makes room for new ones. */
 void selection_list_reset(struct selection_list *l);
-/* Adds one key. `location` and `number` are shown in messages: "line", 17. */
+/* Adds one key. `location` and `number` are shown in messages: "line", 17. DR_INPUT if a cell does
+ * not fit its column, or the list is full. */
 enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,
                                 const char *location, size_t number, struct dr_err *err);
-/* `file` is a string of base/long_text.h. */
+/* Adds the file's keys, and may warn. It may reset the list, to read the file again in another
+ * form. `file` is a string of base/long_text.h. */
 enum dr_code selection_csv_read(struct selection_list *l, const json_t *file, struct dr_err *err);
 /* As dr_sql_key_add_literal, but equal integers are spelt alike. The cell has raised no doubt. */
 void selection_add_listed(const struct dr_sql_table *t, const struct dr_sql_column *c,

@@ -18,7 +18,8 @@
 
 enum scope { ALL_ROWS, FIRST_ROWS };
 
-/* Runs the expression only for the warnings that it leaves in the session. */
+/* Runs the expression only for the warnings that it leaves in the session. May leave a transaction
+ * open. */
 static enum dr_code evaluate(struct fixing *x, enum scope scope, struct dr_err *err)
 {
     uint64_t ignored = 0;
@@ -56,7 +57,8 @@ static void hide_expression_from_batches(struct fixing *x)
 
 /* With `name = 0`, a SELECT matches every name that is not a number, and warns. MySQL's strict
  * DELETE fails instead, and so does this, with DR_INPUT. Where the client's DELETE would go on,
- * this warns, and on MySQL keeps the expression out of drover's DELETE. */
+ * this warns, and on MySQL keeps the expression out of drover's DELETE. May roll back the open
+ * transaction, and leave another one open. */
 static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, NULL, err);
@@ -129,7 +131,7 @@ static enum dr_code prepare_ranking(struct fixing *x, struct dr_err *err)
 }
 
 /* Sets x->table and the fields under "What is selected". The keys must be fixed if verdict.why is
- * set afterwards. */
+ * set afterwards. May warn, and leave a transaction open. */
 static enum dr_code judge(struct fixing *x, struct dr_err *err)
 {
     const struct dr_sql_selection *s = x->selection;
@@ -225,7 +227,8 @@ static enum dr_code check_twins(struct fixing *x, struct dr_err *err)
     return DR_OK;
 }
 
-/* Stores the slices, and fills x->fixed except for its extent. */
+/* Stores the slices, and fills x->fixed except for its extent. May warn, and roll back or leave
+ * open a transaction. */
 static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
     DR_TRY(selection_fix_choose_names(x, err));

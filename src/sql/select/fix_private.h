@@ -58,8 +58,8 @@ DR_MUST enum dr_code selection_fix_choose_names(struct fixing *x, struct dr_err 
 DR_MUST enum dr_code selection_fix_send_count(struct fixing *x, uint64_t *sum, struct dr_err *err);
 /* Appends a query for the number of rows that meet `where` to x->sql. */
 void selection_fix_write_count(struct fixing *x, const char *where);
-/* Empties `slice`, and gives its condition AND `further`, which may be "", as a checked expression.
- * *out lives in x->scratch, which the next call resets. */
+/* Resets x->scratch, empties `slice`, and gives its condition AND `further`, which may be "", as a
+ * checked expression. *out lives in x->scratch. */
 DR_MUST enum dr_code selection_fix_take_condition(struct fixing *x, struct selection_slice *slice,
                                                   const char *further, const char **out,
                                                   struct dr_err *err);

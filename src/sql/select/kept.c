@@ -176,7 +176,8 @@ static enum dr_code read_text(const struct selection_kept *k, const struct dr_st
     return dr_sql_clock_fix(&clock, *out, k->arena, out, err);
 }
 
-/* Without a key there are no values, and in a join SQLite's rowid would be ambiguous. */
+/* Sets k->from, or without a key k->where. Without a key there are no values, and in a join
+ * SQLite's rowid would be ambiguous. */
 static void join_query(struct selection_kept *k, const char *query)
 {
     const struct dr_sql_table *t = k->table;
@@ -214,7 +215,8 @@ static enum dr_code read_query(struct selection_kept *k, const struct dr_sql_sel
     return DR_OK;
 }
 
-/* Without a query, the assignments themselves show which values must be kept. */
+/* Without a query, the assignments themselves show which values must be kept. Marks those in
+ * k->set, sets k->why, and adds the columns that they read to `watched`. */
 static enum dr_code choose_values(struct selection_kept *k, const struct dr_sql_selection *s,
                                   json_t *watched, struct dr_err *err)
 {
@@ -299,7 +301,8 @@ enum dr_code selection_kept_read(struct selection_kept *k, const struct dr_sql_s
     return DR_OK;
 }
 
-/* A literal gets the type of its value, so that the server converts it as the statement would. */
+/* Sets k->types. A literal gets the type of its value, so that the server converts it as the
+ * statement would. */
 static void read_types(struct selection_kept *k, struct dr_sql_script *x)
 {
     for (size_t i = 0; i < k->value_count; i++) {

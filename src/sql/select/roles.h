@@ -26,7 +26,8 @@ struct selection_text {
 
 /* ---- roles.c ---- */
 
-/* Reads a checked expression, or checked assignments, and gives each token its role. Blocks. */
+/* Reads a checked expression, or checked assignments, and gives each token its role. Blocks. Fills
+ * the rest of `t`, and replaces the contents of t->doubts. */
 enum dr_code selection_read_text(struct dr_sqldb *db, const char *text, struct selection_text *t,
                                  struct dr_err *err);
 bool selection_has_subquery(const struct selection_text *t, const struct dr_node *n);

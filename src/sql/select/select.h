@@ -52,14 +52,16 @@ struct dr_sql_moment {
     const char *translated;
     const char *fixed; /* the same with constants in place of the clock */
 };
-/* Reads an expression as the database's own client would now. Texts live in the arena. Blocks. */
+/* Reads an expression as the database's own client would now. Texts live in the arena. Blocks. Sets
+ * m->clock, m->translated and m->fixed, and may warn. DR_INPUT for a wrong expression or zone. */
 DR_MUST enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a,
                                        struct dr_err *err);
 /* Sets only m->clock, and needs no expression. Blocks. */
 DR_MUST enum dr_code dr_sql_moment_read_clock(struct dr_sql_moment *m, struct dr_arena *a,
                                               struct dr_err *err);
-/* Rewrites m->translated or m->fixed so that its names need no search path or default database, and
- * its times in quotes no zone. What it computes from times still depends on the zone. Blocks. */
+/* Replaces *text, which is m->translated or m->fixed, so that its names need no search path or
+ * default database, and its times in quotes no zone. What it computes from times still depends on
+ * the zone. Blocks. */
 DR_MUST enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_table *t,
                                     const char **text, struct dr_arena *a, struct dr_err *err);
 /* A condition for a session in any zone: `text` is true or NULL when evaluated in `zone`. It is
@@ -144,9 +146,11 @@ struct dr_sql_fixed {
 };
 
 /* Fixes the keys if there is a list, or if the expression could select other rows while the purge
- * runs. Each slice is an expression that has passed dr_sql_check_where, to be evaluated in the same
- * zone. No row is in two slices. Only reads; blocks. `db` should be closed afterwards, because its
- * time zone has changed. */
+ * runs. Appends the slices to `slices`, and may warn. Each slice is an expression that has passed
+ * dr_sql_check_where, to be evaluated in the same zone. No row is in two slices. Changes no table,
+ * but SQLite may make a temporary copy of one. Blocks, and rolls back any open transaction. `db`
+ * should be closed afterwards, because its time zone, sql_mode and user variables may have
+ * changed. */
 DR_MUST enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selection *s,
                                           struct dr_spool *slices, struct dr_arena *a,
                                           struct dr_sql_fixed *out, struct dr_err *err);

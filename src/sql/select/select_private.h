@@ -58,7 +58,10 @@ struct selection_verdict {
     bool has_views;
     const char *has_new_rows; /* a condition, or NULL */
 };
+/* Appends the term to v->asked_again. */
 void selection_note_asked(struct selection_verdict *v, const struct dr_node *term);
+/* Judges each term of s->where, and adds the findings to *out, whose is_watched the caller
+ * provides. Reads the catalog, and perhaps values and the greatest keys of tables. Blocks. */
 enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection *s,
                              const struct dr_sql_table *t, struct dr_arena *a,
                              struct selection_verdict *out, struct dr_err *err);
@@ -103,6 +106,8 @@ struct selection_ranking {
     uint32_t by, count;
     bool has_zone; /* the statements run in another zone than UTC */
 };
+/* Sets the other fields of `r`. May ask the server. DR_REFUSED if the table has no key, or lacks an
+ * index and a scan is not allowed. */
 enum dr_code selection_ranking_find(struct dr_sqldb *db, const struct dr_sql_selection *s,
                                     struct selection_ranking *r, struct dr_err *err);
 /* Hints at the index that finds a parent's newest rows, unless there is one. */
@@ -147,8 +152,8 @@ void selection_slice_add(struct selection_slice *s, const char *const *literal);
 bool selection_slice_is_full(const struct selection_slice *s);
 /* Appends the condition, and begins the next slice. */
 void selection_slice_take(struct selection_slice *s, struct dr_str *out);
-/* Appends the part of that condition about the hashes, which selection_slice_take then leaves out.
- */
+/* Appends the part of that condition about the hashes, and clears them, so that
+ * selection_slice_take leaves it out. */
 void selection_slice_take_hashes(struct selection_slice *s, struct dr_str *out);
 void selection_slice_fini(struct selection_slice *s);
 /* Appends a literal that is valid UTF-8. */
@@ -162,8 +167,9 @@ void selection_add_hash(const struct dr_sql_table *t, const bool *is_chosen, str
 
 /* ---- replay.c ---- */
 
-/* Leaves the changed copy as DR_SQL_KEPT_COPY. Both texts are checked. Call the second function
- * afterwards in any case. */
+/* Opens a savepoint, and leaves the changed copy as the temporary table DR_SQL_KEPT_COPY. Both
+ * texts are checked. Call the second function afterwards in any case: it rolls back to that
+ * savepoint. */
 enum dr_code selection_replay(struct dr_sqldb *db, const struct dr_sql_table *t, const char *with,
                               const char *update, struct dr_err *err);
 void selection_replay_end(struct dr_sqldb *db);
@@ -190,12 +196,17 @@ struct selection_kept {
     struct dr_str texts;
     size_t *offset, text_count, text_room, row_count;
 };
-/* Reads what the selection keeps, if anything, and adds to the columns that are watched. */
+/* Reads what the selection keeps, if anything, into `k`, and adds to the columns that are watched.
+ * May ask the server. */
 enum dr_code selection_kept_read(struct selection_kept *k, const struct dr_sql_selection *s,
                                  bool *is_watched, struct dr_err *err);
-/* Call these before and after the query. The first leaves a read-only transaction open. */
+/* Call it before the query. If something is kept on a server, it leaves a read-only transaction
+ * open, may change the session's sql_mode and user variables, and sets k->types. On SQLite it runs
+ * any replay, whose copy stays until selection_kept_fini. */
 enum dr_code selection_kept_begin(struct selection_kept *k, const struct dr_sql_selection *s,
                                   struct dr_err *err);
+/* Call it right after the query. DR_REFUSED if MariaDB or MySQL has warned of a value for which the
+ * plain UPDATE would fail. */
 enum dr_code selection_kept_check(const struct selection_kept *k, struct dr_err *err);
 /* Appends a literal and a NUL for each value of a row. */
 void selection_kept_add_literals(const struct selection_kept *k, const struct dr_value *v,
@@ -206,4 +217,5 @@ bool selection_kept_is_full(const struct selection_kept *k);
 /* Appends the checked assignments of the slice, and begins the next. */
 enum dr_code selection_kept_take(struct selection_kept *k, struct dr_arena *a, struct dr_str *out,
                                  struct dr_err *err);
+/* Also rolls back a replay. */
 void selection_kept_fini(struct selection_kept *k);

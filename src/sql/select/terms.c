@@ -94,7 +94,9 @@ static bool may_read_rows(const struct selection_text *t, const struct dr_node *
     return may_read;
 }
 
-/* For a term that the purge or chance seems able to change. True if it is simply asked again. */
+/* For a term that the purge or chance seems able to change. True if it is simply asked again.
+ * Otherwise it may add the term to v->costly, and set v->unchecked. The proof may add to
+ * v->is_grouped. */
 static bool judge_doubted(const struct selection_text *t, struct selection_verdict *v,
                           const struct dr_node *term, bool may_stay_true, const char *doubt)
 {
@@ -143,7 +145,8 @@ static bool finds_partner(const struct selection_text *t, const struct dr_node *
     return t->selection->mask != NULL && is_at(t, term->from + 3, DR_SQL_PARTNER);
 }
 
-/* Whether the term may be asked again as it stands when its row is deleted. */
+/* Whether the term may be asked again as it stands when its row is deleted. Sets v->why if the
+ * term's value may change, and may call judge_doubted. */
 static bool may_ask_again(const struct selection_text *t, struct selection_verdict *v,
                           const struct dr_node *term)
 {

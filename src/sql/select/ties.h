@@ -37,6 +37,7 @@ struct selection_proof {
     bool may_be_slow;      /* it does more than look up rows that refer to the row */
     unsigned queries;
 };
+/* Sets the results in `p`, and adds to is_grouped and to the roles' `uses` and `narrowing`. */
 void selection_prove(struct selection_proof *p, const struct dr_node *term);
 /* The one link by which rows of a table are deleted, or else reset; NULL if there are several. */
 const json_t *selection_only_link(const json_t *links, const char *child);
