@@ -31,10 +31,12 @@ struct dr_key_walk {
     const struct dr_str *position; /* of the row that was added last, encoded */
 };
 
-/* A dr_sqldb_row_fn. DR_STOPPED when the list is full, which `fill` may return. */
+/* A dr_sqldb_row_fn. DR_STOPPED when the list is full, which `fill` may return. DR_UNSUPPORTED if
+ * the position is too long for a cursor. */
 enum dr_code dr_key_list_add(void *list, const struct dr_value *position, uint32_t parts,
                              struct dr_err *err);
-/* Fills the batch, with its cursor and is_end. */
+/* Fills the batch, with its cursor and is_end. Goes on in the list, or replaces it with walk->fill
+ * unless the cursor continues the last scan. Frees the list at its end, and after a failure. */
 DR_MUST enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_key_walk *walk,
                                       const struct dr_range *range, const struct dr_budget *budget,
                                       const struct dr_cursor *from, struct dr_batch *batch,

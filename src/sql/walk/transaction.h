@@ -25,7 +25,8 @@ struct dr_sql_transaction {
 /* Begins, runs the phases and commits. Rolls back at the first failure, and after a rehearsal. Sets
  * t->is_undone. DR_UNKNOWN: it may have committed. */
 DR_MUST enum dr_code dr_sql_transact(struct dr_sql_transaction *t, struct dr_err *err);
-/* Its COMMIT, for restores and commands. The fault point loses the answer. */
+/* Its COMMIT, for restores and commands. DR_UNKNOWN: it may have committed. The fault point loses
+ * the answer. */
 DR_MUST enum dr_code dr_sql_commit(struct dr_sqldb *db, const char *fault_point,
                                    struct dr_err *err);
 /* Whether this thread is in a `change`. Code that writes a batch's statements asserts it. */

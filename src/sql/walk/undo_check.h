@@ -44,9 +44,11 @@ DR_MUST enum dr_code dr_sql_undo_check_privileges(const struct dr_sql_undo_check
                                                   struct dr_err *err);
 
 /* A transaction for a rehearsal or a look, in which a statement soon gives up with DR_BUSY rather
- * than wait for a lock or run long. End it with dr_sql_undo_check_end, also after a failure. */
+ * than wait for a lock or run long. End it with dr_sql_undo_check_end, also after a failure. On
+ * MariaDB and MySQL the limits are settings of the session, which a plain rollback leaves. */
 DR_MUST enum dr_code dr_sql_undo_check_begin(struct dr_sqldb *db, struct dr_err *err);
-/* Checks deferred constraints, as a commit would. */
+/* Checks deferred constraints, as a commit would. They stay immediate for the rest of the
+ * transaction. */
 DR_MUST enum dr_code dr_sql_undo_check_deferred(struct dr_sqldb *db, struct dr_err *err);
 /* Rolls back, and resets the session. */
 void dr_sql_undo_check_end(struct dr_sqldb *db);
