@@ -12,7 +12,9 @@
 
 enum { ZONE_AHEAD_S_MAX = 14 * 3600 };
 
-/* An older archive may have reached the same database by another URL. */
+/* Sets `database_id` of the places, since an older archive may have reached the same database by
+ * another URL. Connects to each store that `known` lacks, and adds it there: as "" if that
+ * fails. */
 static void identify_stores(struct subject_search *s, json_t *known, struct erasure_place *places)
 {
     DR_EACH_PLACE (place, subject_ok(s) ? places : NULL) {
@@ -64,7 +66,8 @@ static bool is_shareable(const struct subject_search *s, const char *name)
     return is_own_name;
 }
 
-/* The search only checks the recalled values that a lookup takes. Foreign keys need that too. */
+/* The search only checks the recalled values that a lookup takes. Foreign keys need that too. Adds
+ * them to s->usable. */
 static void check_parent_keys(struct subject_search *s)
 {
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
@@ -77,8 +80,9 @@ static void check_parent_keys(struct subject_search *s)
     }
 }
 
-/* Notes the recalled values that the search has not used, and returns whether there are any. A
- * unique value is not shared: it was the person's before it was given out again. */
+/* Adds the recalled values that the search has not used to a->learned, and returns whether there
+ * are any. A unique value counts as reused, not as shared: it was the person's before it was given
+ * out again. */
 static bool note_shared(struct subject_search *s, struct subject_archives *a)
 {
     bool is_any = false;
@@ -125,8 +129,9 @@ static bool add_unowned(struct subject_search *s, const struct erasure_place *pl
     return is_any;
 }
 
-/* As in a live item, an id that nobody has does not name another owner. Prepares `rivals` for the
- * next round, and returns whether that is needed. */
+/* As in a live item, an id that nobody has does not name another owner. Adds such ids to the
+ * archives' learned.unowned. Empties the sets in `rivals` for the next round, and returns whether
+ * that is needed. */
 static bool note_unowned(struct subject_search *s, json_t *rivals)
 {
     bool is_any = false;
@@ -171,7 +176,8 @@ static uint64_t count_items(const struct subject_search *s)
     return count;
 }
 
-/* Somebody who was erased before is in that erasure's archives, which does not count. */
+/* Marks in s->is_found the people whom archives have led to items. Somebody who was erased before
+ * is in that erasure's archives, which does not count in a request for several. */
 static void mark_found(struct subject_search *s, const json_t *leads)
 {
     const size_t count = json_array_size(s->people);
@@ -222,7 +228,8 @@ static dr_wall_ms joined_at(const struct subject_site *site, const json_t *row)
     return seconds <= dr_wall_now() / DR_SECOND_MS ? seconds * DR_SECOND_MS : 0;
 }
 
-/* What was archived before a person's row was created is not theirs. */
+/* What was archived before a person's row was created is not theirs. Adds such keys to the
+ * archives' learned.former, and warns. */
 static void note_former(struct subject_search *s, const struct subject_site *site,
                         dr_wall_ms oldest)
 {
@@ -254,7 +261,8 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
 
 /* ---- asking ---- */
 
-/* The search has left such a row alone, because its key may be a newcomer's by now. */
+/* Warns, and sets the first site's `is_partial`, if the search has left a row alone because its key
+ * may be a newcomer's by now. */
 static void doubt_live(struct subject_search *s, const struct dr_recollection *r)
 {
     int64_t op_id = r->doubted_op;
@@ -326,7 +334,8 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     }
 }
 
-/* If an archive has an item with one of the keys, that item says whose the key was. */
+/* Removes the keys that an archived item has, since that item says whose the key was. Removes all
+ * if an archive cannot be read. Sets s->recorded. */
 static void drop_archived(struct subject_search *s, struct dr_queue *q,
                           const struct subject_site *site, struct dr_set *keys)
 {
@@ -357,7 +366,8 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
     }
 }
 
-/* The application may have deleted a person's own item, and left those that refer to it. */
+/* The application may have deleted a person's own item, and left those that refer to it. Sets the
+ * sites' `absent`, and repeats the search if there are such keys. */
 static void follow_absent(struct subject_search *s, struct dr_queue *q)
 {
     bool is_any = false;

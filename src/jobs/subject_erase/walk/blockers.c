@@ -80,7 +80,8 @@ struct check {
 };
 
 /* A row is out of the way if a site of its table deletes it, or masks the reference. One that would
- * go together with its parent must go before it. */
+ * go together with its parent must go before it. So it may set the link's `is_in_cycle` and that
+ * site's `has_own_job`. Any other row is counted in c->rows and c->values. */
 static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
 {
     struct check *c = arg;
@@ -119,7 +120,7 @@ bool subject_link_may_block(const struct subject_search *s, const struct subject
 }
 
 /* Returns how many rows stay and refer to the link's parent. Adds their references to `values`,
- * which may be NULL. */
+ * which may be NULL. Reads them, and may set flags as take_referrer does. */
 static uint64_t find_in_the_way(struct subject_search *s, struct subject_link *l, json_t *values)
 {
     struct check c = {s, l, blocked_of(s, l->table), .values = values};
@@ -185,7 +186,8 @@ void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
     }
 }
 
-/* A server may take two spellings for one key. If the parent of a row cannot be told, all stay. */
+/* Blocks the link's parents that rows in the way refer to. A server may take two spellings for one
+ * key. If the parent of a row cannot be told, all stay. */
 static void block_parents(struct subject_search *s, struct subject_link *l)
 {
     const struct subject_site *parent = l->parent;
@@ -244,6 +246,7 @@ static void block_upwards(struct subject_search *s)
     }
 }
 
+/* Also counts each site's blocked rows in its `blocked`. */
 static void give_jobs_to_children(struct subject_search *s)
 {
     for (size_t i = 0; i < s->site_count; i++) {

@@ -155,6 +155,8 @@ static const char *advise_on_link(const struct subject_search *s, const struct s
     return l->child != NULL && l->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided : NULL;
 }
 
+/* Counts other people's rows under the link as decided or open. An open link blocks their
+ * parents. */
 static void report_referrers(struct subject_search *s, const struct subject_link *l, json_t *asked)
 {
     const char *advice = advise_on_link(s, l);
@@ -255,6 +257,8 @@ static const char *advise_on_lookup(const struct subject_search *s, const struct
     return site->place->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided : NULL;
 }
 
+/* Counts other people's rows that the lookup finds as decided or open. An open link blocks the rows
+ * that have given the values. */
 static void report_lookup(struct subject_search *s, const struct subject_site *site, uint32_t i)
 {
     const struct dr_subject_lookup *l = &site->place->lookup[i];
@@ -353,7 +357,8 @@ static void drop_own_parents(struct subject_search *s, const struct subject_site
     }
 }
 
-/* A parent that no other row refers to may be the person's, as the address of an order is. */
+/* A parent that no other row refers to may be the person's, as the address of an order is. Notes
+ * the link as open, and blocks the rows that refer to such a parent. */
 static void report_parents(struct subject_search *s, struct subject_site *site,
                            const struct dr_sql_foreign_key *k, const struct dr_subject_link *entry)
 {
@@ -369,7 +374,8 @@ static void report_parents(struct subject_search *s, struct subject_site *site,
     subject_block_rows(s, site->table, k->child_column, k->columns.count, values);
 }
 
-/* The person's row is all that leads from them to a former address, so it must stay. */
+/* The person's row is all that leads from them to a former address, so it must stay. Notes the link
+ * as open, and blocks that row. */
 static void report_identities(struct subject_search *s, const struct subject_identity_column *c)
 {
     const struct dr_subject_link *entry = c->decision;

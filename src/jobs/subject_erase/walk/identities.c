@@ -38,7 +38,8 @@ static bool ties_to_person(const struct subject_search *s, const struct subject_
            subject_is_anchor(s, l->parent->table);
 }
 
-/* `holders` has for each link {VALUE OF ITS KEY: POSITION OF THE PERSON}. */
+/* The position of the row's person, or NOBODY. May mark s->is_found. `holders` has for each link
+ * {VALUE OF ITS KEY: POSITION OF THE PERSON}. */
 static json_int_t find_person(struct subject_search *s, const struct subject_site *site,
                               const json_t *row, const json_t *holders)
 {

@@ -45,7 +45,8 @@ static void take_name(const struct reading *r, const struct dr_item *item)
     }
 }
 
-/* A collection's collation may find strings that differ. Other types are compared as they are. */
+/* A collection's collation may find strings that differ. Other types are compared as they are. A
+ * match marks its people in s->is_found. */
 static bool is_exact(const struct reading *r, const json_t *fields)
 {
     const struct dr_subject_place *p = r->site->place;
@@ -111,7 +112,8 @@ static void match_key_field(const struct reading *r, const json_t *key)
     }
 }
 
-/* A mask replaces all entries of a list, also those that mention somebody else. */
+/* A mask replaces all entries of a list, also those that mention somebody else. May mark
+ * s->is_found. */
 static bool mentions_others(const struct reading *r, json_t *row)
 {
     const struct dr_subject_place *p = r->site->place;
@@ -130,7 +132,8 @@ static bool mentions_others(const struct reading *r, json_t *row)
     return does;
 }
 
-/* An id may stand under several shard keys, and is then named "ID\nSHARD KEY". */
+/* An id may stand under several shard keys, and is then named "ID\nSHARD KEY". If the id is
+ * withheld under another shard key, this name is withheld too. */
 static void name_item(const struct reading *r, const struct dr_archive_item *item,
                       const json_t *fields, struct dr_str *id)
 {
@@ -371,7 +374,8 @@ void subject_record_unsearched(struct subject_search *s, const struct subject_si
     subject_push(s, s->unsearched, json_incref(row));
 }
 
-/* A copy that cannot be searched does not prevent the erasure. */
+/* Adds to s->left_copies, and warns. A copy that cannot be searched does not prevent the erasure:
+ * the failure is cleared, and the copy goes to s->unsearched. */
 static void search_copy(struct subject_search *s, const struct subject_site *site,
                         const struct dr_subject_place *p, json_int_t op_id)
 {

@@ -163,6 +163,7 @@ struct subject_site *subject_repeat_site(struct subject_search *s, const struct 
     return site;
 }
 
+/* Adds the site if it is missing. */
 static struct subject_site *find_repeated(struct subject_search *s, const struct subject_link *l,
                                           const struct subject_site *entry)
 {
@@ -183,6 +184,7 @@ static bool goes_by_default(const struct subject_search *s, const struct subject
            (l->decision != NULL && subject_is_anchor(s, l->parent->table));
 }
 
+/* Adds the site if it is missing. */
 static struct subject_site *find_unlisted(struct subject_search *s, const struct subject_link *l)
 {
     const bool is_deleted = goes_by_default(s, l);
@@ -210,7 +212,9 @@ static const char *advise_release(const struct subject_search *s, const struct s
 }
 
 /* Rows that stay can only lose their parent if a mask takes the reference away first. A place that
- * finds its rows in another way may have none of this link's; blockers.c asks the rows. */
+ * finds its rows in another way may have none of this link's; blockers.c asks the rows. Sets
+ * l->rule and the `is_releasing` of such sites. DR_REFUSED if the link's rows stay and no mask does
+ * that. */
 static void release(struct subject_search *s, struct subject_link *l)
 {
     const struct subject_site *staying = l->child;
@@ -433,7 +437,8 @@ void subject_add_links(struct subject_search *s, struct subject_site *site)
     }
 }
 
-/* The files of an invoice that stays, stay with it, also if a lookup finds them. */
+/* The files of an invoice that stays, stay with it, also if a lookup finds them. Changes the root's
+ * action to keep then, and takes its job away. */
 static void follow_source(struct subject_search *s, struct subject_site *root)
 {
     const struct dr_subject_place *source = root->place->lookup[0].source;
@@ -539,7 +544,8 @@ void subject_site_need_rows(const struct subject_search *s, struct subject_site 
     }
 }
 
-/* A rule need not be reached under its own root. It only does nothing if no link owns its table. */
+/* A rule need not be reached under its own root. It only does nothing if no link owns its table.
+ * Sets site->is_unreached, and warns. */
 static void check_rule(struct subject_search *s, struct subject_site *site)
 {
     bool is_used = site->place->only_gives_values;

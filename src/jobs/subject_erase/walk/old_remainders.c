@@ -40,8 +40,9 @@ static const struct subject_site *find_entry(const struct subject_search *s,
     return entry;
 }
 
-/* From version 2 on, a listed child is repeated under each root that reaches its table. Otherwise
- * the rows stay, in a remainder. Such sites are added last, since records name sites by index. */
+/* Finds or adds the site of the link's rows. From version 2 on, a listed child is repeated under
+ * each root that reaches its table. Otherwise the rows stay, in a remainder. Such sites are added
+ * last, since records name sites by index. */
 static struct subject_site *find_deferred(struct subject_search *s, const struct subject_link *l)
 {
     const struct subject_site *entry = find_entry(s, l), *root = l->parent->root;

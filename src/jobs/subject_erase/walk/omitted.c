@@ -62,7 +62,8 @@ static bool remove_path(json_t *value, const char *path)
     return was_there;
 }
 
-/* A misspelt column would give the secret away, so no report is written then. */
+/* Removes the path from the site's items, and adds it to site->not_exported. A misspelt column
+ * would give the secret away, so it fails an export. */
 static void leave_out(struct subject_search *s, struct subject_site *site,
                       const struct dr_subject_place *p, const char *path)
 {

@@ -6,7 +6,8 @@
 #include "data/warning.h"
 #include "jobs/subject_erase/walk/search.h"
 
-/* The values that the lookup would search a store for, so none that somebody else has too. */
+/* The values that the lookup would search a store for, so none that somebody else has too. If some
+ * are missing, it warns and clears *is_complete. */
 static json_t *collect(struct subject_search *s, const struct dr_subject_place *p, uint32_t lookup,
                        bool *is_complete)
 {

@@ -131,7 +131,7 @@ static json_t *find_guest(struct judge *j, const struct subject_site *site, cons
 
 /* ---- lookups that find an item for somebody else ---- */
 
-/* How near anything but the field of `rival` brings a row to the people. */
+/* How near anything but the field of `rival` brings a row to the people. May mark s->is_found. */
 static int distance_without(struct subject_search *s, const struct subject_site *site,
                             const json_t *row, int by_edges, const struct dr_subject_lookup *rival)
 {

@@ -67,9 +67,11 @@ static inline int distance_of(const struct judge *j, const struct edge *e)
 
 /* ---- edges.c ---- */
 
-/* Fills j->edge and j->depth, and sets the weight of each link and lookup. */
+/* Fills j->edge and j->depth, and sets `weight` of the search's links and of the values of each
+ * lookup. */
 void subject_edges_list(struct judge *j);
-/* False unless each term compares a field with a column of one table. */
+/* Overwrites *e with the lookup's edge. False unless each term compares a field with a column of
+ * one table; *e is then filled up to the term that does not. */
 bool subject_edge_of_lookup(const struct subject_search *s, const struct dr_subject_lookup *l,
                             struct edge *e);
 bool subject_is_key(const struct dr_sql_table *t, const char *const *path, uint32_t count);

@@ -39,7 +39,8 @@ static const char *note_of(size_t person, const char *identity, char note[NOTE_B
     return note;
 }
 
-/* A second item for the person. What was found on the way is given up before the line is. */
+/* A second item for the person. What was found on the way is given up (r->doubted) before the line
+ * is (r->is_refused). */
 static void settle(struct resolver *r, const struct dr_subject_lookup *l, size_t person)
 {
     char note[NOTE_BYTES];
@@ -54,7 +55,8 @@ static void settle(struct resolver *r, const struct dr_subject_lookup *l, size_t
     }
 }
 
-/* An identity that the item and the person have with different values, or NULL. */
+/* An identity that the item and the person have with different values, or NULL. May mark
+ * s->is_found. */
 static const char *find_contradiction(struct subject_search *s, const struct subject_site *site,
                                       const json_t *row, size_t person)
 {
@@ -77,7 +79,8 @@ static const char *find_contradiction(struct subject_search *s, const struct sub
     return identity;
 }
 
-/* Looks at the items from `first` on. Returns whether somebody has two. */
+/* Sets site->own from the items from `first` on. A further item goes to r->repeats, or to settle.
+ * Returns whether somebody has two that conflict. */
 static bool assign(struct resolver *r, const struct subject_site *site, size_t first)
 {
     struct subject_search *s = r->search;
@@ -219,7 +222,8 @@ static void each_lead(struct resolver *r, tie_visit visit)
     }
 }
 
-/* The account of a given address counts as given too. */
+/* The account of a given address counts as given too. Adds its key to r->led, or refuses the line
+ * if that has another. */
 static void take_key(struct resolver *r, const struct tie *t)
 {
     const char *identity = subject_key_lookup(t->people)->term[0].piece[0].text;
@@ -309,7 +313,8 @@ static bool is_newcomer(struct subject_search *s, const struct subject_site *sit
     return has_key && has_other && !agrees;
 }
 
-/* A key alone cannot tell a repeated request from that of its next owner. */
+/* A key alone cannot tell a repeated request from that of its next owner. Counts such a line in
+ * r->reused, and refuses it if the item is a newcomer's. */
 static void check_reused(struct resolver *r, const struct subject_site *site, size_t person)
 {
     const struct dr_subject_lookup *l = subject_key_lookup(site);
@@ -326,7 +331,7 @@ static void check_reused(struct resolver *r, const struct subject_site *site, si
 /* The item of a line may have another address, because that has changed. But it is somebody else's
  * if the line also leads to a second account, which has several identities or the map's word, or if
  * its id was erased before and may have been given out again. And the address is a guest's if it is
- * in use, but never with this account. */
+ * in use, but never with this account. Refuses such lines, and sets r->has_conflict. */
 static void check_given(struct resolver *r, const struct subject_site *site)
 {
     struct subject_search *s = r->search;
@@ -385,8 +390,9 @@ bool subject_add_identity(struct subject_search *s, json_t *person, const char *
     return true;
 }
 
-/* An empty list says that the person has no such identity. Returns whether a value is new. Another
- * spelling counts, since keys and objects are named by it. */
+/* Adds the row's values of the term to `person`. An empty list says that the person has no such
+ * identity. Returns whether a value is new. Another spelling counts, since keys and objects are
+ * named by it. */
 static bool learn_term(struct subject_search *s, const struct subject_site *site,
                        const struct dr_subject_term *t, const json_t *row, json_t *person)
 {
@@ -406,7 +412,8 @@ static bool learn_term(struct subject_search *s, const struct subject_site *site
     return is_new;
 }
 
-/* A lookup does not see the items that its "when" excludes, or those that a rollback may return. */
+/* A lookup does not see the items that its "when" excludes, or those that a rollback may return.
+ * Adds the identities that such items have too to r->doubted. May empty s->shared_values. */
 static void doubt_taken(struct resolver *r, struct subject_site *site,
                         const struct dr_subject_lookup *l)
 {
@@ -490,7 +497,8 @@ static void learn_further(struct resolver *r, const struct tie *t)
 
 /* ---- rounds ---- */
 
-/* Starts with what the request says. A refused line names nobody. */
+/* Starts anew with what the request says: resets s->completed and s->is_found, and clears the sites
+ * of all places. A refused line names nobody. */
 static void begin(struct resolver *r)
 {
     struct subject_search *s = r->search;
@@ -526,7 +534,8 @@ static void note_asked(struct subject_search *s, struct subject_site *site)
     }
 }
 
-/* Nor for a given one, if all deleted items would be found again by another identity. */
+/* Nor for a given one, if all deleted items would be found again by another identity. Empties the
+ * lists in site->asked then. */
 static void forget_asked(struct subject_search *s, const struct subject_site *site)
 {
     bool is_found = site->action == DR_SUBJECT_DELETE && json_array_size(site->rows) > 0;
@@ -542,7 +551,8 @@ static void forget_asked(struct subject_search *s, const struct subject_site *si
     }
 }
 
-/* Returns whether another round is needed. */
+/* Reads the people's sites, and adds the identities in their items to s->completed. After a
+ * conflict it calls begin instead. Returns whether another round is needed. */
 static bool run_round(struct resolver *r)
 {
     struct subject_search *s = r->search;
@@ -602,6 +612,7 @@ static void doubt_two_accounts(struct subject_search *s)
     }
 }
 
+/* Fills s->refused, and warns. DR_REFUSED if all lines are refused. */
 static void report(const struct resolver *r)
 {
     struct subject_search *s = r->search;

@@ -35,8 +35,9 @@ enum erasure_action record_action_of(const struct subject_site *site);
 
 /* A match is built field by field, in r->text. */
 
-/* Appends {IDENTIFIER}. Also adds the identifier's values to the record, and notes that the items
- * of `source`, which may be NULL, give it. */
+/* Appends {IDENTIFIER}, and adds to r->names and r->paths. Also adds the identifier's values to the
+ * record, and notes in r->gives and r->shares that the items of `source`, which may be NULL, give
+ * it. Overwrites r->name. */
 void record_add_reference(struct recorder *r, const struct subject_site *source, const char *path,
                           enum dr_subject_type type);
 /* Appends the text between the references of a map's template. */
@@ -44,10 +45,11 @@ void record_add_text(struct recorder *r, const char *text, bool is_pattern);
 /* Moves r->text into `match`. */
 void record_end_field(struct recorder *r, struct erasure_fields *match, const char *column);
 /* Appends a place with that match to s->recorded, and empties r->names and r->paths. `items` have
- * given the values. */
+ * given the values. With several references, it also replaces their combinations in the record, and
+ * overwrites r->name. */
 struct erasure_place *record_add_place(struct recorder *r, const struct subject_site *site,
                                        const json_t *items, struct erasure_fields *match);
-/* Appends a copy of `place` that keeps its items, and only gives identifiers. */
+/* Appends to s->recorded a copy of `place` that keeps its items, and only gives identifiers. */
 void record_add_giver(struct recorder *r, struct erasure_place place, struct erasure_fields *gives);
 
 /* ---- record_people.c ---- */
@@ -55,13 +57,16 @@ void record_add_giver(struct recorder *r, struct erasure_place place, struct era
 /* The fields that the site compares with identities. */
 struct erasure_fields *record_list_identities(struct recorder *r, const struct subject_site *site);
 /* For the place of a lookup that finds people by an identity. Sets place->agrees to the identities
- * that tell the person from another with the same value, and may add a place that gives them. */
+ * that tell the person from another with the same value, and may add a place that gives them. Adds
+ * the people's values to the record's `shared`, `bound` or `identifiers`, and may add to r->gives
+ * and r->shares. */
 void record_add_identities(struct recorder *r, const struct subject_site *site,
                            const struct dr_subject_lookup *l, struct erasure_place *place);
 /* Adds to record.bound what tells the people's live items from later ones with the same keys. */
 void record_bind_live_items(struct recorder *r, const struct subject_site *site);
 /* For a `place` that finds the items of `source` by the identity in `t`. Adds places by which those
- * items lead to the keys of people who have none. */
+ * items lead to the keys of people who have none. Their values of that identity become an
+ * identifier of the record. */
 void record_add_leads(struct recorder *r, const struct subject_site *source,
                       const struct dr_subject_term *t, const struct erasure_place *place);
 /* For a `place` that finds the site's people by their key. Adds a copy that finds them by the keys

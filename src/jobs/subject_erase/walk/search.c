@@ -472,7 +472,7 @@ static void read_places(struct subject_search *s)
 }
 
 /* They are read when all else is judged, so they cannot change what is erased. Returns whether they
- * have rows. */
+ * have rows. Adds those to their sites. */
 static bool read_remainders(struct subject_search *s)
 {
     bool has_rows = false;

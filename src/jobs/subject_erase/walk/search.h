@@ -217,7 +217,8 @@ static inline bool subject_ok(const struct subject_search *s)
     return s->rc == DR_OK;
 }
 
-/* Whether the search goes on. */
+/* Fails the search unless `is_there`, as for a text that is not UTF-8. Returns whether it goes
+ * on. */
 static inline bool subject_have(struct subject_search *s, bool is_there)
 {
     if (!is_there && subject_ok(s)) {
@@ -228,39 +229,54 @@ static inline bool subject_have(struct subject_search *s, bool is_there)
 
 /* ---- search.c ---- */
 
-/* Fills a search whose fields down to `has_holds` are set. Only reads; blocks. */
+/* Fills a search whose fields down to `has_holds` are set. Only reads the stores; blocks. Closes
+ * its connections at the end, unless `keeps_connections` is set. May point s->people to
+ * s->completed. */
 void subject_search_run(struct subject_search *s);
-/* Runs it again, after `recalled` was set. */
+/* Discards the items, warnings, and withheld and blocked rows of the last run, and reads the stores
+ * again, such as after `recalled` was set. Needs `keeps_connections`. */
 void subject_search_repeat(struct subject_search *s);
+/* Does not close the connections; see subject_tables_close. */
 void subject_search_fini(struct subject_search *s);
+/* Sets s->rc and s->err, unless the search has failed before. */
 void subject_fail(struct subject_search *s, enum dr_code code, const char *fmt, ...)
     DR_PRINTF(3, 4);
-/* Takes the result of a call that got &s->err, and adds the site's place to a failure. */
+/* Takes the result of a call that got &s->err. A failure fails the search, with the site's place in
+ * the message and DR_INPUT instead of DR_NOT_FOUND. Returns whether the search goes on. */
 bool subject_check(struct subject_search *s, const struct subject_site *site, enum dr_code rc);
-/* Both take the reference of `value`. */
+/* Both take the reference of `value`, and fail the search if that or the container is NULL. */
 void subject_push(struct subject_search *s, json_t *list, json_t *value);
 void subject_put(struct subject_search *s, json_t *object, const char *key, json_t *value);
-json_t *subject_member(json_t *object, const char *key, json_t *(*create)(void)); /* if missing */
+/* The member, borrowed. If it is missing, it is created and added to `object`. */
+json_t *subject_member(json_t *object, const char *key, json_t *(*create)(void));
 void subject_rowset_add(void *rowset, json_t *row, const char *id, size_t bytes); /* or replaces */
 void subject_note_id(void *set, json_t *row, const char *id, size_t bytes);       /* in a dr_set */
 void subject_rowset_fini(struct subject_rowset *set);
+/* Adds the path to site->wanted, and sets its line in site->wanted_by. */
 void subject_site_want(struct subject_site *site, const char *path, const char *where);
-/* NULL after a failure. */
+/* Appends a site to s->site. NULL after a failure. */
 struct subject_site *subject_site_add(struct subject_search *s, const struct dr_subject_place *p);
-/* False if the site has the item already, or must leave it out. `row` may be NULL. */
+/* Adds the item to site->seen and site->count, and notes whether a lookup has found it. False if
+ * the site has it already, or must leave it out; a withheld id goes to site->avoided. A stand-in
+ * only passes the item to its `take`, and returns false. `row` may be NULL. */
 bool subject_site_see(struct subject_search *s, struct subject_site *site, const void *id,
                       size_t bytes, json_t *row);
 /* Whether a lookup has found the item, and not only a link. */
 bool subject_site_has_looked_up(const struct subject_site *site, const char *id, size_t bytes);
-/* Reads like `site`, but by the lookups of `p`, and shows the items to `take`. */
+/* Reads like `site`, but by the lookups of `p`, and shows the items to `take`. The site keeps none
+ * of them, but people may be marked in s->is_found, and the site's `withheld`, `spellings` and
+ * `blind_paths` may grow. */
 void subject_site_stand_in(struct subject_search *s, const struct subject_site *site,
                            const struct dr_subject_place *p, const json_t *given, subject_take take,
                            void *arg);
 /* The items whose values the site gives to other places. Borrowed. */
 json_t *subject_source_items(const struct subject_site *site);
-/* Forgets what was read. */
+/* Forgets the site's items, values and counts, and resets `is_searched` and `is_partial`. Its
+ * `withheld` and `claimed` ids stay. */
 void subject_site_clear(struct subject_site *site);
-/* Reads the items of a root's lookups, without its children. */
+/* Makes the values of a root's lookups (subject_values_make), and adds their items to it, without
+ * its children. Marks their people in s->is_found. What only shared values find goes to
+ * site->avoided. */
 void subject_site_read(struct subject_search *s, struct subject_site *site);
 bool subject_site_starts_at_identity(const struct subject_site *site);
 /* Whether its items lead to the people's own, as those of a table of addresses do. */
@@ -276,11 +292,17 @@ json_t *subject_search_json(const struct subject_search *s);
 /* The pending place that would say what happens to the link's rows, or NULL. */
 const struct dr_subject_place *subject_pending_place(const struct subject_search *s,
                                                      const struct subject_link *l);
-/* After the last pass: reports the pending places, and applies "not_exported" to the items. */
+/* After the last pass: warns of the pending places and adds them to s->unsearched. Removes the
+ * paths of "not_exported" from the items, and lists them in site->not_exported. An export fails
+ * with DR_INPUT if one names a missing column. */
 void subject_omit(struct subject_search *s);
 
-json_t *subject_holds(struct subject_search *s);        /* holds.c; see DR_SUBJECT_HOLDS */
-void subject_outside_collect(struct subject_search *s); /* outside.c; after the last pass */
+/* holds.c: a new list for DR_SUBJECT_HOLDS. Fails the search with DR_UNSUPPORTED if a store cannot
+ * hold single items, or as subject_jobs does. */
+json_t *subject_holds(struct subject_search *s);
+/* outside.c: after the last pass, refills s->outside, s->sent and s->vacated, and warns. Asks the
+ * stores who else has the values. An erasure fails with DR_INPUT if a party is not configured. */
+void subject_outside_collect(struct subject_search *s);
 
 /* ---- extract.c ---- */
 
@@ -293,7 +315,9 @@ static inline bool subject_type_is_plain(enum dr_subject_type type)
 /* Appends the texts at a dotted path, through lists, JSON texts and Extended JSON. */
 void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts);
 /* Sets the member that is named like the place's "elements" to the list of those that its lookups
- * find, or of the rest if it is a probe. Paths then lead only to these. False if it finds none. */
+ * find, or of the rest if it is a probe. Paths then lead only to these. False if it finds none.
+ * Marks their people in s->is_found. For an export, also removes from each element the lists that
+ * are other places' "elements". */
 bool subject_keep_elements(struct subject_search *s, const struct subject_site *site, json_t *item);
 /* If the site, which may be NULL, has a binary column at `path`, turns a value of it into the text
  * that it holds. Returns whether it holds one. */
@@ -304,7 +328,7 @@ void subject_add_decoded(struct subject_search *s, const struct subject_site *si
 /* Adds to `set` each combination of the item's texts at the paths, as {JOINED BY "\n": TUPLE}. */
 void subject_combine(struct subject_search *s, const json_t *item, const char *const *path,
                      uint32_t count, json_t *set);
-/* The first of those combinations, or "". It is valid until the next call. */
+/* The first of those combinations, or "". It is in s->joined, until the next call. */
 const char *subject_join(struct subject_search *s, const json_t *item, const char *const *path,
                          uint32_t count);
 
@@ -315,29 +339,34 @@ const char *subject_join(struct subject_search *s, const json_t *item, const cha
  * whether it has left out some for that reason. DR_REFUSED for a value that could select somebody
  * else's items. */
 bool subject_values_make(struct subject_search *s, struct subject_site *site);
-/* Whether the item has exactly the values of one of the lookup's tuples. Marks its people, and
- * appends their positions to `people`, which may be NULL. */
+/* Whether the item has exactly the values of one of the lookup's tuples. Marks its people in
+ * s->is_found, and appends their positions to `people`, which may be NULL. */
 bool subject_values_match(struct subject_search *s, const struct subject_site *site,
                           uint32_t lookup, const json_t *item, json_t *people);
 /* The positions of the people with that value in a lookup that has a subject_identity_term.
  * Borrowed; not a list if there are none. */
 json_t *subject_values_people(struct subject_search *s, const struct subject_site *site,
                               const struct dr_subject_lookup *l, const json_t *value);
-/* Marks the people whom a key, pattern or prefix of the lookup names. */
+/* Marks in s->is_found the people whom a key, pattern or prefix of the lookup names. */
 void subject_values_match_key(struct subject_search *s, const struct subject_site *site,
                               uint32_t lookup, const char *key, size_t bytes);
 
 /* ---- people.c, people_sites.c ---- */
 
-/* Sets `is_person`, once the tables are described. */
+/* Once the tables are described: sets `is_person` and `joined`, and adds the fields that people are
+ * found by to `wanted`. DR_INPUT for a cycle that does not lead to a person's key. */
 void subject_people_choose_sites(struct subject_search *s);
-/* Reads the people's own items, refuses lines that lead to two, and adds the other identities. */
+/* Reads the people's own items into their sites, and sets `own` and `asked` there. Points s->people
+ * to s->completed, a copy with the other identities. A line that leads to two people becomes {} and
+ * is added to s->refused. Warns. DR_REFUSED if all lines are refused, and DR_BUSY if the items
+ * change meanwhile. */
 void subject_people_resolve(struct subject_search *s);
 /* The term that compares a field with one identity, if the lookup has nothing else that varies. */
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l);
 /* The lookup that compares the key of a person's site with an identity, or NULL. */
 const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site);
-/* The requested keys that no live item of the site has, as in site->absent. Release it. */
+/* The requested keys that no live item of the site has, as in site->absent. Release it. Asks the
+ * store. */
 struct dr_set subject_find_absent(struct subject_search *s, const struct subject_site *site);
 /* site->absent if `path` is the site's key, or else NULL. Accepts NULL for `site`. */
 const struct dr_set *subject_absent_at(const struct subject_site *site, const char *path);
@@ -359,13 +388,15 @@ bool subject_add_identity(struct subject_search *s, json_t *person, const char *
 bool subject_is_confirmed(const json_t *row, const char *column);
 /* The same for the column that the lookup's link names, if any. */
 bool subject_lookup_is_confirmed(const struct dr_subject_lookup *l, const json_t *row);
-/* After a pass: gives the people the further identities in their rows, and lists those that must
- * not be used in s->unused_identities. Returns whether any is new. */
+/* After a pass: adds the further identities in the people's rows to s->completed, and returns
+ * whether any is new. Refills s->unused_identities with those that must not be used. Asks the
+ * stores who else has them, and adds such values to s->taken_identities. May mark s->is_found. */
 bool subject_identities_learn(struct subject_search *s);
 
 /* ---- names.c ---- */
 
-void subject_names_choose(struct subject_search *s); /* once the links are known */
+/* Sets the sites' `names`, once the links are known. */
+void subject_names_choose(struct subject_search *s);
 /* Whether two of the site's rows have the same name, address and other identities but the key. */
 bool subject_is_same_person(struct subject_search *s, const struct subject_site *site, size_t a,
                             size_t b);
@@ -387,47 +418,58 @@ bool subject_is_placeholder(const char *text);
 void subject_check_stems(struct subject_search *s, const struct dr_subject_lookup *l,
                          const char *path, json_t *stems);
 /* The combinations of the paths, as subject_combine joins them, that an item of `source` has, and
- * also one that is not the people's. Borrowed. */
+ * also one that is not the people's. Borrowed. The first call asks the store, notes the other rows
+ * as third parties, and keeps the answer in s->shared_values. NULL if the paths are unique. */
 const json_t *subject_shared_values(struct subject_search *s, struct subject_site *source,
                                     const char *const *path, uint32_t count);
 /* Whether both read the same table, collection or space of keys. */
 bool subject_share_items(const struct subject_site *a, const struct subject_site *b);
 /* Runs a lookup backwards. Sets `found` to those of the `items`, {NAME: ROW or KEY}, that it finds
- * for somebody else: to true, or to false if the people have the same value. */
+ * for somebody else: to true, or to false if the people have the same value. Asks the stores, notes
+ * third parties, and may add to s->shared_values. */
 void subject_find_for_others(struct subject_search *s, const struct dr_subject_lookup *l,
                              json_t *items, json_t *found);
 /* The values of s->recalled for a path of `source`, or for an identity if that is NULL, without
- * those that somebody else has now. Borrowed; NULL if there are none. */
+ * those that somebody else has now. Borrowed; NULL if there are none. The first call asks the
+ * stores as subject_drop_taken does, and keeps the answer in s->usable. */
 const json_t *subject_recalled_values(struct subject_search *s, struct subject_site *source,
                                       const char *path);
-/* Removes the values that an item of somebody else has in that field. */
+/* Removes placeholders from `values`, and those that an item of somebody else has in that field,
+ * live or in an erasure that can be undone. Asks the store, and notes such rows as third
+ * parties. */
 void subject_drop_taken(struct subject_search *s, const struct subject_site *source,
                         const char *field, json_t *values);
 /* Whether a site of the table takes the row for the people's. */
 bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
                     size_t bytes);
-/* Remembers a row that is not the people's, to count its owner. */
+/* Adds a row that is not the people's to its table's `third_parties`, up to a limit, to count its
+ * owner. */
 void subject_note_third_party(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
                               const char *id, size_t bytes);
-/* A value may have seemed shared only because a later place had not found its row yet. Returns
- * whether there are such rows, which the next pass then knows. */
+/* A value may have seemed shared only because a later place had not found its row yet. Adds such
+ * rows to their site's `claimed` for the next pass, and returns whether any is new. If so, it
+ * empties the `third_parties` of all tables. */
 bool subject_claim_third_parties(struct subject_search *s);
 
 /* ---- owners.c: whether an item also belongs to somebody else ---- */
 
-/* Withholds such items, and returns whether there are new ones. Otherwise it sets s->others. */
+/* Adds such items to the sites' `withheld`, and returns whether there are new ones. Otherwise it
+ * sets s->others. Reads the stores. Also sets the weights of links and lookups, adds to s->touched
+ * and the third parties, and may mark s->is_found and set a site's `may_keep_own`. */
 bool subject_owners_judge(struct subject_search *s);
 
 /* ---- referrers.c ---- */
 
-/* Notes the rows of others that refer by the link as third parties. */
+/* Reads the rows of others that refer by the link, and notes them as third parties. */
 void subject_note_referrers(struct subject_search *s, const struct subject_link *l);
 /* The same, and returns the ids of the parent's rows that they refer to. Release it. */
 struct dr_set subject_find_referred(struct subject_search *s, const struct subject_link *l);
 
 /* ---- tables.c ---- */
 
-/* Describes the places' tables and those that refer to them. */
+/* Connects, and describes the places' tables and those that refer to them. Fills s->table,
+ * s->reference, s->identity_column and the sites' `db` and `table`, and calls
+ * subject_people_choose_sites. DR_INPUT if the map names a missing table or column. */
 void subject_tables_describe(struct subject_search *s);
 void subject_tables_close(struct subject_search *s); /* the connections */
 /* Its position in s->table. */
@@ -448,11 +490,13 @@ const char *subject_link_name(struct subject_search *s, const struct dr_sql_tabl
 
 /* ---- links.c ---- */
 
-/* Follows the references, decides what each one means, and refuses what could not work. */
+/* Follows the references into s->link, decides what each one means, warns, and refuses what could
+ * not work. Adds sites for the children, and sets flags such as `is_mention`, `is_read` and
+ * `has_own_job`. May also change a listed site's `sharing`, or its `action` to keep. */
 void subject_links_follow(struct subject_search *s);
 /* Whether the walk goes down the reference. */
 bool subject_reference_owns(const struct subject_search *s, const struct subject_reference *r);
-/* Has an erasure read the site's rows, and those that lead to them. */
+/* Sets `is_read` of the site and of those that lead to it, so that an erasure reads their rows. */
 void subject_site_need_rows(const struct subject_search *s, struct subject_site *site);
 /* Whether the site's place says what happens to the link's rows. */
 bool subject_speaks_for(const struct subject_site *site, const struct subject_link *l);
@@ -462,43 +506,53 @@ struct subject_site *subject_add_child(struct subject_search *s, const struct su
 /* Adds one that repeats the listed site `entry` under the link's root. NULL after a failure. */
 struct subject_site *subject_repeat_site(struct subject_search *s, const struct subject_link *l,
                                          const struct subject_site *entry);
-/* Adds and decides the links from a site. */
+/* Appends the links from a site to s->link, decides them, and sets `has_links`. May add sites for
+ * their rows, and change `has_own_job`, `is_releasing` and `sharing` of others. DR_REFUSED if rows
+ * that stay cannot lose a parent that is deleted. */
 void subject_add_links(struct subject_search *s, struct subject_site *site);
 /* Whether a place finds all rows of the link by itself. */
 bool subject_is_looked_up(const struct subject_search *s, const struct subject_link *l);
 
 /* ---- blockers.c: rows that keep a person's row from being deleted ---- */
 
-/* The ids of the table's rows that go even if they are shared. Release it. */
+/* The ids of the table's rows that go even if they are shared. Release it. May read the table. */
 struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t);
-/* Blocks the people's rows whose columns have one of `values`, as subject_combine makes them.
- * Removes from `values` what it has found. */
+/* Adds to the table's `blocked` the people's rows whose columns have one of `values`, as
+ * subject_combine makes them. Removes from `values` what it has found. */
 void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
                         const char *const *column, uint32_t count, json_t *values);
 /* Whether rows that stay can keep the link's parent from being deleted. */
 bool subject_link_may_block(const struct subject_search *s, const struct subject_link *l);
-/* Finds such rows. With a map of links it blocks their parents; otherwise it refuses. It may give
+/* Reads such rows. With a map of links it blocks their parents and the way back, and sets the
+ * sites' `blocked` and the links' `is_in_cycle`; otherwise it fails with DR_REFUSED. It may give
  * sites a job of their own. */
 void subject_links_check(struct subject_search *s);
 size_t subject_count_blocked(const struct subject_search *s);
-void subject_blockers_forget(struct subject_search *s); /* before a search is repeated */
+/* Before a search is repeated: empties the tables' `blocked`, resets `is_in_cycle`, and takes back
+ * the jobs that sites got because their parents were blocked. */
+void subject_blockers_forget(struct subject_search *s);
 /* Whether row number `n` of the site is blocked. */
 bool subject_is_blocked(const struct subject_search *s, const struct subject_site *site, size_t n);
 
 /* ---- way_back.c: rows that lead to blocked rows ---- */
 
+/* Adds those rows to their tables' `blocked`, and with a person the rows that hold their
+ * addresses. */
 void subject_block_way_back(struct subject_search *s);
-/* Blocks the own rows of the people at these positions of the request. */
+/* Blocks the own rows of the people at these positions of the request. May mark s->is_found. */
 void subject_block_people(struct subject_search *s, const json_t *positions);
 
 /* ---- decisions.c: the rows that stay, by the link that leads to them ---- */
 
-void subject_decisions_prepare(struct subject_search *s); /* before the rows are read */
-/* After the last pass: fills s->decided_links and s->open_links, warns, and blocks rows. */
+/* Before the rows are read: has the search read the sites and columns that the reports need. */
+void subject_decisions_prepare(struct subject_search *s);
+/* After the last pass: refills s->decided_links and s->open_links, warns, and blocks rows. Reads
+ * the stores, and may mark s->is_found. */
 void subject_decisions_report(struct subject_search *s);
-/* After rows are blocked: adds the links that only mention the person's rows. */
+/* After rows are blocked: adds to s->decided_links the links that only mention the person's rows.
+ * Reads the stores to count their rows. */
 void subject_decisions_report_mentions(struct subject_search *s);
-/* Adds to the count of a link in s->decided_links. */
+/* Adds to the count of a link and outcome in s->decided_links, or appends a row for them. */
 void subject_note_decided(struct subject_search *s, const struct dr_subject_link *decision,
                           const char *outcome, size_t rows);
 
@@ -508,14 +562,16 @@ enum dr_code subject_explain_map(const struct dr_subject_map *map, json_t **out,
 
 /* ---- old_remainders.c: a table that an older map lists under another root ---- */
 
+/* Sets `child` of the deferred links, and adds the sites and further links that this needs. */
 void subject_follow_deferred(struct subject_search *s);
-/* Adds to s->unsearched where the entry of a listed child has not reached the person's rows. */
+/* Warns, and adds to s->unsearched, where the entry of a listed child has not reached the person's
+ * rows. */
 void subject_links_report_missed(struct subject_search *s);
 
 /* ---- old_roles.c: what a link means in a map without "links" ---- */
 
-/* Owner or mention. `listed` is the link's table under the same root, or NULL. Also sets
- * l->is_unclear, and refuses a map that says both. */
+/* Owner or mention, or no meaning while the place of the link's table is pending. `listed` is that
+ * table under the same root, or NULL. May set l->is_unclear. DR_INPUT for a map that says both. */
 enum dr_subject_meaning subject_old_meaning(struct subject_search *s, struct subject_link *l,
                                             const struct subject_site *listed);
 /* Whether the link leads to the root's table, or to one on the way to it. */
@@ -567,7 +623,8 @@ bool subject_mask_releases(const struct subject_search *s, const struct subject_
 
 /* ---- rows.c ---- */
 
-/* Replaces `text` by the form in which the column gives it. False if it cannot be there. */
+/* Replaces `text` by the form in which the column gives it. False if it cannot be there; `text` may
+ * have changed even then. */
 bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term *term,
                       struct dr_str *text);
 /* Whether the field lies inside a column, so that the server can only narrow the rows down. */
@@ -575,7 +632,8 @@ bool subject_rows_are_sifted(const struct subject_site *site, const char *field)
 /* Adds to the root the rows for those tuples of its lookups that were not read yet, and marks their
  * people as found. A lookup that ignores case gets the spellings that it finds as more tuples. */
 void subject_rows_read(struct subject_search *s, struct subject_site *root);
-/* Then adds the rows that refer to those to the root's children, and so on down. */
+/* Then adds the rows that refer to those to the root's children, and so on down. Advances the
+ * links' `followed`. The finish of an erasure also adds the masked parents of held rows. */
 void subject_rows_follow(struct subject_search *s, const struct subject_site *root);
 /* Shows each row whose columns have the values of a tuple. The row has every column that the map
  * or a link uses. `take` must not read. */
@@ -605,9 +663,15 @@ void subject_each_referrer(struct subject_search *s, const struct subject_link *
 
 /* ---- traces.c: what an erasure's rows lead to outside the map ---- */
 
-void subject_traces_choose(struct subject_search *s); /* before the rows are read */
-void subject_traces_follow(struct subject_search *s); /* after the last pass */
-/* Removes the values of a key of the site's table that another person's row has too. */
+/* Before the rows are read, and only for an erasure: fills the sites' `traced` and the links'
+ * `personal`, and sets `is_read` where it needs rows. Reads the catalog. */
+void subject_traces_choose(struct subject_search *s);
+/* After the last pass: replaces s->left_parents and s->other_addresses, adds to s->decided_links,
+ * and warns. Reads the stores. */
+void subject_traces_follow(struct subject_search *s);
+/* Removes the values of a key of the site's table that another person's row has too. Reads the
+ * table. It clears DR_BUSY and DR_UNREACHABLE from its own reads, and the remaining values then
+ * stay. */
 void subject_drop_shared_parents(struct subject_search *s, const struct subject_site *site,
                                  const struct dr_sql_foreign_key *k, json_t *values);
 /* Removes the keys of `folded` that other people's items of the site have in the field. See
@@ -628,7 +692,8 @@ const char *subject_review_unique_text(const struct subject_search *s,
 /* ---- repeated.c ---- */
 
 bool subject_repeated_is_checked(const struct subject_search *s, const struct subject_site *site);
-/* `item` must have all its texts. */
+/* Counts the item in site->repeating under each path that repeats a masked value. `item` must have
+ * all its texts. */
 void subject_repeated_see(struct subject_search *s, struct subject_site *site, const json_t *item);
 /* Warns, and appends rows for the certificate's "still_found". */
 void subject_repeated_report(struct subject_search *s, const struct subject_site *site,
@@ -647,8 +712,12 @@ DR_MUST enum dr_code subject_items_scan(const struct dr_store_subject *traits, c
                                         const struct subject_visitor *visitor, struct dr_err *err);
 /* The fields of a decoded item and its key, as a map names them. Release it. */
 json_t *subject_item_fields(const struct dr_store_subject *traits, json_t *item);
+/* Adds the items of the site's values to it, and marks their people in s->is_found. Sets
+ * `near_misses` and `is_read`; it reads no items if a plan's count will do. May add to `withheld`,
+ * `spellings`, `blind_paths`, `fields` and `repeating`, and to s->unsearched with a warning. */
 void subject_items_read(struct subject_search *s, struct subject_site *site);
-/* Adds to s->left_copies from the collections that reshards have not dropped. */
+/* Searches the collections that reshards have not dropped, adds to s->left_copies, and warns. One
+ * that cannot be read goes to s->unsearched, and does not fail the search. */
 void subject_items_search_copies(struct subject_search *s, const struct subject_site *site,
                                  struct dr_queue *q);
 /* The JSON texts of the ids that are withheld under a shard key. Release it. */
@@ -659,15 +728,17 @@ void subject_record_unsearched(struct subject_search *s, const struct subject_si
 
 /* ---- masks.c ---- */
 
-json_t *subject_masks_resolve(struct subject_search *s,
-                              const struct subject_site *site); /* for a job */
+/* The site's masks for a job, as a new object. Fails the search with DR_INPUT if a template names a
+ * field that it cannot use. */
+json_t *subject_masks_resolve(struct subject_search *s, const struct subject_site *site);
 /* Whether the text is a token, or a template of the map that was filled with an id. */
 bool subject_is_mask(const struct subject_search *s, const char *text);
 
 /* ---- jobs.c ---- */
 
 enum subject_use { SUBJECT_READ, SUBJECT_PREVIEW, SUBJECT_ERASE, SUBJECT_LOOK_AGAIN };
-/* The site's jobs, which may be none. NULL after a failure. */
+/* A new list of the site's jobs, which may be empty. NULL after a failure of the search: DR_REFUSED
+ * if a job could not tell the people's items from others, or DR_INPUT for a mask. */
 json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
                      enum subject_use use);
 /* The name under which a job of `head` reports a table. */
@@ -685,18 +756,25 @@ struct subject_archives {
     struct dr_recall *undoable;       /* the erasures that can still be rolled back */
 };
 /* Runs a search that keeps its connections, and repeats it if archives know more. `q` may be NULL.
- */
+ * Fills `a` and s->updated, and sets s->archives, s->recalled, s->archived_shared and the sites'
+ * `absent`. May also set s->recorded and the first site's `is_partial`, mark s->is_found, and warn.
+ * Call subject_archives_fini in any case. */
 void subject_archives_search(struct subject_search *s, struct dr_queue *q,
                              struct subject_archives *a);
-/* subject_record, with the ids of the databases. */
+/* subject_record, with a->learned merged into the result. The places in s->recorded get the ids of
+ * their databases, and their aliases if there is a queue. May connect to the stores for both, and
+ * keeps the ids in a->databases. */
 struct dr_erasure_record subject_archives_record(struct subject_search *s,
                                                  struct subject_archives *a);
+/* Adds the texts to the set `name`, which it creates even for an empty list. */
 void subject_add_texts(struct erasure_sets *sets, const char *name, const json_t *texts);
+/* Also releases s->updated and s->archived_shared, and unsets s->recalled and s->archives. */
 void subject_archives_fini(struct subject_search *s, struct subject_archives *a);
 
 bool subject_key_may_recur(const struct dr_sql_table *t);
 const char *subject_find_joined(const struct dr_sql_table *t); /* for subject_site.joined */
-/* dr_recall_pick for the paths of a site: what people had there whose erasure can be undone. */
+/* dr_recall_pick for the paths of a site: what people had there whose erasure can be undone. Adds
+ * to `picked`, and may connect to the store for the id of its database. */
 void subject_pick_undoable(struct subject_search *s, const struct subject_site *site,
                            const char *const *path, uint32_t count, bool is_shared, json_t *values,
                            json_t *picked);
@@ -707,7 +785,9 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
 const char *subject_record_table(struct subject_search *s, const struct subject_site *site);
 /* What the names of the site's identifiers begin with. */
 const char *subject_record_name(struct subject_search *s, const struct subject_site *site);
-/* Sets s->recorded, and returns the rest of dr_request.erasure. Release it in any case. */
+/* Sets s->recorded, and returns the rest of dr_request.erasure. Release it in any case. May mark
+ * s->is_found. */
 struct dr_erasure_record subject_record(struct subject_search *s);
-/* Makes archived rows also give the values that traces.c needs. Such a record is not stored. */
+/* Replaces `gives` of places in s->recorded, so that archived rows also give the values that
+ * traces.c and outside places need. Such a record is not stored. */
 void subject_record_traces(struct subject_search *s);

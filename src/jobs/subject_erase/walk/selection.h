@@ -37,7 +37,8 @@ uint32_t dr_subject_count_varying(const struct dr_subject_lookup *l);
 /* Whether the term's text may stand for a value of this type. */
 bool dr_subject_may_be(const struct dr_subject_term *t, enum dr_subject_type type,
                        const char *text);
-/* Replaces `text` by the usual form of the type. False if it cannot have that type. */
+/* Replaces `text` by the usual form of the type. False if it cannot have that type; `text` may have
+ * changed even then. */
 bool subject_convert(enum dr_subject_type type, struct dr_str *text);
 /* Sets `out` to the longest run of ASCII letters and digits before any @. Every spelling of the
  * folded value contains it, and it needs no quoting. */

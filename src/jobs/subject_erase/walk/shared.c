@@ -115,7 +115,8 @@ static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
 }
 
 /* Adds to p.taken what other items of the source have in common with one of `items`. Keys and
- * objects cannot be searched by their contents. */
+ * objects cannot be searched by their contents. Also adds placeholders, and what an erasure that
+ * can be undone has shared. Notes the other rows as third parties. */
 static void probe(struct probe p, const json_t *items)
 {
     struct dr_subject_term term[DR_KEY_PARTS_MAX];

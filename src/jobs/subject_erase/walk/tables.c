@@ -62,7 +62,8 @@ static const struct dr_sql_table *find_known(const struct subject_search *s,
     return NULL;
 }
 
-/* Each table is described once, so equal tables have equal pointers. */
+/* Each table is described once, so equal tables have equal pointers. Adds a new one to s->table. A
+ * failure is only in s->err; pass its code to subject_check. */
 static enum dr_code describe(struct subject_search *s, const struct subject_site *site,
                              const char *schema, const char *name, const struct dr_sql_table **out)
 {

@@ -36,7 +36,8 @@ struct maker {
 
 /* tuples.c: adds the tuples that an item, which may be NULL, gives to m->values. Counts in
  * site->misfits those that cannot be in the store. Returns whether the item has a value for each
- * reference. Fails the search with DR_REFUSED if a value could select somebody else's items. */
+ * reference. Fails the search with DR_REFUSED if a value could select somebody else's items. May
+ * add to m->stems, and sets m->has_shared if it leaves out a shared value. */
 bool subject_tuples_add_item(struct maker *m, const json_t *item);
 /* values_match.c: appends the text of one term to the id of a tuple. */
 void subject_tuple_id_add(const struct dr_subject_term *t, const char *text, struct dr_str *id);

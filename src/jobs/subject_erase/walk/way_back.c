@@ -106,7 +106,8 @@ static const json_t *find_row(const struct subject_search *s, const struct dr_sq
     return NULL;
 }
 
-/* Returns whether there were new rows to start from. */
+/* Blocks the rows that newly blocked ones lead to. Returns whether there were new rows to start
+ * from. */
 static bool follow_hop(struct subject_search *s, struct hop *hop)
 {
     const struct dr_set *from = &s->table[subject_table_index(s, hop->from.table)].blocked;
