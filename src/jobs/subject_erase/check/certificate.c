@@ -100,7 +100,8 @@ static bool waits_for_held(const struct certifier *c, const json_t *step)
     return false;
 }
 
-/* `last` is the step's newest child, or has the id 0. */
+/* Adds what the step has left to its place's "held", or to c->remaining, which makes the place
+ * unverified. `last` is the step's newest child, or has the id 0. */
 static enum dr_code add_left(struct certifier *c, const json_t *step, int64_t step_id,
                              const struct dr_op *last)
 {
@@ -216,7 +217,8 @@ static json_t *stores_json(const struct certifier *c)
     return stores;
 }
 
-/* Fills in what stays, and returns the reasons. A child is verified together with its root. */
+/* Fills in what stays, and returns the reasons. A child is verified together with its root. Also
+ * counts c->undecided. */
 static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
 {
     json_t *reasons = json_array();
@@ -412,6 +414,7 @@ static json_t *list_reached(const struct certifier *c)
     return places;
 }
 
+/* Completes c->places, and appends c->links to the command's own list of links. Call it once. */
 static json_t *facts_json(struct certifier *c, const json_t *command,
                           const struct dr_erasure *record)
 {

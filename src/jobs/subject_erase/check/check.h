@@ -8,8 +8,9 @@
 
 /* verify_plan.c: the commands of the independent search. They contain the people's values. */
 json_t *subject_verify_commands(struct subject_search *s);
-/* verify.c: runs such a command, and changes it. *out has the certificate's lists "still_found" and
- * "not_searched"; release it also after a failure. Only reads; blocks. */
+/* verify.c: runs such a command. *out has the certificate's lists "still_found", "not_searched" and
+ * "partly_searched", and perhaps "links"; release it also after a failure. A table that can never
+ * be read is listed there, and is not a failure. Only reads the store; blocks. */
 enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err);
 /* address.c: whether the text contains an address that is a key of `set`. */
 bool subject_has_address(const json_t *set, const char *text);
@@ -23,7 +24,9 @@ struct dr_lease;
 const char *subject_left_name(int64_t op_id, int64_t step_id, char name[SUBJECT_NAME_BYTES]);
 /* {"held", "remaining"} from the summary of a plan. Rows remain if others still refer to them. */
 json_t *subject_left_json(const json_t *summary);
-/* Runs an erasure's last step. Stores the verdict, and the job if items are held. Changes
- * `command`. DR_CONFLICT if rows remain that were to be deleted. */
+/* Runs an erasure's last step. Stores the certificate, the verdict, the number of held items, and
+ * the job if there are any. Notes this attempt in the earlier erasures that it continues. Adds to
+ * lists in `command`. DR_CONFLICT if rows remain that were to be deleted; all of that is stored
+ * even then. */
 enum dr_code subject_certify(struct dr_queue *q, const struct dr_lease *lease,
                              const json_t *command, struct dr_err *err);

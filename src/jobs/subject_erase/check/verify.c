@@ -118,7 +118,8 @@ static bool lacks_path(const json_t *document, const char *path)
     return bytes > 0 && path[bytes] != '[' && json_object_getn(document, path, bytes) == NULL;
 }
 
-/* verify_contains for each text at the probe's path, until one holds a value. */
+/* verify_contains for each text at the probe's path, until one holds a value. It may drop values,
+ * as that does. */
 static bool document_contains(struct verifier *v, const struct probe *probe, const json_t *document)
 {
     DR_AUTO(json) json_t *texts = json_array();
@@ -358,7 +359,8 @@ static void report_probe(struct verifier *v, const struct target *t, const struc
     }
 }
 
-/* Counts the items of v->current in its probes, and reports what the store could not search. */
+/* Counts the items of v->current in its probes, and reports what the store could not search. While
+ * v->is_excluding, it drops the values that it finds from their kinds' sets instead. */
 static enum dr_code read_target(struct verifier *v, struct dr_err *err)
 {
     if (v->db != NULL) {
@@ -372,7 +374,8 @@ static enum dr_code read_target(struct verifier *v, struct dr_err *err)
 
 /* Makes `t` the current target, reads it unless its sample has covered it, and reports what it has
  * found, also after a failure. DR_NOT_FOUND for a missing collection, and DR_REFUSED if row
- * security may have hidden rows. Those two have no message, as note_failure needs none. */
+ * security may have hidden rows. Those two have no message, as note_failure needs none. A huge
+ * table loses its free probes. */
 static enum dr_code search_target(struct verifier *v, struct target *t, struct dr_err *err)
 {
     v->current = t;

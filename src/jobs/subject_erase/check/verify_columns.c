@@ -72,7 +72,8 @@ static bool may_contain(const struct verifier *v, const struct target *t, const 
                       dr_guess_has_class(column, "text number other"));
 }
 
-/* The "when" of a polymorphic reference that the map lacks, such as owner_type = User; or NULL. */
+/* The "when" of a polymorphic reference that the map lacks, such as owner_type = User; or NULL.
+ * Adds its column to t->conditions. */
 static json_t *guess_when(struct verifier *v, const struct target *t, const json_t *column,
                           const char *people)
 {

@@ -54,6 +54,7 @@ static bool has_rare_word(const json_t *set, const char *text)
     return false;
 }
 
+/* While v->is_excluding, it first drops the text from the kind's set. Overwrites v->folded. */
 static bool holds(struct verifier *v, const struct probe *probe, const char *data, size_t bytes)
 {
     json_t *set = probe->kind->set;

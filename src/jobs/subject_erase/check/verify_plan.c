@@ -49,8 +49,9 @@ static void add_requested_keys(struct subject_search *s, const struct subject_si
     }
 }
 
-/* The values of an identity, or of a field in the people's own items. All addresses are one kind.
- * Returns the kind, or NULL without values. */
+/* Adds a kind to p->kinds and p->kind_of, with the values of an identity, or of a field in the
+ * people's own items. All addresses are one kind. Returns the kind, or NULL without values and for
+ * addresses. */
 static json_t *add_kind(struct planner *p, const struct subject_site *site, const char *path)
 {
     struct subject_search *s = p->search;
@@ -143,6 +144,7 @@ static void add_kinds(struct planner *p)
     }
 }
 
+/* Also adds the columns of the "when" to the table's "conditions". */
 static json_t *when_json(struct planner *p, const struct subject_site *site,
                          const struct dr_subject_lookup *l, json_t *table)
 {

@@ -69,7 +69,7 @@ struct verifier {
     struct dr_str text, folded, id;
 };
 
-/* Gives the kind its `set` and `rare`. */
+/* Gives the kind its `set` and `rare`. Overwrites v->folded. */
 void verify_fold_values(struct verifier *v, struct value_kind *kind, const json_t *values);
 /* Whether the text holds a value of the probe's kind. While v->is_excluding, an equal value is
  * first dropped from the kind's set. Overwrites v->folded. */
@@ -81,7 +81,8 @@ bool verify_contains_entry(struct verifier *v, const struct probe *probe, const 
 /* Appends to a list of the outline what only the map names, as copies of `blank`, which it takes.
  * So what is gone or hidden fails to be read, instead of being skipped. */
 void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t *blank);
-/* Adds the table to v->target, unless there is nothing to look for in it. */
+/* Adds the table to v->target, unless there is nothing to look for in it. Appends to the table's
+ * "columns" those that only the map names. */
 void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped);
 void verify_target_fini(struct target *t);
 
@@ -97,5 +98,7 @@ void verify_add_table_name(const struct target *t, struct dr_str *sql);
 /* Looks at the first rows of these targets in one statement, and sets their flags. Blocks. */
 DR_MUST enum dr_code verify_sample_rows(struct verifier *v, size_t from, size_t upto,
                                         struct dr_err *err);
-/* Reads the rows of v->current that may hold a value, and counts them in its probes. Blocks. */
+/* Reads the rows of v->current that may hold a value, and counts them in its probes. Blocks. While
+ * v->is_excluding, it drops the values that it finds from their kinds' sets. Overwrites the
+ * target's `conditions`. */
 DR_MUST enum dr_code verify_read_rows(struct verifier *v, struct dr_err *err);
