@@ -169,7 +169,8 @@ static bool can_trust_absence(struct subject_erasure *e, struct dr_queue *q, con
     return can && shared <= dr_erasure_count_at(e->rest, name, "shared");
 }
 
-/* A place may be missing from the map because its table was dropped. */
+/* Adds the place to e->not_found_again if its held items may have been missed. A place may be
+ * missing from the map because its table was dropped. */
 static void doubt_missing(struct subject_erasure *e, struct dr_queue *q, const char *name)
 {
     const uint64_t missing = count_missing(e, name);

@@ -49,7 +49,8 @@ static enum dr_code check_note(const json_t *job, const json_t *people, struct d
     return DR_OK;
 }
 
-/* What is stored says how many people there are, and not who they are. */
+/* Sets r->json, r->database and r->target. What is stored says how many people there are, and not
+ * who they are. */
 static enum dr_code make_stored_job(const json_t *job, uint64_t count, struct dr_request *r,
                                     struct dr_err *err)
 {
@@ -129,7 +130,8 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
                : DR_OK;
 }
 
-/* What the exit code and the alert need goes into the record, which outlasts the job. */
+/* Runs subject_erasure_prepare. What the exit code and the alert need goes into the record, which
+ * outlasts the job. */
 static enum dr_code locate(struct dr_request *r, const struct dr_context *context,
                            struct dr_err *err)
 {

@@ -148,7 +148,8 @@ static bool is_masked_already(const struct walk *w, const struct subject_site *r
 }
 
 /* The rows of a child table are found by their parents. It is read only to learn which of its keys
- * have been given out again, or to find the masked parents of rows that were held. */
+ * have been given out again, or to find the masked parents of rows that were held. Offers the items
+ * to w->recall, and adds "ROOT.*" to w->known for a child that had held rows. */
 static void walk_site(struct walk *w, const struct subject_site *site, struct erasure_place *all)
 {
     struct subject_search *s = w->search;
@@ -183,7 +184,8 @@ static bool has_only_identities(json_t *values)
     return at == NULL;
 }
 
-/* One of somebody's identities, found by itself elsewhere, is not a further person. */
+/* Appends the people among `found` to e->people. One of somebody's identities, found by itself
+ * elsewhere, is not a further person. */
 static void take_people(struct subject_search *s, struct subject_erasure *e, const json_t *found)
 {
     DR_AUTO(set) struct dr_set seen = {0};

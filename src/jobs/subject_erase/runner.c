@@ -18,7 +18,7 @@ enum { BLOCK_BYTES = 1024 };
 
 /* ---- what a step has left ---- */
 
-/* Whether the step has started no child, and need not. */
+/* Whether the step has started no child, and need not. May query the step's store. */
 static bool finds_nothing(struct dr_queue *q, const struct dr_lease *lease)
 {
     struct dr_op child;
@@ -34,7 +34,8 @@ static bool finds_nothing(struct dr_queue *q, const struct dr_lease *lease)
     return subject_rows_are_gone(job);
 }
 
-/* A plan with nothing due is not stored, so a document keeps what it has left, if anything. */
+/* Runs dr_child_batch. A plan with nothing due is not stored, so a document in the queue keeps what
+ * it has left, if anything. */
 static enum dr_code run_child(const struct dr_context *context, const struct dr_step_env *env,
                               struct dr_lease *lease, struct dr_step_report *report,
                               struct dr_err *err)
@@ -91,7 +92,8 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
                                   err);
 }
 
-/* Only the certificate knows which outside parties were told. A damaged one must go too. */
+/* Withdraws the certificate, also a damaged one. Only it knows which outside parties were told, so
+ * the operation first gets a lasting note for each. */
 static enum dr_code withdraw(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     DR_AUTO(json) json_t *verdict = dr_certificate_verdict(q, op_id);

@@ -158,7 +158,8 @@ static bool plan_child(struct preparer *p, const struct subject_site *site, cons
 }
 
 /* Plans one job of the site, and takes its counts and warnings. May add "irreversible" to `job`,
- * and set the erasure's `uncounted`. Returns the number of items; 0 after a refusal or failure. */
+ * and set the erasure's `uncounted`. Returns the number of items; 0 after a refusal or failure.
+ * Notes the plan's rehearsal in the request. */
 static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *job)
 {
     struct subject_search *s = p->search;

@@ -43,7 +43,8 @@ void subject_earlier_read(struct preparer *p);
 /* Sets `is_partial` of the sites in which the search may have missed a person who was erased
  * before, and warns. */
 void subject_earlier_doubt(struct preparer *p);
-/* Sets `is_narrower` in p->history. May set the search's `recorded`. */
+/* Sets `is_narrower` in p->history. May set the search's `recorded`. Reads the queue, and may
+ * connect to the stores. */
 void subject_earlier_compare_places(struct preparer *p);
 /* Once the steps are known: the record of this erasure, which the caller releases in any case. Sets
  * the search's `recorded`, and adds to the erasure's `repeats`. */
