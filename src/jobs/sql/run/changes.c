@@ -199,7 +199,8 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     return postpone_check(run, job, err);
 }
 
-/* Gives the planning connection the time zone and the search path of the current statement. */
+/* Gives the planning connection the time zone and the search path of the current statement. They
+ * stay for later statements. Sets run->x.zone, and may set run->usual_path. */
 static enum dr_code enter_place(struct run *run, struct dr_err *err)
 {
     struct dr_sql_script *x = &run->x;

@@ -43,15 +43,18 @@ struct run_file {
 
 /* ---- file.c ---- */
 
-/* Tells the user why the line has no effect. Returns DR_OK. */
+/* Adds the line to f->passed_over, for a warning that tells the user why it has no effect. Returns
+ * DR_OK. */
 enum dr_code run_pass_over(struct run_file *f, const char *reason);
-/* Appends a step of the runner's own, which uses the variables of `sql`. *out is borrowed. */
+/* Appends to run->steps a step of the runner's own, which uses the variables of `sql`. *out is
+ * borrowed. Fails as run_find_uses does. */
 enum dr_code run_add_own_step(struct run_file *f, const char *type, const char *sql, json_t **out,
                               struct dr_err *err);
-/* Opens f->session with the current settings, unless it is open. Its errors go to `err`. */
+/* Opens f->session with the current settings, unless it is open. Its errors go to `err`. Sets
+ * run->clock_us first, unless it is set. */
 enum dr_code run_file_session(struct run_file *f, struct dr_err *err);
-/* Replaces `key` of the settings, or removes it for a NULL value. Takes the reference. Closes
- * f->session, which has the old settings. */
+/* Replaces `key` of f->settings, and unless `is_local` of f->lasting_settings, or removes it for a
+ * NULL value. Takes the reference. Closes f->session, which has the old settings. */
 void run_change_setting(struct run_file *f, const char *key, json_t *value, bool is_local);
 
 /* ---- transaction.c ---- */
@@ -89,9 +92,17 @@ enum dr_code run_check_committed(const struct run_file *f, int *line_out, struct
 /* Whether it is SELECT [pg_catalog.]set_config('NAME', 'VALUE', true or false). */
 bool run_is_set_config(const struct dr_syntax *s);
 /* For SET, RESET, DISCARD and such a SELECT. Stores the time zone, the search path and the time
- * limit in the file's settings. Passes another setting over, or refuses it. May block. */
+ * limit in the file's settings. Passes another setting over, or refuses it. May block. It tries a
+ * value in f->session, in a transaction that is rolled back. SET TRANSACTION updates
+ * f->transaction. */
 enum dr_code run_read_postgres_set(struct run_file *f, struct dr_err *err);
+/* Variables go to run_read_assignment. Stores the time zone, the time limit, group_concat_max_len
+ * and foreign_key_checks in the file's settings; autocommit and SET TRANSACTION update
+ * f->transaction. Passes another setting over, or refuses it. May try a value in f->session, which
+ * it then closes. */
 enum dr_code run_read_mysql_set(struct run_file *f, struct dr_err *err);
+/* Sets "database" in the file's settings, or removes it for the URL's own, and closes f->session.
+ * For another database it opens that again. That fails if there is none, but the setting stays. */
 enum dr_code run_use_database(struct run_file *f, const char *name, struct dr_err *err);
 /* A PRAGMA that only reads goes to run_read_query, and one for upkeep to run_read_maintenance.
  * foreign_keys changes the file's settings. Any other is passed over or refused. */
@@ -99,7 +110,8 @@ enum dr_code run_read_pragma(struct run_file *f, struct dr_err *err);
 /* Passes the line over if `name` is UTF-8 or the whole file is ASCII, and otherwise refuses it. */
 enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_err *err);
 enum dr_code run_refuse_setting(const char *name, struct dr_err *err); /* always DR_INPUT */
-/* The statement with the database of a USE before each name that lacks one. */
+/* The statement with the database of a USE before each name that lacks one. After a USE it opens
+ * f->session, and asks the server for its routines. */
 enum dr_code run_qualify(struct run_file *f, const char **out, struct dr_err *err);
 
 /* ---- commands.c ---- */
@@ -110,8 +122,14 @@ enum dr_code run_read_command(struct run_file *f, struct dr_err *err);
 
 /* ---- queries.c ---- */
 
+/* Appends a step that runs the query as a check, or defines its variables as run_read_assignment
+ * does, or both. Opens f->session to validate the query, and may run it there. May add a warning.
+ * Refuses one that would write. set_config goes to run_read_postgres_set, and a named lock is
+ * passed over. */
 enum dr_code run_read_query(struct run_file *f, struct dr_err *err);
-/* `sql` is the current statement, or the part of it that sets variables. */
+/* `sql` is the current statement, or the part of it that sets variables. Runs it now, read-only in
+ * f->session, and defines the variables, even if it fails. If their values may differ later, it
+ * also appends a step, and adds their keys to run->late_keys. */
 enum dr_code run_read_assignment(struct run_file *f, const char *sql, struct dr_err *err);
 
 /* ---- maintenance.c ---- */
@@ -121,8 +139,11 @@ enum dr_code run_read_maintenance(struct run_file *f, struct dr_err *err);
 
 /* ---- variables.c ---- */
 
-/* Gives the variable a value from this entry on. Takes the reference. Returns its key. */
+/* Gives the variable a value from this entry on, in f->variables and run->values. Takes the
+ * reference. Returns its key. */
 const char *run_define(struct run_file *f, const char *name, json_t *value);
-/* Sets *out to {NAME: KEY} for the variables that `sql` mentions and that have a value. */
+/* Sets *out to {NAME: KEY} for the variables that `sql` mentions and that have a value. DR_INPUT if
+ * it reads one that an earlier change assigns, or a quoted one without a value. Release *out even
+ * then. */
 enum dr_code run_find_uses(const struct run_file *f, const char *sql, json_t **out,
                            struct dr_err *err);

@@ -114,7 +114,8 @@ static enum dr_code save_slices(const struct run_turn *turn, const json_t *part,
 }
 
 /* Plans the child as far as its slices, saves them, and sets report->is_done. The survey fills
- * context->early_slices and then fails on purpose, so no child is stored. */
+ * context->early_slices and then fails on purpose, so no child is stored. Until then it is
+ * dr_child_batch, which also changes the lease and `report`. */
 static enum dr_code make_slices(const struct run_turn *turn, const json_t *part,
                                 const struct dr_context *context, struct dr_step_report *report,
                                 struct dr_err *err)

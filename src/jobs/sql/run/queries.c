@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans the queries of a file: checks, and those that set variables. Planning thread.
  *
- * All of them run read-only. One that would write is refused here, because leaving it out would
- * change the file's result. A variable gets its value now, unless earlier changes could alter it.
- * Then it gets a step, and today's value serves only the previews. */
+ * They run read-only, except for an EXPLAIN of a change on MariaDB and MySQL, whose transaction is
+ * rolled back. One that would write is refused here, because leaving it out would change the file's
+ * result. A variable gets its value now, unless earlier changes could alter it. Then it gets a
+ * step, and today's value serves only the previews. */
 #include <string.h>
 
 #include "base/words.h"
@@ -99,7 +100,8 @@ static enum dr_code judge_calls(struct run_file *f, bool *has_routine_out, struc
     return x->rc;
 }
 
-/* Has the server check the query without running it. */
+/* Has the server check the query without running it. On MariaDB and MySQL, a prepared statement
+ * stays in f->session. */
 static enum dr_code validate(struct run_file *f, const char *sql)
 {
     const struct dr_syntax *s = &f->syntax;

@@ -49,15 +49,19 @@ struct run {
 
 /* ---- load.c ---- */
 
-enum dr_code run_load(struct dr_draft *d, struct dr_err *err); /* as dr_form.finish */
+/* As dr_form.finish. Sets the job's "sql" from the argument, the file or standard input. May
+ * block. */
+enum dr_code run_load(struct dr_draft *d, struct dr_err *err);
 
 /* ---- file.c ---- */
 
 /* Fills run->steps, or fails with the first of the request's causes. Sets run->plain_job for a
- * single change, and otherwise the request's "moment". Blocks for the server. */
+ * single change, and otherwise the request's "moment". Blocks for the server. Adds the refusals of
+ * all lines to those causes, and warnings to the request. Also fills run->values, run->late_keys,
+ * run->changed and run->set, and may set run->clock_us. Changes no rows. */
 enum dr_code run_read_file(struct run *run, struct dr_err *err);
 
-/* Sets run->clock_us, unless it is set. */
+/* Sets run->clock_us from the database's clock, unless it is set. */
 enum dr_code run_fix_clock(struct run *run, struct dr_err *err);
 
 /* ---- variables.c; `uses` is {NAME: KEY}, and `values` is {KEY: TEXT} ---- */
@@ -77,7 +81,8 @@ struct run_session {
 };
 
 /* `settings` has what a file has set: "zone", "search_path", "database", "limit_ms" for checks,
- * "group_concat_max_len", and "ignores_keys" with the line that turned foreign keys off. Blocks. */
+ * "group_concat_max_len", and "ignores_keys" with the line that turned foreign keys off. Blocks.
+ * Closes *out again after a failure. Later failures of the session go to `err`, which it keeps. */
 enum dr_code run_session_open(const char *url, const struct dr_sqldb_guards *guards,
                               const json_t *settings, int64_t clock_us, struct dr_arena *a,
                               struct run_session *out, struct dr_err *err);
@@ -98,18 +103,24 @@ const char *run_session_fix_clock(struct run_session *s, const char *query);
 
 /* MariaDB refuses to explain a change in a read-only transaction. */
 bool run_is_read_only_possible(const struct dr_syntax *s);
-/* Sets *out to {"columns", "rows", "has_more"}, also after a failure. */
+/* Runs the query in a transaction that is rolled back; see run_session_begin for what outlasts
+ * that. On MariaDB and MySQL, `values` and a limit on the rows of a SELECT stay in the session too.
+ * Sets *out to {"columns", "rows", "has_more"}, also after a failure. */
 enum dr_code run_evaluate_check(struct run_session *s, const char *sql, const json_t *values,
                                 int64_t limit_ms, json_t **out);
-/* Adds to `out` each variable that the statement sets, also after a failure. `prefix` is that of
- * \gset. */
+/* Runs the statement read-only, and adds to `out` each variable that it sets, also after a failure.
+ * MySQL's variables stay in the session. `prefix` is that of \gset, which fails with DR_CONFLICT
+ * unless there is exactly one row. DR_READONLY if the statement tries to write. */
 enum dr_code run_evaluate_variables(struct run_session *s, const char *sql, const char *prefix,
                                     const json_t *values, json_t *out);
 
 /* ---- changes.c ---- */
 
 /* Checks the change run->current, and gives the planning connection its zone and search path. Sets
- * run->plain_job, or else previews it and adds it to run->changed and run->set. */
+ * run->plain_job, or else previews it and adds it to run->changed and run->set. The step gets its
+ * "job", and from a preview "rows" and perhaps "is_dependent" and "set_earlier". Sets
+ * run->previewed, and adds warnings and the rehearsal's outcome to the request. A refusal whose
+ * cause earlier statements may remove becomes a warning. */
 enum dr_code run_plan_change(struct run *run, struct dr_err *err);
 /* The job of a change's child, as its step stores it. Release it with json_decref. */
 json_t *run_child_job(const struct dr_request *r, const json_t *step);
@@ -126,11 +137,14 @@ const char *run_untouched_rows(struct run *run, const json_t *job);
 
 /* ---- job.c ---- */
 
-/* As dr_sql_run_reader.accepts. `run` is a struct run. Any error but the server's rejection
- * stays in run->x, and the answer is then true. */
+/* As dr_sql_run_reader.accepts. `run` is a struct run. Any error but the server's rejection stays
+ * in run->x, and the answer is then true. Has the server explain a query on the planning
+ * connection. */
 bool run_accepts(void *run, const char *from, const char *expression);
 /* Turns `job`, which has one statement, into the job that it means, and sets the "job" of
- * run->current. It may have done both when a check fails. Adds to the request's warnings. */
+ * run->current. It may have done both when a check fails. Adds to the request's warnings. Queries
+ * the server, also for rows, and a failure of that stays in run->x. The job's part gets its
+ * "number"; see run_choose_part. */
 enum dr_code run_make_job(struct run *run, json_t *job, struct dr_err *err);
 
 /* ---- runner.c ---- */
@@ -151,14 +165,21 @@ enum dr_dialect run_dialect_of(const char *url);
 
 /* ---- steps.c ---- */
 
-/* Sets *out to {KEY: TEXT} with all keys of `uses`, or leaves it NULL if there are none. */
+/* Sets *out to {KEY: TEXT} with all keys of `uses`, or leaves it NULL if there are none.
+ * DR_CONFLICT if one has no value; release *out even then. */
 enum dr_code run_load_values(const struct run_turn *turn, const json_t *uses, json_t **out,
                              struct dr_err *err);
 /* Opens a session with the settings of the step's place. */
 enum dr_code run_turn_session(const struct run_turn *turn, struct run_session *out,
                               struct dr_err *err);
+/* Runs the step's query read-only, and stores its variables in the operation's document in the
+ * queue. Does nothing if they are there already. */
 enum dr_code run_assign(const struct run_turn *turn, struct dr_err *err);
+/* Runs the step's query, and adds its first rows or its error to the operation's glimpses.
+ * DR_CONFLICT if it tries to write, or if a guard fails for good. Any other failure of the query
+ * only stores a warning for the operation. */
 enum dr_code run_check(const struct run_turn *turn, struct dr_err *err);
+/* Adds the step's text to the operation's glimpses. Always DR_OK. */
 enum dr_code run_echo(const struct run_turn *turn, struct dr_err *err);
 
 /* ---- parts.c ---- */

@@ -42,6 +42,8 @@ static enum dr_code read_moment(const struct dr_step_env *env, json_t **out, str
                                                   moment.len, out, err);
 }
 
+/* Fills the variables and the clock into the job in turn->command, and runs a batch of its child.
+ * The lease has that completed command as its query only during the call. */
 static enum dr_code run_child(const struct run_turn *turn, struct dr_step_report *report,
                               struct dr_err *err)
 {

@@ -38,7 +38,8 @@ struct dr_sql_run_statement {
 };
 
 /* Reads one statement. DR_INPUT if no job can do it. The result is right only if the server accepts
- * the statement. It keeps `r` and `text`, and lives in the reader's arena. */
+ * the statement. It keeps `r` and `text`, and lives in the reader's arena. May ask the server
+ * through `accepts`. */
 DR_MUST enum dr_code dr_sql_run_read(const struct dr_sql_run_reader *r, const char *text,
                                      struct dr_sql_run_statement *out, struct dr_err *err);
 /* The number of tables that it changes, also if its variables have no values yet; or 0. */

@@ -35,7 +35,8 @@ const char **statement_copy_texts(const struct dr_sql_run_statement *s);
 /* The part that an ASSIGNMENT belongs to, or NULL. With several parts it may ask the server. */
 const struct dr_sql_run_part *statement_part_of(const struct dr_sql_run_statement *s,
                                                 const struct dr_node *assignment);
-/* Whether a value may read what an ASSIGNMENT sets. */
+/* Whether a value may read what an ASSIGNMENT sets. May ask the server, as statement_part_of
+ * does. */
 bool statement_reads(const struct dr_sql_run_statement *s, const struct dr_node *value,
                      const struct dr_node *assignment);
 
@@ -61,6 +62,7 @@ bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression)
 const char *rewrite_with(struct rewriting *r, const char **text);
 /* Whether something at or below `top` is left to chance. */
 bool rewrite_has_chance(const struct rewriting *r, const struct dr_node *top);
+/* Appends "TARGET = VALUE" to the job's `set`. */
 void rewrite_add_assignment(const struct rewriting *r, const char *target, const char *value);
 
 /* ---- lookup.c ---- */
